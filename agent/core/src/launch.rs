@@ -139,8 +139,8 @@ impl Agent {
             for task in &part {
                 needed.add(&task.resources.as_registered());
             }
-            let verdict = match part.iter().find_map(|task| self.vanishing(task)) {
-                Some(volume) => Err(format!("the data of an earlier volume {volume} is just being removed")),
+            let verdict = match part.iter().find_map(|task| self.volume_conflict(task)) {
+                Some(conflict) => Err(conflict),
                 None => free.subtract(&needed).map_err(|insufficient| {
                     format!(
                         "too little is free on the agent: {insufficient} (needed in all {needed}; the agent has {}, in use are {})",

@@ -27,13 +27,24 @@ impl Agent {
     }
 
     fn is_used(&self, volume: &VolumeId) -> bool {
-        let tasks = self.frameworks.all.values().flat_map(|framework| framework.tasks.values());
-        tasks.filter_map(|task| task.info.as_ref()).any(|info| volumes(info).any(|used| used == volume))
+        self.running().flat_map(|task| task.own_volumes().chain(task.borrowed_volumes())).any(|used| used == volume)
     }
 
-    /// The volume of a task whose data is just being removed: it would lose what it writes.
-    pub(crate) fn vanishing<'a>(&self, task: &'a TaskInfo) -> Option<&'a VolumeId> {
-        volumes(task).find(|volume| self.wiping.contains(*volume))
+    fn running(&self) -> impl Iterator<Item = &TaskInfo> {
+        let tasks = self.frameworks.all.values().flat_map(|framework| framework.tasks.values());
+        tasks.filter_map(|task| task.info.as_deref())
+    }
+
+    /// Why a new task cannot have one of its volumes now. None if it can have all of them.
+    pub(crate) fn volume_conflict(&self, task: &TaskInfo) -> Option<String> {
+        task.own_volumes().find_map(|volume| {
+            if self.wiping.contains(volume) {
+                return Some(format!("the data of an earlier volume {volume} is just being removed"));
+            }
+            // Masters of the first release offer a group's volume as soon as its owner has ended.
+            let borrower = self.running().find(|other| other.borrowed_volumes().any(|used| used == volume))?;
+            Some(format!("task {} still mounts volume {volume}; launch again when it has ended", borrower.id))
+        })
     }
 
     pub(crate) fn on_volume_wiped(&mut self, volume: VolumeId, gone: bool) {
@@ -44,8 +55,4 @@ impl Agent {
             self.timers.set(self.now.monotonic + RETRY, Timer::Wipe(volume));
         }
     }
-}
-
-fn volumes(task: &TaskInfo) -> impl Iterator<Item = &VolumeId> {
-    task.resources.iter().filter_map(|resource| resource.kind.volume.as_ref())
 }

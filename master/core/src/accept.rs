@@ -3,7 +3,7 @@
 
 use crate::{
     CallId, Master, accounts::Charges, agents::is_plain_disk, description::validate_task, minted::epoch_of,
-    roles::lineage, tasks::Task,
+    roles::lineage, tasks::Task, volumes::check_mounts,
 };
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkId, OfferId, Principal, Rejection, RejectionKind, Resource, Resources, Role,
@@ -189,12 +189,15 @@ impl Master {
                 return;
             }
         };
+        let volumes = launch.group.then(|| launch.tasks.iter().flat_map(|task| task.own_volumes()).cloned().collect());
         let mut accepted = Vec::new();
         for (index, task) in numbers.into_iter().zip(launch.tasks) {
             let at = format!("{at}.tasks[{index}]");
             let extra = if needs_executor { launch.executor.as_ref() } else { None };
             let readable = self.check_readable(&step.agent, &at, &task, launch.executor.is_some());
-            let result = readable.and_then(|()| self.plan_task(plan, id, &at, step, &task, extra));
+            let result = readable
+                .and_then(|()| check_mounts(&at, &task, volumes.as_ref()))
+                .and_then(|()| self.plan_task(plan, id, &at, step, &task, extra));
             if result.is_ok() {
                 needs_executor = false;
             }

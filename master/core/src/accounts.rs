@@ -1,19 +1,18 @@
 //! Who has what: the three books (agent, framework, role) are only written together, here.
 
-use crate::{Master, tasks::Task};
-use proto_types::{AgentId, FrameworkId, Offer, OfferId, Resources, Role, TaskKey, scheduling::Event};
+use crate::{Master, tasks::Task, volumes::borrowed_by};
+use proto_types::{AgentId, FrameworkId, Offer, OfferId, Resources, Role, TaskKey, VolumeId, scheduling::Event};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// What tasks of one agent use that are not in the books yet. An agent comes with many tasks and a launch has many: the
 /// books are written once for all of a framework and role.
 #[derive(Debug, Default)]
-pub(crate) struct Charges(Vec<Charge>);
+pub(crate) struct Charges(BTreeMap<(FrameworkId, Role), Charge>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Charge {
-    framework: FrameworkId,
-    role: Role,
     resources: Resources,
+    borrowed: Vec<VolumeId>,
     tasks: u32,
 }
 
@@ -23,14 +22,10 @@ impl Charges {
         if std::mem::replace(&mut task.charged, true) {
             return;
         }
-        let same = |charge: &&mut Charge| charge.framework == *framework && charge.role == task.role;
-        let Some(charge) = self.0.iter_mut().find(same) else {
-            let (framework, role, resources) = (framework.clone(), task.role.clone(), task.resources());
-            self.0.push(Charge { framework, role, resources, tasks: 1 });
-            return;
-        };
+        let charge = self.0.entry((framework.clone(), task.role.clone())).or_default();
         if let Some(info) = &task.info {
             charge.resources.add(&info.resources);
+            charge.borrowed.extend(info.borrowed_volumes().cloned());
         }
         charge.tasks += 1;
     }
@@ -63,12 +58,13 @@ impl Master {
 
     /// Writes what tasks of the agent use into the books.
     pub(crate) fn charge_tasks(&mut self, agent: &AgentId, charges: Charges) {
-        for Charge { framework, role, resources, tasks } in charges.0 {
+        for ((framework, role), Charge { resources, borrowed, tasks }) in charges.0 {
             if let Some(framework) = self.frameworks.change(&framework) {
                 framework.active_tasks += tasks;
             }
             if let Some(agent) = self.agents.change(agent) {
                 agent.active_tasks += tasks;
+                agent.borrowed.add(&borrowed);
             }
             self.charge(agent, &framework, &role, &resources);
         }
@@ -81,11 +77,13 @@ impl Master {
             return;
         }
         let (agent, role, resources) = (task.agent.clone(), task.role.clone(), task.resources());
+        let borrowed = borrowed_by(task.info.as_deref());
         if let Some(framework) = self.frameworks.change(&key.framework) {
             framework.active_tasks -= 1;
         }
         if let Some(agent) = self.agents.change(&agent) {
             agent.active_tasks -= 1;
+            agent.borrowed.remove(&borrowed);
         }
         self.discharge(&agent, &key.framework, &role, &resources);
     }

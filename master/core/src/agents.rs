@@ -5,6 +5,7 @@ use crate::{
     input::LinkId,
     strays::Stray,
     timers::TimerKey,
+    volumes::Borrowed,
 };
 use proto_types::{
     AgentId, AgentInfo, ExecutorId, FrameworkId, KillPolicy, OfferId, Principal, ReservationId, ReservationInfo,
@@ -79,6 +80,7 @@ pub(crate) struct Agent {
     pub(crate) strays: BTreeMap<TaskKey, Stray>,
     pub(crate) executors: BTreeMap<(FrameworkId, ExecutorId), HeldExecutor>,
     pub(crate) used: Resources,
+    pub(crate) borrowed: Borrowed,
     pub(crate) offered: Resources,
     pub(crate) free: Resources,
     pub(crate) offers: BTreeSet<OfferId>,
@@ -139,6 +141,7 @@ impl Agent {
             strays: BTreeMap::new(),
             executors: BTreeMap::new(),
             used: Resources::default(),
+            borrowed: Borrowed::default(),
             offered: Resources::default(),
             free: Resources::default(),
             offers: BTreeSet::new(),
@@ -180,7 +183,7 @@ impl Agent {
 
     /// What neither its tasks nor its executors use.
     pub(crate) fn unused(&self) -> Resources {
-        unused(&self.total, &self.used)
+        unused(&self.total, &self.used).minus(&self.borrowed.among(&self.total))
     }
 
     /// Resources of the agent that may be offered now.

@@ -1,6 +1,11 @@
 //! The invariants of a master's state, as named functions. Simulations run them all the time, operators on demand.
 
-use crate::{Master, agents::Agent, effect::AgentStanding};
+use crate::{
+    Master,
+    agents::Agent,
+    effect::AgentStanding,
+    volumes::{Borrowed, borrowed_by},
+};
 use proto_types::{AgentId, Resources, agent::Duty, resources::Quantities, status::MASTER_SEQUENCES};
 use std::collections::BTreeSet;
 
@@ -16,7 +21,8 @@ pub struct Violation {
 type Check = fn(&Master, &mut Vec<String>);
 
 /// All invariants by name.
-const CHECKS: [(&str, Check); 15] = [
+const CHECKS: [(&str, Check); 16] = [
+    ("borrowed_volumes_are_counted", borrowed_volumes_are_counted),
     ("agents_use_what_their_tasks_and_executors_use", agents_use_what_their_tasks_and_executors_use),
     ("agents_offer_what_their_offers_hold", agents_offer_what_their_offers_hold),
     ("no_resource_is_promised_twice", no_resource_is_promised_twice),
@@ -54,6 +60,18 @@ fn agents_use_what_their_tasks_and_executors_use(master: &Master, details: &mut 
         let used = used_on(master, agent);
         if used != agent.used {
             details.push(format!("agent {id}: the book says {}, tasks and executors use {used}", agent.used));
+        }
+    }
+}
+
+fn borrowed_volumes_are_counted(master: &Master, details: &mut Vec<String>) {
+    for (id, agent) in master.agents.iter() {
+        let mut borrowed = Borrowed::default();
+        let tasks = agent.tasks.iter().filter_map(|key| master.frameworks.task(key)).filter(|task| task.charged);
+        tasks.for_each(|task| borrowed.add(&borrowed_by(task.info.as_deref())));
+        agent.strays.values().for_each(|stray| borrowed.add(&stray.borrowed));
+        if borrowed != agent.borrowed {
+            details.push(format!("agent {id}: the book says {:?}, tasks have {borrowed:?}", agent.borrowed));
         }
     }
 }

@@ -4,7 +4,6 @@ use crate::{Master, accept::reject};
 use proto_types::{
     AgentId, Rejection, RejectionKind, TaskInfo,
     container::{Container, Network},
-    task::DirectorySource,
 };
 
 /// Finds mistakes in a task's description that the types do not exclude.
@@ -22,13 +21,6 @@ pub(crate) fn validate_task(at: &str, task: &TaskInfo) -> Result<(), Rejection> 
     if task.max_completion_time.is_some_and(|time| time.is_zero()) {
         let message = "must be at least 1: the task would be killed at once; leave it out for no limit".to_owned();
         return invalid("max_completion_time_ms", message);
-    }
-    for (index, directory) in task.command.directories.iter().enumerate() {
-        let DirectorySource::Volume(id) = &directory.source else { continue };
-        if !task.resources.iter().any(|resource| resource.kind.volume.as_ref() == Some(id)) {
-            let message = format!("volume {id} is not among the task's resources");
-            return invalid(&format!("command.directories[{index}].volume_id"), message);
-        }
     }
     let Some(Container::Docker(docker)) = &task.container else { return Ok(()) };
     if docker.port_mappings.is_empty() {

@@ -60,6 +60,7 @@ mod tasks;
 mod tests;
 mod timers;
 mod updates;
+mod volumes;
 
 pub use allocator::RoundReport;
 pub use check::Violation;

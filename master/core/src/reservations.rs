@@ -136,7 +136,9 @@ impl Master {
         total: &Resources,
         framework: Option<&FrameworkId>,
     ) -> Result<BTreeSet<OfferId>, Refusal> {
-        let newly_missing = agent.used.minus(total).minus(&agent.used.minus(&agent.total));
+        let mut used = agent.used.clone();
+        used.add(&agent.borrowed.among(&agent.total).minus(&agent.used));
+        let newly_missing = used.minus(total).minus(&used.minus(&agent.total));
         if !newly_missing.is_empty() {
             let message = format!("tasks on agent {id} use {newly_missing}; end them first");
             return Err(Refusal::Conflict(message));

@@ -1,9 +1,9 @@
 //! Tasks that run for nobody: of dead frameworks, or over for all but the agent that holds them. Until they end they use
 //! what they have, their volumes too, and nobody else is offered it.
 
-use crate::Master;
+use crate::{Master, volumes::borrowed_by};
 use proto_types::{
-    AgentId, KillPolicy, Resources, Role, TaskKey,
+    AgentId, FrameworkId, KillPolicy, Resources, Role, TaskKey, VolumeId,
     link::{HeldTask, ToAgent},
 };
 
@@ -12,6 +12,7 @@ use proto_types::{
 pub(crate) struct Stray {
     pub(crate) role: Role,
     pub(crate) resources: Resources,
+    pub(crate) borrowed: Vec<VolumeId>,
 }
 
 impl Master {
@@ -37,22 +38,33 @@ impl Master {
             return;
         }
         let resources = held.info.as_ref().map(|info| info.resources.clone()).unwrap_or_default();
-        agent.strays.insert(held.key.clone(), Stray { role: held.role.clone(), resources: resources.clone() });
+        let borrowed = borrowed_by(held.info.as_deref());
+        agent.borrowed.add(&borrowed);
+        agent
+            .strays
+            .insert(held.key.clone(), Stray { role: held.role.clone(), resources: resources.clone(), borrowed });
         self.charge(id, &held.key.framework, &held.role, &resources);
     }
 
     /// The task is over, if it was one that ran for nobody.
     pub(crate) fn release_stray(&mut self, id: &AgentId, key: &TaskKey) {
         if let Some(stray) = self.agents.change(id).and_then(|agent| agent.strays.remove(key)) {
-            self.discharge(id, &key.framework, &stray.role, &stray.resources);
+            self.discharge_stray(id, &key.framework, &stray);
         }
+    }
+
+    fn discharge_stray(&mut self, id: &AgentId, framework: &FrameworkId, stray: &Stray) {
+        if let Some(agent) = self.agents.change(id) {
+            agent.borrowed.remove(&stray.borrowed);
+        }
+        self.discharge(id, framework, &stray.role, &stray.resources);
     }
 
     /// Nobody knows any more what runs for nobody on the agent.
     pub(crate) fn release_strays(&mut self, id: &AgentId) {
         let strays = self.agents.change(id).map(|agent| std::mem::take(&mut agent.strays));
         for (key, stray) in strays.into_iter().flatten() {
-            self.discharge(id, &key.framework, &stray.role, &stray.resources);
+            self.discharge_stray(id, &key.framework, &stray);
         }
     }
 }

@@ -162,6 +162,22 @@ pub struct TaskInfo {
     pub discovery: Option<Discovery>,
 }
 
+impl TaskInfo {
+    /// The persistent volumes among the task's resources.
+    pub fn own_volumes(&self) -> impl Iterator<Item = &VolumeId> {
+        self.resources.iter().filter_map(|resource| resource.kind.volume.as_ref())
+    }
+
+    /// The persistent volumes that the task mounts although they are among the resources of another task of its group.
+    pub fn borrowed_volumes(&self) -> impl Iterator<Item = &VolumeId> {
+        let mounted = self.command.directories.iter().filter_map(|directory| match &directory.source {
+            DirectorySource::Volume(id) => Some(id),
+            DirectorySource::Host(_) | DirectorySource::Shared(_) => None,
+        });
+        mounted.filter(|id| self.own_volumes().all(|own| own != *id))
+    }
+}
+
 /// What a task, a health check or a custom executor runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Command {
@@ -205,7 +221,7 @@ pub enum DirectorySource {
     Host(String),
     /// Made for the tasks of the framework that name it; it goes with the last of their sandboxes.
     Shared(DirectoryId),
-    /// A persistent volume among the task's resources.
+    /// A persistent volume among the resources of the task, or of another task of its group.
     Volume(VolumeId),
 }
 

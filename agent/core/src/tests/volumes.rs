@@ -4,6 +4,7 @@ use proto_types::{
     Resource, ResourceName, Resources, Scalar, TaskInfo, TaskState, VolumeId,
     link::ToAgent,
     resources::{Kind, Reservation, Value},
+    task::{Directory, DirectorySource},
 };
 use std::sync::Arc;
 
@@ -55,4 +56,23 @@ fn the_data_of_a_volume_is_removed_once_and_not_while_it_is_used() {
     world.report(connection, 1, status("a", TaskState::Finished));
     world.wait(10);
     assert!(world.done().contains(&"machine: wipe v".to_owned()), "once nobody uses it");
+}
+
+#[test]
+fn a_borrowed_volume_is_neither_reused_nor_removed_after_its_owner_has_ended() {
+    let mut world = World::new();
+    let mut borrower = TaskInfo::clone(&task("b", "cpus:1"));
+    let source = DirectorySource::Volume(volume("v"));
+    borrower.command.directories.push(Directory { source, path: "data".to_owned(), read_only: false });
+    world.launch(&[resident("a"), Arc::new(borrower)]);
+    let connection = world.attach("built-in", &[], vec![]);
+    world.report(connection, 1, status("a", TaskState::Finished));
+    world.done();
+    world.launch(&[resident("next")]);
+    assert!(world.done().iter().any(|line| line.contains("next#1 DROPPED")));
+    world.master(ToAgent::WipeVolumes(vec![volume("v")]));
+    assert!(world.done().is_empty());
+    world.report(connection, 2, status("b", TaskState::Finished));
+    world.wait(10);
+    assert!(world.done().contains(&"machine: wipe v".to_owned()));
 }

@@ -1,11 +1,11 @@
 use super::world::{AgentHandle, Scheduler, World, launch, role, task};
 use crate::{OperatorCall, OperatorReply, RoleChange};
 use proto_types::{
-    ReservationInfo, Resource, ResourceName, Resources, Scalar, TaskInfo, TaskState,
-    link::{FromAgent, ToAgent},
+    ReservationInfo, Resource, ResourceName, Resources, Scalar, TaskInfo, TaskKey, TaskState,
+    link::{FromAgent, HeldTask, ToAgent},
     resources::{Limits, Value},
     scheduling::{Call, Refusal, Reply, Subject},
-    task::{Command, Directory, DirectorySource},
+    task::{Command, Directory, DirectorySource, Launch},
 };
 use std::{sync::Arc, time::Duration};
 
@@ -273,4 +273,72 @@ fn tasks_on_forgotten_reservations_use_what_is_for_everybody() {
     let other = world.scheduler("g", &["b"]);
     world.allocate();
     assert_eq!(world.offered(&other), ["cpus:1"]);
+}
+
+/// A task that has the volume `v` among its resources and mounts it.
+fn owner(id: &str) -> Arc<TaskInfo> {
+    let resources = reservation("r", "a", "", &[("v", 100)]).makes();
+    Arc::new(TaskInfo { resources, ..TaskInfo::clone(&with_volume(id, "cpus:1", "v")) })
+}
+
+/// Launches a group that shares a volume and ends the owner. Returns the task that still mounts the volume.
+fn outlive_the_owner(world: &mut World) -> (Scheduler, AgentHandle, TaskKey) {
+    let scheduler = world.scheduler("f", &["a"]);
+    let agent = world.agent("cpus:4;disk:1000");
+    reserve(world, &agent, reservation("r", "a", "", &[("v", 100)])).unwrap();
+    world.allocate();
+    let group = Launch { group: true, ..launch(&[with_volume("borrower", "cpus:1", "v"), owner("owner")]) };
+    let verdicts = world.accept(&scheduler, &world.offers(&scheduler), vec![group]);
+    assert!(verdicts.iter().all(|verdict| verdict.result.is_ok()), "{verdicts:?}");
+    let [borrower, owner] =
+        [0, 1].map(|at| TaskKey { framework: scheduler.id.clone(), task: verdicts[at].task.clone() });
+    world.update(&agent, &owner, TaskState::Finished, 1);
+    world.acknowledge(&scheduler, "owner", 1);
+    (scheduler, agent, borrower)
+}
+
+fn assert_in_use_until_the_end(world: &mut World, scheduler: &Scheduler, agent: &AgentHandle, borrower: &TaskKey) {
+    world.allocate();
+    assert_eq!(world.offered(scheduler), ["cpus:3;disk:900"]);
+    assert!(why(unreserve(world, agent, "r")).contains("use disk(a, r)[v]:100; end them first"));
+    let verdicts = world.accept(scheduler, &world.offers(scheduler), vec![launch(&[owner("next")])]);
+    assert!(verdicts[0].result.is_err());
+    world.update(agent, borrower, TaskState::Finished, 2);
+    world.allocate();
+    assert_eq!(world.offered(scheduler), ["cpus:4;disk:900;disk(a, r)[v]:100"]);
+    unreserve(world, agent, "r").unwrap();
+}
+
+#[test]
+fn a_volume_of_a_group_is_in_use_until_the_last_task_that_mounts_it_ends() {
+    let mut world = World::new();
+    let (scheduler, agent, borrower) = outlive_the_owner(&mut world);
+    assert_in_use_until_the_end(&mut world, &scheduler, &agent, &borrower);
+}
+
+#[test]
+fn a_volume_of_a_group_stays_in_use_after_a_failover() {
+    for torn_down in [false, true] {
+        let mut world = World::new();
+        let (scheduler, agent, borrower) = outlive_the_owner(&mut world);
+        if torn_down {
+            world.call(&scheduler, Call::Teardown).unwrap();
+        }
+        world.fail_over();
+        let info = Some(with_volume("borrower", "cpus:1", "v"));
+        let held = HeldTask { info, ..world.held(&borrower, "cpus:1", TaskState::Running, &[]) };
+        let agent = world.register(Some(&agent.id), "cpus:4;disk:1000", vec![held]);
+        let other = world.scheduler("g", &["a"]);
+        assert_in_use_until_the_end(&mut world, &other, &agent, &borrower);
+    }
+}
+
+#[test]
+fn a_group_cannot_mount_the_volume_of_another_group() {
+    let mut world = World::new();
+    let (scheduler, ..) = outlive_the_owner(&mut world);
+    world.allocate();
+    let group = Launch { group: true, ..launch(&[with_volume("stranger", "cpus:1", "v")]) };
+    let verdicts = world.accept(&scheduler, &world.offers(&scheduler), vec![group]);
+    assert!(verdicts[0].result.as_ref().unwrap_err().message.starts_with("no task of the group has volume v"));
 }
