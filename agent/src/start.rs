@@ -5,7 +5,7 @@ use crate::{
     detect, disk_watch,
     driver::{Clock, Event},
     executors::{
-        Escape,
+        Escape, Scope,
         machine::{Launcher, Machine},
         server,
         socket::Socket,
@@ -125,6 +125,7 @@ pub struct Running {
     grace: Duration,
     gone: Gone,
     _socket: Socket,
+    _scope: Option<Scope>,
     directory: WorkDirectory,
 }
 
@@ -152,6 +153,7 @@ pub async fn start(options: Options) -> Result<Running, AgentError> {
     let directory = WorkDirectory::take(&options.dir)?;
     let layout = directory.layout().clone();
     let (listener, address) = kit::listen::tcp(options.listen, options.insecure).await?;
+    let scope = Scope::hold().await;
     let isolation = Isolation::detect(options.isolation.into()).map_err(AgentError::Isolation)?;
     let config = config(&options, &isolation, address, layout.root())?;
     info!(
@@ -210,6 +212,7 @@ pub async fn start(options: Options) -> Result<Running, AgentError> {
         grace: options.kill_grace,
         gone,
         _socket: socket,
+        _scope: scope,
         directory,
     })
 }

@@ -7,11 +7,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
+/// The mount point of cgroups.
+pub const CGROUPS: &str = "/sys/fs/cgroup";
+
+/// The unit that systemd delegates to agents that run as root.
+pub const SCOPE: &str = "proffer-tasks.scope";
+
+/// The slice of that unit.
+pub const SLICE: &str = "system.slice";
+
 /// The directory below each root in which Proffer's cgroups lie.
 const HOME: &str = "proffer";
 
 /// The cgroup beside it for the processes that were in the one above.
-const OTHERS: &str = "proffer-others";
+pub const OTHERS: &str = "proffer-others";
 
 /// Tries to move all processes out of a cgroup, in which they may start others meanwhile.
 const MOVES_MAX: usize = 16;
@@ -54,13 +63,13 @@ impl Hierarchy {
         Ok(found)
     }
 
-    /// The home as far up as this process may make it. Root has it at the top, where no supervisor ends it. Other users have
-    /// it in what was delegated to them: with systemd, the unit of their session, or that of the agent if it says `Delegate=yes`.
+    /// The home in systemd's scope for tasks, or else as far up as this process may make it, where no supervisor ends it. For
+    /// other users than root, that is the unit of their session, or that of the agent if it says `Delegate=yes`.
     fn find_unified(root: &Path, own: &Path) -> Result<Self, String> {
         let mut denied = None;
         let places: Vec<&Path> = own.ancestors().collect();
-        for place in places.into_iter().rev() {
-            let found = Self::V2 { root: root.join(place).join(HOME) };
+        for place in scope_in(root).into_iter().chain(places.into_iter().rev().map(|place| root.join(place))) {
+            let found = Self::V2 { root: place.join(HOME) };
             match found.prepare() {
                 Ok(()) => return Ok(found),
                 Err(error) => denied = denied.or(Some(error)),
@@ -83,6 +92,14 @@ impl Hierarchy {
             return opened.inspect_err(|_| drop(fs::remove_dir(root)));
         }
         Ok(())
+    }
+
+    /// The name under which an earlier launcher's directory is found. It is an absolute path if that launcher started before
+    /// systemd's scope existed.
+    pub(crate) fn earlier(&self, name: &str) -> PathBuf {
+        let Self::V2 { root } = self else { return name.into() };
+        let mut above = root.ancestors().skip(2).map(|place| place.join(HOME).join(name));
+        above.find(|home| home.is_dir()).unwrap_or_else(|| name.into())
     }
 
     /// The trees in which each cgroup has a directory.
@@ -156,6 +173,12 @@ impl Hierarchy {
             Self::V2 { root } => root.join(name).join("memory.events"),
         }
     }
+}
+
+/// The directory of systemd's scope for tasks in the tree at `root`, if the scope exists.
+#[must_use]
+pub fn scope_in(root: &Path) -> Option<PathBuf> {
+    Some(root.join(SLICE).join(SCOPE)).filter(|scope| scope.is_dir())
 }
 
 /// Lets the children of the cgroup above the home have the controllers. The kernel refuses that while the cgroup itself has
@@ -238,6 +261,19 @@ mod tests {
         let own = Path::new("user.slice/user@1000.service/agent.service");
         assert_eq!(Hierarchy::find_unified(directory.path(), own), Ok(Hierarchy::V2 { root: user.join(HOME) }));
         assert_eq!(fs::read_to_string(user.join("cgroup.subtree_control")).unwrap(), "+cpu +memory +pids");
+    }
+
+    #[test]
+    fn the_scope_of_systemd_is_preferred_and_groups_from_before_are_found() {
+        let directory = tempfile::tempdir().unwrap();
+        let (scope, before) = (directory.path().join(SLICE).join(SCOPE), directory.path().join("proffer/launcher-1"));
+        fs::create_dir_all(&scope).unwrap();
+        fs::create_dir_all(&before).unwrap();
+        let hierarchy = Hierarchy::find_unified(directory.path(), Path::new("system.slice/agent.service")).unwrap();
+        assert_eq!(hierarchy, Hierarchy::V2 { root: scope.join(HOME) });
+        assert!(!directory.path().join("cgroup.subtree_control").exists(), "the top belongs to systemd");
+        assert_eq!(hierarchy.earlier("launcher-1"), before);
+        assert_eq!(hierarchy.earlier("launcher-2"), Path::new("launcher-2"));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What keeps tasks apart on this machine.
 
-pub use crate::cgroup::Hierarchy;
+pub use crate::cgroup::{CGROUPS, Hierarchy, OTHERS, SCOPE, SLICE, scope_in};
 use std::{fmt, path::Path, str::FromStr};
 
 /// The environment variable by which an agent tells its executors what to use.
@@ -67,7 +67,7 @@ impl Isolation {
     /// # Errors
     /// If cgroups were asked for and cannot be used.
     pub fn detect(choice: Choice) -> Result<Self, Error> {
-        let root = Path::new("/sys/fs/cgroup");
+        let root = Path::new(CGROUPS);
         match (choice, choice == Choice::Posix) {
             (_, true) => Ok(Self::Posix),
             (_, false) => match Hierarchy::find(root) {

@@ -6,7 +6,7 @@
 //! Supervisors find processes by the unified hierarchy or by one that only has a name, such as `name=systemd`. Those with
 //! controllers are left alone, because the limits of the agent's service stay in force there.
 
-use agent_executor::trees::Tree;
+use agent_executor::{isolation::scope_in, trees::Tree};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
@@ -107,14 +107,15 @@ impl Escape {
     }
 }
 
-/// Makes the place for executors as far up in a tree as the agent may, and outside of its own group.
+/// Makes the place for executors outside of the agent's group: in systemd's scope for tasks, or as far up as the agent may.
 fn make_home(mount: &Path, own: &Path) -> io::Result<PathBuf> {
     let mut above: Vec<&Path> = own.ancestors().skip(1).collect();
     if above.is_empty() {
         above.push(Path::new(""));
     }
     let mut denied = io::Error::from(io::ErrorKind::NotFound);
-    for home in above.into_iter().rev().map(|place| mount.join(place).join(HOME)) {
+    let places = scope_in(mount).into_iter().chain(above.into_iter().rev().map(|place| mount.join(place)));
+    for home in places.map(|place| place.join(HOME)) {
         match fs::create_dir_all(&home).and_then(|()| open_door(&home)) {
             Ok(_) => return Ok(home),
             Err(error) => denied = error,

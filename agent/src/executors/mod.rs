@@ -6,7 +6,9 @@ mod escape;
 pub(crate) mod machine;
 pub(crate) mod process;
 mod sandbox;
+mod scope;
 pub(crate) mod server;
 pub(crate) mod socket;
 
 pub(crate) use escape::Escape;
+pub(crate) use scope::Scope;

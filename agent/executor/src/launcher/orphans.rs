@@ -39,7 +39,8 @@ struct Orphan {
 impl Orphans {
     /// Takes over what an earlier launcher left, and ends what of it belongs to no task that is known to run.
     pub(super) fn take_over(earlier: &Contents, hierarchy: Option<Hierarchy>) -> Self {
-        let homes = earlier.cgroups().into_iter().map(PathBuf::from).collect();
+        let find = |name: &str| hierarchy.as_ref().map_or_else(|| name.into(), |hierarchy| hierarchy.earlier(name));
+        let homes = earlier.cgroups().iter().map(|name| find(name)).collect();
         let mut orphans = Self { tasks: BTreeMap::new(), hierarchy, homes };
         orphans.remove_cgroups();
         for (task, recorded) in &earlier.tasks {

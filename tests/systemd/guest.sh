@@ -1,0 +1,45 @@
+#!/bin/sh
+# The checks of run.sh, inside the virtual machine.
+set -eu
+trap '[ $? = 0 ] || tail -n 20 /tmp/*.log' EXIT
+scope=/sys/fs/cgroup/system.slice/proffer-tasks.scope
+
+service() {
+    name=$1
+    shift
+    systemd-run --quiet --unit "$name" -p DefaultDependencies=no -p "StandardOutput=append:/tmp/$name.log" /bin/proffer "$@"
+}
+
+# check TITLE COMMAND...: waits until the command succeeds.
+check() {
+    title=$1
+    shift
+    for _ in $(seq 90); do
+        if "$@" >/dev/null 2>&1; then echo "ok: $title" && return; fi
+        sleep 1
+    done
+    echo "FAILED: $title" && exit 1
+}
+
+ip link set lo up
+service master master --dir /tmp/master
+service agent agent --dir /tmp/agent --hostname localhost --isolation cgroups --resources 'cpus:2;mem:1024;disk:100'
+check "systemd delegates a scope" sh -c 'systemctl show proffer-tasks.scope | grep -x Delegate=yes'
+
+service sleeper run --name sleeper --cpus 0.1 --mem 64 -- sleep 9999
+check "a task starts" pgrep -f '^sleep 9999'
+task=$(pgrep -f '^sleep 9999')
+group=/sys/fs/cgroup$(cut -d : -f 3 "/proc/$task/cgroup")
+check "the task is in the scope" test "${group#"$scope"/}" != "$group"
+check "nothing is at the top of the tree" test ! -e /sys/fs/cgroup/proffer -a ! -e /sys/fs/cgroup/proffer-executors
+
+systemctl daemon-reload
+systemctl restart agent
+check "a task that needs too much memory fails" sh -c 'proffer run --mem 32 -- dd if=/dev/zero of=/dev/null bs=200M count=1 2>&1 | grep "32 MiB"'
+check "the first task outlives all of this" kill -0 "$task"
+check "its memory limit holds" grep -x 67108864 "$group/memory.max"
+check "its cpu share holds" grep -x 10 "$group/cpu.weight"
+
+systemctl stop agent proffer-tasks.scope
+check "stopping the scope ends the task" test ! -e "/proc/$task" -a ! -e "$scope"
+echo "all checks passed"
