@@ -44,7 +44,7 @@ pub(super) async fn run(Options { batch, master, output, rank, job }: Options) -
 fn mistaken(detail: &JobDetail, job: &Target) -> Option<String> {
     let (elements, id) = (job.elements.as_ref()?, job.job);
     match &detail.spec.array {
-        Some(array) if elements.indices().into_iter().any(|index| array.has(index)) => None,
+        Some(array) if elements.indices().any(|index| array.has(index)) => None,
         Some(array) => Some(format!("job {id} has no part {elements}; its array is {array}")),
         None if detail.spec.tasks() > 1 => {
             Some(format!("job {id} is not an array; --rank {elements} chooses one of its tasks"))
@@ -55,8 +55,7 @@ fn mistaken(detail: &JobDetail, job: &Target) -> Option<String> {
 
 /// The one run that is meant.
 fn find<'a>(detail: &'a JobDetail, job: &Target) -> Result<&'a ShownRun> {
-    let chosen = job.elements.as_ref().map(batch_core::spec::Array::indices);
-    let is_meant = |run: &&ShownRun| chosen.as_ref().is_none_or(|chosen| chosen.contains(&run.index));
+    let is_meant = |run: &&ShownRun| job.elements.as_ref().is_none_or(|chosen| chosen.has(run.index));
     let mut runs = detail.runs.iter().filter(is_meant).filter(|run| !run.tasks.is_empty());
     match (runs.next(), runs.next()) {
         (Some(run), None) => Ok(run),

@@ -34,8 +34,7 @@ pub(super) async fn run(Options { batch, json, job }: Options) -> Result<ExitCod
     let job = find_job(&client, &job).await?;
     let mut detail: JobDetail = client.get(&[&job.job.to_string()], &[]).await?;
     if let Some(elements) = &job.elements {
-        let chosen = elements.indices();
-        detail.runs.retain(|run| chosen.contains(&run.index));
+        detail.runs.retain(|run| elements.has(run.index));
     }
     if json {
         Output::new(true).value(&serde_json::to_value(&detail)?)?;

@@ -1,18 +1,13 @@
 //! The state, and what goes on when something happens.
 
 use crate::{
-    Body, ElementId, Input, Job, JobId, attempts::Attempt, dependents::Dependents, nodes::Nodes, queue::Queue,
-    reservation::Release, shares::Shares,
+    Body, ElementId, Input, Job, JobId, attempts::Attempt, nodes::Nodes, queue::Queue, releases::Releases,
+    shares::Shares, waiting::Waiting,
 };
 use durable_core::{Effect, Machine, Outbox};
 use imbl::OrdMap;
 use proto_types::{AgentId, AgentInfo, FrameworkId, Now, Offer, time::Monotonic};
-use std::{
-    collections::{BTreeMap, VecDeque},
-    fmt,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 /// How often it is looked whether jobs can be forgotten.
 const FORGET_EVERY: Duration = Duration::from_secs(60);
@@ -22,9 +17,6 @@ const HELD_LOOK: Duration = Duration::from_secs(1);
 
 /// So many commands between two ticks may be served from offers that are held.
 const COMMANDS_PROMPT: u32 = 5;
-
-/// What is free is offered within this time, unless somebody else has it.
-const OFFERED_WITHIN: Duration = Duration::from_secs(5);
 
 /// What can be set.
 #[derive(Clone)]
@@ -56,8 +48,8 @@ struct Pace {
 pub struct View {
     /// The jobs.
     pub jobs: OrdMap<JobId, Arc<Job>>,
-    /// When those that wait for resources may begin by what is known, in milliseconds since 1970; none: nobody knows.
-    pub expected: OrdMap<JobId, Option<u64>>,
+    /// The job that has the reservation, and its latest start by the time limits of others, in milliseconds since 1970.
+    pub expected: Option<(JobId, u64)>,
     /// The framework's id.
     pub framework: Option<FrameworkId>,
     /// Whether the subscription stands.
@@ -74,14 +66,13 @@ pub struct Batch {
     pub(crate) last: JobId,
     pub(crate) queue: Queue,
     pub(crate) shares: Shares,
-    pub(crate) dependents: Dependents,
+    pub(crate) waiting: Waiting,
     /// What is launched or runs.
     pub(crate) attempts: BTreeMap<ElementId, Attempt>,
     pub(crate) nodes: Nodes,
     /// The agents that run something, and others that were offered lately.
     pub(crate) known: BTreeMap<AgentId, Arc<AgentInfo>>,
-    /// What tasks had that ended a moment ago, and when: their agents have not offered it yet.
-    pub(crate) freed: VecDeque<(Monotonic, Release)>,
+    pub(crate) releases: Releases,
     pub(crate) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
     pub(crate) now: Now,
@@ -110,6 +101,13 @@ impl Default for Config {
 impl fmt::Debug for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Config").field("lost_after", &self.lost_after).field("keep", &self.keep).finish_non_exhaustive()
+    }
+}
+
+impl View {
+    /// A job for changing. Readers keep the copy that they have.
+    pub(crate) fn job_mut(&mut self, id: JobId) -> Option<&mut Job> {
+        self.jobs.get_mut(&id).map(Arc::make_mut)
     }
 }
 
@@ -185,11 +183,11 @@ impl Batch {
             last: JobId(0),
             queue: Queue::default(),
             shares: Shares::default(),
-            dependents: Dependents::default(),
+            waiting: Waiting::default(),
             attempts: BTreeMap::new(),
             nodes: Nodes::default(),
             known: BTreeMap::new(),
-            freed: VecDeque::new(),
+            releases: Releases::default(),
             outbox: Outbox::default(),
             now,
             asking: None,
@@ -205,13 +203,13 @@ impl Batch {
         for offer in offers {
             // Together with a new agent there may be room for what did not fit on the others.
             self.has_news |= self.known.insert(offer.agent.clone(), Arc::clone(&offer.agent_info)).is_none();
-            self.freed.retain(|(_, release)| release.agent != offer.agent);
+            self.releases.offered(&offer.agent);
             self.nodes.add(offer, self.now.monotonic);
         }
     }
 
     fn on_tick(&mut self) {
-        while self.freed.pop_front_if(|(since, _)| self.now.monotonic >= *since + OFFERED_WITHIN).is_some() {}
+        self.releases.expire(self.now.monotonic);
         for element in self.queue.due(self.now.wall.0) {
             self.come_due(element);
         }

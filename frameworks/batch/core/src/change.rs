@@ -19,23 +19,21 @@ impl Batch {
         let Some(job) = self.view.jobs.get_mut(&id) else { return };
         change(Arc::make_mut(job));
         self.outbox.put(&Key::Job(id), crate::stored::job(job));
-        self.dependents.touch(id);
+        self.waiting.touch(id);
     }
 
     /// An element is this from now on.
     pub(crate) fn put_element(&mut self, id: ElementId, element: Element) {
         self.outbox.put(&Key::Element(id), crate::stored::element(&element));
-        match element.phase {
-            Phase::Over => self.dependents.end(id),
-            Phase::Waiting { .. } | Phase::Active { .. } => self.dependents.touch(id.job),
-        }
+        self.waiting.touch_element(id);
         self.show_element(id, element);
     }
 
     /// The same without storing it: what it says of its tasks' state is heard again.
     pub(crate) fn show_element(&mut self, id: ElementId, element: Element) {
-        if let Some(job) = self.view.jobs.get_mut(&id.job) {
-            Arc::make_mut(job).put(id.index, element);
+        if let Some(job) = self.view.job_mut(id.job) {
+            self.releases.replace(id, &job.spec, job.elements.get(&id.index).map(Arc::as_ref), &element);
+            job.put(id.index, element);
         }
     }
 
@@ -50,7 +48,7 @@ impl Batch {
         } else {
             job.ready.remove(&id.index);
         }
-        self.dependents.touch(id.job);
+        self.waiting.touch(id.job);
     }
 
     /// An element that does not run is over.

@@ -2,9 +2,9 @@
 
 use crate::{
     Answer, Batch, Cancelled, Command, ElementId, Ending, Job, JobId, Phase, Refused, Spec,
-    spec::{Array, Condition, Dependency, InvalidSpec},
+    spec::{Array, InvalidSpec},
 };
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 /// The longest name of a user, in bytes.
 const USER_BYTES_MAX: usize = 128;
@@ -34,7 +34,7 @@ impl Batch {
         }
     }
 
-    fn submit(&mut self, user: String, mut spec: Spec) -> Result<Answer, Refused> {
+    fn submit(&mut self, user: String, spec: Spec) -> Result<Answer, Refused> {
         spec.check()?;
         if user.is_empty() || user.len() > USER_BYTES_MAX || user.contains(['/', '\0']) {
             return Err(invalid("user", "must have 1 to 128 bytes, and no slash"));
@@ -42,15 +42,7 @@ impl Batch {
         if let Some(unknown) = spec.dependency.jobs.iter().find(|one| self.job(one.job).is_none()) {
             return Err(invalid("dependency", format!("there is no job {}", unknown.job)));
         }
-        if spec.dependency.singleton {
-            let earlier = self
-                .view
-                .jobs
-                .values()
-                .filter(|job| job.user == user && job.spec.title() == spec.title() && !job.is_over());
-            let earlier: Vec<JobId> = earlier.map(|job| job.id).collect();
-            spec.dependency.jobs.extend(earlier.into_iter().map(|job| Dependency { condition: Condition::Over, job }));
-        }
+        crate::tasks::check_size(&user, &spec)?;
         if spec.schedule.as_ref().is_some_and(|schedule| schedule.next(self.now.wall.0).is_none()) {
             return Err(invalid("schedule", "all its times have passed"));
         }
@@ -100,17 +92,13 @@ impl Batch {
     }
 
     /// The indices that a job has of those that are named.
-    fn chosen(&self, job: &Job, elements: &Array) -> Result<BTreeSet<u32>, Refused> {
+    fn chosen(&self, job: &Job, elements: &Array) -> Result<Vec<u32>, Refused> {
         let Some(array) = &job.spec.array else {
             return Err(Refused::Conflict(format!("job {} has no array, so name it without an index", job.id)));
         };
-        let (all, mut chosen) = (array.indices(), elements.indices());
-        match chosen.iter().find(|index| !all.contains(index)) {
+        match elements.indices().find(|index| !array.has(*index)) {
             Some(other) => Err(Refused::Conflict(format!("job {} has the indices {array}, not {other}", job.id))),
-            None => {
-                chosen.retain(|index| all.contains(index));
-                Ok(chosen)
-            }
+            None => Ok(elements.indices().collect()),
         }
     }
 

@@ -2,7 +2,6 @@
 
 use crate::{
     Job, JobId, Outcome, View,
-    dependents::Standing,
     spec::{Condition, Dependency},
 };
 use proto_types::Now;
@@ -24,7 +23,7 @@ impl View {
             let wait = span(next.saturating_sub(now.wall.0));
             return Some(format!("it runs again in {wait}{}{last}", at.unwrap_or_default()));
         }
-        if let Some((dependency, Standing::Open | Standing::Never)) = self.obstacle(job) {
+        if let Some((_, dependency)) = job.obstacle() {
             return Some(self.describe(dependency));
         }
         if let Some(begin) = job.spec.begin_ms.filter(|begin| *begin > now.wall.0) {
@@ -40,14 +39,11 @@ impl View {
         if !self.subscribed {
             return Some("no master leads, or it cannot be reached".to_owned());
         }
-        match self.expected.get(&id) {
-            None => {
-                Some("it is about to be begun, or its counterparts in another array have to succeed first".to_owned())
-            }
-            Some(Some(at)) if *at > now.wall.0 => {
+        match self.expected {
+            Some((first, at)) if first == id && at > now.wall.0 => {
                 Some(format!("{}; by time limits it begins in {} at the latest", needs(job), span(at - now.wall.0)))
             }
-            Some(_) => Some(needs(job)),
+            _ => Some(needs(job)),
         }
     }
 
@@ -91,7 +87,9 @@ fn retried(job: &Job, now: Now) -> String {
         crate::Phase::Waiting { not_before_ms } => Some((not_before_ms, element)),
         _ => None,
     });
-    let Some((at, element)) = waiting.min_by_key(|(at, _)| *at) else { return "it is about to be begun".to_owned() };
+    let Some((at, element)) = waiting.min_by_key(|(at, _)| *at) else {
+        return "it waits until its counterparts in another array have succeeded".to_owned();
+    };
     let end = element.end.as_ref();
     let how = end.map(|end| end.message.as_str()).filter(|message| !message.is_empty()).unwrap_or("it failed");
     format!("it is tried again in {}: {how}", span(at.saturating_sub(now.wall.0)))

@@ -1,9 +1,14 @@
 //! A job with all its elements. Cloning one costs nothing: readers have the same as the core.
 
-use crate::{Element, End, JobId, Outcome, Phase, Spec};
+use crate::{
+    Element, End, JobId, Outcome, Phase, Spec,
+    placing::Shape,
+    spec::{Array, Dependency},
+    waiting::Standing,
+};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 /// A job.
 #[derive(Debug, Clone, PartialEq)]
@@ -36,8 +41,12 @@ pub struct Job {
     pub last_failure: Option<End>,
     /// When its last element ended, in milliseconds since 1970.
     last_end_ms: u64,
-    /// What its elements need, as a text: where one has no place, none of the same text has.
-    pub(crate) shape: Arc<str>,
+    /// What its elements need.
+    pub(crate) shape: Arc<Shape>,
+    /// Its dependencies with their states, the worst first.
+    pub(crate) dependencies: OrdSet<(Standing, Dependency)>,
+    /// For a singleton: the latest earlier job of the same user and name that has not ended.
+    pub(crate) predecessor: Option<JobId>,
 }
 
 /// That a job was cancelled as a whole.
@@ -113,7 +122,7 @@ impl Job {
     /// A job that was never begun.
     #[must_use]
     pub fn new(id: JobId, user: String, submitted_ms: u64, spec: Spec) -> Self {
-        let shape = spec.shape().into();
+        let shape = Arc::new(Shape::of(&spec));
         let mut job = Self {
             id,
             user,
@@ -130,15 +139,17 @@ impl Job {
             last_failure: None,
             last_end_ms: submitted_ms,
             shape,
+            dependencies: OrdSet::new(),
+            predecessor: None,
         };
-        job.ready = job.indices().into_iter().collect();
+        job.ready = job.indices().collect();
         job.tally.total = u32::try_from(job.ready.len()).unwrap_or(u32::MAX);
         job
     }
 
     /// The indices of its elements.
-    pub(crate) fn indices(&self) -> BTreeSet<u32> {
-        self.spec.array.as_ref().map_or_else(|| BTreeSet::from([0]), crate::spec::Array::indices)
+    pub(crate) fn indices(&self) -> impl Iterator<Item = u32> {
+        self.spec.array.iter().flat_map(Array::indices).chain(self.spec.array.is_none().then_some(0))
     }
 
     /// Whether it has an element of this index.

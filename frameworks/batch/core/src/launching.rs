@@ -7,7 +7,7 @@ use crate::{
     shares,
     tasks::{Attempt, Seat},
 };
-use proto_types::{Resource, Resources};
+use proto_types::{Resource, Resources, weight::Weigh};
 
 /// The nodes of an element whose tasks start together or not at all, by their numbers in the round.
 pub(crate) struct Gang(pub(crate) Vec<usize>);
@@ -38,8 +38,8 @@ impl Batch {
         let key = if job.spec.is_led() { (self.config.key)() } else { String::new() };
         let attempt = Attempt { job, element: id, number, seats: &seats, key: &key };
         for (task, index) in attempt.tasks().zip(&at) {
+            round.nodes[*index].weight += task.weight();
             round.nodes[*index].launched.push(task);
-            round.nodes[*index].weight += job.spec.weight();
         }
         if job.spec.tasks() > 1 || job.spec.exclusive {
             places.iter().for_each(|(index, _)| round.nodes[*index].is_taken = true);

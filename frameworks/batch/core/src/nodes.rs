@@ -2,8 +2,14 @@
 
 use crate::placing::is_whole;
 use framework_core::Packing;
-use proto_types::{AgentId, AgentInfo, Offer, OfferId, TaskInfo, time::Monotonic};
-use std::{collections::BTreeMap, sync::Arc};
+use proto_types::{AgentId, AgentInfo, Offer, OfferId, TaskInfo, scheduling::ACCEPT_TASKS_MAX, time::Monotonic};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+/// No task is added to the launches for an agent beyond this size, in bytes, because one message must hold them.
+const WEIGHT_MAX: usize = 2 << 20;
 
 /// An agent with what is offered of it.
 #[derive(Debug, Clone)]
@@ -23,6 +29,13 @@ pub(crate) struct Node {
     pub(crate) weight: usize,
     /// Whether a gang has it; then nobody else is launched with it.
     pub(crate) is_taken: bool,
+}
+
+impl Node {
+    /// Whether this round may launch another single task here.
+    pub(crate) const fn is_open(&self) -> bool {
+        !self.is_taken && self.launched.len() < ACCEPT_TASKS_MAX && self.weight < WEIGHT_MAX
+    }
 }
 
 /// All of them.
@@ -51,6 +64,7 @@ impl Nodes {
 
     /// Offers that are no more. What else is offered of their agents comes again.
     pub(crate) fn rescind(&mut self, offers: &[OfferId]) -> Vec<OfferId> {
+        let offers: BTreeSet<&OfferId> = offers.iter().collect();
         let gone = |node: &Node| node.offers.iter().any(|offer| offers.contains(offer));
         let hit: Vec<AgentId> = self.0.values().filter(|node| gone(node)).map(|node| node.agent.clone()).collect();
         let nodes = hit.iter().filter_map(|agent| self.0.remove(agent));
@@ -65,6 +79,11 @@ impl Nodes {
     /// Keeps one for the next round.
     pub(crate) fn keep(&mut self, node: Node) {
         self.0.insert(node.agent.clone(), node);
+    }
+
+    /// Whether offers of this agent are held.
+    pub(crate) fn has(&self, agent: &AgentId) -> bool {
+        self.0.contains_key(agent)
     }
 
     /// Whether there is none.

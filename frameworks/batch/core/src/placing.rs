@@ -24,6 +24,27 @@ pub(crate) struct Demand<'a> {
     pub(crate) constraints: &'a [NodeConstraint],
 }
 
+/// Everything that decides whether an element fits. If one element does not fit, no other of the same shape does.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Shape {
+    amounts: [u64; 4],
+    layout: (u32, Option<u32>, Option<u32>, bool, bool),
+    time_limit_seconds: Option<u64>,
+    constraints: Vec<NodeConstraint>,
+}
+
+impl Shape {
+    /// The shape of a job's elements.
+    pub(crate) fn of(spec: &Spec) -> Self {
+        Self {
+            amounts: [spec.cpus, spec.mem, spec.disk, spec.gpus].map(f64::to_bits),
+            layout: (spec.tasks(), spec.nodes, spec.tasks_per_node, spec.exclusive, spec.is_led()),
+            time_limit_seconds: spec.time_limit_seconds,
+            constraints: spec.constraints.clone(),
+        }
+    }
+}
+
 /// What an agent has for a demand.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Room<'a> {

@@ -39,27 +39,21 @@ impl Batch {
             batch.take_up(id, element);
         }
         let jobs: Vec<JobId> = batch.view.jobs.keys().copied().collect();
-        for id in &jobs {
-            batch.take_up_job(*id);
-        }
         for id in jobs {
-            if let Some(job) = batch.job(id).filter(|job| !job.is_over()).cloned() {
-                batch.correspond_all(&job);
-            }
-            batch.dependents.touch(id);
+            batch.take_up_job(id);
+            batch.waiting.touch(id);
         }
         batch.follow();
         Ok(batch)
     }
 
     fn take_up_job(&mut self, id: JobId) {
-        let Some(job) = self.view.jobs.get_mut(&id).map(Arc::make_mut) else { return };
+        let Some(job) = self.view.job_mut(id) else { return };
         // Only now it is known what was begun.
         if let Some(cancelled) = job.cancelled.take() {
             job.cancel(cancelled);
         }
         if !job.is_over() {
-            self.dependents.add(job);
             let times = [job.spec.begin_ms, job.next_ms];
             times.into_iter().flatten().for_each(|at| self.queue.wake_at(at, ElementId { job: id, index: 0 }));
         }

@@ -1,10 +1,8 @@
 //! What is heard of tasks, and what follows from it.
 
 use crate::{
-    Batch, Body, Element, ElementId, End, Ending, Outcome, Phase, RankId, Spec,
+    Batch, Body, Element, ElementId, End, Ending, Outcome, Phase, RankId,
     attempts::{Attempt, Last, RankState, Verdict},
-    placing::Demand,
-    reservation::Release,
     shares,
     stored::{self, Key},
 };
@@ -202,7 +200,7 @@ impl Batch {
         let cause = attempt.cause.unwrap_or(Last { verdict, exit_code: Some(0), signal: None, message: String::new() });
         let (exit_code, signal, message) = (cause.exit_code, cause.signal, cause.message);
         element.end = Some(End { outcome, at_ms: now, exit_code, signal, message });
-        self.free(&job.spec, &element);
+        self.free(id, &job.spec, &element);
         let usage = self.shares.end(&job.user, attempt.cost, element.begun_ms, now);
         self.outbox.put(&Key::Usage(job.user.clone()), stored::usage(usage));
         match wait {
@@ -213,17 +211,6 @@ impl Batch {
             None => self.put_element(id, Element { phase: Phase::Over, ..element }),
         }
         attempt.last_words.into_iter().for_each(|status| self.acknowledge(status));
-    }
-
-    /// What an attempt had will be offered in a moment.
-    fn free(&mut self, spec: &Spec, element: &Element) {
-        let demand = Demand::of(spec);
-        for rank in &element.ranks {
-            if let Ok(agent) = AgentId::new(&rank.agent) {
-                let release = Release { at_ms: self.now.wall.0, agent, amounts: demand.amounts_of(rank.slots) };
-                self.freed.push_back((self.now.monotonic, release));
-            }
-        }
     }
 
     /// What reconciliation answers has no number, and nobody waits for its acknowledgement.

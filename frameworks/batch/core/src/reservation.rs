@@ -44,8 +44,11 @@ impl Reservation {
         demand: &Demand<'_>,
         nodes: &[Node],
         known: &BTreeMap<AgentId, Arc<AgentInfo>>,
-        releases: &[Release],
+        mut coming: impl Iterator<Item = Release>,
     ) -> Option<Self> {
+        if !could_fit(demand, known) {
+            return None;
+        }
         let mut now: BTreeMap<AgentId, Outlook> = nodes
             .iter()
             .map(|node| {
@@ -53,18 +56,25 @@ impl Reservation {
                 (node.agent.clone(), outlook)
             })
             .collect();
-        for release in releases {
-            if let Some(info) = known.get(&release.agent) {
-                let nothing = || Outlook { info: Arc::clone(info), free: Quantities::default() };
-                now.entry(release.agent.clone()).or_insert_with(nothing);
+        // More ends give more room. So their number is doubled until it is enough, and then narrowed down by halves.
+        let (mut releases, mut few) = (Vec::new(), 0);
+        let mut place = loop {
+            if let Some(found) = place(demand, &after(&now, &releases)) {
+                break found;
             }
-        }
-        // With more over there is more room, so the least number of ends that do is found by halves.
-        let Some(place_at_last) = place(demand, &after(&now, releases)) else {
-            return Self::gather(demand, nodes, known);
+            few = releases.len() + 1;
+            for release in coming.by_ref().take(few) {
+                if let Some(info) = known.get(&release.agent) {
+                    let nothing = || Outlook { info: Arc::clone(info), free: Quantities::default() };
+                    now.entry(release.agent.clone()).or_insert_with(nothing);
+                }
+                releases.push(release);
+            }
+            if releases.len() < few {
+                return Self::gather(demand, nodes, known);
+            }
         };
-        let (mut enough, mut place) = (releases.len(), place_at_last);
-        let mut few = 0;
+        let mut enough = releases.len();
         while few < enough {
             let half = few.midpoint(enough);
             match self::place(demand, &after(&now, &releases[..half])) {
@@ -120,6 +130,18 @@ impl Reservation {
     }
 }
 
+/// Whether the agents would have enough room if they were empty. This spares a job that never fits the walk over all releases.
+fn could_fit(demand: &Demand<'_>, known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> bool {
+    let mut missing = demand.tasks;
+    known.values().any(|info| {
+        let free = info.resources.quantities();
+        // Masters of earlier releases don't tell an agent's total resources.
+        let fits = if free.is_empty() { missing } else { demand.fits(&Room { info, free: &free, is_whole: true }) };
+        missing = missing.saturating_sub(fits);
+        missing == 0
+    })
+}
+
 /// The agents when these are over.
 fn after(now: &BTreeMap<AgentId, Outlook>, releases: &[Release]) -> BTreeMap<AgentId, Outlook> {
     let mut then = now.clone();
@@ -173,7 +195,7 @@ mod tests {
         let nodes = nodes.take();
         let known = nodes.iter().map(|node| (node.agent.clone(), Arc::clone(&node.info))).collect();
         let spec: Spec = serde_json::from_str(spec).unwrap();
-        Reservation::find(&Demand::of(&spec), &nodes, &known, &releases)
+        Reservation::find(&Demand::of(&spec), &nodes, &known, releases.into_iter())
     }
 
     #[test]

@@ -1,19 +1,21 @@
 //! A round: whatever may begin and has a place is begun, in the order of the queue.
 
 use crate::{
-    Batch, Body, ElementId, Job, JobId,
+    Batch, Body, ElementId, Job,
     launching::Gang,
     nodes::Node,
-    placing::{Demand, Room},
-    reservation::{NEVER, Release, Reservation},
+    placing::{Demand, Room, Shape},
+    reservation::{NEVER, Reservation},
 };
 use proto_types::{
-    AgentId, Filters, ResourceName, Scalar,
-    resources::Quantities,
-    scheduling::{ACCEPT_TASKS_MAX, Acceptance},
-    task::Launch,
+    AgentId, Filters, ResourceName, Scalar, resources::Quantities, scheduling::Acceptance, task::Launch,
 };
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeSet, BinaryHeap},
+    sync::Arc,
+    time::Duration,
+};
 
 /// A round must not take long: so many different needs that have no place are looked at, and so many jobs at all.
 const BLOCKED_MAX: usize = 500;
@@ -31,9 +33,6 @@ const REFUSE: Duration = Duration::from_secs(60);
 /// What the first job needs, and must be given to others for a moment.
 const REFUSE_NEEDED: Duration = Duration::from_secs(1);
 
-/// The most bytes of tasks that are launched on one agent at once: a message must hold them.
-const WEIGHT_MAX: usize = 2 << 20;
-
 /// Shapes of tasks whose search for a place goes on where it stopped.
 const SEARCHES_MAX: usize = 64;
 
@@ -47,13 +46,11 @@ pub(crate) struct Round {
     /// What is kept for the first job that has no place.
     pub(crate) reservation: Option<Reservation>,
     /// The shapes that have no place.
-    blocked: BTreeSet<Arc<str>>,
+    blocked: BTreeSet<Arc<Shape>>,
     turns: u32,
     tried: u32,
-    /// When what runs will be over; found out when somebody has to wait.
-    releases: Option<Vec<Release>>,
     /// Single tasks of the same shape, and the first node where another may fit.
-    searches: Vec<(Arc<str>, usize)>,
+    searches: Vec<(Arc<Shape>, usize)>,
     /// Whether a gang has no place because agents were used for others in this round.
     is_cramped: bool,
 }
@@ -75,11 +72,9 @@ impl Batch {
             return;
         }
         let mut round = Round::new(self.nodes.take());
-        let priorities: Vec<i32> = self.queue.priorities().collect();
-        for priority in priorities {
-            if !self.begin_level(&mut round, priority) {
-                break;
-            }
+        let mut level = self.queue.priority_below(None);
+        while level.is_some_and(|priority| self.begin_level(&mut round, priority)) {
+            level = self.queue.priority_below(level);
         }
         self.use_offers(round);
     }
@@ -89,20 +84,19 @@ impl Batch {
         let now = self.now.wall.0;
         // Scores are not negative, and the bits of such numbers are in the order of the numbers.
         let score = |batch: &Self, user: &str| batch.shares.score(user, now).to_bits();
-        let users = self.queue.users(priority);
-        let mut turns: BTreeSet<(u64, String, Option<JobId>)> =
-            users.into_iter().map(|user| (score(self, &user), user, None)).collect();
-        while let Some((_, user, after)) = turns.pop_first() {
+        let mut turns: BinaryHeap<_> =
+            self.queue.users(priority).map(|user| Reverse((score(self, user), Arc::clone(user), None))).collect();
+        while let Some(Reverse((_, user, after))) = turns.pop() {
             let Some(job) = self.queue.next(priority, &user, after).and_then(|id| self.job(id).cloned()) else {
                 continue;
             };
             let after = match self.take_turn(round, &job) {
                 Turn::Begun => after,
                 Turn::Done => Some(job.id),
-                Turn::Blocked if round.is_over() => return false,
+                Turn::Blocked if round.blocked.len() == self.queue.shapes() || round.is_over() => return false,
                 Turn::Blocked => Some(job.id),
             };
-            turns.insert((score(self, &user), user, after));
+            turns.push(Reverse((score(self, &user), user, after)));
         }
         true
     }
@@ -111,7 +105,6 @@ impl Batch {
         let Some(index) = job.ready.get_min().copied().filter(|_| job.room() > 0) else { return Turn::Done };
         round.turns += 1;
         if round.blocked.contains(&job.shape) {
-            self.view.expected.entry(job.id).or_default();
             return Turn::Blocked;
         }
         let demand = Demand::of(&job.spec);
@@ -119,39 +112,18 @@ impl Batch {
             self.now.wall.0.saturating_add(u64::try_from(limit.as_millis()).unwrap_or(u64::MAX))
         });
         if let Some(places) = round.find(&demand, job, ends_ms) {
-            self.view.expected.remove(&job.id);
+            self.view.expected.take_if(|(id, _)| *id == job.id);
             self.launch(round, job, ElementId { job: job.id, index }, &demand, &places, ends_ms);
             return Turn::Begun;
         }
         round.blocked.insert(Arc::clone(&job.shape));
-        let mut expected = None;
         if round.reservation.is_none() && round.tried < RESERVATIONS_TRIED {
             round.tried += 1;
-            let releases = round.releases.get_or_insert_with(|| self.releases());
-            round.reservation = Reservation::find(&demand, &round.nodes, &self.known, releases);
-            expected = round.reservation.as_ref().map(|one| one.at_ms).filter(|at| *at != NEVER);
+            round.reservation = Reservation::find(&demand, &round.nodes, &self.known, self.releases());
+            self.view.expected =
+                round.reservation.as_ref().map(|one| (job.id, one.at_ms)).filter(|(_, at)| *at != NEVER);
         }
-        self.view.expected.insert(job.id, expected);
         Turn::Blocked
-    }
-
-    /// When what runs will be over, the soonest first. What was over a moment ago is about to be offered.
-    fn releases(&self) -> Vec<Release> {
-        let mut releases: Vec<Release> = self.freed.iter().map(|(_, release)| release.clone()).collect();
-        for id in self.attempts.keys() {
-            let (Some(job), Some(element)) = (self.job(id.job), self.element(*id)) else { continue };
-            let limit = job.spec.time_limit_seconds.map(|seconds| seconds.saturating_mul(1000));
-            let begun = element.running_ms.unwrap_or(element.begun_ms);
-            let at_ms = limit.map_or(NEVER, |limit| begun.saturating_add(limit));
-            let demand = Demand::of(&job.spec);
-            for rank in &element.ranks {
-                if let Ok(agent) = AgentId::new(&rank.agent) {
-                    releases.push(Release { at_ms, agent, amounts: demand.amounts_of(rank.slots) });
-                }
-            }
-        }
-        releases.sort_by(|one, other| (one.at_ms, &one.agent).cmp(&(other.at_ms, &other.agent)));
-        releases
     }
 
     /// Tells the master what is done with all offers of a round.
@@ -160,8 +132,9 @@ impl Batch {
         let needs = |agent: &AgentId| reservation.as_ref().is_some_and(|one| one.needs(agent));
         let refusal = |agent: &AgentId| if needs(agent) { REFUSE_NEEDED } else { REFUSE };
         let accept = |node: Node| {
-            // A gang that had to stand back takes the rest in the next round.
-            let filters = Filters { refuse: if is_cramped { Duration::ZERO } else { refusal(&node.agent) } };
+            // Jobs that only had to stand back because of this round's messages take the rest in the next round.
+            let wants_rest = is_cramped || !node.is_open();
+            let filters = Filters { refuse: if wants_rest { Duration::ZERO } else { refusal(&node.agent) } };
             let launches = vec![Launch { executor: None, tasks: node.launched, group: false }];
             Acceptance { offers: node.offers, launches, filters }
         };
@@ -197,7 +170,6 @@ impl Round {
             blocked: BTreeSet::new(),
             turns: 0,
             tried: 0,
-            releases: None,
             searches: Vec::new(),
             is_cramped: false,
         }
@@ -227,15 +199,9 @@ impl Round {
 
     /// Where a single task has its place. What had no room for one like it has none later in the round.
     fn find_one(&mut self, demand: &Demand<'_>, job: &Job, ends_ms: u64) -> Option<usize> {
-        let weight = job.spec.weight();
         let known = self.searches.iter().position(|(shape, _)| *shape == job.shape);
         let from = known.map_or(0, |known| self.searches.swap_remove(known).1);
-        let has_room = |index: &usize| {
-            let node = &self.nodes[*index];
-            let is_open =
-                !node.is_taken && node.launched.len() < ACCEPT_TASKS_MAX && node.weight + weight <= WEIGHT_MAX;
-            is_open && self.fit(*index, demand, ends_ms) > 0
-        };
+        let has_room = |index: &usize| self.nodes[*index].is_open() && self.fit(*index, demand, ends_ms) > 0;
         let found = (from..self.nodes.len()).find(has_room);
         self.searches.truncate(SEARCHES_MAX);
         self.searches.insert(0, (Arc::clone(&job.shape), found.unwrap_or(self.nodes.len())));

@@ -61,6 +61,11 @@ impl Shares {
         used + self.running.get(user).map_or(0.0, |cost| cost * AHEAD_SECONDS)
     }
 
+    /// Forgets the users whose usage has faded to less than one second, and returns them.
+    pub(crate) fn forget_faded(&mut self, now_ms: u64) -> impl Iterator<Item = String> {
+        self.used.extract_if(.., move |_, usage| usage.at(now_ms) < 1.0).map(|(user, _)| user)
+    }
+
     /// Something of theirs was begun.
     pub(crate) fn begin(&mut self, user: &str, cost: f64) {
         *self.running.entry(user.to_owned()).or_default() += cost;
@@ -97,6 +102,8 @@ mod tests {
         assert_eq!(shares.score("ann", 100_000), 200.0);
         let week = 7 * 86_400_000;
         assert_eq!(shares.score("ann", 100_000 + week), 100.0);
+        assert_eq!(shares.forget_faded(7 * week).count(), 0);
+        assert_eq!(shares.forget_faded(8 * week).collect::<Vec<_>>(), ["ann"]);
     }
 
     #[test]

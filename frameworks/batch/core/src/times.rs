@@ -24,7 +24,7 @@ impl Batch {
             self.set_ready(id, true);
         }
         self.submit_again(id.job);
-        self.dependents.touch(id.job);
+        self.waiting.touch(id.job);
     }
 
     /// A job is there from now on.
@@ -34,15 +34,12 @@ impl Batch {
         self.last = id;
         self.outbox.put(&Key::Last, id.to_string().into_bytes());
         self.outbox.put(&Key::Job(id), crate::stored::job(&job));
-        self.dependents.add(&job);
         if let Some(begin) = job.spec.begin_ms {
             self.queue.wake_at(begin, ElementId { job: id, index: 0 });
         }
-        let job = Arc::new(job);
-        self.view.jobs.insert(id, Arc::clone(&job));
-        self.correspond_all(&job);
+        self.view.jobs.insert(id, Arc::new(job));
         self.await_next_time(id);
-        self.dependents.touch(id);
+        self.waiting.touch(id);
         id
     }
 

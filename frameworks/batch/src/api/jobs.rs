@@ -5,7 +5,7 @@ use crate::term::Term;
 use axum::{
     Extension, Json,
     body::Bytes,
-    extract::{Path, Query},
+    extract::{Path, Query, rejection::BytesRejection},
     http::StatusCode,
 };
 use batch_core::{Answer, Command, Job, JobDetail, JobId, ShownJob, Spec, View, spec::Array};
@@ -90,7 +90,7 @@ pub(crate) async fn list(Extension(term): Leading, Query(filter): Query<Filter>)
 /// Says of jobs that no agent is large enough for them.
 async fn name_impossible(term: &Term, view: &View, jobs: &mut [ShownJob]) {
     let needs = |job: &ShownJob| {
-        let waiting = view.jobs.get(&job.id).filter(|_| view.expected.contains_key(&job.id))?;
+        let waiting = view.jobs.get(&job.id).filter(|job| view.subscribed && job.may_start(now().wall.0))?;
         Some(waiting.spec.resources().to_string())
     };
     let mut answers: BTreeMap<String, Option<String>> = BTreeMap::new();
@@ -139,7 +139,7 @@ struct Numbers {
 
 /// What the master says of agents, if a job waits for room on one.
 async fn explain(term: &Term, view: &View, id: JobId) -> Option<Numbers> {
-    let job = view.jobs.get(&id).filter(|_| view.expected.contains_key(&id))?;
+    let job = view.jobs.get(&id).filter(|job| view.subscribed && job.may_start(now().wall.0))?;
     let subject = Subject::Shape { resources: job.spec.resources(), role: None };
     let explanation = term.framework().explain(subject).await.ok()?;
     // The weightiest one; that the framework itself refused what does not do is none.
@@ -155,8 +155,12 @@ async fn explain(term: &Term, view: &View, id: JobId) -> Option<Numbers> {
 pub(crate) async fn submit(
     Extension(term): Leading,
     Query(Submitter { user }): Query<Submitter>,
-    body: Bytes,
+    body: Result<Bytes, BytesRejection>,
 ) -> Result<(StatusCode, Json<Value>), Failure> {
+    let body = body.map_err(|refusal| match refusal.status() {
+        status @ StatusCode::PAYLOAD_TOO_LARGE => Failure::new(status, "the request is larger than the limit of 2 MiB"),
+        status => Failure::new(status, refusal.body_text()),
+    })?;
     let spec: Spec = serde_json::from_slice(&body)
         .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is no job: {error}")))?;
     match term.ask(Command::Submit { user, spec: Box::new(spec) }).await? {

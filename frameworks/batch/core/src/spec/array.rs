@@ -11,7 +11,10 @@ pub const ELEMENTS_MAX: usize = 100_000;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Array {
+    /// As they were written.
     parts: Vec<Part>,
+    /// The same indices in ascending parts that don't overlap, each with the number of indices before it.
+    sorted: Vec<(Part, u32)>,
     /// How many of them may run at once; none: as many as fit.
     pub at_once: Option<NonZeroU32>,
 }
@@ -36,28 +39,51 @@ pub enum InvalidArray {
 }
 
 impl Array {
-    /// All indices.
+    /// All indices, in ascending order.
+    pub fn indices(&self) -> impl Iterator<Item = u32> {
+        self.sorted.iter().flat_map(|(part, _)| part.indices())
+    }
+
+    /// The number of indices.
     #[must_use]
-    pub fn indices(&self) -> BTreeSet<u32> {
-        self.parts.iter().copied().flat_map(Part::indices).collect()
+    pub fn count(&self) -> u32 {
+        self.sorted.last().map_or(0, |(part, before)| before + part.count() as u32)
     }
 
     /// Whether this is one of them.
     #[must_use]
     pub fn has(&self, index: u32) -> bool {
-        let has = |part: &Part| {
-            (part.first..=part.last).contains(&index) && (index - part.first).is_multiple_of(part.step.get())
-        };
-        self.parts.iter().any(has)
+        self.position(index).is_some()
+    }
+
+    /// The number of lower indices, or none if the array does not have this index.
+    #[must_use]
+    pub fn position(&self, index: u32) -> Option<u32> {
+        let (part, before) = self.sorted.get(self.sorted.partition_point(|(part, _)| part.last < index))?;
+        let offset = index.checked_sub(part.first).filter(|offset| offset.is_multiple_of(part.step.get()))?;
+        Some(before + offset / part.step)
     }
 
     /// The lowest and the highest index.
     #[must_use]
     pub fn bounds(&self) -> (u32, u32) {
-        let lowest = self.parts.iter().map(|part| part.first).min();
-        let highest = self.parts.iter().map(|part| part.highest()).max();
+        let lowest = self.sorted.first().map(|(part, _)| part.first);
+        let highest = self.sorted.last().map(|(part, _)| part.highest());
         (lowest.unwrap_or_default(), highest.unwrap_or_default())
     }
+}
+
+/// Sorts parts for binary search. If any overlap, all are split into single indices.
+fn sorted(parts: &[Part]) -> Vec<(Part, u32)> {
+    let mut parts = parts.to_vec();
+    parts.sort_by_key(|part| part.first);
+    if !parts.is_sorted_by(|one, next| one.last < next.first) {
+        let indices: BTreeSet<u32> = parts.into_iter().flat_map(Part::indices).collect();
+        parts = indices.into_iter().map(|index| Part { first: index, last: index, step: NonZeroU32::MIN }).collect();
+    }
+    let numbered =
+        |before: &mut u32, part: Part| Some((part, std::mem::replace(before, *before + part.count() as u32)));
+    parts.into_iter().scan(0, numbered).collect()
 }
 
 impl Part {
@@ -107,7 +133,7 @@ impl FromStr for Array {
         if parts.iter().map(|part| part.count()).sum::<usize>() > ELEMENTS_MAX {
             return Err(InvalidArray::TooMany);
         }
-        Ok(Self { parts, at_once })
+        Ok(Self { sorted: sorted(&parts), parts, at_once })
     }
 }
 
@@ -151,7 +177,7 @@ mod tests {
             [("3", &[3]), ("1-3", &[1, 2, 3]), ("0-14:5", &[0, 5, 10]), ("7,1-2", &[1, 2, 7]), ("1-3,2%2", &[1, 2, 3])];
         for (text, indices) in cases {
             let array: Array = text.parse().unwrap();
-            assert_eq!(array.indices().into_iter().collect::<Vec<_>>(), indices, "{text}");
+            assert_eq!(array.indices().collect::<Vec<_>>(), indices, "{text}");
             assert_eq!(array.to_string(), text);
             assert!((0..20).all(|index| array.has(index) == indices.contains(&index)), "{text}");
             assert_eq!(array.bounds(), (indices[0], indices[indices.len() - 1]), "{text}");

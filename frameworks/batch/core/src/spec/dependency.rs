@@ -2,7 +2,7 @@
 
 use crate::JobId;
 use serde::{Deserialize, Serialize};
-use std::{fmt, str::FromStr};
+use std::{collections::BTreeSet, fmt, str::FromStr};
 
 /// What must have become of another job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,10 +22,10 @@ pub enum Condition {
 /// One job that another waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Dependency {
-    /// What must have become of it.
-    pub condition: Condition,
     /// Which job.
     pub job: JobId,
+    /// What must have become of it.
+    pub condition: Condition,
 }
 
 /// All that a job waits for, written as Slurm's users write it: `afterok:12:13,afterany:14` or `singleton`.
@@ -62,6 +62,11 @@ impl Condition {
 }
 
 impl Dependencies {
+    /// The jobs that are named with `aftercorr`.
+    pub(crate) fn counterparts(&self) -> BTreeSet<JobId> {
+        self.jobs.iter().filter(|one| one.condition == Condition::Corresponding).map(|one| one.job).collect()
+    }
+
     /// Whether nothing is waited for.
     #[must_use]
     pub fn is_empty(&self) -> bool {

@@ -20,6 +20,9 @@ pub const TASKS_MAX: u32 = 5000;
 /// The longest script, in bytes. It travels in a variable of the environment, and Linux takes no longer ones.
 pub const SCRIPT_BYTES_MAX: usize = 120 << 10;
 
+/// The most pairs of elements that a job may link with `aftercorr`.
+const COUNTERPARTS_MAX: usize = 10 * ELEMENTS_MAX;
+
 /// A job as its user describes it. What is left out has the default that stands with it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -189,6 +192,12 @@ impl Spec {
         if texts.chain(&self.output).chain(&self.error).any(|text| text.contains('\0')) {
             return wrong("command", "no text may have a character 0 in it");
         }
+        let pairs = self.dependency.counterparts().len() * self.array.as_ref().map_or(1, Array::count) as usize;
+        if pairs > COUNTERPARTS_MAX {
+            let message =
+                format!("aftercorr would link {pairs} pairs of elements, and the limit is {COUNTERPARTS_MAX}");
+            return wrong("dependency", &message);
+        }
         self.check_amounts()?;
         self.check_layout()
     }
@@ -221,10 +230,13 @@ impl Spec {
         if tasks > TASKS_MAX {
             return wrong("tasks", format!("{tasks} are more than the {TASKS_MAX} that can start at once"));
         }
-        if self.starts() == Starts::All && tasks as usize * self.weight() > ACCEPT_BYTES_MAX {
-            let why =
-                "tasks with such commands and environments are too much for one message; say less, or start them from";
-            return wrong("tasks", format!("{tasks} {why} a script"));
+        let bytes = self.launch_weight();
+        if tasks > 1 && bytes > ACCEPT_BYTES_MAX {
+            let remedy = "shorten the command and the environment, or start the tasks from a script";
+            return wrong(
+                "tasks",
+                format!("{tasks} tasks need {bytes} bytes, and the limit is {ACCEPT_BYTES_MAX}; {remedy}"),
+            );
         }
         if let Some(nodes) = self.nodes.filter(|nodes| *nodes > tasks) {
             return wrong("nodes", format!("{nodes} nodes are more than the {tasks} tasks that would be on them"));
@@ -283,21 +295,25 @@ impl Spec {
         amounts.into_iter().map(|(name, amount)| Resource::scalar(name, milli(amount))).collect()
     }
 
-    /// Everything that matters for whether and where one of its elements has a place.
-    pub(crate) fn shape(&self) -> String {
-        let layout = (self.tasks(), self.nodes, self.tasks_per_node, self.exclusive, self.starts());
-        let needs = (self.resources().to_string(), self.time_limit_seconds, self.weight());
-        format!("{needs:?} {layout:?} {:?}", self.constraints)
-    }
-
     /// About how many bytes describe one of its tasks.
     #[must_use]
     pub fn weight(&self) -> usize {
         /// What every task has besides.
         const REST: usize = 1500;
         let variables = self.environment.iter().map(|(name, value)| name.len() + value.len());
-        let words = self.command.iter().chain(&self.script).map(String::len);
+        let texts = [&self.script, &self.directory, &self.output, &self.error, &self.docker, &self.run_as];
+        let words =
+            self.command.iter().chain(texts.into_iter().flatten()).chain([&self.name]).map(|word| word.len() + 1);
         REST + variables.chain(words).sum::<usize>()
+    }
+
+    /// The least number of bytes that describe all tasks of one element.
+    fn launch_weight(&self) -> usize {
+        if !self.is_led() {
+            return self.tasks() as usize * self.weight();
+        }
+        let script = self.script.as_ref().map_or(0, String::len);
+        script + self.nodes.unwrap_or(1) as usize * (self.weight() - script)
     }
 
     /// After how long it is ended.

@@ -11,7 +11,7 @@ pub(super) fn environment(attempt: &Attempt<'_>, rank: u32) -> BTreeMap<String, 
     let mut hosts: Vec<&str> = seats.iter().map(|seat| seat.host.as_str()).collect();
     // Seats of one agent stand side by side.
     hosts.dedup();
-    let local = seats[..rank as usize].iter().filter(|other| other.node == seat.node).count();
+    let local = seats[..rank as usize].iter().rev().take_while(|other| other.node == seat.node).count();
     let tasks: u32 = seats.iter().map(|seat| seat.slots).sum();
     let mut facts = vec![
         ("JOB_ID", attempt.title()),

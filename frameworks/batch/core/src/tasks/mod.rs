@@ -2,6 +2,9 @@
 
 mod environment;
 mod line;
+mod size;
+
+pub(crate) use size::check_size;
 
 use crate::{ElementId, Job, RankId};
 use proto_types::{

@@ -218,3 +218,31 @@ fn old_jobs_are_forgotten() {
     assert!(!world.view().jobs.contains_key(&id));
     assert_eq!(world.submit("ann", r#"{"command": ["x"]}"#).0, 2, "no number comes twice");
 }
+
+#[test]
+fn a_singleton_waits_for_all_earlier_namesakes_also_after_a_failover() {
+    let mut world = World::new(&AGENTS);
+    world.submit("ann", r#"{"command": ["x"]}"#);
+    let [second, third] = [(); 2].map(|()| world.submit("ann", r#"{"command": ["x"], "dependency": "singleton"}"#));
+    world.crash_after = Some(1);
+    world.ask(Command::Cancel { job: second, elements: None }).unwrap();
+    assert_eq!(world.running(), ["1.1.0"]);
+    assert_eq!(world.view().why(third, world.now).unwrap(), "it waits until job 1 is over, 0 of 1 are over");
+    world.finish_all();
+    assert_eq!(world.running(), ["3.1.0"]);
+}
+
+#[test]
+fn a_dependency_that_was_met_opens_again_when_its_job_is_requeued() {
+    let mut world = World::new(&AGENTS);
+    let [first, _] = [(); 2].map(|()| world.submit("ann", r#"{"command": ["x"]}"#));
+    world.submit("ann", r#"{"command": ["x"], "dependency": "afterok:1:2:2"}"#);
+    world.end("1.1.0", TaskState::Finished, None);
+    world.settle();
+    world.ask(Command::Requeue { job: first, elements: None }).unwrap();
+    world.end("2.1.0", TaskState::Finished, None);
+    world.settle();
+    assert_eq!(world.running(), ["1.2.0"]);
+    world.finish_all();
+    assert_eq!(world.running(), ["3.1.0"]);
+}

@@ -3,4 +3,5 @@
 mod begins;
 mod crashes;
 mod ends;
+mod limits;
 mod world;

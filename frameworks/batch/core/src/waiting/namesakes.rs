@@ -1,0 +1,54 @@
+//! `singleton`: a job waits for all earlier jobs of the same user and name.
+
+use crate::{Batch, Job, JobId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The jobs that have not ended, by user and name.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Namesakes(BTreeMap<(String, String), BTreeSet<JobId>>);
+
+fn key(job: &Job) -> (String, String) {
+    (job.user.clone(), job.spec.title().to_owned())
+}
+
+impl Namesakes {
+    /// Adds a job. Returns the job whose predecessor changes.
+    pub(super) fn insert(&mut self, job: &Job) -> Option<JobId> {
+        // A schedule never ends, so its own runs would wait forever.
+        if job.spec.schedule.is_some() {
+            return None;
+        }
+        let jobs = self.0.entry(key(job)).or_default();
+        jobs.insert(job.id);
+        jobs.range(job.id..).nth(1).copied()
+    }
+
+    /// Removes a job. Returns the job whose predecessor changes.
+    pub(super) fn remove(&mut self, job: &Job) -> Option<JobId> {
+        let key = key(job);
+        let jobs = self.0.get_mut(&key)?;
+        jobs.remove(&job.id);
+        let next = jobs.range(job.id..).next().copied();
+        if jobs.is_empty() {
+            self.0.remove(&key);
+        }
+        next
+    }
+
+    fn before(&self, job: &Job) -> Option<JobId> {
+        self.0.get(&key(job))?.range(..job.id).next_back().copied()
+    }
+}
+
+impl Batch {
+    /// Updates the job that a singleton waits for.
+    pub(super) fn find_predecessor(&mut self, id: JobId) {
+        let Some(job) = self.job(id).filter(|job| job.spec.dependency.singleton) else { return };
+        let predecessor = self.waiting.namesakes.before(job);
+        if job.predecessor != predecessor
+            && let Some(job) = self.view.job_mut(id)
+        {
+            job.predecessor = predecessor;
+        }
+    }
+}

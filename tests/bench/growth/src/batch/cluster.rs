@@ -1,0 +1,103 @@
+//! The batch framework's core with one agent.
+
+use anyhow::{Context, Result, ensure};
+use batch_core::{Batch, Body, Command, Config, Input, RequestId, Spec};
+use durable_core::{Effect, Machine};
+use proto_types::{
+    AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Resources, Role, TaskInfo, TaskState, TaskStatus,
+    status::Source,
+    time::{Monotonic, Wall},
+};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+
+const NOW: Now = Now { monotonic: Monotonic(Duration::from_secs(1)), wall: Wall(1_000_000) };
+
+/// Offers the agent whenever a master would: after a revive, after a task's end, and if the rest was not refused.
+pub(super) struct Cluster {
+    batch: Batch,
+    /// The next offer. Its resources are neither used nor held by the core.
+    offer: Offer,
+    held: Resources,
+    is_suppressed: bool,
+    is_refused: bool,
+    /// The running tasks, the oldest first.
+    pub(super) running: VecDeque<Arc<TaskInfo>>,
+}
+
+impl Cluster {
+    /// A cluster with this number of cpus and plenty of memory.
+    pub(super) fn new(cpus: usize) -> Result<Self> {
+        let resources: Resources = format!("cpus:{cpus};mem:{}", cpus * 4096).parse()?;
+        let framework = FrameworkId::new("batch")?;
+        let offer = Offer {
+            id: OfferId::new("offer")?,
+            framework: framework.clone(),
+            role: Role::any(),
+            agent: AgentId::new("agent")?,
+            agent_info: Arc::new(AgentInfo { resources: resources.clone(), ..AgentInfo::default() }),
+            resources,
+            unavailability: None,
+        };
+        let (batch, held) = (Batch::new(Config::default(), NOW), Resources::default());
+        let mut cluster =
+            Self { batch, offer, held, is_suppressed: false, is_refused: false, running: VecDeque::new() };
+        cluster.input(Input::Subscribed { framework, resumed: false })?;
+        Ok(cluster)
+    }
+
+    /// Submits copies of a job.
+    pub(super) fn submit(&mut self, count: usize, spec: &Spec) -> Result<()> {
+        (0..count).try_for_each(|_| {
+            let command = Command::Submit { user: "ann".to_owned(), spec: Box::new(spec.clone()) };
+            self.input(Input::Command { request: RequestId(0), command })
+        })
+    }
+
+    /// Lets tasks succeed, one after the other. Fails if none runs.
+    pub(super) fn finish(&mut self, count: usize) -> Result<()> {
+        (0..count).try_for_each(|_| {
+            let task = self.running.pop_front().context("no task runs")?;
+            self.offer.resources.add(&task.resources);
+            self.is_refused = false;
+            self.input(Input::Update(TaskStatus::new(task.id.clone(), TaskState::Finished, Source::Executor, NOW.wall)))
+        })
+    }
+
+    fn input(&mut self, input: Input) -> Result<()> {
+        self.handle(input)?;
+        while !self.is_suppressed && !self.is_refused && !self.offer.resources.is_empty() {
+            let offer = self.offer.clone();
+            self.held.add(&std::mem::take(&mut self.offer.resources));
+            self.handle(Input::Offers(vec![offer]))?;
+        }
+        Ok(())
+    }
+
+    fn handle(&mut self, input: Input) -> Result<()> {
+        let mut effects = Vec::new();
+        self.batch.handle(NOW, input, &mut effects);
+        for effect in effects {
+            let Effect::Do { deed, .. } = effect else { continue };
+            match deed {
+                Body::Accept { acceptances, .. } => {
+                    for task in acceptances.iter().flat_map(|one| &one.launches).flat_map(|launch| &launch.tasks) {
+                        ensure!(self.held.subtract(&task.resources).is_ok(), "{} uses more than was offered", task.id);
+                        self.running.push_back(Arc::clone(task));
+                    }
+                    self.take_back(acceptances[0].filters.refuse);
+                }
+                Body::Decline(_, refuse) => self.take_back(refuse),
+                Body::Suppress => self.is_suppressed = true,
+                Body::Revive => (self.is_suppressed, self.is_refused) = (false, false),
+                Body::Reply(_, Err(refused)) => return Err(refused.into()),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn take_back(&mut self, refuse: Duration) {
+        self.offer.resources.add(&std::mem::take(&mut self.held));
+        self.is_refused = !refuse.is_zero();
+    }
+}
