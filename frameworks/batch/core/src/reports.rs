@@ -203,6 +203,8 @@ impl Batch {
         self.free(id, &job.spec, &element);
         let usage = self.shares.end(&job.user, attempt.cost, element.begun_ms, now);
         self.outbox.put(&Key::Usage(job.user.clone()), stored::usage(usage));
+        // While it is shared, changing the job would copy it.
+        drop(job);
         match wait {
             Some(wait) => {
                 let wait = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);

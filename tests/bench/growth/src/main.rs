@@ -2,6 +2,10 @@
 
 use anyhow::Result;
 
+/// The allocator of the real binary.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> Result<()> {
     let words: Vec<String> = std::env::args().skip(1).collect();
     println!("{:<44} {:<28} {:>12} {:>12}        {:>7}", "OPERATION", "SIZE", "USUAL", "TEN TIMES", "FACTOR");
