@@ -84,6 +84,9 @@ pub struct Options {
     /// File with credentials of registries, as `docker login` writes it. Default: that of the agent's user.
     #[arg(long, value_name = "PATH", env = "PROFFER_DOCKER_CONFIG")]
     pub docker_config: Option<PathBuf>,
+    /// Directory with seccomp profiles in Docker's format, which containers choose by file name. Default: none.
+    #[arg(long, value_name = "DIR", env = "PROFFER_SECCOMP_CONFIG_DIR")]
+    pub seccomp_config_dir: Option<PathBuf>,
     /// Time between SIGTERM and SIGKILL for tasks that set none.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = humantime::parse_duration)]
     pub kill_grace: Duration,

@@ -23,7 +23,7 @@ use crate::{
 };
 use agent_core::Config;
 use agent_executor::{
-    DOCKER_CONFIG, DOCKER_SOCKET, PIDS_MAX,
+    DOCKER_CONFIG, DOCKER_SOCKET, PIDS_MAX, SECCOMP_CONFIG_DIR,
     docker::{Engine, Settings},
     isolation::{self, Isolation},
     kept::KEEP_OUTPUT,
@@ -327,7 +327,9 @@ fn launcher(options: &Options, isolation: &Isolation, layout: &Layout, socket: P
     let credentials = options.docker_config.clone().or_else(detect::docker_config);
     // Executors run in directories of their own.
     let credentials = credentials.map(|path| std::path::absolute(&path).unwrap_or(path));
+    let profiles = options.seccomp_config_dir.clone().map(|path| std::path::absolute(&path).unwrap_or(path));
     let variables = [
+        (SECCOMP_CONFIG_DIR, profiles.map(|path| path.display().to_string())),
         (DOCKER_SOCKET, Some(options.docker_socket.display().to_string())),
         (DOCKER_CONFIG, credentials.map(|path| path.display().to_string())),
         (isolation::ISOLATION, Some(isolation.choice().to_string())),

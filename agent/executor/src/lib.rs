@@ -16,6 +16,7 @@ mod environment;
 pub mod fetch;
 mod guard;
 mod hearing;
+mod ipc;
 pub mod isolation;
 pub mod kept;
 pub mod kernel;
@@ -38,7 +39,7 @@ mod works;
 pub use driver::run;
 pub use launcher::{Error as LauncherError, launcher};
 pub use mounted::{COMMAND as MOUNTED, mounted};
-pub use options::{DOCKER_CONFIG, DOCKER_SOCKET, Error, Options, PIDS_MAX, PIDS_MAX_DEFAULT};
+pub use options::{DOCKER_CONFIG, DOCKER_SOCKET, Error, Options, PIDS_MAX, PIDS_MAX_DEFAULT, SECCOMP_CONFIG_DIR};
 
 /// Names who does TLS for this process: the choice is made once, here, and a second one changes nothing.
 fn tls() {

@@ -1,15 +1,18 @@
 //! Processes that find directories at absolute paths of the machine, and nobody else does. The program runs in a mount namespace
 //! of its own. This program prepares it and then becomes the task's program: `mounted SOURCE TARGET MODE ... -- USER PROGRAM
-//! ARGUMENTS...`.
+//! ARGUMENTS...`. With `--ipc IPC MOUNTS` before the mounts, it first enters these namespaces.
 
-use crate::users::{self, Account};
+use crate::{
+    ipc::{self, Entrance},
+    users::{self, Account},
+};
 use nix::{
     mount::{MsFlags, mount},
     sched::{CloneFlags, unshare},
     unistd::{Gid, Uid, execvpe},
 };
 use proffer_proto::storage::v1::{ProcessSpec, ProcessUser};
-use proto_types::{executing::TaskLaunch, task::Directory};
+use proto_types::{executing::TaskLaunch, ipc::PRIVATE_IPC, task::Directory};
 use std::{
     ffi::{CString, NulError, OsString},
     io,
@@ -21,6 +24,8 @@ use std::{
 pub const COMMAND: &str = "mounted";
 /// This very program, whichever it is called.
 const OWN_PROGRAM: &str = "/proc/self/exe";
+/// Precedes the namespaces to enter.
+const IPC: &str = "--ipc";
 /// Ends the mounts.
 const END: &str = "--";
 /// Prefix of the variables for the dynamic loader. They name libraries whose code it runs.
@@ -28,17 +33,23 @@ const OF_LOADER: &str = "LD_";
 /// Stands before these names until the task's program runs, because this program may have more permissions than the task.
 const HELD: &str = "PROFFER_HELD_";
 
-/// Has the process find these directories of the task at absolute paths, if there are any.
+/// Gives the process its directories at absolute paths and its private IPC namespace, if it has any.
 ///
 /// # Errors
 /// Why that is not possible on this machine.
-pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch) -> Result<(), String> {
+pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entrance>) -> Result<(), String> {
     let directories = &launch.task.command.directories;
     let absolute: Vec<&Directory> = directories.iter().filter(|directory| directory.path.starts_with('/')).collect();
-    if absolute.is_empty() {
+    if absolute.is_empty() && ipc.is_none() {
         return Ok(());
     }
     let mut arguments = vec!["proffer".to_owned(), COMMAND.to_owned()];
+    if let Some(entrance) = ipc {
+        arguments.push(IPC.to_owned());
+        arguments.extend(entrance);
+        // Jobs that the task submits inherit its variables, but should not inherit this request.
+        spec.environment.remove(PRIVATE_IPC);
+    }
     for directory in absolute {
         let path = &directory.path;
         if users::own() != 0 {
@@ -85,9 +96,15 @@ pub fn mounted(arguments: &[String]) -> io::Result<std::convert::Infallible> {
     let end = arguments.iter().step_by(3).position(|argument| argument == END).ok_or_else(wrong)? * 3;
     let (mounts, program) = (&arguments[..end], &arguments[end + 1..]);
     let [user, program, arguments @ ..] = program else { return Err(wrong()) };
-    unshare(CloneFlags::CLONE_NEWNS)?;
-    // Later mounts of the machine are visible here too, but not the other way round.
-    mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_SLAVE, None::<&str>)?;
+    let mounts = match mounts {
+        [flag, of_ipc, of_mounts, rest @ ..] if flag == IPC => {
+            let failed = |error| io::Error::other(format!("cannot enter the private IPC namespace: {error}"));
+            ipc::enter(of_ipc, of_mounts).map_err(failed)?;
+            rest
+        }
+        all => all,
+    };
+    separate_mounts()?;
     for one in mounts.chunks_exact(3) {
         let (source, target) = (one[0].as_str(), one[1].as_str());
         let failed =
@@ -106,6 +123,13 @@ pub fn mounted(arguments: &[String]) -> io::Result<std::convert::Infallible> {
     kit::signals::reset()?;
     let failed = |error: nix::Error| io::Error::other(format!("cannot execute {program:?}: {}", error.desc()));
     execvpe(&CString::new(program.as_str())?, &arguments, &environment()?).map_err(failed)
+}
+
+/// Gives this thread a mount namespace of its own.
+pub(crate) fn separate_mounts() -> nix::Result<()> {
+    unshare(CloneFlags::CLONE_NEWNS)?;
+    // Later mounts of the machine are visible here too, but not the other way round.
+    mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_SLAVE, None::<&str>)
 }
 
 /// `UID:GID:GROUP,GROUP`, or `-` for the current user.

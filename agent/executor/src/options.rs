@@ -22,6 +22,9 @@ pub const PIDS_MAX: &str = "PROFFER_TASK_PIDS_MAX";
 /// The same if nobody says: enough for any honest task, and too few to exhaust the numbers of a machine.
 pub const PIDS_MAX_DEFAULT: u32 = 32_768;
 
+/// The environment variable that names the agent's directory of seccomp profiles.
+pub const SECCOMP_CONFIG_DIR: &str = "PROFFER_SECCOMP_CONFIG_DIR";
+
 /// What an executor is told.
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -99,6 +102,7 @@ impl Options {
             docker: docker::Settings {
                 socket: std::env::var_os(DOCKER_SOCKET).map(PathBuf::from),
                 credentials: std::env::var_os(DOCKER_CONFIG).map(PathBuf::from),
+                seccomp_profiles: std::env::var_os(SECCOMP_CONFIG_DIR).map(PathBuf::from),
                 rotation: kept.map_err(Error::KeepOutput)?.unwrap_or_default(),
             },
             cache: layout(&directory).cache(),

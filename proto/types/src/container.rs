@@ -4,7 +4,7 @@ mod engine_option;
 
 use crate::Labels;
 
-pub use engine_option::{Device, EngineOption, Setting};
+pub use engine_option::{Device, EngineOption, Setting, is_profile_name};
 
 /// What a task runs in.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -13,6 +13,7 @@ pub mod framework;
 mod gpu;
 pub mod health;
 pub mod ids;
+pub mod ipc;
 mod kill;
 pub mod link;
 pub mod offer;

@@ -1,10 +1,14 @@
 //! Which descriptions of tasks an agent can read. Agents of earlier versions pass over a launch with anything newer.
 
-use crate::{TaskInfo, container::Container};
+use crate::{
+    TaskInfo,
+    container::{Container, EngineOption},
+    ipc::PRIVATE_IPC,
+};
 
 /// Version of the task descriptions that this release's agents can read. Agents of the first release don't report it,
 /// which means 0.
-pub const TASK_FORMAT: u32 = 1;
+pub const TASK_FORMAT: u32 = 2;
 
 /// Options of containers that came with format 1.
 const NEW_OPTIONS: [&str; 14] = [
@@ -29,9 +33,22 @@ impl TaskInfo {
     /// framework brings the executor.
     #[must_use]
     pub fn unreadable(&self, format: u32, own_executor: bool) -> Option<String> {
-        if format >= TASK_FORMAT {
-            return None;
+        let of_first = (format < 1).then(|| self.new_in_format_1(own_executor)).flatten();
+        of_first.or_else(|| (format < 2).then(|| self.new_in_format_2(own_executor)).flatten())
+    }
+
+    fn new_in_format_2(&self, own_executor: bool) -> Option<String> {
+        match &self.container {
+            Some(Container::Docker(docker)) => {
+                let name = docker.options.iter().find_map(EngineOption::seccomp_profile)?;
+                Some(format!("named seccomp profiles such as {name}"))
+            }
+            None if own_executor => None,
+            None => self.command.environment.contains_key(PRIVATE_IPC).then(|| "private IPC for processes".to_owned()),
         }
+    }
+
+    fn new_in_format_1(&self, own_executor: bool) -> Option<String> {
         match &self.container {
             Some(Container::Docker(docker)) => {
                 let new = docker.options.iter().find(|option| NEW_OPTIONS.contains(&option.name.as_str()))?;

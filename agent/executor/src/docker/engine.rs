@@ -58,6 +58,8 @@ pub struct Settings {
     pub socket: Option<PathBuf>,
     /// The file in which `docker login` keeps credentials of registries.
     pub credentials: Option<PathBuf>,
+    /// The directory with seccomp profiles. None: tasks cannot name a profile.
+    pub seccomp_profiles: Option<PathBuf>,
     /// When output goes to another file.
     pub rotation: Rotation,
 }

@@ -20,6 +20,7 @@ mod joining;
 mod logs;
 mod options;
 mod pull;
+mod seccomp;
 mod stamp;
 mod user;
 

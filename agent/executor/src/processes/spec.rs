@@ -2,6 +2,7 @@
 
 use crate::{
     environment::{Place, environment, with_machine},
+    ipc::Entrance,
     mounted,
     rlimits::{self, Limit},
     users::{self, Account},
@@ -11,7 +12,7 @@ use proto_types::{ResourceName, executing::TaskLaunch, task::Rlimit};
 use std::path::Path;
 
 /// What the launcher needs to know, or why the task cannot be started.
-pub(crate) async fn spec(place: &Place, launch: &TaskLaunch) -> Result<ProcessSpec, String> {
+pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entrance>) -> Result<ProcessSpec, String> {
     let (task, sandbox) = (&launch.task, launch.sandbox.as_path());
     let command = &task.command;
     if command.value.is_empty() {
@@ -41,7 +42,7 @@ pub(crate) async fn spec(place: &Place, launch: &TaskLaunch) -> Result<ProcessSp
         pids_max: Some(command.pids_max.unwrap_or(place.pids_max)),
         memory_bytes: task.resources.scalar(&ResourceName::Mem).milli() * (1024 * 1024 / 8) / 125,
     };
-    mounted::wrap(&mut spec, launch)?;
+    mounted::wrap(&mut spec, launch, ipc)?;
     Ok(spec)
 }
 

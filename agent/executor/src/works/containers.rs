@@ -89,7 +89,7 @@ impl Containers {
         self.starts.insert(launch.task.id.clone(), unwanted.clone());
         let (engine, events, known) = (self.engine.clone(), self.events.clone(), Arc::clone(&self.known));
         lock(&known).insert(launch.task.id.clone(), None);
-        let spec = spec(place, &launch);
+        let mut spec = spec(place, &launch);
         tokio::spawn(async move {
             let task = launch.task.id.clone();
             let progress = {
@@ -99,7 +99,8 @@ impl Containers {
                     let _ = events.try_send(Event::Input(Input::Progress { task: task.clone(), message }));
                 }
             };
-            if let Err(message) = make_sandbox(&launch).await {
+            let profiles = engine.load_profiles(&mut spec.docker.options).await;
+            if let Err(message) = make_sandbox(&launch).await.and(profiles) {
                 let _ = events.send(Event::Input(Input::StartFailed { task, message })).await;
                 return;
             }

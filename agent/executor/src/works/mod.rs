@@ -10,6 +10,7 @@ use crate::{
     docker::Engine,
     driver::Event,
     environment::{Place, environment, with_machine},
+    ipc::Namespaces,
     options::Options,
     probe::{Commands, Target, probe},
     processes::{self, Client},
@@ -33,6 +34,7 @@ pub(crate) struct Works {
     events: mpsc::Sender<Event>,
     processes: Option<Client>,
     rotations: Rotations,
+    namespaces: Namespaces,
     containers: Containers,
     /// Tasks in containers.
     contained: BTreeMap<TaskId, Arc<TaskLaunch>>,
@@ -57,6 +59,7 @@ impl Works {
             events,
             processes: None,
             rotations: Rotations::start(),
+            namespaces: Namespaces::default(),
             contained: BTreeMap::new(),
             fetches: BTreeMap::new(),
         }
@@ -73,6 +76,8 @@ impl Works {
 
     /// Fetches what the task needs into its sandbox.
     pub(crate) fn prepare(&mut self, launch: Arc<TaskLaunch>) {
+        // The other tasks of its pod may end during the fetch, and their memory has to stay. The start reports errors.
+        let _ = self.namespaces.open(&launch.task);
         let (events, cache) = (self.events.clone(), self.options.cache.clone());
         let task = launch.task.id.clone();
         let fetch = tokio::spawn(async move {
@@ -101,10 +106,14 @@ impl Works {
             self.containers.start(&self.place, launch);
             return;
         }
+        let ipc = match self.namespaces.open(&launch.task) {
+            Ok(ipc) => ipc,
+            Err(message) => return self.fail(launch.task.id.clone(), message),
+        };
         self.rotations.add(launch.task.id.clone(), launch.sandbox.clone(), rotation);
         let (client, events, place) = (self.processes().clone(), self.events.clone(), self.place.clone());
         tokio::spawn(async move {
-            match processes::spec(&place, &launch).await {
+            match processes::spec(&place, &launch, ipc).await {
                 Ok(spec) => client.start(spec).await,
                 Err(message) => {
                     let task = launch.task.id.clone();
@@ -184,6 +193,7 @@ impl Works {
     /// The task's agent knows its end: nothing of it is needed any more.
     pub(crate) fn release(&mut self, task: &TaskId) {
         self.fetches.remove(task);
+        self.namespaces.release(task);
         if self.contained.remove(task).is_some() {
             self.containers.release(task);
         } else if let Some(client) = self.processes.clone() {

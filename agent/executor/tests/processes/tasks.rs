@@ -23,6 +23,7 @@ tests! {
     a_task_gets_its_place_and_environment,
     another_user_owns_its_place_and_output,
     a_process_finds_directories_at_absolute_paths,
+    processes_share_private_ipc_only_by_name,
     arguments_and_limits_are_as_asked_for,
     an_end_is_told_as_it_was,
     what_cannot_be_started_says_why,
@@ -101,6 +102,36 @@ async fn a_process_finds_directories_at_absolute_paths() {
     task.command.directories = vec![directory(&target.path().join("missing"), false)];
     let status = world.outcome(task).await;
     assert!(status.message.contains("which does not exist on this agent"), "{}", status.message);
+    world.end().await;
+}
+
+async fn processes_share_private_ipc_only_by_name() {
+    let private = |name: &str, request: &str, then: &str| {
+        let look = "readlink /proc/self/ns/ipc > ipc; echo $(df -m --output=size /dev/shm | tail -1) $(ls /dev/shm)";
+        let mut task = shell(name, &format!("{look}; {then}"));
+        task.command.environment.insert("PROFFER_PRIVATE_IPC".to_owned(), request.to_owned());
+        task
+    };
+    let mut world = World::new().await;
+    assert!(world.outcome(private("empty", "0", "true")).await.message.contains("at least 1 MiB"));
+    if !Uid::effective().is_root() {
+        assert!(world.outcome(private("t", "3", "true")).await.message.contains("The agent needs root"));
+        return world.end().await;
+    }
+    world.launch(private("first", "3:pod", "touch /dev/shm/of-the-pod; echo yes > ready; exec sleep 1000")).await;
+    world.said("first", "ready").await;
+    for (name, request, seen) in [("second", "3:pod", "3 of-the-pod\n"), ("alone", "5", "5\n")] {
+        let mut task = private(name, request, "touch /dev/shm/more");
+        task.command.user = Some("nobody".to_owned());
+        assert_eq!(world.outcome(task).await.state, TaskState::Finished, "{}", world.file(name, "stderr"));
+        assert_eq!(world.file(name, "stdout"), seen);
+    }
+    let [first, second, alone] = ["first", "second", "alone"].map(|task| world.file(task, "ipc"));
+    assert!(first == second && first != alone);
+    assert_ne!(Path::new(first.trim()), fs::read_link("/proc/self/ns/ipc").unwrap());
+    assert!(!Path::new("/dev/shm/of-the-pod").exists());
+    world.kill("first", Duration::ZERO).await;
+    world.end_of("first").await;
     world.end().await;
 }
 

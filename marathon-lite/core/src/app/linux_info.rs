@@ -4,11 +4,17 @@ use crate::{
     app::render::put_some,
     json::{Fields, Item, Report},
 };
-use proto_types::container::EngineOption;
+use proto_types::{
+    container::{EngineOption, is_profile_name},
+    ipc::PrivateIpc,
+};
 use serde_json::{Map, Value, json};
 
 /// The profile that DC/OS gives its containers, which is the engine's own.
 const DEFAULT_PROFILES: [&str; 2] = ["default.json", "default"];
+
+/// The default size of a process's private `/dev/shm` in MiB. Docker uses the same for containers.
+const SHM_SIZE_DEFAULT: u32 = 64;
 
 /// `linuxInfo`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -91,21 +97,23 @@ impl LinuxInfo {
                 report.refuse(&path, "must not be set together with 'unconfined'");
             } else if !image {
                 report.refuse(&path, "needs an image: processes of the agent may use all system calls");
-            } else if !DEFAULT_PROFILES.contains(&name.as_str()) {
-                let why = "agents keep no profiles; leave it out, which uses the engine's default profile, or set the \
-                           profile itself as the option 'security-opt' in '/container/docker/parameters'";
+            } else if !is_profile_name(name) {
+                let why = "must be the name of a file in the agents' --seccomp-config-dir: up to 255 letters, digits, \
+                           '.', '_' and '-', not starting with '.', and neither 'unconfined' nor 'builtin'";
                 report.refuse(&path, why);
             }
         }
         let Some(ipc) = &self.ipc else { return };
-        if ipc.mode == IpcMode::Private && !image {
-            let why = "must be SHARE_PARENT without an image: processes share the memory of the agent's machine";
-            report.refuse(&format!("{at}/linuxInfo/ipcInfo/mode"), why);
-        }
         if ipc.mode == IpcMode::ShareParent && ipc.shm_size.is_some() {
             let why = "is allowed with the mode PRIVATE only: who shares /dev/shm does not set its size";
             report.refuse(&format!("{at}/linuxInfo/ipcInfo/shmSize"), why);
         }
+    }
+
+    /// The private IPC namespace that this asks for, in the form for processes.
+    pub(crate) fn private_ipc(&self) -> Option<PrivateIpc> {
+        let ipc = self.ipc.as_ref().filter(|ipc| ipc.mode == IpcMode::Private)?;
+        Some(PrivateIpc { shm_size: ipc.shm_size.unwrap_or(SHM_SIZE_DEFAULT), name: None })
     }
 
     /// The same as options of the engine. `parent` is the value of `ipc` that shares with the parent.
@@ -115,6 +123,9 @@ impl LinuxInfo {
         let unconfined = self.seccomp.as_ref().is_some_and(|seccomp| seccomp.unconfined);
         let mut options = Vec::new();
         options.extend(unconfined.then(|| option("security-opt", "seccomp=unconfined".to_owned())));
+        let profile = self.seccomp.as_ref().and_then(|seccomp| seccomp.profile_name.as_deref());
+        let profile = profile.filter(|name| !DEFAULT_PROFILES.contains(name));
+        options.extend(profile.map(|name| option("security-opt", format!("seccomp={name}"))));
         if let Some(ipc) = &self.ipc {
             let mode = if ipc.mode == IpcMode::Private { "private" } else { parent };
             options.push(option("ipc", mode.to_owned()));
@@ -155,10 +166,11 @@ mod tests {
         assert_eq!(refused(image.clone(), private.clone()), None);
         assert_eq!(refused(image.clone(), json!({"seccomp": {"profileName": "default.json"}})), None);
         assert_eq!(refused(process.clone(), json!({"ipcInfo": {"mode": "SHARE_PARENT"}})), None);
+        assert_eq!(refused(process.clone(), private), None);
         for (container, linux, field) in [
-            (&process, private, "ipcInfo/mode"),
+            (&process, json!({"seccomp": {"profileName": "a.json"}}), "seccomp/profileName"),
             (&image, json!({"ipcInfo": {"mode": "SHARE_PARENT", "shmSize": 1}}), "ipcInfo/shmSize"),
-            (&image, json!({"seccomp": {"profileName": "mine.json"}}), "seccomp/profileName"),
+            (&image, json!({"seccomp": {"profileName": "../mine.json"}}), "seccomp/profileName"),
             (&image, json!({"seccomp": {"profileName": "default", "unconfined": true}}), "seccomp/profileName"),
         ] {
             let refusal = refused(container.clone(), linux).unwrap();

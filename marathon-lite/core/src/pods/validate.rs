@@ -47,6 +47,11 @@ pub(super) fn pod(pod: &PodDefinition, previous: Option<&str>, support: &Support
     networks(pod, report);
     if let Some(linux) = &pod.linux_info {
         linux.check(pod.containers.iter().all(|container| container.image.is_some()), "", report);
+        let images = pod.containers.iter().filter(|container| container.image.is_some()).count();
+        if linux.private_ipc().is_some() && (1..pod.containers.len()).contains(&images) {
+            let why = "PRIVATE needs an image in all containers or in none: processes cannot share memory with images";
+            report.refuse("/linuxInfo/ipcInfo/mode", why);
+        }
     }
     for (index, one) in pod.containers.iter().enumerate() {
         container(pod, one, &format!("/containers({index})"), support, report);

@@ -116,6 +116,13 @@ pub struct Device {
 }
 
 impl EngineOption {
+    /// The name of the seccomp profile that the agent has to read for this option, if any.
+    #[must_use]
+    pub fn seccomp_profile(&self) -> Option<&str> {
+        let (key, name) = self.value.split_once(['=', ':'])?;
+        (self.name == "security-opt" && key == "seccomp" && is_profile_name(name)).then_some(name)
+    }
+
     /// All that are known.
     pub const NAMES: [&str; 43] = [
         "add-host",
@@ -277,13 +284,27 @@ fn host(value: &str) -> Option<String> {
     (!name.is_empty() && is_address).then(|| format!("{name}:{address}"))
 }
 
-/// The command line reads profiles from files of its machine, which nobody has here.
+/// Values of `seccomp=` that the engine knows by itself.
+const ENGINE_PROFILES: [&str; 2] = ["unconfined", "builtin"];
+
+/// Whether this can name a file in an agent's directory of seccomp profiles. Such a name cannot leave the directory.
+#[must_use]
+pub fn is_profile_name(name: &str) -> bool {
+    let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+    is_plain && (1..=255).contains(&name.len()) && !name.starts_with('.') && !ENGINE_PROFILES.contains(&name)
+}
+
+/// Docker's command line reads profiles from any path. Tasks may only name the profiles that their agent keeps.
 fn security(value: &str) -> Result<Setting, &'static str> {
     match value.split_once(['=', ':']) {
         _ if value.is_empty() => Err("a text"),
         Some(("systempaths", "unconfined")) => Ok(Setting::SystemPaths),
-        Some(("seccomp", profile)) if !["unconfined", "builtin"].contains(&profile) && !profile.starts_with('{') => {
-            Err("seccomp=unconfined, or seccomp= with the profile itself, in JSON")
+        Some(("seccomp", profile))
+            if !ENGINE_PROFILES.contains(&profile) && !is_profile_name(profile) && !profile.starts_with('{') =>
+        {
+            Err(
+                "seccomp=unconfined, or seccomp= with the profile itself, in JSON, or with the name of a file in the agent's --seccomp-config-dir",
+            )
         }
         _ => Ok(Setting::Security(value.to_owned())),
     }
@@ -371,6 +392,8 @@ mod tests {
             ("init", "yes"),
             ("log-driver", "none"),
             ("security-opt", "seccomp=/etc/profile.json"),
+            ("security-opt", "seccomp=../profile.json"),
+            ("security-opt", "seccomp=.."),
             ("memory-swappiness", "101"),
         ];
         for (name, value) in wrong {

@@ -7,8 +7,8 @@ use e2e::{
     scheduler::{Scheduler, shell},
 };
 use proffer_proto::v1::{
-    Container, Docker, DockerNetwork, KillRequest, Mount, PortMapping, Range, Ranges, Resource, TaskInfo, TaskState,
-    container, resource,
+    Container, Docker, DockerNetwork, DockerOption, KillRequest, Mount, PortMapping, Range, Ranges, Resource, TaskInfo,
+    TaskState, container, resource,
 };
 
 fn contained(id: &str, line: &str, docker: Docker) -> TaskInfo {
@@ -84,4 +84,35 @@ async fn a_bridged_container_is_reached_through_its_port_and_killed() -> Result<
         }
     })
     .await
+}
+
+#[tokio::test]
+async fn a_container_runs_under_a_seccomp_profile_of_its_agent() -> Result<()> {
+    if image::without_docker() {
+        return Ok(());
+    }
+    image::busybox(&image::engine().await?).await?;
+    let profiles = tempfile::tempdir()?;
+    let rule = serde_json::json!({"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"});
+    let profile = serde_json::json!({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [rule]});
+    std::fs::write(profiles.path().join("strict"), profile.to_string())?;
+    std::fs::write(profiles.path().join("broken"), "unconfined")?;
+    let mut plan = Plan::agents(1, "cpus:2;mem:512");
+    plan.agents[0].extend(["--seccomp-config-dir".to_owned(), profiles.path().display().to_string()]);
+    let cluster = plan.start().await?;
+    let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
+    for (name, message) in [
+        ("builtin", "exited with code 3"),
+        ("strict", "exited with code 4"),
+        ("missing", "seccomp profile missing: cannot read"),
+        ("broken", "is not a JSON object"),
+    ] {
+        let option = DockerOption { name: "security-opt".to_owned(), value: format!("seccomp={name}") };
+        let options = if name == "builtin" { Vec::new() } else { vec![option] };
+        let docker = Docker { options, ..Docker::default() };
+        scheduler.run(contained(name, "busybox mkdir /made && exit 3; exit 4", docker)).await?;
+        let status = scheduler.reaches(name, TaskState::TaskFailed).await?;
+        assert!(status.message.contains(message), "{name}: {}", status.message);
+    }
+    Ok(())
 }

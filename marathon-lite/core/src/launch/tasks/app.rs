@@ -46,6 +46,10 @@ pub(super) fn task(
     if let Some(docker) = app.container.as_ref().and_then(|container| container.docker.as_ref()) {
         container::set_options(docker, &mut command);
     }
+    let ipc = app.container.as_ref().and_then(|container| container.linux_info.as_ref()?.private_ipc());
+    if let Some(ipc) = ipc.filter(|_| container.is_none()) {
+        ipc.add_to(&mut command);
+    }
     Ok(TaskInfo {
         id: instance.id.clone(),
         name: app.id.host_name(),

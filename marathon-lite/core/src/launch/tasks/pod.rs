@@ -61,6 +61,8 @@ pub(super) fn tasks(
         if let Some(Container::Docker(docker)) = &mut task.container {
             docker.credentials = credentials.transpose()?;
             shared.apply(pod, container, &task.id, docker, &published);
+        } else if let Some(ipc) = sharing::ipc_of_process(pod, container, &instance.id) {
+            ipc.add_to(&mut task.command);
         }
         tasks.push(Arc::new(task));
     }

@@ -8,6 +8,7 @@ use crate::{
 use proto_types::{
     TaskId,
     container::{Docker, EngineOption, Network, OF_TASK, PortMapping},
+    ipc::PrivateIpc,
 };
 
 /// The tasks of an instance that others join.
@@ -20,6 +21,12 @@ pub(super) struct Shared {
 /// Whether the containers of an instance have one network, apart from that of the agent.
 pub(super) fn has_own_network(pod: &PodDefinition) -> bool {
     pod.containers.len() > 1 && !pod.uses_host_network()
+}
+
+/// The private IPC namespace of a container without an image: its own, or else that of its pod's instance.
+pub(super) fn ipc_of_process(pod: &PodDefinition, container: &PodContainer, instance: &TaskId) -> Option<PrivateIpc> {
+    let of_pod = || Some(PrivateIpc { name: Some(instance.to_string()), ..pod.linux_info.as_ref()?.private_ipc()? });
+    container.linux_info.as_ref().and_then(LinuxInfo::private_ipc).or_else(of_pod)
 }
 
 impl Shared {

@@ -206,6 +206,35 @@ fn containers_of_a_pod_join_the_network_and_memory_of_the_first() {
 }
 
 #[test]
+fn profiles_and_private_ipc_reach_only_agents_that_know_them() {
+    let container = json!({"docker": {"image": "i"}, "linuxInfo": {"seccomp": {"profileName": "mine.json"}}});
+    let confined = task(json!({"id": "/a", "container": container}));
+    assert_eq!(docker(&confined).options[0].seccomp_profile(), Some("mine.json"));
+    let container = json!({"type": "MESOS", "linuxInfo": {"ipcInfo": {"mode": "PRIVATE"}}});
+    let process = task(json!({"id": "/a", "cmd": "x", "container": container}));
+    assert_eq!(process.command.environment["PROFFER_PRIVATE_IPC"], "64");
+    for task in [confined, process] {
+        assert_eq!([0, 1, 2].map(|format| task.unreadable(format, false).is_some()), [true, true, false]);
+    }
+}
+
+#[test]
+fn processes_of_a_pod_share_its_memory_unless_they_have_their_own() {
+    let container = |name: &str, mode: &str| {
+        json!({
+            "name": name, "resources": {"cpus": 0.1, "mem": 32}, "exec": {"command": {"shell": "x"}},
+            "linuxInfo": {"ipcInfo": {"mode": mode}},
+        })
+    };
+    let launched = launch(&pod_spec(json!({
+        "id": "/p", "containers": [container("a", "SHARE_PARENT"), container("b", "PRIVATE")],
+        "linuxInfo": {"ipcInfo": {"mode": "PRIVATE", "shmSize": 8}},
+    })));
+    let asked = launched.tasks.iter().map(|task| task.command.environment["PROFFER_PRIVATE_IPC"].clone());
+    assert_eq!(asked.collect::<Vec<_>>(), [format!("8:{}", launched.instance.id), "64".to_owned()]);
+}
+
+#[test]
 fn linux_info_becomes_options_of_the_engine() {
     let task = task(json!({"id": "/a", "container": {
         "docker": {"image": "i"},
