@@ -15,7 +15,6 @@ use agent_core::{
     Agent, Body, Change, ConnectionId, Dismissal, Durability, Effect, Input, LinkId, LogIndex, config::TICK,
 };
 use agent_executor::{directories::set_volumes_aside, layout::Layout};
-use proffer_proto::v1;
 use proto_types::{
     FrameworkId, Now,
     executing::{FromExecutor, ToExecutor},
@@ -46,7 +45,7 @@ pub(crate) enum Event {
     /// A link to a master is open.
     LinkOpened(LinkId, LinkHandle),
     /// An executor's connection is open.
-    ExecutorOpened(ConnectionId, mpsc::Sender<Result<v1::ExecutorEvent, Status>>),
+    ExecutorOpened(ConnectionId, mpsc::Sender<Result<Vec<ToExecutor>, Status>>),
     /// An executor said something that is wrong: it hears what, and its connection is ended.
     ExecutorConfused(ConnectionId, Status),
     /// End all tasks and executors, and say when that is done.
@@ -83,7 +82,7 @@ pub(crate) struct Held {
 
 /// The way to an executor.
 pub(crate) struct Connection {
-    events: mpsc::Sender<Result<v1::ExecutorEvent, Status>>,
+    events: mpsc::Sender<Result<Vec<ToExecutor>, Status>>,
     /// Whose it is, once it has said so: its tasks' sandboxes lie there.
     framework: Option<FrameworkId>,
 }
@@ -130,7 +129,7 @@ impl Driver {
                 }
             }
             self.carry_out(std::mem::take(&mut effects)).await?;
-            if self.agent.is_idle() {
+            if !self.idle.is_empty() && self.agent.is_idle() {
                 for done in self.idle.drain(..) {
                     // Whoever asked may have given up waiting.
                     let _ = done.send(());
@@ -269,13 +268,11 @@ impl Driver {
         while let Some(held) = self.held.pop_front_if(|held| held.after.is_none_or(|after| after <= safe)) {
             outbox.add_for_master(held.message);
         }
-        for message in outbox.master {
-            let Some((link, handle)) = &self.link else { return };
-            if handle.messages.try_send(message.into()).is_err() {
-                debug!(?link, "the master reads too slowly or is gone; the link is closed");
-                self.link = None;
-                self.held.clear();
-            }
+        let Some((link, handle)) = &self.link else { return };
+        if !outbox.master.is_empty() && handle.messages.try_send(outbox.master).is_err() {
+            debug!(?link, "the master reads too slowly or is gone; the link is closed");
+            self.link = None;
+            self.held.clear();
         }
     }
 
@@ -290,18 +287,18 @@ impl Driver {
         }
     }
 
-    fn send_to_executor(&mut self, connection: ConnectionId, messages: Vec<ToExecutor>) {
-        for mut message in messages {
-            let Some(known) = self.executors.get(&connection) else { return };
-            if let (ToExecutor::Launch { tasks, .. }, Some(framework)) = (&mut message, &known.framework) {
+    fn send_to_executor(&mut self, connection: ConnectionId, mut messages: Vec<ToExecutor>) {
+        let Some(known) = self.executors.get(&connection) else { return };
+        for message in &mut messages {
+            if let (ToExecutor::Launch { tasks, .. }, Some(framework)) = (message, &known.framework) {
                 for launch in tasks {
                     launch.sandbox = self.layout.sandbox(framework, &launch.task.id);
                 }
             }
-            if known.events.try_send(Ok(message.into())).is_err() {
-                warn!(?connection, "an executor reads too slowly or is gone; its connection is closed");
-                self.executors.remove(&connection);
-            }
+        }
+        if known.events.try_send(Ok(messages)).is_err() {
+            warn!(?connection, "an executor reads too slowly or is gone; its connection is closed");
+            self.executors.remove(&connection);
         }
     }
 
@@ -317,7 +314,8 @@ impl Driver {
 
     fn end_connection(&mut self, connection: ConnectionId, status: Status) {
         let Some(known) = self.executors.remove(&connection) else { return };
-        info!(?connection, %status, "an executor's connection is ended");
+        let framework = known.framework.as_ref().map(FrameworkId::as_str);
+        info!(?connection, framework, %status, "an executor's connection is ended");
         let _ = known.events.try_send(Err(status));
     }
 

@@ -3,7 +3,10 @@
 
 use crate::journal::frame::{self, Frame};
 use proffer_proto::v1;
-use proto_types::{TaskKey, link::PastTask};
+use proto_types::{
+    TaskKey,
+    link::{FromAgent, PastTask},
+};
 use std::{
     collections::BTreeMap,
     fs::{self, File, OpenOptions},
@@ -74,10 +77,9 @@ impl Past {
     }
 
     /// Forgets tasks that people cannot look at any more.
-    pub(crate) fn retain(&self, keep: impl Fn(&PastTask) -> bool) {
-        let all: Vec<PastTask> = self.lock().tasks.values().cloned().collect();
-        // Looking at thousands of sandboxes takes a while, in which others may add some.
-        let gone: Vec<TaskKey> = all.into_iter().filter(|task| !keep(task)).map(|task| task.key).collect();
+    pub(crate) fn retain(&self, keep: impl Fn(&TaskKey) -> bool) {
+        let mut gone: Vec<TaskKey> = self.lock().numbers.keys().cloned().collect();
+        gone.retain(|key| !keep(key));
         if gone.is_empty() {
             return;
         }
@@ -89,15 +91,11 @@ impl Past {
     }
 
     /// The newest of these tasks, the oldest first, as messages to a master.
-    pub(crate) fn tell(&self, max: usize) -> Vec<v1::AgentMessage> {
+    pub(crate) fn tell(&self, max: usize) -> Vec<FromAgent> {
         let memory = self.lock();
         let skipped = memory.tasks.len().saturating_sub(max);
         let newest: Vec<&PastTask> = memory.tasks.values().skip(skipped).collect();
-        let message = |tasks: &[&PastTask]| {
-            let tasks = tasks.iter().map(|task| v1::PastTask::from((*task).clone())).collect();
-            let past = v1::agent_message::Message::Past(v1::AgentPast { tasks });
-            v1::AgentMessage { message: Some(past) }
-        };
+        let message = |tasks: &[&PastTask]| FromAgent::Past(tasks.iter().copied().cloned().collect());
         newest.chunks(TOLD_TOGETHER).map(message).collect()
     }
 
@@ -161,12 +159,12 @@ mod tests {
 
     /// The messages of the tasks that a master is told of.
     fn told(past: &Past, max: usize) -> Vec<String> {
-        let messages = past.tell(max).into_iter().filter_map(|message| message.message);
+        let messages = past.tell(max).into_iter();
         let tasks = messages.flat_map(|message| match message {
-            v1::agent_message::Message::Past(past) => past.tasks,
+            FromAgent::Past(tasks) => tasks,
             other => panic!("{other:?}"),
         });
-        tasks.map(|task| task.latest.unwrap().message).collect()
+        tasks.map(|task| task.latest.message).collect()
     }
 
     #[test]
@@ -180,7 +178,7 @@ mod tests {
         let past = Past::open(path.clone());
         assert_eq!(told(&past, 10), ["2", "3"], "each once, the newest last");
         assert_eq!(told(&past, 1), ["3"]);
-        past.retain(|task| task.key.task.as_str() == "b");
+        past.retain(|key| key.task.as_str() == "b");
         drop(past);
         assert_eq!(told(&Past::open(path), 10), ["2"]);
     }

@@ -82,7 +82,7 @@ pub(crate) async fn run(
                 let model = model.clone();
                 let work = move || {
                     collect(&layout, &model, policy);
-                    past.retain(|task| layout.sandbox(&task.key.framework, &task.key.task).exists());
+                    past.retain(|key| layout.sandbox(&key.framework, &key.task).exists());
                 };
                 let _ = tokio::task::spawn_blocking(work).await;
             }

@@ -15,7 +15,7 @@ use proffer_proto::convert::status;
 use proto_types::{
     Epoch, Now,
     files::OpenData,
-    link::{RefusedReason, ToAgent},
+    link::{REGISTRATION_PING, RefusedReason, ToAgent},
     scheduling::{NumberedEvent, Refusal, Reply},
     time::{Monotonic, Wall},
 };
@@ -60,6 +60,10 @@ pub(crate) enum Message {
     Register {
         input: Input,
         turn: OwnedSemaphorePermit,
+    },
+    /// Parts of a registration are still arriving.
+    Registering {
+        link: LinkId,
     },
     Misunderstood {
         link: LinkId,
@@ -234,6 +238,9 @@ impl Driver {
                 self.handle(input);
             }
             Message::OpenData { link, request } => self.send_agent(link, LinkMessage::OpenData(request)),
+            Message::Registering { link } => {
+                self.send_agent(link, LinkMessage::Control(ToAgent::Ping(REGISTRATION_PING)))
+            }
             Message::Misunderstood { link, message } => {
                 let refused = ToAgent::Refused { reason: RefusedReason::Invalid, message };
                 self.send_agent(link, LinkMessage::Control(refused));
@@ -330,9 +337,9 @@ impl Driver {
 
     fn send_agent(&mut self, link: LinkId, message: LinkMessage) {
         let Some(messages) = self.links.get(&link) else { return };
-        if let Err(stuck) = messages.push(message) {
+        if let Err(stuck) = message.split().into_iter().try_for_each(|part| messages.push(part)) {
             // It is gone, or reads so slowly that it is as good as gone; it comes back with all it has.
-            tracing::warn!(link = link.0, ?stuck, "a link to an agent is cut off");
+            tracing::warn!(link = link.0, "a link to an agent is cut off: {stuck}");
             self.links.remove(&link);
             self.broken.push(Input::AgentLinkClosed { link });
         }
@@ -342,7 +349,7 @@ impl Driver {
         let Some(events) = self.connections.get(&connection) else { return };
         self.metrics.events.inc();
         if let Err(stuck) = events.push(event) {
-            tracing::warn!(connection = connection.0, ?stuck, "a scheduler's stream is cut off");
+            tracing::warn!(connection = connection.0, "a scheduler's stream is cut off: {stuck}");
             self.connections.remove(&connection);
             self.broken.push(Input::SchedulerClosed { connection, too_slow: stuck == Stuck::Full });
         }

@@ -1,6 +1,6 @@
 //! A bounded queue from the driver to one reader: a scheduler's events or an agent's messages.
 //!
-//! It is bounded by what waits in it, in items and in bytes. A reader that lets it fill up is cut off: what waits is
+//! It is bounded by the memory of its items. A reader that lets it fill up is cut off: what waits is
 //! dropped at once, so that a reader that does not read at all holds no memory, and the reader's stream ends by saying
 //! why. A queue that its writer drops without a word was of a term that is over.
 
@@ -15,16 +15,15 @@ use std::{
 };
 use tonic::Status;
 
-/// Items that may wait for their reader.
-const ITEMS_MAX: usize = 4096;
+/// The memory of an item besides its content, in bytes. This also bounds the number of items.
+const ITEM_BYTES: usize = 256;
 
-/// Bytes, about, that may wait for their reader. A scheduler that subscribes gets all its updates at once: a hundred
-/// thousand of them fit.
+/// Bytes, about, that may wait for their reader.
 const BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// What a queue holds.
 pub(crate) trait Item: Sized {
-    /// How many bytes it has on the wire, about.
+    /// How many bytes it counts towards the queue's limit.
     fn weight(&self) -> usize;
 
     /// Takes the item behind it in, where one says the same as both; gives it back otherwise.
@@ -32,11 +31,13 @@ pub(crate) trait Item: Sized {
 }
 
 /// Why nothing can be put into a queue.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Stuck {
     /// Too much waits in it. The reader is cut off.
+    #[error("more than {} MiB were waiting for it to read them", BYTES_MAX >> 20)]
     Full,
     /// Its reader is gone.
+    #[error("it has disconnected")]
     Gone,
 }
 
@@ -86,10 +87,10 @@ impl<T: Item> Writer<T> {
         if state.gone {
             return Err(Stuck::Gone);
         }
-        let weight = item.weight();
+        let weight = ITEM_BYTES + item.weight();
         // A single item that is too heavy is better sent than never.
         let full = !state.waiting.is_empty() && state.bytes + weight > BYTES_MAX;
-        if full || state.waiting.len() == ITEMS_MAX {
+        if full {
             state.waiting = VecDeque::new();
             state.end(Some(status::too_slow()));
             return Err(Stuck::Full);
@@ -223,7 +224,7 @@ mod tests {
     #[test]
     fn who_does_not_read_is_cut_off_and_told() {
         let (writer, mut reader) = queue();
-        for _ in 0..ITEMS_MAX {
+        for _ in 0..BYTES_MAX / (ITEM_BYTES + 1) {
             writer.push(vec![1]).unwrap();
         }
         assert_eq!(writer.push(vec![1]), Err(Stuck::Full));

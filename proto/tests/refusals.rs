@@ -653,3 +653,22 @@ fn items_of_lists_are_read_for_themselves() {
     let (_, call, _) = wire.read().unwrap();
     assert!(matches!(call, Call::Acknowledge(updates) if updates.len() == 1));
 }
+
+#[test]
+fn arguments_and_variables_have_the_limit_of_the_kernel() {
+    let (text, limit) = (|bytes| "x".repeat(bytes), "has 131072 bytes, but Linux allows at most 131071");
+    refuses_command(|command| command.value = text(131_072), "value", limit);
+    refuses_command(|command| command.arguments = vec![text(131_071), text(131_072)], "arguments[1]", limit);
+    let variables = [("A".to_owned(), text(131_069)), ("B".to_owned(), text(131_070))];
+    refuses_command(|command| command.environment = variables.into(), r#"environment["B"]"#, limit);
+    let large = v1::TaskInfo { command: Some(v1::Command { value: text(131_072), ..Default::default() }), ..task() };
+    assert!(proto_types::TaskInfo::try_from(large.clone()).is_ok(), "stored tasks stay readable");
+    let launch = v1::Launch { executor: Some(executor()), tasks: vec![large] };
+    assert!(<(SessionId, Call)>::try_from(accept(launch)).is_ok(), "a custom executor need not execute it");
+}
+
+#[test]
+fn errors_do_not_quote_large_input_in_full() {
+    let uri = v1::Uri { value: "ä".repeat(100_000), ..Default::default() };
+    refuses_command(|command| command.uris = vec![uri], "uris[0].value", "bytes left out]");
+}

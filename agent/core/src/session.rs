@@ -9,7 +9,7 @@ use crate::{
 };
 use proto_types::{
     AgentId, ClusterId, Epoch, TASK_FORMAT, TaskKey,
-    link::{FromAgent, HeldExecutor, HeldTask, RefusedReason, Registration, ToAgent},
+    link::{FromAgent, HeldExecutor, HeldTask, REGISTRATION_PING, RefusedReason, Registration, ToAgent},
     task::ExecutorInfo,
 };
 use std::time::Duration;
@@ -65,11 +65,16 @@ impl Agent {
             self.on_refused(link, epoch, reason, message);
             return;
         }
+        let admission = self.link.as_ref().map_or(Admission::Unasked, |link| link.admission);
+        // Also a master with a lower epoch has to read the registration to its end, where it learns the higher one.
+        if admission == Admission::Asked && message == ToAgent::Ping(REGISTRATION_PING) {
+            self.hear();
+            return;
+        }
         if self.is_deposed(epoch) {
             self.depose(link, epoch);
             return;
         }
-        let admission = self.link.as_ref().map_or(Admission::Unasked, |link| link.admission);
         if admission == Admission::Unasked {
             return;
         }
@@ -208,7 +213,6 @@ impl Agent {
 
     /// Tells the master who the agent is and what it holds.
     fn register(&mut self) {
-        self.lighten_tails();
         let mut tasks = Vec::new();
         let mut executors = Vec::new();
         let mut written = None;

@@ -18,10 +18,6 @@ use proto_types::{
 };
 use std::collections::BTreeMap;
 
-/// What the unacknowledged updates of all tasks may weigh: a quarter of the largest registration that masters read, in
-/// which the newest of each stands twice.
-const TAILS_WEIGHT_MAX: usize = 16 << 20;
-
 impl Agent {
     /// Takes an executor's updates. Each is acknowledged once it is journalled; so are those that mean nothing, that
     /// the executor may forget them.
@@ -178,21 +174,6 @@ impl Agent {
     fn let_updates_go(&mut self, key: &TaskKey, sequence: u64) {
         self.append(Fact::UpdateAcknowledged { key: key.clone(), sequence });
         self.apply_acknowledgement(key, sequence);
-    }
-
-    /// Keeps only the newest update of each task if all together would not fit into a registration, which is one
-    /// message.
-    pub(crate) fn lighten_tails(&mut self) {
-        let tasks = self.frameworks.all.values().flat_map(|framework| framework.tasks.values());
-        if tasks.map(Task::tail_weight).sum::<usize>() <= TAILS_WEIGHT_MAX {
-            return;
-        }
-        for key in self.frameworks.select(|task| task.tail.len() > 1) {
-            // After a damaged journal the next number is far beyond that of the newest.
-            let newest =
-                self.frameworks.task(&key).and_then(|task| task.tail.back()).map_or(0, |status| status.sequence);
-            self.let_updates_go(&key, newest.saturating_sub(1));
-        }
     }
 
     /// Brings the tables in line with an acknowledgement; also when the journal is read.

@@ -31,6 +31,9 @@ pub(crate) async fn keep(options: Options, events: mpsc::Sender<Event>) {
                 let _ = events.send(Event::Superseded).await;
                 return;
             }
+            Err(error) if is_rejected(&error) => {
+                tracing::error!(%error, "a message between agent and executor was rejected")
+            }
             Err(error) => tracing::debug!(error = %kit::exit::chain(&*error), "the agent is away"),
         }
         if events.send(Event::Disconnected).await.is_err() {
@@ -57,6 +60,12 @@ type Fault = Box<dyn std::error::Error + Send + Sync>;
 fn is_superseded(error: &Fault) -> bool {
     let status = error.downcast_ref::<tonic::Status>();
     status.is_some_and(|status| status.code() == tonic::Code::FailedPrecondition)
+}
+
+/// Whether a message was malformed or too large.
+fn is_rejected(error: &Fault) -> bool {
+    let status = error.downcast_ref::<tonic::Status>();
+    status.is_some_and(|status| matches!(status.code(), tonic::Code::InvalidArgument | tonic::Code::OutOfRange))
 }
 
 async fn converse(socket: PathBuf, events: &mpsc::Sender<Event>) -> Result<(), Fault> {

@@ -2,6 +2,10 @@
 
 use crate::driver::Event;
 use agent_core::{ConnectionId, Input};
+use futures::{
+    StreamExt,
+    stream::{self, BoxStream},
+};
 use proffer_proto::v1::{
     ExecutorCall, ExecutorEvent,
     executor_service_server::{ExecutorService, ExecutorServiceServer},
@@ -10,11 +14,12 @@ use proto_types::executing::FromExecutor;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::debug;
 
-/// Messages to an executor that may wait; one that lets more gather is too slow and connects anew.
-const MESSAGES_MAX: usize = 4096;
+/// Batches of messages to an executor that may wait. A slower executor has to reconnect. One batch can hand over all
+/// its tasks, whose descriptions are copied only when they are sent.
+const BATCHES_MAX: usize = 4096;
 
 /// An executor may report as much at once as it has tasks; but one update must fit into a record of the journal.
 const MESSAGE_BYTES_MAX: usize = 32 << 20;
@@ -28,15 +33,19 @@ struct Attachments {
 
 #[tonic::async_trait]
 impl ExecutorService for Attachments {
-    type AttachStream = ReceiverStream<Result<ExecutorEvent, Status>>;
+    type AttachStream = BoxStream<'static, Result<ExecutorEvent, Status>>;
 
     async fn attach(&self, request: Request<Streaming<ExecutorCall>>) -> Result<Response<Self::AttachStream>, Status> {
         let connection = ConnectionId(self.connections.fetch_add(1, Ordering::Relaxed));
-        let (sender, receiver) = mpsc::channel(MESSAGES_MAX);
+        let (sender, receiver) = mpsc::channel(BATCHES_MAX);
         let stopping = |_| Status::unavailable("the agent stops");
         self.events.send(Event::ExecutorOpened(connection, sender)).await.map_err(stopping)?;
         tokio::spawn(listen(connection, request.into_inner(), self.events.clone()));
-        Ok(Response::new(ReceiverStream::new(receiver)))
+        let events = ReceiverStream::new(receiver).flat_map(|batch| match batch {
+            Ok(messages) => stream::iter(messages).map(ExecutorEvent::from).map(Ok).left_stream(),
+            Err(status) => stream::iter([Err(status)]).right_stream(),
+        });
+        Ok(Response::new(events.boxed()))
     }
 }
 
@@ -44,14 +53,17 @@ impl ExecutorService for Attachments {
 async fn listen(connection: ConnectionId, mut calls: Streaming<ExecutorCall>, events: mpsc::Sender<Event>) {
     loop {
         let call = match calls.message().await {
-            Ok(Some(call)) => call,
+            Ok(Some(call)) => FromExecutor::try_from(call).map_err(|invalid| invalid.to_string()),
+            Err(status) if status.code() == Code::OutOfRange => {
+                Err(format!("{}; send fewer updates per call", status.message()))
+            }
             Ok(None) => break,
             Err(status) => {
                 debug!(?connection, %status, "an executor's connection broke");
                 break;
             }
         };
-        match FromExecutor::try_from(call) {
+        match call {
             Ok(message) => {
                 let input = Input::FromExecutor { connection, message };
                 if events.send(Event::Input(input)).await.is_err() {
@@ -60,7 +72,7 @@ async fn listen(connection: ConnectionId, mut calls: Streaming<ExecutorCall>, ev
             }
             Err(invalid) => {
                 // It may hold good updates, too, which must not be lost: the executor has to hear of it.
-                let status = Status::invalid_argument(invalid.to_string());
+                let status = Status::invalid_argument(invalid);
                 let _ = events.send(Event::ExecutorConfused(connection, status)).await;
                 return;
             }

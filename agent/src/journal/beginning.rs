@@ -9,7 +9,7 @@ use agent_core::Fact;
 use proffer_proto::storage::v1::{Header, JournalHeader, JournalRecord, journal_record::Record};
 use std::{
     fs::{self, File},
-    io::{self, Write},
+    io::{self, BufWriter, Write},
     path::{Path, PathBuf},
 };
 
@@ -30,17 +30,8 @@ impl Beginning<'_> {
     /// # Errors
     /// It cannot be written. Nothing of it is left then: it would keep the last space of a full disk.
     pub(super) fn draft(&self, directory: &Path) -> Result<u64, JournalError> {
-        let (bytes, path) = (self.bytes()?, self.path(directory).with_extension("draft"));
-        let write = || {
-            let mut file = seal::create(&path)?;
-            file.write_all(&bytes)?;
-            file.sync_all()
-        };
-        write().map_err(|error| {
-            let _ = fs::remove_file(&path);
-            JournalError::Write(path.clone(), error)
-        })?;
-        Ok(bytes.len() as u64)
+        let path = self.path(directory).with_extension("draft");
+        self.write(&path).inspect_err(|_| drop(fs::remove_file(&path)))
     }
 
     /// The same where nothing goes on without it: in the space that is kept for the journal, if there is no other.
@@ -63,7 +54,8 @@ impl Beginning<'_> {
         directory.join(format!("{:016}.log", self.generation))
     }
 
-    fn bytes(&self) -> Result<Vec<u8>, JournalError> {
+    /// Writes one record at a time, because the image can have gigabytes.
+    fn write(&self, path: &Path) -> Result<u64, JournalError> {
         let header = JournalHeader {
             header: Some(Header { cluster_id: String::new(), format: FORMAT, minimum_reader: FORMAT }),
             agent_id: agent_id(self.image),
@@ -71,14 +63,18 @@ impl Beginning<'_> {
             generation: self.generation,
             incomplete: self.incomplete,
         };
-        let mut bytes = Vec::new();
-        frame::write(&mut bytes, &JournalRecord { record: Some(Record::Header(header)) })
-            .map_err(JournalError::TooLarge)?;
-        for fact in self.image {
-            let record = self.seal.close(&convert::to_stored(fact));
+        let failed = |error| JournalError::Write(path.to_owned(), error);
+        let mut file = BufWriter::new(seal::create(path).map_err(failed)?);
+        let facts = self.image.iter().map(|fact| self.seal.close(&convert::to_stored(fact)));
+        let (mut bytes, mut length) = (Vec::new(), 0);
+        for record in [JournalRecord { record: Some(Record::Header(header)) }].into_iter().chain(facts) {
+            bytes.clear();
             frame::write(&mut bytes, &record).map_err(JournalError::TooLarge)?;
+            file.write_all(&bytes).map_err(failed)?;
+            length += bytes.len() as u64;
         }
-        Ok(bytes)
+        file.flush().and_then(|()| file.get_ref().sync_all()).map_err(failed)?;
+        Ok(length)
     }
 }
 

@@ -18,6 +18,7 @@ use beginning::Beginning;
 use frame::Frame;
 use proffer_proto::storage::v1::{JournalHeader, JournalRecord, journal_record::Record};
 use prost::Message;
+use proto_types::weight::Weigh;
 use room::Room;
 use seal::Seal;
 use std::{
@@ -37,6 +38,9 @@ const GROWTH_BYTES_MAX: u64 = 64 << 20;
 
 /// After a file could not be replaced, such as on a full disk, it is tried again when it has grown by so much.
 const RETRY_BYTES: u64 = 8 << 20;
+
+/// The write buffer keeps this capacity after a burst of large launches.
+const BUFFER_BYTES: usize = 4 << 20;
 
 /// Why a journal cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -234,6 +238,7 @@ impl Journal {
         }
         let added = self.buffer.len() as u64;
         self.buffer.clear();
+        self.buffer.shrink_to(BUFFER_BYTES);
         if let Err(error) = written {
             let _ = self.file.set_len(self.length);
             return Err(JournalError::Write(self.path.clone(), error));
@@ -259,6 +264,18 @@ impl Journal {
     #[must_use]
     pub fn is_large(&self) -> bool {
         self.length >= self.limit
+    }
+
+    /// Puts off replacing the file until it is twice as large as `image`. Otherwise an agent with large tasks would
+    /// rewrite them all at each start, while its executors' time to reconnect runs out.
+    pub fn allow_for(&mut self, image: &[Fact]) {
+        let weight = |fact: &Fact| match fact {
+            Fact::TaskLaunched(launch) => launch.tasks.iter().map(Weigh::weight).sum(),
+            Fact::ExecutorStarting(start) => start.info.weight(),
+            Fact::UpdateMade(update) => update.status.weight(),
+            _ => 0,
+        };
+        self.limit = self.limit.max(2 * image.iter().map(weight).sum::<usize>() as u64);
     }
 
     /// Replaces the file by one that begins with `image`.

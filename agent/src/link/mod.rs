@@ -2,6 +2,7 @@
 
 pub(crate) mod data;
 mod pace;
+mod sending;
 
 use crate::{driver::Event, past::Past};
 use agent_core::{Closed, Input, LinkId};
@@ -9,12 +10,12 @@ use coordination::{Detector, Masters};
 use data::Files;
 use pace::Pace;
 use proffer_proto::{
-    convert::{link::FromMaster, status},
-    v1::{AgentMessage, MasterMessage, agent_service_client::AgentServiceClient},
+    convert::{link::FromMaster, registration::PARTS_ACCEPTED, status},
+    v1::{MasterMessage, agent_service_client::AgentServiceClient},
 };
 use proto_types::{
     Epoch,
-    link::{RefusedReason, ToAgent},
+    link::{FromAgent, RefusedReason, ToAgent},
 };
 use std::time::{Duration, Instant};
 use tokio::{
@@ -25,8 +26,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 use tracing::{debug, info, warn};
 
-/// Messages to the master that may wait. A master that lets more gather is too slow; the link is opened anew.
-const MESSAGES_MAX: usize = 4096;
+/// Batches of messages to the master that may wait. A master that lets more gather is too slow; the link is opened anew.
+const BATCHES_MAX: usize = 4096;
 
 /// How long opening the stream may take.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -48,7 +49,7 @@ const MESSAGE_BYTES_MAX: usize = 32 << 20;
 /// The driver's end of a link.
 #[derive(Debug)]
 pub(crate) struct LinkHandle {
-    pub(crate) messages: mpsc::Sender<AgentMessage>,
+    pub(crate) messages: mpsc::Sender<Vec<FromAgent>>,
     pub(crate) close: oneshot::Sender<Closed>,
 }
 
@@ -182,16 +183,20 @@ impl Connector {
             Ok(channel) => channel,
             Err(error) => return Ended::Broken(kit::exit::chain(&error)),
         };
-        let (messages, outgoing) = mpsc::channel(MESSAGES_MAX);
+        let (messages, outgoing) = mpsc::channel(BATCHES_MAX);
         let (close, mut closed) = oneshot::channel();
         let speaker = messages.downgrade();
         if self.events.send(Event::LinkOpened(link, LinkHandle { messages, close })).await.is_err() {
             return Ended::Broken("the agent stops".to_owned());
         }
         let mut client = AgentServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        let opening = timeout(OPEN_TIMEOUT, client.link(ReceiverStream::new(outgoing)));
+        let (answer, parts_accepted) = oneshot::channel();
+        let opening = timeout(OPEN_TIMEOUT, client.link(sending::wire(ReceiverStream::new(outgoing), parts_accepted)));
         let mut incoming: Streaming<MasterMessage> = match opening.await {
-            Ok(Ok(response)) => response.into_inner(),
+            Ok(Ok(response)) => {
+                let _ = answer.send(response.metadata().contains_key(PARTS_ACCEPTED));
+                response.into_inner()
+            }
             Ok(Err(status)) => return ended_by(&status),
             Err(_) => return Ended::Broken("the master does not answer".to_owned()),
         };
@@ -223,7 +228,7 @@ impl Connector {
     /// Passes a message on. The answer is the time between the master's pings, if the message names it.
     async fn on_message(
         &self,
-        (link, speaker): (LinkId, &mpsc::WeakSender<AgentMessage>),
+        (link, speaker): (LinkId, &mpsc::WeakSender<Vec<FromAgent>>),
         address: &str,
         message: MasterMessage,
         pace: &mut Pace,
@@ -272,13 +277,13 @@ impl Connector {
 }
 
 /// Tells a master of tasks that are over, as fast as it listens.
-async fn tell(past: Past, max: u32, speaker: mpsc::WeakSender<AgentMessage>) {
+async fn tell(past: Past, max: u32, speaker: mpsc::WeakSender<Vec<FromAgent>>) {
     let max = usize::try_from(max).unwrap_or(usize::MAX);
     // The thread that adds tasks to this memory may be waiting for a slow disk.
     let Ok(messages) = tokio::task::spawn_blocking(move || past.tell(max)).await else { return };
     for message in messages {
         let Some(speaker) = speaker.upgrade() else { return };
-        if speaker.send(message).await.is_err() {
+        if speaker.send(vec![message]).await.is_err() {
             return;
         }
     }

@@ -98,7 +98,10 @@ async fn make(mut client: SchedulerServiceClient<Channel>, request: Request) -> 
 fn stream_end(status: &Status) -> StreamEnd {
     match read(status) {
         Some(Problem::NotLeader { leader }) => StreamEnd::NotLeader(leader),
-        Some(Problem::TooSlow) => StreamEnd::TooSlow,
+        Some(Problem::TooSlow) => {
+            tracing::warn!("the master ended the subscription: {}", status.message());
+            StreamEnd::TooSlow
+        }
         Some(Problem::Refused(refusal)) => StreamEnd::Refused(refusal),
         None => StreamEnd::Broken(describe(status)),
     }

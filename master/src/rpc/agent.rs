@@ -11,15 +11,24 @@ use crate::{
     queue::queue,
 };
 use futures::{Stream, StreamExt};
+use kit::serve::Peer;
 use master_core::{Input, LinkId};
 use proffer_proto::{
-    convert::status,
+    convert::{
+        registration::{PARTS_ACCEPTED, Parts},
+        status,
+    },
     v1::{self, agent_service_server::AgentService},
 };
 use proto_types::{Epoch, Principal, link::FromAgent};
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{
+    net::SocketAddr,
+    pin::Pin,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 use tokio::sync::{Semaphore, mpsc};
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status, Streaming, metadata::MetadataValue};
 
 /// How long an agent may take to say whose data it sends.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -30,6 +39,9 @@ pub(crate) const REGISTRATIONS_MAX: usize = 64;
 
 /// An agent that has not said who it is after so long in its turn goes on without: it keeps nobody waiting.
 const TURN_MAX: Duration = Duration::from_secs(1);
+
+/// Between signs of life to an agent while the parts of its registration arrive. It leaves a silent master after 30 s.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(crate) struct Agents {
@@ -52,7 +64,16 @@ impl Agents {
         let dropped = reader.dropped();
         inputs.send(Message::Link { link, messages }).await.map_err(|_| status::not_leader(None))?;
         let messages = watched(reader, inputs.clone(), Input::AgentLinkClosed { link });
-        let speaker = Speaker { link, principal, stream: request.into_inner(), inputs, turns: Arc::clone(&self.turns) };
+        let speaker = Speaker {
+            link,
+            principal,
+            peer: request.extensions().get::<Peer>().map(|peer| peer.0),
+            parts: Parts::default(),
+            progress_due: Instant::now() + PROGRESS_INTERVAL,
+            stream: request.into_inner(),
+            inputs,
+            turns: Arc::clone(&self.turns),
+        };
         // When our half of the link ends, nobody needs to hear the other any more.
         tokio::spawn(dropped.run_until_cancelled_owned(speaker.listen()));
         Ok(Box::pin(messages.map(move |message| Ok(write(epoch, message?)))))
@@ -63,6 +84,9 @@ impl Agents {
 struct Speaker {
     link: LinkId,
     principal: Principal,
+    peer: Option<SocketAddr>,
+    parts: Parts,
+    progress_due: Instant,
     stream: Streaming<v1::AgentMessage>,
     inputs: mpsc::Sender<Message>,
     turns: Arc<Semaphore>,
@@ -90,23 +114,39 @@ impl Speaker {
         }
     }
 
-    /// The next that the agent says, or the last that the driver is told of the link.
+    /// The next that the agent says, or the last that the driver is told of the link. Cancelling it loses nothing.
     async fn hear(&mut self) -> Result<Input, Box<Message>> {
-        match self.stream.next().await {
-            Some(Ok(message)) => self.understand(message),
-            Some(Err(_)) | None => Err(Box::new(Message::Input(Input::AgentLinkClosed { link: self.link }))),
+        loop {
+            let message = match self.stream.next().await {
+                Some(Ok(message)) => message,
+                Some(Err(status)) if status.code() == Code::OutOfRange => {
+                    let remedy = "update the agent, so that it registers in parts";
+                    return Err(self.refuse(format_args!("{}; {remedy}", status.message())));
+                }
+                Some(Err(_)) | None => {
+                    return Err(Box::new(Message::Input(Input::AgentLinkClosed { link: self.link })));
+                }
+            };
+            if let Some(whole) = self.parts.join(message).map_err(|invalid| self.refuse(invalid))? {
+                let message = FromAgent::try_from(whole).map_err(|invalid| self.refuse(invalid))?;
+                return Ok(Input::Agent { link: self.link, principal: self.principal.clone(), message });
+            }
+            self.show_progress();
         }
     }
 
-    fn understand(&self, message: v1::AgentMessage) -> Result<Input, Box<Message>> {
-        let (link, principal) = (self.link, self.principal.clone());
-        match FromAgent::try_from(message) {
-            Ok(message) => Ok(Input::Agent { link, principal, message }),
-            Err(invalid) => {
-                tracing::warn!(link = link.0, %invalid, "an agent says what cannot be understood");
-                Err(Box::new(Message::Misunderstood { link, message: invalid.to_string() }))
-            }
+    fn show_progress(&mut self) {
+        let now = Instant::now();
+        if now >= self.progress_due && self.inputs.try_send(Message::Registering { link: self.link }).is_ok() {
+            self.progress_due = now + PROGRESS_INTERVAL;
         }
+    }
+
+    /// Logs why the link ends. The driver sends the same reason to the agent.
+    fn refuse(&self, reason: impl std::fmt::Display) -> Box<Message> {
+        let peer = self.peer.map(tracing::field::display);
+        tracing::warn!(link = self.link.0, peer, "refused a message of an agent: {reason}");
+        Box::new(Message::Misunderstood { link: self.link, message: reason.to_string() })
     }
 }
 
@@ -123,7 +163,9 @@ impl AgentService for Agents {
     type DataStream = Nothing;
 
     async fn link(&self, request: Request<Streaming<v1::AgentMessage>>) -> Result<Response<Messages>, Status> {
-        Ok(Response::new(self.linked(request).await?))
+        let mut response = Response::new(self.linked(request).await?);
+        response.metadata_mut().insert(PARTS_ACCEPTED, MetadataValue::from_static("1"));
+        Ok(response)
     }
 
     async fn data(&self, request: Request<Streaming<v1::AgentData>>) -> Result<Response<Nothing>, Status> {

@@ -13,6 +13,7 @@ pub(crate) use records::{agent_record, framework_record, role_record, task_recor
 
 use crate::handle::Handle;
 use files::Transfers;
+use proffer_proto::convert::registration::AGENT_MESSAGE_BYTES_MAX;
 use proffer_proto::v1::{
     agent_service_server::AgentServiceServer, operator_service_server::OperatorServiceServer,
     scheduler_service_server::SchedulerServiceServer,
@@ -30,7 +31,7 @@ pub(crate) fn services(handle: &Arc<Handle>) -> (Routes, [&'static str; 3]) {
     let schedulers = scheduler::Schedulers { handle: Arc::clone(handle) };
     let max = kit::serve::MESSAGE_BYTES_MAX;
     let schedulers = SchedulerServiceServer::new(schedulers).max_decoding_message_size(max);
-    let agents = AgentServiceServer::new(agents).max_decoding_message_size(REGISTRATION_BYTES_MAX);
+    let agents = AgentServiceServer::new(agents).max_decoding_message_size(AGENT_MESSAGE_BYTES_MAX);
     let operators = OperatorServiceServer::new(operators).max_decoding_message_size(max);
     let names = [name(&schedulers), name(&agents), name(&operators)];
     (Routes::new(schedulers).add_service(agents).add_service(operators), names)
@@ -39,6 +40,3 @@ pub(crate) fn services(handle: &Arc<Handle>) -> (Routes, [&'static str; 3]) {
 fn name<S: NamedService>(_: &S) -> &'static str {
     S::NAME
 }
-
-/// The largest message of an agent: one that holds ten thousand tasks registers with all of them at once.
-const REGISTRATION_BYTES_MAX: usize = 64 * 1024 * 1024;

@@ -84,15 +84,16 @@ async fn what_cannot_be_understood_is_refused_and_hurts_nobody_else() {
 async fn a_scheduler_that_does_not_read_is_cut_off_and_told() {
     let directory = tempfile::tempdir().unwrap();
     let master = Running::start(directory.path()).await;
-    let agent = Agent::register(&master.channel, "", "one", 2).await;
+    let mut agent = Agent::register(&master.channel, "", "one", 2).await;
     // A connection of its own: that one does not read must not stop the others.
     let channel = kit::channel::tcp(&master.address).await.unwrap();
     let mut slow = Scheduler::subscribe(&channel, framework("", "slow")).await.unwrap();
     let message =
-        v1::AgentExecutorMessage { framework_id: slow.id.clone(), executor_id: "e".to_owned(), data: vec![7; 4096] };
-    for _ in 0..20_000 {
+        v1::AgentExecutorMessage { framework_id: slow.id.clone(), executor_id: "e".to_owned(), data: vec![7; 1 << 18] };
+    for _ in 0..800 {
         agent.say(FromAgent::ExecutorMessage(message.clone())).await;
     }
+    agent.until_heard().await;
     let mut received = 0;
     let end = loop {
         match slow.event().await {
@@ -101,7 +102,7 @@ async fn a_scheduler_that_does_not_read_is_cut_off_and_told() {
             Err(status) => break status,
         }
     };
-    assert!(received < 20_000);
+    assert!(received < 800);
     assert_eq!(status::read(&end), Some(Problem::TooSlow));
     let request = v1::SubscribeRequest {
         resume: Some(v1::Resume { session_id: slow.session, after_event: slow.last }),

@@ -2,5 +2,6 @@
 
 mod conversations;
 mod registry;
+mod sizes;
 mod web;
 mod world;

@@ -1,6 +1,11 @@
 //! Where in a message something stands: kept on the stack while reading, spelled out only when something is wrong.
 
+use proto_types::weight::shortened;
 use std::fmt;
+
+/// Bytes of a field's path and of a message, about. An error has to fit into gRPC's headers, and one for each task into
+/// the reply to an Accept.
+const TEXT_BYTES_MAX: usize = 1024;
 
 /// A message of the wire that cannot be taken over.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -63,7 +68,10 @@ impl At<'_> {
 
     /// What is here is wrong.
     pub(crate) fn invalid(&self, message: impl fmt::Display) -> Invalid {
-        Invalid { field: self.to_string(), message: message.to_string() }
+        Invalid {
+            field: shortened(self.to_string(), TEXT_BYTES_MAX),
+            message: shortened(message.to_string(), TEXT_BYTES_MAX),
+        }
     }
 
     /// Whether nothing stands before this place.

@@ -54,6 +54,14 @@ fn numbered(wire: v1::ExecutorUpdate, at: &At<'_>) -> Result<NumberedStatus, Inv
     })
 }
 
+/// Checks that an agent would accept the size of this update.
+///
+/// # Errors
+/// It has more than [`MESSAGE_BYTES_MAX`] bytes.
+pub fn check_update_size(update: &NumberedStatus) -> Result<(), Invalid> {
+    text::check_size(&v1::ExecutorUpdate::from(update.clone()), MESSAGE_BYTES_MAX, &At::root().field("update"))
+}
+
 fn to_executor(wire: v1::ExecutorEvent, at: &At<'_>) -> Result<ToExecutor, Invalid> {
     Ok(match required(wire.event, &at.field("event"))? {
         WireEvent::Subscribed(wire) => {

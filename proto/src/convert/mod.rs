@@ -18,6 +18,7 @@ mod health;
 pub mod link;
 mod offer;
 mod reconcile;
+pub mod registration;
 mod reservation;
 mod resources;
 pub mod scheduling;

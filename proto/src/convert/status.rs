@@ -74,7 +74,7 @@ pub fn not_leader(leader: Option<&str>) -> Status {
 /// How the stream of a slow reader ends.
 #[must_use]
 pub fn too_slow() -> Status {
-    Status::resource_exhausted("the events were read too slowly; subscribe again")
+    Status::resource_exhausted("the events were read too slowly: more than 64 MiB were waiting; subscribe again")
 }
 
 /// What a status says to a program; nothing for statuses that only people understand, such as a broken connection.

@@ -1,6 +1,9 @@
 //! The conversation between an agent and an executor, as values. `proto/v1/executor.proto` is its wire form.
 
-use crate::{AgentId, ExecutorId, FrameworkId, GpuDevice, KillPolicy, TaskId, TaskInfo, TaskStatus};
+use crate::{
+    AgentId, ExecutorId, FrameworkId, GpuDevice, KillPolicy, TaskId, TaskInfo, TaskStatus,
+    weight::{BATCH_MAX, batches},
+};
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 /// What an executor says.
@@ -12,6 +15,26 @@ pub enum FromExecutor {
     Updates(Vec<NumberedStatus>),
     /// Bytes for the scheduler.
     Message(Vec<u8>),
+}
+
+impl FromExecutor {
+    /// Splits this into messages of a bounded size. Agents of every release understand them.
+    #[must_use]
+    pub fn split(self) -> Vec<Self> {
+        match self {
+            Self::Subscribe(mut subscription) => {
+                let mut parts = batches(std::mem::take(&mut subscription.unacknowledged), BATCH_MAX).into_iter();
+                subscription.unacknowledged = parts.next().unwrap_or_default();
+                // The agent would launch a task again if it found neither the task nor its end in the subscription.
+                let later = parts.as_slice().iter().flatten().map(|update| &update.status);
+                let ended = later.filter(|status| status.state.is_terminal());
+                subscription.tasks.extend(ended.map(|status| status.task.clone()));
+                [Self::Subscribe(subscription)].into_iter().chain(parts.map(Self::Updates)).collect()
+            }
+            Self::Updates(updates) => batches(updates, BATCH_MAX).into_iter().map(Self::Updates).collect(),
+            Self::Message(_) => vec![self],
+        }
+    }
 }
 
 /// Who an executor is and what it holds.

@@ -56,7 +56,7 @@ pub struct PastTask {
 }
 
 impl PastTask {
-    /// Longest message that is remembered, in bytes.
+    /// Longest message or name that is remembered, in bytes.
     const MESSAGE_MAX: usize = 1024;
 
     /// The part of a task that is worth remembering, without its framework's private data in the last report.
@@ -72,11 +72,14 @@ impl PastTask {
         latest.message.truncate(end);
         latest.data.clear();
         latest.labels.clear();
-        let name = info.map(|info| info.name.clone()).unwrap_or_default();
+        let name = info.map(|info| crate::weight::shortened(info.name.clone(), Self::MESSAGE_MAX)).unwrap_or_default();
         let resources = info.map(|info| info.resources.clone()).unwrap_or_default();
         Self { key, executor, role, name, resources, latest }
     }
 }
+
+/// The number of the pings by which a master shows that it is still reading a large registration.
+pub const REGISTRATION_PING: u64 = 0;
 
 /// Who an agent is and what it holds.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,11 +4,14 @@
 use crate::{
     AgentInfo, Attributes, Labels, Offer, Resources, TaskInfo, TaskStatus,
     attributes::AttributeValue,
-    link::AgentLaunch,
+    container::{Container, Network},
+    executing::NumberedStatus,
+    health::{HealthCheck, Probe},
+    link::{AgentLaunch, HeldExecutor, HeldTask, Registration},
     reconcile::Answer,
     resources::{Ranges, Resource, Value},
     scheduling::{Event, NumberedEvent},
-    task::{Command, ExecutorInfo},
+    task::{Command, DirectorySource, Discovery, ExecutorInfo},
 };
 
 /// Of anything, for what is not looked at: ids, numbers, tags.
@@ -29,7 +32,10 @@ pub trait Weigh {
 
 impl Weigh for TaskStatus {
     fn weight(&self) -> usize {
-        let container = self.container.as_ref().map_or(0, |container| BASE + container.container_id.len());
+        let container = self
+            .container
+            .as_ref()
+            .map_or(0, |container| BASE + container.container_id.len() + texts(&container.ip_address));
         4 * BASE + self.message.len() + self.data.len() + self.labels.weight() + container
     }
 }
@@ -111,26 +117,103 @@ impl Weigh for AgentLaunch {
 
 impl Weigh for ExecutorInfo {
     fn weight(&self) -> usize {
-        BASE + self.command.weight() + self.data.len()
+        BASE + self.name.len() + self.command.weight() + self.data.len()
     }
 }
 
 impl Weigh for TaskInfo {
     fn weight(&self) -> usize {
         let described = self.name.len() + self.labels.weight() + self.data.len();
-        // A container's description, discovery and health checks are looked at as little as they vary.
-        let parts = [self.container.is_some(), self.discovery.is_some(), self.health_check.is_some()];
-        let more = parts.into_iter().filter(|part| *part).count() * 16 * BASE;
+        let more = self.container.as_ref().map_or(0, Weigh::weight)
+            + self.discovery.as_ref().map_or(0, Weigh::weight)
+            + self.health_check.as_ref().map_or(0, Weigh::weight);
         4 * BASE + more + described + self.resources.weight() + self.command.weight()
     }
 }
 
 impl Weigh for Command {
     fn weight(&self) -> usize {
-        let arguments: usize = self.arguments.iter().map(String::len).sum();
-        let uris: usize = self.uris.iter().map(|uri| BASE + uri.value.len()).sum();
-        self.value.len() + arguments + uris + self.environment.weight()
+        let uris = self.uris.iter().map(|uri| BASE + uri.value.len() + texts(&uri.output_file));
+        let directories = self.directories.iter().map(|directory| match &directory.source {
+            DirectorySource::Host(source) => texts([source, &directory.path]),
+            DirectorySource::Shared(_) | DirectorySource::Volume(_) => BASE + directory.path.len(),
+        });
+        let others = texts(self.arguments.iter().chain(&self.user).chain(&self.working_directory));
+        self.value.len() + others + uris.chain(directories).sum::<usize>() + self.environment.weight()
     }
+}
+
+impl Weigh for Container {
+    fn weight(&self) -> usize {
+        let Self::Docker(docker) = self;
+        let network = if let Network::Named(name) = &docker.network { name.len() } else { 0 };
+        BASE + docker.image.len()
+            + network
+            + docker.labels.weight()
+            + RANGE * docker.port_mappings.len()
+            + texts(docker.entrypoint.iter().flatten())
+            + texts(docker.required_sources.iter().chain(&docker.hostname).chain(&docker.credentials))
+            + texts(docker.volumes.iter().flat_map(|mount| [&mount.source, &mount.container_path]))
+            + texts(docker.options.iter().flat_map(|option| [&option.name, &option.value]))
+    }
+}
+
+impl Weigh for Discovery {
+    fn weight(&self) -> usize {
+        let ports = texts(self.ports.iter().flat_map(|port| [&port.name, &port.protocol]));
+        BASE + self.name.len() + ports + self.labels.weight()
+    }
+}
+
+impl Weigh for HealthCheck {
+    fn weight(&self) -> usize {
+        BASE + match &self.probe {
+            Probe::Http { path: text, .. } | Probe::Grpc { service: text, .. } => text.len(),
+            Probe::Tcp { .. } => 0,
+            Probe::Command { command, environment, .. } => texts(command) + environment.weight(),
+        }
+    }
+}
+
+impl Weigh for NumberedStatus {
+    fn weight(&self) -> usize {
+        self.status.weight()
+    }
+}
+
+impl Weigh for HeldTask {
+    fn weight(&self) -> usize {
+        let updates: usize = self.unacknowledged.iter().map(Weigh::weight).sum();
+        2 * BASE + self.info.as_ref().map_or(0, Weigh::weight) + self.latest.weight() + updates
+    }
+}
+
+impl Weigh for HeldExecutor {
+    fn weight(&self) -> usize {
+        2 * BASE + self.info.weight()
+    }
+}
+
+impl Weigh for Registration {
+    fn weight(&self) -> usize {
+        let held = self.tasks.iter().map(Weigh::weight).chain(self.executors.iter().map(Weigh::weight));
+        self.info.weight() + held.sum::<usize>()
+    }
+}
+
+/// The weight of texts, each with its tag and length.
+fn texts<'a>(texts: impl IntoIterator<Item = &'a String>) -> usize {
+    texts.into_iter().map(|text| text.len() + 2).sum()
+}
+
+/// Limits a message for people to about `max` bytes. Such messages quote input of any size, so the middle is cut out.
+#[must_use]
+pub fn shortened(text: String, max: usize) -> String {
+    if text.len() <= max {
+        return text;
+    }
+    let (head, tail) = (text.floor_char_boundary(max / 2), text.ceil_char_boundary(text.len() - max / 2));
+    format!("{}[{} bytes left out]{}", &text[..head], tail - head, &text[tail..])
 }
 
 impl Weigh for Labels {
@@ -141,10 +224,15 @@ impl Weigh for Labels {
 
 /// Cuts a list into pieces that weigh `max` at most; a thing that weighs more is a piece of its own.
 pub fn batches<T: Weigh>(things: impl IntoIterator<Item = T>, max: usize) -> Vec<Vec<T>> {
+    batches_by(things, max, Weigh::weight)
+}
+
+/// Like [`batches`], with another measure of weight.
+pub fn batches_by<T>(things: impl IntoIterator<Item = T>, max: usize, weigh: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let mut pieces: Vec<Vec<T>> = Vec::new();
     let mut weight = 0;
     for thing in things {
-        let more = thing.weight();
+        let more = weigh(&thing);
         match pieces.last_mut().filter(|_| weight + more <= max) {
             Some(piece) => {
                 weight += more;

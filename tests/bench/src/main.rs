@@ -12,6 +12,7 @@ mod ground;
 mod growth;
 mod idle;
 mod jobs;
+mod large_agent;
 mod latency;
 mod launch_docker;
 mod launch_process;
@@ -39,6 +40,8 @@ enum Name {
     Idle,
     /// From the start of an agent to all its 200 running tasks known again.
     AgentRestart,
+    /// Restarts of executor, agent and master with 1 GiB of task descriptions. Needs about 8 GiB of memory.
+    LargeAgent,
     /// From a small cluster's loss of its leader to the first offer of the next.
     Election,
     /// How long a large cluster is without offers when its master fails over.
@@ -91,6 +94,7 @@ async fn main() -> Result<()> {
             Name::Offers => offers::run(&figures("offers"), options.zk).await?,
             Name::Idle => idle::run(&figures("idle")).await?,
             Name::AgentRestart => agent_restart::run(&figures("agent-restart")).await?,
+            Name::LargeAgent => large_agent::run(&figures("large-agent")).await?,
             Name::Election => election::run(&figures("election")).await?,
             Name::Failover => failover::run(&figures("failover")).await?,
             Name::Registry => registry::run(&figures("registry")).await?,

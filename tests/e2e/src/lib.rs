@@ -12,6 +12,7 @@ pub mod haproxies;
 pub mod history;
 pub mod https;
 pub mod image;
+pub mod large_tasks;
 pub mod load;
 pub mod marathon;
 pub mod names;

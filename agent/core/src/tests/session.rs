@@ -174,3 +174,18 @@ fn an_agent_without_work_begins_anew_at_once() {
     world.open_link();
     assert_eq!(world.done(), ["machine: set volumes aside", "master: register nobody epoch 1"]);
 }
+
+#[test]
+fn a_registration_may_take_long_while_the_master_reads_it() {
+    let mut world = World::new();
+    world.open_link();
+    world.done();
+    for epoch in [1, 0, 1] {
+        world.epoch = epoch;
+        world.wait(29);
+        world.master(ToAgent::Ping(proto_types::link::REGISTRATION_PING));
+    }
+    assert_eq!(world.done(), Vec::<String>::new());
+    world.wait(30);
+    assert_eq!(world.done(), ["master: closed, Silent"]);
+}

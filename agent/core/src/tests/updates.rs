@@ -122,7 +122,7 @@ fn progress_that_nobody_acknowledges_is_let_go_of_and_the_newest_stays() {
 }
 
 #[test]
-fn a_registration_has_a_bounded_weight() {
+fn a_large_registration_keeps_all_updates() {
     let mut world = World::new();
     let names: Vec<String> = (0..80).map(|number| format!("t{number}")).collect();
     world.launch(&names.iter().map(|name| task(name, "cpus:0.01")).collect::<Vec<_>>());
@@ -144,6 +144,6 @@ fn a_registration_has_a_bounded_weight() {
         _ => None,
     });
     let tails = registration.unwrap().tasks.iter().map(|task| &task.unacknowledged);
-    assert!(tails.clone().all(|tail| tail.len() == 1 && tail[0].sequence == 2));
-    assert!(tails.flatten().map(Weigh::weight).sum::<usize>() < 16 << 20);
+    assert!(tails.clone().all(|tail| tail.len() == 2));
+    assert!(tails.flatten().map(Weigh::weight).sum::<usize>() > 16 << 20);
 }

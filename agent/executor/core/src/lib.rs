@@ -32,6 +32,9 @@ use task::Task;
 /// seconds or not at all; more would only cost memory.
 const ENDED_MAX: usize = 10_000;
 
+/// Bytes of an update's message, about. Messages quote commands and paths, and the agent refuses oversized updates.
+pub const MESSAGE_BYTES_MAX: usize = 16 * 1024;
+
 /// From the polite to the hard kill until the agent says otherwise.
 const KILL_GRACE: Duration = Duration::from_secs(5);
 

@@ -1,7 +1,7 @@
 //! Updates: numbered, kept until the agent has them on disk, and sent again at every connection.
 
 use crate::{
-    Effect, Executor,
+    Effect, Executor, MESSAGE_BYTES_MAX,
     task::{Phase, Task},
 };
 use proto_types::{
@@ -9,10 +9,12 @@ use proto_types::{
     executing::{FromExecutor, NumberedStatus, Subscription},
     status::Source,
     time::Wall,
+    weight::shortened,
 };
 
 impl Executor {
-    pub(crate) fn report(&mut self, id: &TaskId, status: TaskStatus) {
+    pub(crate) fn report(&mut self, id: &TaskId, mut status: TaskStatus) {
+        status.message = shortened(status.message, MESSAGE_BYTES_MAX);
         let Some(task) = self.tasks.get_mut(id) else { return };
         task.number += 1;
         let numbered = NumberedStatus { number: task.number, status };
@@ -24,7 +26,7 @@ impl Executor {
     pub(crate) fn send_fresh(&mut self) {
         let fresh = std::mem::take(&mut self.fresh);
         if self.connected && !fresh.is_empty() {
-            self.effects.push(Effect::ToAgent(FromExecutor::Updates(fresh)));
+            self.send(FromExecutor::Updates(fresh));
         }
     }
 
@@ -40,7 +42,11 @@ impl Executor {
             unacknowledged: self.tasks.values().flat_map(|task| task.updates.iter().cloned()).collect(),
             pid: self.identity.pid,
         };
-        self.effects.push(Effect::ToAgent(FromExecutor::Subscribe(subscription)));
+        self.send(FromExecutor::Subscribe(subscription));
+    }
+
+    fn send(&mut self, message: FromExecutor) {
+        self.effects.extend(message.split().into_iter().map(Effect::ToAgent));
     }
 
     pub(crate) fn on_acknowledged(&mut self, numbers: Vec<(TaskId, u64)>) {

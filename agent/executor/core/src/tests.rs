@@ -489,3 +489,21 @@ fn an_executor_that_its_agent_does_not_know_waits_for_no_acknowledgement() {
     world.exited("t", Exit::Signal(15));
     assert!(world.effects.contains(&Effect::Exit));
 }
+
+#[test]
+fn a_large_backlog_follows_the_subscription_in_small_messages() {
+    use proto_types::weight::{BATCH_MAX, Weigh};
+    let mut world = World::new();
+    let tasks: Vec<TaskInfo> = (100..200).map(|number| task(&format!("t{number}"))).collect();
+    world.launch(&tasks, false, false);
+    world.give(Input::Disconnected);
+    for task in &tasks {
+        world.give(Input::StartFailed { task: task.id.clone(), message: "x".repeat(600_000) });
+    }
+    world.give(Input::Connected);
+    let Effect::ToAgent(FromExecutor::Subscribe(subscription)) = &world.effects[0] else { panic!() };
+    assert!(subscription.unacknowledged.iter().map(Weigh::weight).sum::<usize>() <= BATCH_MAX);
+    let later: Vec<TaskId> = world.updates.iter().map(|(_, status)| status.task.clone()).collect();
+    assert_eq!((world.effects.len(), subscription.unacknowledged.len() + later.len()), (4, 100));
+    assert_eq!(subscription.tasks, later, "the agent must not launch them again");
+}

@@ -249,6 +249,7 @@ impl Server {
     }
 
     fn failed(&mut self, task: &str, message: String) {
+        let message = proto_types::weight::shortened(message, executor_core::MESSAGE_BYTES_MAX);
         let failed = ProcessFailed { task_id: task.to_owned(), message };
         self.fresh.push(LauncherRecord { record: Some(Record::Failed(failed)) });
     }

@@ -27,6 +27,8 @@ const RECONCILES_IN_FLIGHT_MAX: usize = 2;
 const WEIGHT_MAX: usize = 512 * 1024;
 /// Items of one Decline, Kill, Acknowledge or Reconcile.
 pub(crate) const ITEMS_MAX: usize = 2000;
+/// Waiting calls that are searched for one to merge with. Searching all would make a long queue quadratic.
+const SEARCHED_MAX: usize = 32;
 /// How long calls wait after one was lost; doubled with each further loss.
 const HOLD_FIRST: Duration = Duration::from_millis(50);
 /// The longest such wait.
@@ -165,10 +167,15 @@ impl Calls {
         self.queue.push_front(call);
     }
 
+    /// The waiting calls that can take further items, the newest first.
+    fn open(&mut self) -> impl Iterator<Item = &mut Outgoing> {
+        self.queue.iter_mut().rev().take(SEARCHED_MAX).take_while(|call| !call.is_barrier())
+    }
+
     /// Adds to an Accept that has not left yet.
     pub(crate) fn accept(&mut self, acceptance: Acceptance) {
         let added = weigh(&acceptance);
-        let open = self.queue.iter_mut().rev().take_while(|call| !call.is_barrier()).find_map(|call| match call {
+        let open = self.open().find_map(|call| match call {
             Outgoing::Accept { accept, weight, sent: None }
                 if !accept.all_or_nothing && *weight + added <= WEIGHT_MAX =>
             {
@@ -200,7 +207,7 @@ impl Calls {
 
     /// Adds to a Decline that has not left yet.
     pub(crate) fn decline(&mut self, added: Vec<OfferId>, wanted: Filters) {
-        for call in self.queue.iter_mut().rev().take_while(|call| !call.is_barrier()) {
+        for call in self.open() {
             if let Outgoing::Decline { offers, filters } = call
                 && *filters == wanted
                 && offers.len() + added.len() <= ITEMS_MAX
@@ -208,12 +215,13 @@ impl Calls {
                 return offers.extend(added);
             }
         }
-        self.push(Outgoing::Decline { offers: added, filters: wanted });
+        self.queue
+            .extend(added.chunks(ITEMS_MAX).map(|part| Outgoing::Decline { offers: part.to_vec(), filters: wanted }));
     }
 
     /// Adds to a Kill that has not left yet.
     pub(crate) fn kill(&mut self, added: Vec<TaskId>, wanted: KillPolicy) {
-        for call in self.queue.iter_mut().rev().take_while(|call| !call.is_barrier()) {
+        for call in self.open() {
             if let Outgoing::Kill { tasks, policy } = call
                 && *policy == wanted
                 && tasks.len() + added.len() <= ITEMS_MAX
@@ -221,7 +229,7 @@ impl Calls {
                 return tasks.extend(added);
             }
         }
-        self.push(Outgoing::Kill { tasks: added, policy: wanted });
+        self.queue.extend(added.chunks(ITEMS_MAX).map(|part| Outgoing::Kill { tasks: part.to_vec(), policy: wanted }));
     }
 
     /// A call was lost: the others wait a little.

@@ -9,6 +9,7 @@ use proto_types::{
     reconcile::Answer,
     scheduling::{Refusal, Reply},
 };
+use std::collections::BTreeSet;
 
 impl Session {
     pub(crate) fn on_call_ended(&mut self, call: CallId, end: CallEnd) {
@@ -91,8 +92,9 @@ impl Session {
 
     /// Where not all that are unknown fit into the answer, each of the others may be one.
     fn on_unknown_tasks(&mut self, mut killed: Vec<TaskId>, answers: Vec<Answer>, more: bool) {
+        let answered: BTreeSet<&TaskId> = answers.iter().map(Answer::task).collect();
+        killed.retain(|task| !answered.contains(task));
         for answer in answers {
-            killed.retain(|task| task != answer.task());
             self.on_answer(answer, true, None);
         }
         for task in killed.into_iter().filter(|_| more) {

@@ -4,7 +4,7 @@ use crate::{
     Effect, Notice, STOP_PATIENCE, Session, Stopping, TEARDOWN_PATIENCE, Unanswered, UserCall, calls::Outgoing,
 };
 use proto_types::{Filters, KillPolicy, OfferId, Role, TaskId, reconcile::Query, scheduling::Refusal};
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 /// Calls that may wait for a connection. Launches, refusals, kills and acknowledgements are merged and count little.
 const WAITING_MAX: usize = 10_000;
@@ -63,24 +63,26 @@ impl Session {
     }
 
     fn on_revive(&mut self, roles: Vec<Role>) {
-        let suppressed = &mut self.config.wants.suppressed;
-        suppressed.retain(|role| !roles.is_empty() && !roles.contains(role));
+        let revived: BTreeSet<&Role> = roles.iter().collect();
+        self.config.wants.suppressed.retain(|role| !revived.is_empty() && !revived.contains(role));
         self.enqueue(Outgoing::Revive(roles));
     }
 
     fn on_suppress(&mut self, roles: Vec<Role>) {
-        let added = if roles.is_empty() { self.config.framework.roles.clone() } else { roles.clone() };
-        for role in added {
-            if self.config.framework.roles.contains(&role) && !self.config.wants.suppressed.contains(&role) {
-                self.config.wants.suppressed.push(role);
-            }
+        let (own, suppressed) = (&self.config.framework.roles, &mut self.config.wants.suppressed);
+        let mut active: BTreeSet<&Role> = own.iter().collect();
+        for role in suppressed.iter() {
+            active.remove(role);
         }
+        let added = if roles.is_empty() { own } else { &roles };
+        suppressed.extend(added.iter().filter(|role| active.remove(role)).cloned());
         self.enqueue(Outgoing::Suppress(roles));
     }
 
     fn on_set_roles(&mut self, roles: Vec<Role>) {
-        self.config.wants.suppressed.retain(|role| roles.contains(role));
-        self.config.wants.constraints.retain(|role, _| roles.contains(role));
+        let kept: BTreeSet<&Role> = roles.iter().collect();
+        self.config.wants.suppressed.retain(|role| kept.contains(role));
+        self.config.wants.constraints.retain(|role, _| kept.contains(role));
         self.config.framework.roles = roles;
         let (framework, wants) = (Box::new(self.config.framework.clone()), self.config.wants.clone());
         self.enqueue(Outgoing::UpdateFramework { framework, wants });

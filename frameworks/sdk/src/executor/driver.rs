@@ -3,17 +3,22 @@
 use super::{COMMANDS_MAX, Command, Context, Environment, Executor, InvalidEnvironment, Reporter, updates::Updates};
 use crate::connect::describe;
 use backon::{BackoffBuilder, ExponentialBuilder};
-use proffer_proto::v1::{self, executor_service_client::ExecutorServiceClient};
+use proffer_proto::{
+    convert::MESSAGE_BYTES_MAX,
+    v1::{self, executor_service_client::ExecutorServiceClient},
+};
 use proto_types::executing::{FromExecutor, Subscription, ToExecutor};
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
+use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::{Code, Status, Streaming, transport::Channel};
 
 /// Reports taken at once.
 const BATCH_MAX: usize = 256;
 /// Messages to the agent that may wait; then the executor waits.
 const OUTGOING_MAX: usize = 64;
+/// The largest event that is accepted. A task group with its sandboxes' paths can exceed gRPC's default of 4 MiB.
+const EVENT_BYTES_MAX: usize = 64 << 20;
 /// How often an agent that is away is looked for: often enough that a restart is hardly noticed.
 const RETRY_MIN: Duration = Duration::from_millis(50);
 const RETRY_MAX: Duration = Duration::from_secs(1);
@@ -89,11 +94,11 @@ impl<E: Executor> Driver<'_, E> {
         let channel =
             kit::channel::unix(socket).await.map_err(|error| Status::unavailable(kit::exit::chain(&error)))?;
         let (outgoing, receiver) = mpsc::channel::<v1::ExecutorCall>(OUTGOING_MAX);
-        let subscribe = FromExecutor::Subscribe(self.subscription());
-        // The channel is new and has room.
-        let _ = outgoing.try_send(subscribe.into());
-        let mut client: ExecutorServiceClient<Channel> = ExecutorServiceClient::new(channel);
-        let mut events = client.attach(ReceiverStream::new(receiver)).await?.into_inner();
+        let subscribe = FromExecutor::Subscribe(self.subscription()).split();
+        let calls = tokio_stream::iter(subscribe).map(v1::ExecutorCall::from).chain(ReceiverStream::new(receiver));
+        let mut client: ExecutorServiceClient<Channel> =
+            ExecutorServiceClient::new(channel).max_decoding_message_size(EVENT_BYTES_MAX);
+        let mut events = client.attach(calls).await?.into_inner();
         self.talk(&mut events, &outgoing).await
     }
 
@@ -169,13 +174,19 @@ impl<E: Executor> Driver<'_, E> {
         while let Some(command) = self.pending.pop_front() {
             match command {
                 Command::Update(status) => updates.extend(self.updates.add(*status)),
+                Command::Message(data) if data.len() > MESSAGE_BYTES_MAX => {
+                    tracing::error!(
+                        "dropped a message of {} bytes: at most {MESSAGE_BYTES_MAX} are allowed",
+                        data.len()
+                    );
+                }
                 Command::Message(data) => messages.push(data),
                 Command::Stop => self.stopping = true,
             }
         }
         let closed = |_| mpsc::error::SendError(());
-        if !updates.is_empty() {
-            outgoing.send(FromExecutor::Updates(updates).into()).await.map_err(closed)?;
+        for part in FromExecutor::Updates(updates).split() {
+            outgoing.send(part.into()).await.map_err(closed)?;
         }
         for data in messages {
             outgoing.send(FromExecutor::Message(data).into()).await.map_err(closed)?;

@@ -70,11 +70,14 @@ enum Command {
 
 impl Context<'_> {
     /// Reports on a task. The driver delivers it, however long the agent is away.
+    ///
+    /// A report above 512 KiB is replaced by one that names the limit, and FINISHED then becomes FAILED.
     pub fn update(&mut self, status: TaskStatus) {
         self.commands.push_back(Command::Update(Box::new(status)));
     }
 
     /// Sends bytes to the scheduler, at most once; while the agent is away they are lost.
+    /// A message above 512 KiB is dropped, with an error in the log.
     pub fn send_message(&mut self, data: Vec<u8>) {
         self.commands.push_back(Command::Message(data));
     }
@@ -93,12 +96,15 @@ impl Context<'_> {
 
 impl Reporter {
     /// Reports on a task. The driver delivers it, however long the agent is away.
+    ///
+    /// A report above 512 KiB is replaced by one that names the limit, and FINISHED then becomes FAILED.
     pub async fn update(&self, status: TaskStatus) {
         // Without a driver the process is about to end, and nobody is left to tell.
         let _ = self.commands.send(Command::Update(Box::new(status))).await;
     }
 
     /// Sends bytes to the scheduler, at most once; while the agent is away they are lost.
+    /// A message above 512 KiB is dropped, with an error in the log.
     pub async fn send_message(&self, data: Vec<u8>) {
         let _ = self.commands.send(Command::Message(data)).await;
     }

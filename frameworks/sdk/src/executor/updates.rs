@@ -1,6 +1,7 @@
 //! Reports on an executor's tasks, kept until the agent has them on disk.
 
-use proto_types::{TaskId, TaskStatus, executing::NumberedStatus};
+use proffer_proto::convert::executing::check_update_size;
+use proto_types::{TaskId, TaskState, TaskStatus, executing::NumberedStatus};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Reports on an executor's tasks, kept until the agent has them on disk.
@@ -36,7 +37,7 @@ impl Updates {
         }
         tail.last += 1;
         tail.over = status.state.is_terminal();
-        let numbered = NumberedStatus { number: tail.last, status };
+        let numbered = within_limit(NumberedStatus { number: tail.last, status });
         tail.unacknowledged.push_back(numbered.clone());
         Some(numbered)
     }
@@ -67,11 +68,22 @@ impl Updates {
     }
 }
 
+/// Replaces an oversized update. The agent would refuse the executor because of it, which would end all its tasks.
+fn within_limit(update: NumberedStatus) -> NumberedStatus {
+    let Err(invalid) = check_update_size(&update) else { return update };
+    let TaskStatus { task, state, source, timestamp, healthy, exit_code, signal, .. } = update.status;
+    let message = format!("dropped the content of a {state} update, which {}; use a file", invalid.message);
+    tracing::error!(%task, "{message}");
+    // A task whose result is lost must not look successful.
+    let state = if state == TaskState::Finished { TaskState::Failed } else { state };
+    let status = TaskStatus { message, healthy, exit_code, signal, ..TaskStatus::new(task, state, source, timestamp) };
+    NumberedStatus { number: update.number, status }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::executor::report;
-    use proto_types::TaskState;
 
     #[test]
     fn reports_are_numbered_and_kept_until_acknowledged() {
@@ -88,5 +100,16 @@ mod tests {
         updates.acknowledge(&task, 2);
         assert!(updates.is_settled());
         assert!(updates.add(report(&task, TaskState::Running, "")).is_none(), "it is forgotten");
+    }
+
+    #[test]
+    fn an_oversized_result_fails_its_task_and_names_the_limit() {
+        let (mut updates, task) = (Updates::default(), TaskId::new("t").unwrap());
+        updates.begin(&task);
+        let sent =
+            updates.add(TaskStatus { data: vec![0; 40 << 20], ..report(&task, TaskState::Finished, "") }).unwrap();
+        assert_eq!((sent.status.state, sent.status.data.len()), (TaskState::Failed, 0));
+        assert!(sent.status.message.contains("at most 524288"), "{}", sent.status.message);
+        assert_eq!(updates.unacknowledged(), [sent]);
     }
 }

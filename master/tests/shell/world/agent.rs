@@ -82,6 +82,12 @@ impl Agent {
         self.say(FromAgent::Updates(v1::AgentUpdates { updates: vec![update] })).await;
     }
 
+    /// Waits until the master has handled all earlier messages. It acknowledges the end of an unknown task at once.
+    pub(crate) async fn until_heard(&mut self) {
+        self.finish("unknown", "unknown").await;
+        assert!(matches!(self.hear().await, Ok(Some(ToAgent::Acknowledge(_)))));
+    }
+
     /// Opens a data stream that says this and stays open until its sender is dropped; what is left of it.
     pub(crate) async fn data(
         &self,

@@ -1,14 +1,8 @@
 //! Launches that a scheduler asks for. Each task is read for itself: a malformed one is left out, with a verdict.
 
-use super::left_out::LeftOut;
+use super::{left_out::LeftOut, startable};
 use crate::{
-    convert::{
-        Invalid,
-        at::At,
-        offer::filters,
-        task::{asked_executor, asked_task},
-        text::id,
-    },
+    convert::{Invalid, at::At, offer::filters, text::id},
     v1::{self, operation::Operation},
 };
 use proto_types::{
@@ -67,13 +61,13 @@ pub(super) fn accept(wire: v1::AcceptRequest, at: &At<'_>, left_out: &mut LeftOu
 pub fn check_launch(launch: &Launch) -> Vec<(usize, Invalid)> {
     let root = At::root();
     if let Some(executor) = &launch.executor
-        && let Err(wrong) = asked_executor(executor.into(), &root.field("executor"))
+        && let Err(wrong) = startable::executor(executor.into(), &root.field("executor"))
     {
         return (0..launch.tasks.len()).map(|task| (task, wrong.clone())).collect();
     }
     let at = root.field("tasks");
     let wrong = |(number, task): (usize, &Arc<TaskInfo>)| {
-        let read = asked_task((&**task).into(), launch.executor.is_some(), &at.index(number));
+        let read = startable::task((&**task).into(), launch.executor.is_some(), &at.index(number));
         Some((number, read.err()?))
     };
     launch.tasks.iter().enumerate().filter_map(wrong).collect()
@@ -141,7 +135,7 @@ impl Reader<'_> {
         if wire.tasks.is_empty() {
             self.left_out.item(at.field("tasks").invalid("must name at least one task"));
         }
-        let executor = match wire.executor.map(|wire| asked_executor(wire, &at.field("executor"))).transpose() {
+        let executor = match wire.executor.map(|wire| startable::executor(wire, &at.field("executor"))).transpose() {
             Ok(executor) => executor,
             Err(wrong) => {
                 let tasks = wire.tasks.into_iter().map(|task| task.id).collect();
@@ -153,7 +147,7 @@ impl Reader<'_> {
         let mut tasks = Vec::with_capacity(wire.tasks.len());
         for (index, wire) in wire.tasks.into_iter().enumerate() {
             let (name, at) = (wire.id.clone(), at.index(index));
-            let read = asked_task(wire, executor.is_some(), &at).and_then(|task| {
+            let read = startable::task(wire, executor.is_some(), &at).and_then(|task| {
                 let twice = || at.field("id").invalid(format_args!("task {} stands here twice", task.id));
                 if self.tasks.insert(task.id.clone()) { Ok(task) } else { Err(twice()) }
             });

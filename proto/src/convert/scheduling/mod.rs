@@ -5,6 +5,7 @@ mod calls;
 mod events;
 mod left_out;
 mod replies;
+mod startable;
 mod subscribe;
 
 pub use accept::check_launch;

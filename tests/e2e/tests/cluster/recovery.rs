@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use e2e::{
     cluster::{Cluster, Plan},
     history::{self, Run},
-    relatives,
+    large_tasks, relatives,
     scheduler::{Scheduler, shell},
 };
 use nix::{
@@ -135,4 +135,19 @@ async fn tasks_outlive_their_launcher() -> Result<()> {
 #[tokio::test]
 async fn tasks_outlive_their_executor_and_their_launcher() -> Result<()> {
     tasks_outlive(&["executor", "launcher"]).await
+}
+
+#[tokio::test]
+async fn an_agent_with_more_than_64_mib_of_tasks_registers_again() -> Result<()> {
+    const TASKS: usize = (70 << 20) / large_tasks::BYTES;
+    let mut cluster = Plan::agents(1, &large_tasks::resources(TASKS)).start().await?;
+    let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
+    large_tasks::start(&mut scheduler, TASKS).await?;
+    cluster.restart_master().await?;
+    large_tasks::registered(&cluster, TASKS).await?;
+    // This time, the descriptions can only come from the journal.
+    cluster.kill_agent(0).await?;
+    cluster.restart_master().await?;
+    cluster.agents[0] = cluster.start_agent(0)?;
+    large_tasks::registered(&cluster, TASKS).await
 }

@@ -401,3 +401,13 @@ fn suppression_outlives_the_session_and_keeps_its_place() {
     world.reconnect();
     assert_eq!(world.subscribe.as_ref().unwrap().wants.suppressed, [Role::any()]);
 }
+
+#[test]
+fn a_long_list_of_kills_is_split() {
+    let mut world = World::subscribed();
+    let tasks = (0..4001).map(|number| TaskId::new(format!("t{number}")).unwrap()).collect();
+    world.user(UserCall::Kill { tasks, policy: KillPolicy::default() });
+    let sizes =
+        world.calls.iter().map(|(_, _, call)| if let Call::Kill { tasks, .. } = call { tasks.len() } else { 0 });
+    assert_eq!(sizes.collect::<Vec<_>>(), [2000, 2000, 1]);
+}
