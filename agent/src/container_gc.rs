@@ -92,8 +92,7 @@ mod tests {
         Note::begin(&run, "token", "another boot").unwrap().complete().unwrap();
         assert!(!owners.may_want(&sandbox));
 
-        let view =
-            ExecutorView { resources: "".parse().unwrap(), connected: false, pid: 0, tasks: Vec::new(), restarts: 0 };
+        let view = ExecutorView { resources: "".parse().unwrap(), connected: false, pid: 0, tasks: 0, restarts: 0 };
         owners.model.apply(vec![Change::Executor(framework, ExecutorId::built_in(), view)]);
         assert!(owners.may_want(&sandbox), "its executor may live");
     }

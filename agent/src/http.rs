@@ -108,7 +108,7 @@ async fn state(State(model): State<Model>) -> Json<AgentState> {
         connected: view.connected,
         pid: view.pid,
         restarts: view.restarts,
-        tasks: view.tasks.len(),
+        tasks: view.tasks,
         resources: text(&view.resources),
     });
     Json(AgentState {

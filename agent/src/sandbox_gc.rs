@@ -1,11 +1,14 @@
 //! Sandboxes of tasks that are over are kept for a while, shorter the fuller the disk is, and then removed.
 
+mod ages;
+
 use crate::{model::Model, past::Past};
 use agent_executor::{
     directories::{MEMBERS, leads_to},
     layout::Layout,
 };
-use proto_types::{ExecutorId, FrameworkId, TaskId, TaskKey, link::PastTask};
+use ages::Ages;
+use proto_types::{ExecutorId, FrameworkId, link::PastTask};
 use std::{
     collections::BTreeSet,
     fs, io,
@@ -61,7 +64,7 @@ pub(crate) async fn run(
     past: Past,
     policy: Policy,
 ) {
-    let mut marks = Vec::new();
+    let (mut marks, mut ages) = (Vec::new(), Ages::default());
     let mut look = tokio::time::interval(policy.interval);
     loop {
         let (layout, past) = (layout.clone(), past.clone());
@@ -72,53 +75,52 @@ pub(crate) async fn run(
                 }
                 let marks: Vec<Retired> = std::mem::take(&mut marks).into_iter().flatten().collect();
                 let work = move || {
-                    mark(&layout, &marks);
+                    mark(&layout, &marks, &mut ages);
                     past.add(marks.into_iter().map(|Retired(task)| *task));
+                    ages
                 };
-                let _ = tokio::task::spawn_blocking(work).await;
+                ages = tokio::task::spawn_blocking(work).await.unwrap_or_default();
                 tokio::time::sleep(MARKS_PAUSE).await;
             }
             _ = look.tick() => {
                 let model = model.clone();
                 let work = move || {
-                    collect(&layout, &model, policy);
-                    past.retain(|key| layout.sandbox(&key.framework, &key.task).exists());
+                    collect(&layout, &model, policy, &past, &mut ages);
+                    ages
                 };
-                let _ = tokio::task::spawn_blocking(work).await;
+                ages = tokio::task::spawn_blocking(work).await.unwrap_or_default();
             }
         }
     }
 }
 
 /// From now on the sandboxes' time runs.
-fn mark(layout: &Layout, retired: &[Retired]) {
+fn mark(layout: &Layout, retired: &[Retired], ages: &mut Ages) {
     for Retired(task) in retired {
         let path = layout.sandbox(&task.key.framework, &task.key.task);
-        let marked = fs::File::open(path).and_then(|directory| directory.set_modified(SystemTime::now()));
-        // A task that never started has no sandbox.
-        drop(marked);
+        let now = SystemTime::now();
+        let marked = fs::File::open(path).and_then(|directory| directory.set_modified(now));
+        // A task that never started has no sandbox. The next collection finds that out, and forgets the task.
+        ages.insert(if marked.is_ok() { now } else { SystemTime::UNIX_EPOCH }, task.key.clone());
     }
 }
 
-fn collect(layout: &Layout, model: &Model, policy: Policy) {
+fn collect(layout: &Layout, model: &Model, policy: Policy, past: &Past, ages: &mut Ages) {
     let keep = policy.keep(used(layout.root()));
-    let mut removed = 0_u32;
+    let scanned = ages.scan_if_due(layout);
+    let (mut removed, gone) = ages.collect(layout, model, keep);
+    if scanned {
+        past.retain(|key| layout.sandbox(&key.framework, &key.task).exists());
+    } else if !gone.is_empty() {
+        past.retain(|key| !gone.contains(key));
+    }
+    // A shared directory becomes due with its last sandbox, or later if it was still new then.
+    if scanned || removed > 0 || keep < NEW {
+        removed += collect_shared(layout) + sweep_shared(layout);
+    }
     for root in [layout.runs(), layout.executor_sandboxes()] {
         removed += collect_executors(&root, &layout.root().join(ASIDE), model, keep);
     }
-    for framework in directories(&layout.sandboxes()) {
-        let Ok(framework_id) = framework.1.parse::<FrameworkId>() else { continue };
-        for task in directories(&framework.0) {
-            let Ok(task_id) = task.1.parse::<TaskId>() else { continue };
-            let key = TaskKey { framework: framework_id.clone(), task: task_id };
-            if is_old(&task.0, keep) && !model.may_be_active(&key) {
-                removed += remove(&task.0);
-            }
-        }
-        // Succeeds only where nothing is left.
-        let _ = fs::remove_dir(&framework.0);
-    }
-    removed += collect_shared(layout) + sweep_shared(layout);
     if removed > 0 {
         info!(removed, "sandboxes of tasks that are over were removed");
     }
@@ -223,8 +225,11 @@ fn remove_unless(path: &Path, aside: &Path, wanted: impl Fn() -> bool) -> u32 {
 }
 
 fn is_old(path: &Path, keep: Duration) -> bool {
-    let modified = fs::metadata(path).and_then(|metadata| metadata.modified()).ok();
-    modified.and_then(|modified| modified.elapsed().ok()).is_some_and(|age| age >= keep)
+    modified(path).and_then(|modified| modified.elapsed().ok()).is_some_and(|age| age >= keep)
+}
+
+fn modified(path: &Path) -> Option<SystemTime> {
+    fs::metadata(path).and_then(|metadata| metadata.modified()).ok()
 }
 
 fn remove(path: &Path) -> u32 {
@@ -258,9 +263,14 @@ mod tests {
     use super::*;
     use agent_core::{Change, ExecutorView, TaskView};
     use agent_executor::directories::FILES;
-    use proto_types::{Role, TaskState, TaskStatus, status::Source, time::Wall};
+    use proto_types::{Role, TaskId, TaskKey, TaskState, TaskStatus, status::Source, time::Wall};
 
     const DAY: Duration = Duration::from_secs(24 * 3600);
+
+    /// The first collection after a start.
+    fn collect(layout: &Layout, model: &Model, policy: Policy) {
+        super::collect(layout, model, policy, &Past::open(layout.root().join("past")), &mut Ages::default());
+    }
 
     fn key(task: &str) -> TaskKey {
         TaskKey { framework: FrameworkId::new("f").unwrap(), task: TaskId::new(task).unwrap() }
@@ -329,8 +339,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let layout = Layout::new(directory.path());
         let model = Model::holding_nothing();
-        let view =
-            ExecutorView { resources: "".parse().unwrap(), connected: false, pid: 0, tasks: Vec::new(), restarts: 0 };
+        let view = ExecutorView { resources: "".parse().unwrap(), connected: false, pid: 0, tasks: 0, restarts: 0 };
         let lives = ExecutorId::new("lives").unwrap();
         model.apply(vec![Change::Executor(key("a").framework, lives.clone(), view)]);
         let make = |id: &ExecutorId| {
@@ -394,8 +403,26 @@ mod tests {
             let latest = TaskStatus::new(key(task).task, TaskState::Failed, Source::Executor, Wall(1));
             Retired(Box::new(PastTask::new(key(task), ExecutorId::built_in(), Role::any(), None, latest)))
         };
-        mark(&layout, &[retired("silent"), retired("never started")]);
+        mark(&layout, &[retired("silent"), retired("never started")], &mut Ages::default());
         collect(&layout, &Model::holding_nothing(), Policy { delay: 1000 * DAY, headroom: 0.0, interval: DAY });
         assert!(path.exists());
+    }
+
+    #[test]
+    fn between_scans_only_sandboxes_that_are_due_are_looked_at() {
+        let directory = tempfile::tempdir().unwrap();
+        let (layout, mut ages) = (Layout::new(directory.path()), Ages::default());
+        for (task, days) in [("young", 1), ("written", 8), ("running", 8)] {
+            sandbox(&layout, task, days * DAY);
+        }
+        assert!(ages.scan_if_due(&layout) && !ages.scan_if_due(&layout));
+        // Only a look at the disk shows these ages.
+        for (task, days) in [("young", 8), ("written", 1)] {
+            sandbox(&layout, task, days * DAY);
+        }
+        assert_eq!(ages.collect(&layout, &model("running", TaskState::Running), 7 * DAY).0, 0);
+        let idle = Model::holding_nothing();
+        assert_eq!(ages.collect(&layout, &idle, 7 * DAY), (1, [key("running")].into()));
+        assert_eq!(ages.collect(&layout, &idle, DAY / 2), (2, [key("written"), key("young")].into()));
     }
 }

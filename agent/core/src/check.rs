@@ -23,6 +23,7 @@ impl Agent {
     pub fn check(&self) -> Vec<Violation> {
         let mut violations = Vec::new();
         self.check_used(&mut violations);
+        self.check_indexes(&mut violations);
         self.check_gpus(&mut violations);
         self.check_connections(&mut violations);
         for (id, framework) in &self.frameworks.all {
@@ -50,6 +51,16 @@ impl Agent {
         if !self.shrunk && !self.info.resources.contains(&used) {
             let detail = format!("used {used} of {}", self.info.resources);
             violations.push(Violation { rule: "no more is used than there is", detail });
+        }
+    }
+
+    fn check_indexes(&self, violations: &mut Vec<Violation>) {
+        let with_gpus = self.frameworks.select(|task| !task.is_over() && !task.gpus.is_empty());
+        let in_groups = self.frameworks.select(|task| !task.is_over() && task.group.is_some());
+        let members: BTreeSet<_> = self.frameworks.members.values().flatten().collect();
+        if with_gpus.iter().ne(&self.frameworks.with_gpus) || in_groups.iter().ne(members) {
+            let detail = format!("with GPUs: {with_gpus:?}, in groups: {in_groups:?}");
+            violations.push(Violation { rule: "the indexes match the tasks", detail });
         }
     }
 

@@ -5,8 +5,8 @@ use crate::{
     input::{ConnectionId, LinkId},
 };
 use proto_types::{
-    AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, Resources, Role, TaskId, TaskInfo, TaskKey,
-    TaskStatus, VolumeId,
+    AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, Resources, Role, TaskInfo, TaskKey, TaskStatus,
+    VolumeId,
     executing::ToExecutor,
     link::{FromAgent, PastTask, RefusedReason},
 };
@@ -179,8 +179,8 @@ pub struct ExecutorView {
     pub connected: bool,
     /// Its process id; 0: not known yet.
     pub pid: u32,
-    /// Its tasks that are not over.
-    pub tasks: Vec<TaskId>,
+    /// The number of its tasks that are not over.
+    pub tasks: usize,
     /// How often it was started again.
     pub restarts: u32,
 }

@@ -95,7 +95,7 @@ impl Executor {
             resources: self.info.resources.clone(),
             connected: self.any_connection().is_some(),
             pid: self.pid,
-            tasks: self.tasks.iter().cloned().collect(),
+            tasks: self.tasks.len(),
             restarts: self.restarts,
         }
     }

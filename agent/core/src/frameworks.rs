@@ -36,6 +36,10 @@ pub(crate) struct Frameworks {
     pub(crate) used: Resources,
     pub(crate) touched_tasks: BTreeSet<TaskKey>,
     pub(crate) touched_executors: BTreeSet<(FrameworkId, ExecutorId)>,
+    /// The tasks that have GPUs and are not over.
+    pub(crate) with_gpus: BTreeSet<TaskKey>,
+    /// The tasks of each group that are not over.
+    pub(crate) members: BTreeMap<GroupId, BTreeSet<TaskKey>>,
     groups: u64,
 }
 
@@ -68,6 +72,12 @@ impl Frameworks {
     pub(crate) fn insert_task(&mut self, key: &TaskKey, task: Task) {
         let framework = self.all.entry(key.framework.clone()).or_default();
         if !task.is_over() {
+            if let Some(group) = task.group {
+                self.members.entry(group).or_default().insert(key.clone());
+            }
+            if !task.gpus.is_empty() {
+                self.with_gpus.insert(key.clone());
+            }
             if let Some(info) = &task.info {
                 self.used.add(&info.resources.as_registered());
             }
@@ -77,6 +87,17 @@ impl Frameworks {
         }
         framework.tasks.insert(key.task.clone(), task);
         self.touched_tasks.insert(key.clone());
+    }
+
+    /// Removes a task that has ended from the indexes.
+    pub(crate) fn unindex(&mut self, key: &TaskKey) {
+        self.with_gpus.remove(key);
+        let Some(group) = self.task(key).and_then(|task| task.group) else { return };
+        let Some(members) = self.members.get_mut(&group) else { return };
+        members.remove(key);
+        if members.is_empty() {
+            self.members.remove(&group);
+        }
     }
 
     pub(crate) fn insert_executor(&mut self, framework: &FrameworkId, executor: Executor) {

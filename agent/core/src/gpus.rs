@@ -45,10 +45,9 @@ impl Agent {
 
     /// The GPUs of all that is not over.
     pub(crate) fn held_gpus(&self) -> impl Iterator<Item = &GpuDevice> {
-        self.frameworks.all.values().flat_map(|framework| {
-            let tasks = framework.tasks.values().filter(|task| !task.is_over()).flat_map(|task| &task.gpus);
-            tasks.chain(framework.executors.values().flat_map(|executor| &executor.gpus))
-        })
+        let tasks = self.frameworks.with_gpus.iter().filter_map(|key| self.frameworks.task(key));
+        let executors = self.frameworks.all.values().flat_map(|framework| framework.executors.values());
+        tasks.flat_map(|task| &task.gpus).chain(executors.flat_map(|executor| &executor.gpus))
     }
 
     /// Assigns GPUs to what an earlier release launched without, so that nothing else gets them.
@@ -69,6 +68,7 @@ impl Agent {
             let gpus = self.assign_free(&info.resources, &mut free);
             if let Some(task) = self.frameworks.change_task(&key).filter(|_| !gpus.is_empty()) {
                 task.gpus = gpus;
+                self.frameworks.with_gpus.insert(key);
             }
         }
     }

@@ -109,11 +109,8 @@ impl Agent {
     /// Ends a task that its executor has never seen, and with it those of its group.
     fn kill_queued(&mut self, key: &TaskKey, reason: Reason) {
         let group = self.frameworks.task(key).and_then(|task| task.group);
-        let mut keys = vec![key.clone()];
-        if group.is_some() {
-            keys = self.frameworks.select(|task| task.group == group && !task.is_over());
-        }
-        for key in keys {
+        let members = group.and_then(|group| self.frameworks.members.get(&group).cloned());
+        for key in members.unwrap_or_else(|| [key.clone()].into()) {
             self.make_update(&key, TaskState::Killed, reason, "killed before it was started");
         }
     }

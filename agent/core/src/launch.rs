@@ -15,6 +15,7 @@ use proto_types::{
     link::{AgentLaunch, FromAgent},
     status::{Reason, Source},
     task::ExecutorInfo,
+    weight::{BATCH_MAX, batches_by},
 };
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
@@ -262,14 +263,13 @@ impl Agent {
             let task = self.show_gpus(info, &gpus);
             part.1.push(TaskLaunch { task, sandbox: PathBuf::new(), user, adopt, gpus });
         }
-        for (group, (written, mut tasks)) in parts {
+        for (group, (written, tasks)) in parts {
             if group.is_some() {
                 // A group is one message: it was one when it came.
                 self.tell_executor(written, connection, ToExecutor::Launch { tasks, group: true });
                 continue;
             }
-            while !tasks.is_empty() {
-                let parcel = parcel::take(&mut tasks, parcel::launch_weight);
+            for parcel in batches_by(tasks, BATCH_MAX, parcel::launch_weight) {
                 self.tell_executor(written, connection, ToExecutor::Launch { tasks: parcel, group: false });
             }
         }

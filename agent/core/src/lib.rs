@@ -41,6 +41,7 @@ mod recover;
 pub mod sabotage;
 mod session;
 mod shutdown;
+mod tail;
 mod tasks;
 mod timers;
 mod updates;

@@ -1,24 +1,8 @@
 //! The table of tasks.
 
-use crate::{LogIndex, TaskView, timers::TimerKey};
-use proto_types::{
-    ExecutorId, GpuDevice, KillPolicy, Role, TaskInfo, TaskState, TaskStatus,
-    weight::{BATCH_MAX, Weigh},
-};
-use std::{collections::VecDeque, sync::Arc, time::Duration};
-
-/// Updates of one task that may wait for an acknowledgement, and what they may weigh. Only progress that an executor
-/// reports on and on makes more while its scheduler is away.
-const TAIL_MAX: Bounds = Bounds { count: 64, weight: BATCH_MAX / 2 };
-
-/// The same for updates that carry data, which may be the results that the scheduler is after.
-const TAIL_WITH_DATA_MAX: Bounds = Bounds { count: 10_000, weight: 8 * BATCH_MAX };
-
-/// How many updates, and of what weight.
-struct Bounds {
-    count: usize,
-    weight: usize,
-}
+use crate::{LogIndex, TaskView, tail::Tail, timers::TimerKey};
+use proto_types::{ExecutorId, GpuDevice, KillPolicy, Role, TaskInfo, TaskState, TaskStatus};
+use std::{sync::Arc, time::Duration};
 
 /// Tasks of one launch that live and die together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,7 +37,7 @@ pub(crate) struct Task {
     /// The executor's number of its newest update that was taken; starts anew with each start of the executor.
     pub(crate) number: u64,
     /// Unacknowledged updates, in order.
-    pub(crate) tail: VecDeque<TaskStatus>,
+    pub(crate) tail: Tail,
     /// The number of the newest update.
     pub(crate) sequence: u64,
     /// The record of the newest update or of the launch.
@@ -79,7 +63,7 @@ impl Task {
             outlived: false,
             latest,
             number: 0,
-            tail: VecDeque::new(),
+            tail: Tail::default(),
             sequence: 0,
             written: None,
             kill: None,
@@ -97,40 +81,11 @@ impl Task {
     pub(crate) fn push(&mut self, status: TaskStatus) {
         self.sequence = status.sequence;
         self.latest = status.clone();
-        self.tail.push_back(status);
+        self.tail.push(status);
         if self.is_over() {
             self.info = None;
             self.kill = None;
         }
-    }
-
-    /// Drops what is acknowledged; says whether there was anything.
-    pub(crate) fn acknowledge(&mut self, sequence: u64) -> bool {
-        let before = self.tail.len();
-        self.tail.retain(|status| status.sequence > sequence);
-        self.tail.len() < before
-    }
-
-    /// Up to which number updates are let go of, where too many wait: half of them at once, and never the newest, which
-    /// says how the task is.
-    pub(crate) fn surplus(&self) -> Option<u64> {
-        let has_data = self.tail.iter().any(|status| !status.data.is_empty());
-        let most = if has_data { TAIL_WITH_DATA_MAX } else { TAIL_MAX };
-        if self.tail.len() <= most.count && self.tail_weight() <= most.weight {
-            return None;
-        }
-        let mut weight = 0;
-        let fits = |status: &&TaskStatus| {
-            weight += status.weight();
-            weight <= most.weight / 2
-        };
-        let kept = self.tail.iter().rev().take(most.count / 2).take_while(fits).count().max(1);
-        let last = (self.tail.len() - kept).checked_sub(1)?;
-        Some(self.tail[last].sequence)
-    }
-
-    pub(crate) fn tail_weight(&self) -> usize {
-        self.tail.iter().map(Weigh::weight).sum()
     }
 
     pub(crate) fn view(&self) -> TaskView {

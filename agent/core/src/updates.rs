@@ -6,7 +6,7 @@ use crate::{
     frameworks::Standing,
     parcel,
     sabotage::Switch,
-    tasks::{Task, may_report},
+    tasks::may_report,
     timers::Timer,
 };
 use proto_types::{
@@ -15,6 +15,7 @@ use proto_types::{
     link::{FromAgent, PastTask},
     status::{MASTER_SEQUENCES, Reason, Source},
     time::Wall,
+    weight::{BATCH_MAX, batches_by},
 };
 use std::collections::BTreeMap;
 
@@ -98,7 +99,7 @@ impl Agent {
         let written = self.append(Fact::UpdateMade(Box::new(record)));
         self.apply_update(key, number, status.clone(), written);
         self.arm_retry(key, false);
-        if let Some(surplus) = self.frameworks.task(key).and_then(Task::surplus) {
+        if let Some(surplus) = self.frameworks.task(key).and_then(|task| task.tail.surplus()) {
             self.let_updates_go(key, surplus);
         }
         if let Some(past) = past {
@@ -120,6 +121,7 @@ impl Agent {
             return;
         }
         self.timers.cancel(task.kill_limit.take());
+        self.frameworks.unindex(key);
         if let Some(info) = freed {
             self.frameworks.used = self.frameworks.used.minus(&info.resources.as_registered());
         }
@@ -142,8 +144,7 @@ impl Agent {
     fn send_updates(&mut self, written: Option<LogIndex>, mut news: Vec<(FrameworkId, TaskStatus)>) {
         let known = &self.frameworks.all;
         news.retain(|(id, _)| known.get(id).is_some_and(|framework| framework.standing != Standing::Abandoned));
-        while !news.is_empty() {
-            let parcel = parcel::take(&mut news, parcel::update_weight);
+        for parcel in batches_by(news, BATCH_MAX, parcel::update_weight) {
             self.tell_master(written, FromAgent::Updates(parcel));
         }
     }
@@ -179,7 +180,7 @@ impl Agent {
     /// Brings the tables in line with an acknowledgement; also when the journal is read.
     pub(crate) fn apply_acknowledgement(&mut self, key: &TaskKey, sequence: u64) {
         let Some(task) = self.frameworks.change_task(key) else { return };
-        task.acknowledge(sequence);
+        task.tail.acknowledge(sequence);
         if !task.tail.is_empty() {
             return;
         }

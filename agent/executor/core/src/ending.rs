@@ -9,14 +9,7 @@ use proto_types::{KillPolicy, TaskId, TaskState, TaskStatus, status::Reason};
 
 impl Executor {
     pub(crate) fn on_tick(&mut self) {
-        let now = self.now.monotonic;
-        let due: Vec<TaskId> = self
-            .tasks
-            .iter()
-            .filter(|(_, task)| task.next_deadline().is_some_and(|deadline| deadline <= now))
-            .map(|(id, _)| id.clone())
-            .collect();
-        for id in due {
+        for id in self.tasks.due(self.now.monotonic) {
             self.on_deadline(&id);
             self.probe_if_due(&id);
         }
@@ -155,13 +148,7 @@ impl Executor {
         self.remember_ended(id.clone());
         self.report(id, status);
         let Some(group) = group.filter(|_| !well) else { return };
-        let others: Vec<TaskId> = self
-            .tasks
-            .iter()
-            .filter(|(_, task)| task.group == Some(group) && !task.is_over())
-            .map(|(id, _)| id.clone())
-            .collect();
-        for other in others {
+        for other in self.tasks.dissolve(group) {
             self.kill_task(&other, Why::Group, KillPolicy::UNDRAINED);
         }
     }

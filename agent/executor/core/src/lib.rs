@@ -18,15 +18,17 @@ mod input;
 mod launching;
 mod reporting;
 mod task;
+mod tasks;
 
 pub use input::{Adoption, Effect, Exit, Input};
 
 use proto_types::{AgentId, ExecutorId, FrameworkId, Now, TaskId, time::Monotonic};
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeSet, VecDeque},
     time::Duration,
 };
 use task::Task;
+use tasks::Tasks;
 
 /// Ids of ended tasks that are remembered, so that a launch that comes twice starts nothing. It comes again within
 /// seconds or not at all; more would only cost memory.
@@ -62,7 +64,7 @@ pub struct Executor {
     /// Whether the agent does not know it: nobody will acknowledge its updates.
     unknown: bool,
     kill_grace: Duration,
-    tasks: BTreeMap<TaskId, Task>,
+    tasks: Tasks,
     ended: BTreeSet<TaskId>,
     ended_order: VecDeque<TaskId>,
     groups: u64,
@@ -84,7 +86,7 @@ impl Executor {
             welcome: false,
             unknown: false,
             kill_grace: KILL_GRACE,
-            tasks: BTreeMap::new(),
+            tasks: Tasks::default(),
             ended: BTreeSet::new(),
             ended_order: VecDeque::new(),
             groups: 0,
@@ -128,7 +130,7 @@ impl Executor {
     /// When the next [`Input::Tick`] is due; none: not before something else happens.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Monotonic> {
-        self.tasks.values().filter_map(Task::next_deadline).min()
+        self.tasks.next_deadline()
     }
 
     /// Whether all its tasks are over, although their last updates may not be acknowledged.

@@ -80,6 +80,8 @@ impl World {
     fn give(&mut self, input: Input) {
         self.effects.clear();
         self.executor.handle(self.now, [input], &mut self.effects);
+        let earliest = self.executor.tasks.values().filter_map(crate::Task::next_deadline).min();
+        assert_eq!(self.executor.next_deadline(), earliest, "the index matches the tasks");
         for effect in &self.effects {
             if let Effect::ToAgent(FromExecutor::Updates(updates)) = effect {
                 self.updates.extend(updates.iter().map(|update| (update.number, update.status.clone())));

@@ -1,0 +1,71 @@
+//! The unacknowledged updates of a task.
+
+use proto_types::{
+    TaskStatus,
+    weight::{BATCH_MAX, Weigh},
+};
+use std::{collections::VecDeque, ops::Deref};
+
+/// Updates of one task that may wait for an acknowledgement, and what they may weigh. Only progress that an executor
+/// reports on and on makes more while its scheduler is away.
+const TAIL_MAX: Bounds = Bounds { count: 64, weight: BATCH_MAX / 2 };
+
+/// The same for updates that carry data, which may be the results that the scheduler is after.
+const TAIL_WITH_DATA_MAX: Bounds = Bounds { count: 10_000, weight: 8 * BATCH_MAX };
+
+/// How many updates, and of what weight.
+struct Bounds {
+    count: usize,
+    weight: usize,
+}
+
+/// Updates in the order of their numbers, with running sums.
+#[derive(Debug, Default)]
+pub(crate) struct Tail {
+    updates: VecDeque<TaskStatus>,
+    weight: usize,
+    /// The number of updates that carry data.
+    with_data: usize,
+}
+
+impl Deref for Tail {
+    type Target = VecDeque<TaskStatus>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.updates
+    }
+}
+
+impl Tail {
+    /// Adds the newest update.
+    pub(crate) fn push(&mut self, status: TaskStatus) {
+        self.weight += status.weight();
+        self.with_data += usize::from(!status.data.is_empty());
+        self.updates.push_back(status);
+    }
+
+    /// Drops the updates up to this number.
+    pub(crate) fn acknowledge(&mut self, sequence: u64) {
+        while let Some(status) = self.updates.pop_front_if(|status| status.sequence <= sequence) {
+            self.weight -= status.weight();
+            self.with_data -= usize::from(!status.data.is_empty());
+        }
+    }
+
+    /// Up to which number updates are let go of, where too many wait: half of them at once, and never the newest, which
+    /// says how the task is.
+    pub(crate) fn surplus(&self) -> Option<u64> {
+        let most = if self.with_data > 0 { TAIL_WITH_DATA_MAX } else { TAIL_MAX };
+        if self.updates.len() <= most.count && self.weight <= most.weight {
+            return None;
+        }
+        let mut weight = 0;
+        let fits = |status: &&TaskStatus| {
+            weight += status.weight();
+            weight <= most.weight / 2
+        };
+        let kept = self.updates.iter().rev().take(most.count / 2).take_while(fits).count().max(1);
+        let last = (self.updates.len() - kept).checked_sub(1)?;
+        Some(self.updates[last].sequence)
+    }
+}

@@ -1,0 +1,86 @@
+//! The table of tasks, with indexes of their deadlines and groups.
+
+use crate::task::Task;
+use proto_types::{TaskId, time::Monotonic};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Deref,
+};
+
+/// All tasks by id. Reading goes through the map; changes go through methods, which maintain the indexes.
+#[derive(Debug, Default)]
+pub(crate) struct Tasks {
+    by_id: BTreeMap<TaskId, Task>,
+    /// The next deadline of every task except `lent`.
+    deadlines: BTreeSet<(Monotonic, TaskId)>,
+    /// The task that was last handed out for a change. Its deadline returns to the index with the next change.
+    lent: Option<TaskId>,
+    /// The tasks of each group that has not failed.
+    groups: BTreeMap<u64, BTreeSet<TaskId>>,
+}
+
+impl Deref for Tasks {
+    type Target = BTreeMap<TaskId, Task>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.by_id
+    }
+}
+
+impl Tasks {
+    /// Adds a new task, which has no deadline yet.
+    pub(crate) fn insert(&mut self, id: TaskId, task: Task) {
+        if let Some(group) = task.group {
+            self.groups.entry(group).or_default().insert(id.clone());
+        }
+        self.by_id.insert(id, task);
+    }
+
+    /// Hands a task out for a change.
+    pub(crate) fn get_mut(&mut self, id: &TaskId) -> Option<&mut Task> {
+        if self.lent.as_ref() != Some(id) {
+            self.index_lent();
+            self.lent = Some(id.clone());
+            if let Some(due) = self.deadline_of(id) {
+                self.deadlines.remove(&(due, id.clone()));
+            }
+        }
+        self.by_id.get_mut(id)
+    }
+
+    /// Removes a task that is over, and so has no deadline.
+    pub(crate) fn remove(&mut self, id: &TaskId) {
+        let Some(group) = self.by_id.remove(id).and_then(|task| task.group) else { return };
+        let Some(members) = self.groups.get_mut(&group) else { return };
+        members.remove(id);
+        if members.is_empty() {
+            self.groups.remove(&group);
+        }
+    }
+
+    /// Returns the tasks of a group that has failed, but only the first time.
+    pub(crate) fn dissolve(&mut self, group: u64) -> BTreeSet<TaskId> {
+        self.groups.remove(&group).unwrap_or_default()
+    }
+
+    /// The earliest deadline of all tasks.
+    pub(crate) fn next_deadline(&self) -> Option<Monotonic> {
+        let of_lent = self.lent.as_ref().and_then(|id| self.deadline_of(id));
+        self.deadlines.first().map(|(due, _)| *due).into_iter().chain(of_lent).min()
+    }
+
+    /// The tasks whose deadline has come.
+    pub(crate) fn due(&mut self, now: Monotonic) -> BTreeSet<TaskId> {
+        self.index_lent();
+        self.deadlines.iter().take_while(|(due, _)| *due <= now).map(|(_, id)| id.clone()).collect()
+    }
+
+    fn index_lent(&mut self) {
+        let entry = self.lent.take().and_then(|id| Some((self.deadline_of(&id)?, id)));
+        self.deadlines.extend(entry);
+    }
+
+    fn deadline_of(&self, id: &TaskId) -> Option<Monotonic> {
+        self.by_id.get(id)?.next_deadline()
+    }
+}

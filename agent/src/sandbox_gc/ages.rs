@@ -1,0 +1,70 @@
+//! The sandboxes of tasks by age, so that a collection touches only those that are due.
+
+use super::{directories, modified, remove};
+use crate::model::Model;
+use agent_executor::layout::Layout;
+use proto_types::{FrameworkId, TaskKey};
+use std::{
+    collections::BTreeSet,
+    fs,
+    time::{Duration, Instant, SystemTime},
+};
+
+/// Between scans of all sandboxes. They find those whose mark was lost, and those that a person has removed.
+const SCAN_INTERVAL: Duration = Duration::from_secs(6 * 3600);
+
+/// Sandboxes by the time of their last known change. This is only a hint: the disk is asked again before a removal.
+#[derive(Debug, Default)]
+pub(super) struct Ages {
+    by_time: BTreeSet<(SystemTime, TaskKey)>,
+    scanned: Option<Instant>,
+}
+
+impl Ages {
+    /// Notes when a sandbox was last changed.
+    pub(super) fn insert(&mut self, changed: SystemTime, key: TaskKey) {
+        self.by_time.insert((changed, key));
+    }
+
+    /// Reads the ages of all sandboxes if a scan is due, and says whether it was.
+    pub(super) fn scan_if_due(&mut self, layout: &Layout) -> bool {
+        if self.scanned.is_some_and(|scanned| scanned.elapsed() < SCAN_INTERVAL) {
+            return false;
+        }
+        *self = Self { by_time: BTreeSet::new(), scanned: Some(Instant::now()) };
+        for (directory, framework) in directories(&layout.sandboxes()) {
+            let Ok(framework) = framework.parse::<FrameworkId>() else { continue };
+            for (path, task) in directories(&directory) {
+                if let (Some(changed), Ok(task)) = (modified(&path), task.parse()) {
+                    self.insert(changed, TaskKey { framework: framework.clone(), task });
+                }
+            }
+            // Succeeds only if it is empty.
+            let _ = fs::remove_dir(directory);
+        }
+        true
+    }
+
+    /// Removes the sandboxes of ended tasks that are older than `keep`. Returns their number, and the tasks that have
+    /// no sandbox any more.
+    pub(super) fn collect(&mut self, layout: &Layout, model: &Model, keep: Duration) -> (u32, BTreeSet<TaskKey>) {
+        let is_old = |changed: SystemTime| changed.elapsed().is_ok_and(|age| age >= keep);
+        let old = self.by_time.iter().take_while(|(changed, _)| is_old(*changed));
+        let due: Vec<_> = old.filter(|(_, key)| !model.may_be_active(key)).cloned().collect();
+        let (mut removed, mut gone) = (0, BTreeSet::new());
+        for entry in due {
+            self.by_time.remove(&entry);
+            let (_, key) = entry;
+            let path = layout.sandbox(&key.framework, &key.task);
+            if modified(&path).is_some_and(is_old) && !model.may_be_active(&key) {
+                removed += remove(&path);
+                let _ = path.parent().map(fs::remove_dir);
+            }
+            match modified(&path) {
+                Some(changed) => self.insert(changed, key),
+                None => drop(gone.insert(key)),
+            }
+        }
+        (removed, gone)
+    }
+}
