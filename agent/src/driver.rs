@@ -254,7 +254,7 @@ impl Driver {
         if must {
             self.sync_now().await?;
         }
-        if self.journal.is_large() && self.journal.rotate_if_possible(&self.agent.image())? {
+        if self.journal.is_large() && self.journal.compact(&self.agent.image())? {
             self.durability.synced_all();
         }
         self.sync_aside();

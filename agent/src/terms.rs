@@ -58,9 +58,6 @@ impl Terms {
             self.model.foreshow(first);
             return Err(error);
         }
-        if journal.is_large() {
-            journal.allow_for(&agent.image());
-        }
         self.gone.look_back(&agent);
         self.model.clear();
         let driver = Driver {

@@ -266,16 +266,23 @@ impl Journal {
         self.length >= self.limit
     }
 
-    /// Puts off replacing the file until it is twice as large as `image`. Otherwise an agent with large tasks would
-    /// rewrite them all at each start, while its executors' time to reconnect runs out.
-    pub fn allow_for(&mut self, image: &[Fact]) {
+    /// Like [`Self::rotate_if_possible`], but only if that about halves the file. Rewriting large tasks that still run
+    /// would gain nothing and block the agent for seconds.
+    ///
+    /// # Errors
+    /// It is not certain which file counts.
+    pub fn compact(&mut self, image: &[Fact]) -> Result<bool, JournalError> {
         let weight = |fact: &Fact| match fact {
             Fact::TaskLaunched(launch) => launch.tasks.iter().map(Weigh::weight).sum(),
             Fact::ExecutorStarting(start) => start.info.weight(),
             Fact::UpdateMade(update) => update.status.weight(),
             _ => 0,
         };
-        self.limit = self.limit.max(2 * image.iter().map(weight).sum::<usize>() as u64);
+        if self.length < 2 * image.iter().map(weight).sum::<usize>() as u64 {
+            self.limit = self.length + GROWTH_BYTES_MAX;
+            return Ok(false);
+        }
+        self.rotate_if_possible(image)
     }
 
     /// Replaces the file by one that begins with `image`.

@@ -343,3 +343,20 @@ fn a_file_that_cannot_be_replaced_goes_on_and_is_tried_again_later() {
     assert!(journal.rotate_if_possible(&facts()).unwrap());
     assert_eq!(names(), ["0000000000000002.log", "key", "room"].map(str::to_owned).into());
 }
+
+#[test]
+fn a_file_is_compacted_only_if_most_of_it_is_outdated() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut journal, _) = Journal::open(directory.path(), "boot").unwrap();
+    let mut image = facts();
+    for fact in &mut image {
+        if let Fact::TaskLaunched(launch) = fact {
+            Arc::make_mut(&mut launch.tasks[0]).data = vec![0; 100_000];
+        }
+    }
+    for (copies, compacted) in [(1, false), (2, true)] {
+        (0..copies).flat_map(|_| &image).for_each(|fact| journal.add(fact).unwrap());
+        journal.flush().unwrap();
+        assert_eq!(journal.compact(&image).unwrap(), compacted);
+    }
+}

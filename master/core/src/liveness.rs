@@ -121,9 +121,10 @@ impl Master {
     pub(crate) fn on_pong(&mut self, id: &AgentId, number: u64, disk_full: bool) {
         self.note_disk(id, disk_full);
         if let Some(agent) = self.agents.change(id)
-            && number == agent.liveness.number
+            && let Some(later) = agent.liveness.number.checked_sub(number)
         {
-            agent.liveness.unanswered = 0;
+            // A late answer counts too: pings can wait behind large launches for longer than their interval.
+            agent.liveness.unanswered = agent.liveness.unanswered.min(u32::try_from(later).unwrap_or(u32::MAX));
         }
     }
 

@@ -41,6 +41,22 @@ fn an_answering_agent_stays() {
 }
 
 #[test]
+fn late_answers_keep_an_agent_but_repeated_ones_do_not() {
+    let mut world = World::new();
+    let agent = world.agent("cpus:4");
+    world.advance(Duration::from_secs(11));
+    for (numbers, expected) in
+        [(Vec::from_iter(1..=10), AgentStanding::Connected), (vec![10; 10], AgentStanding::Unreachable)]
+    {
+        for number in numbers {
+            world.advance(Duration::from_secs(5));
+            world.say(&agent, FromAgent::Pong { number, disk_full: false });
+        }
+        assert_eq!(standing(&world, &agent.id), expected);
+    }
+}
+
+#[test]
 fn a_launch_that_never_arrived_is_dropped() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
