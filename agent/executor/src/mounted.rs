@@ -9,7 +9,7 @@ use crate::{
 use nix::{
     mount::{MsFlags, mount},
     sched::{CloneFlags, unshare},
-    unistd::{Gid, Uid, execvpe},
+    unistd::{Gid, Uid, execvpe, fchown},
 };
 use proffer_proto::storage::v1::{ProcessSpec, ProcessUser};
 use proto_types::{executing::TaskLaunch, ipc::PRIVATE_IPC, task::Directory};
@@ -116,6 +116,9 @@ pub fn mounted(arguments: &[String]) -> io::Result<std::convert::Infallible> {
         }
     }
     if let Some(account) = account(user).ok_or_else(wrong)? {
+        // The user may open its output again, for example as /dev/stderr.
+        fchown(io::stdout(), Some(account.user), Some(account.group))?;
+        fchown(io::stderr(), Some(account.user), Some(account.group))?;
         account.assume()?;
     }
     let arguments = arguments.iter().map(|argument| CString::new(argument.as_str())).collect::<Result<Vec<_>, _>>()?;

@@ -121,7 +121,7 @@ async fn processes_share_private_ipc_only_by_name() {
     world.launch(private("first", "3:pod", "touch /dev/shm/of-the-pod; echo yes > ready; exec sleep 1000")).await;
     world.said("first", "ready").await;
     for (name, request, seen) in [("second", "3:pod", "3 of-the-pod\n"), ("alone", "5", "5\n")] {
-        let mut task = private(name, request, "touch /dev/shm/more");
+        let mut task = private(name, request, "touch /dev/shm/more > /dev/stderr");
         task.command.user = Some("nobody".to_owned());
         assert_eq!(world.outcome(task).await.state, TaskState::Finished, "{}", world.file(name, "stderr"));
         assert_eq!(world.file(name, "stdout"), seen);
