@@ -6,9 +6,11 @@
 use crate::{
     app::{AppDefinition, PathId, Timestamp, Volume},
     instances::Instance,
+    run_spec::RunSpec,
 };
 use proto_types::{
     AgentId, OfferId, ReservationId, ReservationInfo, Resource, ResourceName, Resources, Role, Scalar, VolumeId,
+    ids::ID_BYTES_MAX,
     resources::{Kind, Ranges, Value},
 };
 use std::{collections::BTreeMap, sync::Arc};
@@ -97,14 +99,15 @@ impl Home {
         Self { id: self.id.clone(), place: Arc::new(Instance { host_ports, ..Instance::clone(&self.place) }) }
     }
 
-    /// What the master has to set aside for an instance of the app.
+    /// What the master has to set aside for an instance of the app or pod.
     #[must_use]
-    pub fn claim(&self, app: &AppDefinition, role: &Role) -> Claim {
+    pub fn claim(&self, spec: &RunSpec, role: &Role) -> Claim {
+        let needed = spec.resources();
         let amounts = [
-            (ResourceName::Cpus, app.resources.cpus),
-            (ResourceName::Mem, app.resources.mem),
-            (ResourceName::Disk, app.resources.disk),
-            (ResourceName::Gpus, Scalar::from_units(u64::from(app.resources.gpus))),
+            (ResourceName::Cpus, needed.cpus),
+            (ResourceName::Mem, needed.mem),
+            (ResourceName::Disk, needed.disk),
+            (ResourceName::Gpus, Scalar::from_units(u64::from(needed.gpus))),
         ];
         let mut resources: Resources =
             amounts.into_iter().map(|(name, amount)| Resource::scalar(name, amount)).collect();
@@ -112,7 +115,7 @@ impl Home {
             kind: Kind::plain(ResourceName::Ports),
             value: Value::Ranges(port_ranges(&self.place.host_ports)),
         });
-        let volumes = persistent(app).enumerate();
+        let volumes = spec.persistent_volumes().into_iter().enumerate();
         let volumes = volumes.filter_map(|(index, (_, size))| Some((volume_id(&self.id, index)?, size))).collect();
         let reservation = ReservationInfo { id: self.id.clone(), role: role.clone(), resources, volumes };
         Claim { home: self.clone(), reservation }
@@ -176,7 +179,7 @@ pub(crate) fn port_ranges<'a>(ports: impl IntoIterator<Item = &'a u16>) -> Range
 /// The volumes of an app, in its order: where an instance finds each, and its size.
 pub fn persistent(app: &AppDefinition) -> impl Iterator<Item = (&str, Scalar)> {
     app.volumes().iter().filter_map(|volume| match volume {
-        Volume::Persistent(volume) => Some((volume.container_path.as_str(), Scalar::from_units(volume.size))),
+        Volume::Persistent(volume) => Some((volume.container_path.as_str(), Scalar::from_units(volume.disk.size))),
         Volume::Host(_) | Volume::Secret(_) => None,
     })
 }
@@ -185,4 +188,16 @@ pub fn persistent(app: &AppDefinition) -> impl Iterator<Item = (&str, Scalar)> {
 #[must_use]
 pub fn volume_id(home: &ReservationId, index: usize) -> Option<VolumeId> {
     VolumeId::new(format!("{home}.{index}")).ok()
+}
+
+/// The volume of this name in an instance's home.
+///
+/// # Errors
+/// The volume's id would be too long.
+pub(crate) fn volume_of(instance: &Instance, name: &str) -> Result<VolumeId, String> {
+    let index = instance.volumes.iter().position(|own| own == name);
+    let id = instance.home.as_ref().zip(index).and_then(|(home, index)| volume_id(home, index));
+    id.ok_or_else(|| {
+        format!("the id of persistent volume '{name}' would exceed {ID_BYTES_MAX} bytes; use a shorter id")
+    })
 }

@@ -5,9 +5,10 @@ use crate::{
         AppDefinition, AppResources, Backoff, Constraint, KillSelection, PathId, RunOnce, Timestamp, UpgradeStrategy,
     },
     group::Root,
+    homes::persistent,
     pods::PodDefinition,
 };
-use proto_types::Labels;
+use proto_types::{Labels, Scalar};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// An app or a pod. Cheap to clone.
@@ -156,7 +157,21 @@ impl RunSpec {
     /// Whether instances stay with their data.
     #[must_use]
     pub fn is_resident(&self) -> bool {
-        self.app().is_some_and(|app| app.is_resident())
+        match self {
+            Self::App(app) => app.is_resident(),
+            Self::Pod(pod) => pod.is_resident(),
+        }
+    }
+
+    /// The name and the size in MiB of each persistent volume. An app's volumes are named by their paths.
+    #[must_use]
+    pub fn persistent_volumes(&self) -> Vec<(&str, Scalar)> {
+        match self {
+            Self::App(app) => persistent(app).collect(),
+            Self::Pod(pod) => {
+                pod.persistent_volumes().into_iter().map(|(name, disk)| (name, Scalar::from_units(disk.size))).collect()
+            }
+        }
     }
 
     /// Whether it is a pod.

@@ -1,6 +1,6 @@
 //! A pod as `PodStatus`: what is wanted of it, and how its instances do.
 
-use super::app_info::all;
+use super::{app_info::all, task_info::Volumes};
 use marathon_lite_core::{
     app::Timestamp,
     instances::{Condition, Instance, TaskFailure},
@@ -79,6 +79,9 @@ fn instance(pod: &PodDefinition, instance: &Instance) -> Value {
     let containers = pod.containers.iter().map(|one| container(one, instance, &since, &mut ports));
     out.insert("containers".into(), containers.collect());
     out.insert("specReference".into(), format!("/v2/pods{}::versions/{}", pod.id, instance.version).into());
+    if let Some(home) = &instance.home {
+        out.insert("localVolumes".into(), json!(Volumes(home, instance)));
+    }
     out.insert("lastUpdated".into(), since.clone().into());
     out.insert("lastChanged".into(), since.into());
     Value::Object(out)

@@ -73,7 +73,7 @@ impl Serialize for Moment {
 }
 
 /// The volumes of an instance with data.
-struct Volumes<'a>(&'a ReservationId, &'a Instance);
+pub(super) struct Volumes<'a>(pub(super) &'a ReservationId, pub(super) &'a Instance);
 
 impl Serialize for Volumes<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -71,4 +71,4 @@ pub use timestamp::{InvalidTimestamp, Timestamp};
 pub use unreachable::UnreachableStrategy;
 pub use update::AppUpdate;
 pub use upgrade::{CanarySize, CanaryStep, UpgradeStrategy};
-pub use volume::{HostVolume, PersistentKind, PersistentVolume, ReadMode, SecretVolume, Volume};
+pub use volume::{HostVolume, PersistentDisk, PersistentKind, PersistentVolume, ReadMode, SecretVolume, Volume};

@@ -6,7 +6,7 @@
 
 use super::{
     AppDefinition, Artifact, CanarySize, CanaryStep, CheckedPort, Constraint, Container, Docker, Engine,
-    EnvironmentValue, HealthCheck, Network, PREFERRED_PREFIX, PersistentVolume, PortDefinition, PortMapping,
+    EnvironmentValue, HealthCheck, Network, PREFERRED_PREFIX, PersistentDisk, PortDefinition, PortMapping,
     ReadinessCheck, UnreachableStrategy, UpgradeStrategy, Volume,
 };
 use crate::json::{amount, number, seconds};
@@ -184,12 +184,12 @@ fn volume(volume: &Volume) -> Value {
         }
         Volume::Secret(one) => json!({"containerPath": one.container_path, "secret": one.secret}),
         Volume::Persistent(one) => {
-            json!({"containerPath": one.container_path, "mode": one.mode.name(), "persistent": persistent(one)})
+            json!({"containerPath": one.container_path, "mode": one.mode.name(), "persistent": persistent(&one.disk)})
         }
     }
 }
 
-fn persistent(volume: &PersistentVolume) -> Value {
+pub(crate) fn persistent(volume: &PersistentDisk) -> Value {
     let mut out = Map::new();
     out.insert("type".into(), volume.kind.name().into());
     out.insert("size".into(), volume.size.into());

@@ -29,6 +29,13 @@ pub struct PersistentVolume {
     pub container_path: String,
     /// What the container may do with it.
     pub mode: ReadMode,
+    /// `persistent`.
+    pub disk: PersistentDisk,
+}
+
+/// The disk that a persistent volume of an app or pod asks for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PersistentDisk {
     /// What kind of disk.
     pub kind: PersistentKind,
     /// MiB.

@@ -4,6 +4,7 @@ use super::{Root, service_ports, versions};
 use crate::{
     app::Timestamp,
     json::{Refusal, Report},
+    pods,
     support::Support,
     validate,
 };
@@ -23,6 +24,11 @@ pub fn settle(before: &Root, mut after: Root, version: Timestamp, support: &Supp
         }
         if let (Some(old), Some(new)) = (&change.before, &change.after) {
             validate::app_change(old, new, "", &report);
+        }
+    }
+    for change in after.changed_pods(before) {
+        if let (Some(old), Some(new)) = (&change.before, &change.after) {
+            pods::check_change(old, new, &report);
         }
     }
     report.finish()?;

@@ -10,7 +10,7 @@ use super::{
     tasks::{self, Circumstances},
 };
 use crate::{
-    app::{AppDefinition, PathId},
+    app::PathId,
     homes::{Claim, Home},
     instances::Instance,
     run_spec::RunSpec,
@@ -19,10 +19,9 @@ use imbl::OrdMap;
 use proto_types::{ReservationId, Role, TaskId};
 use std::{collections::BTreeSet, sync::Arc};
 
-/// An app whose instances have data.
+/// An app or pod whose instances have data.
 struct Resident<'a> {
     spec: &'a RunSpec,
-    app: &'a AppDefinition,
     role: &'a Role,
     demand: &'a Demand,
 }
@@ -38,7 +37,7 @@ impl LaunchQueue {
         next_id: &mut dyn FnMut(&PathId) -> TaskId,
     ) {
         let (Some(item), Some(demand)) = (self.items.get(id), self.demands.get_mut(id)) else { return };
-        let (Some(app), Ok(role)) = (item.spec.app().cloned(), Role::new(&self.settings.role)) else { return };
+        let Ok(role) = Role::new(&self.settings.role) else { return };
         if item.delayed_until.is_some() || lots.is_empty() {
             return;
         }
@@ -50,7 +49,7 @@ impl LaunchQueue {
         tally.follow(instances);
         let mut placing = Placing::new(tally, lots.len(), slots);
         let circumstances = Circumstances { now: situation.now, settings: &self.settings, secrets: situation.secrets };
-        let resident = Resident { spec: &item.spec, app: &app, role: &role, demand };
+        let resident = Resident { spec: &item.spec, role: &role, demand };
         let (mut missing, mut others) = (item.count, Vec::new());
         for home in vacant(situation, id, instances) {
             let index = lots.iter().position(|lot| resident.can_live(home, lot));
@@ -89,13 +88,13 @@ impl LaunchQueue {
 
 impl Resident<'_> {
     fn claim(&self, home: &Home) -> Claim {
-        home.claim(self.app, self.role)
+        home.claim(self.spec, self.role)
     }
 
     /// Whether an instance can live in a home as it is offered here.
     fn can_live(&self, home: &Home, lot: &Lot) -> bool {
         lot.claim.is_none()
-            && lot.has_room_for(1)
+            && lot.has_room_for(self.demand.needs.tasks)
             && lot.home(&home.id).is_some_and(|offered| *offered == self.claim(home).reservation.makes())
             && lot.home_ports(home, &self.demand.needs).is_some()
     }

@@ -3,11 +3,11 @@
 use super::{
     NewInstance, Settings, Shortage,
     needs::{Accepted, Needs},
-    ports,
+    portion, ports,
 };
 use crate::{
     app::{AppResources, Timestamp},
-    homes::{Claim, Home, Homes, port_ranges},
+    homes::{Claim, Home, Homes},
 };
 use proto_types::{
     AgentId, Offer, ReservationId, Resource, ResourceName, Resources, Role, Scalar,
@@ -279,58 +279,9 @@ impl Lot {
     /// Takes these out, of what is reserved first: others may use the rest. None: they are not there, and nothing is
     /// taken.
     pub(super) fn take(&mut self, amounts: &AppResources, ports: &[u16], accepted: Accepted) -> Option<Resources> {
-        let mut taken = Resources::default();
-        for (name, amount) in [
-            (ResourceName::Cpus, amounts.cpus),
-            (ResourceName::Mem, amounts.mem),
-            (ResourceName::Disk, amounts.disk),
-            (ResourceName::Gpus, Scalar::from_units(u64::from(amounts.gpus))),
-        ] {
-            self.take_scalar(&name, amount, accepted, &mut taken)?;
-        }
-        self.take_ports(port_ranges(ports), accepted, &mut taken)?;
-        self.left.subtract(&taken).ok()?;
+        let taken = portion::take(&mut self.left, amounts, ports, accepted)?;
         self.sum_up();
         Some(taken)
-    }
-
-    fn take_scalar(
-        &self,
-        name: &ResourceName,
-        needed: Scalar,
-        accepted: Accepted,
-        taken: &mut Resources,
-    ) -> Option<()> {
-        let mut missing = needed;
-        for resource in self.admitted(name, accepted) {
-            let Value::Scalar(free) = resource.value else { continue };
-            let part = free.min(missing);
-            missing = missing.saturating_sub(part);
-            taken.add_resource(Resource { kind: resource.kind.clone(), value: Value::Scalar(part) });
-        }
-        (missing == Scalar::ZERO).then_some(())
-    }
-
-    fn take_ports(&self, needed: Ranges, accepted: Accepted, taken: &mut Resources) -> Option<()> {
-        let mut missing = needed;
-        for resource in self.admitted(&ResourceName::Ports, accepted) {
-            let Value::Ranges(free) = &resource.value else { continue };
-            let elsewhere = missing.difference(free);
-            let part = missing.difference(&elsewhere);
-            taken.add_resource(Resource { kind: resource.kind.clone(), value: Value::Ranges(part) });
-            missing = elsewhere;
-        }
-        missing.is_empty().then_some(())
-    }
-
-    /// What of a resource may be used, the reserved part first.
-    fn admitted<'a>(&'a self, name: &'a ResourceName, accepted: Accepted) -> impl Iterator<Item = &'a Resource> {
-        [true, false].into_iter().filter(move |reserved| accepted.admits(*reserved)).flat_map(move |reserved| {
-            let mine = move |resource: &&Resource| {
-                resource.kind.name == *name && resource.kind.reservation.is_some() == reserved && is_usable(resource)
-            };
-            self.left.iter().filter(mine)
-        })
     }
 
     /// An instance was put on it.

@@ -19,6 +19,7 @@ mod lot;
 mod matching;
 mod needs;
 mod offer_use;
+mod portion;
 mod ports;
 mod queue;
 mod queue_item;

@@ -4,7 +4,7 @@ use super::{
     Settings,
     ports::{self, PortWish},
 };
-use crate::{homes::persistent, run_spec::RunSpec};
+use crate::run_spec::RunSpec;
 use proto_types::{ResourceName, Scalar};
 use std::collections::BTreeSet;
 
@@ -68,7 +68,7 @@ impl Needs {
 /// The amounts of one instance that are not zero, its volumes included, in the order of the funnel.
 pub(super) fn amounts_of(spec: &RunSpec) -> Vec<(ResourceName, Scalar)> {
     let resources = spec.resources();
-    let volumes: Scalar = spec.app().into_iter().flat_map(|app| persistent(app)).map(|(_, size)| size).sum();
+    let volumes: Scalar = spec.persistent_volumes().into_iter().map(|(_, size)| size).sum();
     let amounts = [
         (ResourceName::Cpus, resources.cpus),
         (ResourceName::Mem, resources.mem),

@@ -2,8 +2,8 @@
 
 use super::PodContainer;
 use crate::app::{
-    AppResources, Backoff, Constraint, EnvironmentValue, KillSelection, LinuxInfo, Network, PathId, Timestamp,
-    UnreachableStrategy, UpgradeStrategy, VersionInfo, drain,
+    AppResources, Backoff, Constraint, EnvironmentValue, KillSelection, LinuxInfo, Network, PathId, PersistentDisk,
+    Timestamp, UnreachableStrategy, UpgradeStrategy, VersionInfo, drain,
 };
 use proto_types::{KillPolicy, Labels, Scalar};
 use std::{
@@ -59,11 +59,45 @@ pub struct PodDefinition {
 pub struct PodVolume {
     /// What mounts call it.
     pub name: String,
-    /// A directory or file of the agent; none: a directory that an instance's containers have in common.
-    pub host: Option<String>,
+    /// Where its files are.
+    pub source: PodVolumeSource,
+}
+
+/// Where the files of a pod's volume are.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PodVolumeSource {
+    /// In a directory that is removed with the instance.
+    Ephemeral,
+    /// `host`: in this directory or file of the agent.
+    Host(String),
+    /// `persistent`: on reserved disk that outlives the instance.
+    Persistent(PersistentDisk),
+}
+
+impl PodVolume {
+    pub(super) const fn is_persistent(&self) -> bool {
+        matches!(self.source, PodVolumeSource::Persistent(_))
+    }
 }
 
 impl PodDefinition {
+    /// The persistent volumes, sorted by name. A volume's position identifies its data, so it must not depend on the order
+    /// in the request.
+    #[must_use]
+    pub fn persistent_volumes(&self) -> BTreeMap<&str, &PersistentDisk> {
+        let disks = self.volumes.iter().filter_map(|volume| match &volume.source {
+            PodVolumeSource::Persistent(disk) => Some((volume.name.as_str(), disk)),
+            PodVolumeSource::Ephemeral | PodVolumeSource::Host(_) => None,
+        });
+        disks.collect()
+    }
+
+    /// Whether instances have persistent volumes, and so stay on their agents.
+    #[must_use]
+    pub fn is_resident(&self) -> bool {
+        self.volumes.iter().any(PodVolume::is_persistent)
+    }
+
     /// What an instance gets: the sum over its containers.
     #[must_use]
     pub fn resources(&self) -> AppResources {

@@ -9,5 +9,6 @@ mod task_environment;
 mod validate;
 
 pub use container::{Endpoint, Image, PodCommand, PodContainer, PodHealthCheck, PodProbe, VolumeMount};
-pub use definition::{PodDefinition, PodVolume};
+pub use definition::{PodDefinition, PodVolume, PodVolumeSource};
 pub use read::{define, define_strictly, restore};
+pub(crate) use validate::check_change;

@@ -1,6 +1,6 @@
 //! JSON to [`PodDefinition`].
 
-use super::{PodDefinition, PodVolume, read_container, validate};
+use super::{PodDefinition, PodVolume, PodVolumeSource, read_container, validate};
 use crate::{
     app::{
         Backoff, Constraint, KillSelection, LinuxInfo, Network, PathId, Timestamp, UnreachableStrategy,
@@ -81,6 +81,11 @@ fn read(item: &Item<'_>, known: Option<&PathId>, support: &Support) -> Option<Po
     parts::executor_resources(&fields);
     what_is_not_offered(&fields);
     let instances = fields.read("scaling", scaling).unwrap_or(1);
+    let (upgrade, unreachable) = if volumes.iter().flatten().any(PodVolume::is_persistent) {
+        (UpgradeStrategy::of_residents(), UnreachableStrategy::Disabled)
+    } else {
+        (UpgradeStrategy::of_services(), UnreachableStrategy::default())
+    };
     let pod = PodDefinition {
         labels: fields.read("labels", Item::labels).unwrap_or_default(),
         user: fields.read("user", Item::filled),
@@ -91,11 +96,11 @@ fn read(item: &Item<'_>, known: Option<&PathId>, support: &Support) -> Option<Po
         networks,
         instances,
         backoff: scheduling.backoff,
-        upgrade_strategy: scheduling.upgrade_strategy,
+        upgrade_strategy: scheduling.upgrade_strategy.unwrap_or(upgrade),
         constraints: scheduling.constraints,
         accepted_resource_roles: scheduling.accepted_resource_roles,
         kill_selection: scheduling.kill_selection,
-        unreachable_strategy: scheduling.unreachable_strategy,
+        unreachable_strategy: scheduling.unreachable_strategy.unwrap_or(unreachable),
         linux_info: LinuxInfo::read(&fields),
         role: fields.read("role", Item::filled),
         version: Timestamp::default(),
@@ -115,10 +120,17 @@ fn volume(item: &Item<'_>) -> Option<PodVolume> {
     let name = fields.required("name").as_ref().and_then(Item::filled);
     let why = "pods may mount directories of the agents, named by 'host', and ones that live as long as they do";
     fields.refuse_if_present("secret", Item::text, why);
-    let why = "is not available in pods: a persistent volume belongs to one task, but each container of a pod is a task; use \
-               an app, or a directory of the agents, named by 'host'";
-    fields.refuse_if_present("persistent", Item::object, why);
-    Some(PodVolume { name: name?, host: fields.read("host", Item::filled) })
+    let source = match (fields.read("host", Item::filled), fields.read("persistent", parts::persistent_disk)) {
+        (None, None) => PodVolumeSource::Ephemeral,
+        (Some(path), None) => PodVolumeSource::Host(path),
+        (host, Some(disk)) => {
+            if host.is_some() {
+                item.refuse("must not have both 'host' and 'persistent'");
+            }
+            PodVolumeSource::Persistent(disk)
+        }
+    };
+    Some(PodVolume { name: name?, source })
 }
 
 fn scaling(item: &Item<'_>) -> Option<u32> {
@@ -130,11 +142,11 @@ fn scaling(item: &Item<'_>) -> Option<u32> {
 #[derive(Default)]
 struct Scheduling {
     backoff: Backoff,
-    upgrade_strategy: UpgradeStrategy,
+    upgrade_strategy: Option<UpgradeStrategy>,
     constraints: Vec<Constraint>,
     accepted_resource_roles: BTreeSet<String>,
     kill_selection: KillSelection,
-    unreachable_strategy: UnreachableStrategy,
+    unreachable_strategy: Option<UnreachableStrategy>,
 }
 
 fn scheduling(item: &Item<'_>) -> Option<Scheduling> {
@@ -145,11 +157,11 @@ fn scheduling(item: &Item<'_>) -> Option<Scheduling> {
     let roles = placement.and_then(|fields| fields.read("acceptedResourceRoles", |item| item.each(Item::filled)));
     Some(Scheduling {
         backoff: fields.read("backoff", backoff).unwrap_or_default(),
-        upgrade_strategy: fields.read("upgrade", upgrade_strategy).unwrap_or_default(),
+        upgrade_strategy: fields.read("upgrade", upgrade_strategy),
         constraints: constraints.unwrap_or_default(),
         accepted_resource_roles: roles.unwrap_or_default().into_iter().collect(),
         kill_selection: fields.read("killSelection", parts::kill_selection).unwrap_or_default(),
-        unreachable_strategy: fields.read("unreachableStrategy", parts::unreachable_strategy).unwrap_or_default(),
+        unreachable_strategy: fields.read("unreachableStrategy", parts::unreachable_strategy),
     })
 }
 

@@ -1,13 +1,15 @@
 //! [`PodDefinition`] to JSON.
 
 use super::{
-    Endpoint, Image, PodCommand, PodContainer, PodDefinition, PodHealthCheck, PodProbe, PodVolume, VolumeMount,
+    Endpoint, Image, PodCommand, PodContainer, PodDefinition, PodHealthCheck, PodProbe, PodVolume, PodVolumeSource,
+    VolumeMount,
 };
 use crate::{
     app::{
         Constraint, LinuxInfo,
         render::{
-            artifact, environment, field_text, network, put_labels, put_list, put_some, secrets, unreachable_strategy,
+            artifact, environment, field_text, network, persistent, put_labels, put_list, put_some, secrets,
+            unreachable_strategy,
         },
     },
     json::{amount, number, seconds},
@@ -108,7 +110,11 @@ fn container(container: &PodContainer) -> Value {
 fn volume(volume: &PodVolume) -> Value {
     let mut out = Map::new();
     out.insert("name".into(), volume.name.clone().into());
-    put_some(&mut out, "host", volume.host.clone());
+    out.extend(match &volume.source {
+        PodVolumeSource::Ephemeral => None,
+        PodVolumeSource::Host(path) => Some(("host".into(), path.clone().into())),
+        PodVolumeSource::Persistent(disk) => Some(("persistent".into(), persistent(disk))),
+    });
     Value::Object(out)
 }
 

@@ -1,16 +1,16 @@
 //! The rules of one pod.
 
 use super::{
-    PodContainer, PodDefinition, PodProbe,
+    PodContainer, PodDefinition, PodProbe, PodVolumeSource,
     read_container::{NAME_RULE, is_name},
 };
 use crate::{
-    app::Network,
+    app::{Network, UnreachableStrategy},
     json::Report,
     support::Support,
     validate::{
-        accepted_roles, drain, host_path, identifier, mount_path, named_networks, patterns, repeated, role,
-        secret_reference, secret_references, unreachable,
+        accepted_roles, disk, drain, host_path, identifier, mount_path, named_networks, patterns, repeated,
+        resident_role, role, secret_reference, secret_references, unreachable, volumes_available,
     },
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,6 +58,37 @@ pub(super) fn pod(pod: &PodDefinition, previous: Option<&str>, support: &Support
     }
     endpoint_numbers(pod, report);
     mounts(pod, report);
+    if pod.is_resident() {
+        resident_role(own, "/role", support, report);
+        resident(pod, support, report);
+    }
+}
+
+/// Checks that an update keeps the pod's persistent volumes.
+pub(crate) fn check_change(before: &PodDefinition, after: &PodDefinition, report: &Report) {
+    if before.is_resident() && before.persistent_volumes() != after.persistent_volumes() {
+        let why = format!(
+            "persistent volumes cannot be updated; to get others, remove {} with its data and create it again",
+            after.id
+        );
+        report.refuse("/volumes", why);
+    }
+}
+
+fn resident(pod: &PodDefinition, support: &Support, report: &Report) {
+    for (index, volume) in pod.volumes.iter().enumerate() {
+        if let PodVolumeSource::Persistent(persistent) = &volume.source {
+            let path = format!("/volumes({index})/persistent");
+            volumes_available(&path, support, report);
+            disk(persistent, &path, report);
+        }
+    }
+    if pod.upgrade_strategy.maximum_over_capacity != 0.0 {
+        report.refuse("/scheduling/upgrade/maximumOverCapacity", "must be 0 for pods with persistent volumes");
+    }
+    if pod.unreachable_strategy != UnreachableStrategy::Disabled {
+        report.refuse("/scheduling/unreachableStrategy", "must be 'disabled' for pods with persistent volumes");
+    }
 }
 
 fn networks(pod: &PodDefinition, report: &Report) {
@@ -129,8 +160,9 @@ fn mounts(pod: &PodDefinition, report: &Report) {
         match volumes.get(mount.name.as_str()) {
             None => report.refuse(&format!("{path}/name"), format!("'{}' is not a volume of '/volumes'", mount.name)),
             Some(index) => {
-                let host = pod.volumes[*index].host.as_deref().unwrap_or("/");
-                host_path(host, has_image, &format!("/volumes({index})/host"), report);
+                if let PodVolumeSource::Host(host) = &pod.volumes[*index].source {
+                    host_path(host, has_image, &format!("/volumes({index})/host"), report);
+                }
             }
         }
         mount_path(&mount.mount_path, &format!("{path}/mountPath"), report);

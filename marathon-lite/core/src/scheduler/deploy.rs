@@ -43,7 +43,7 @@ impl Marathon {
         let changes = Changes::between(&self.view.root, &target);
         self.tell_checks(&changes);
         if !is_rollback {
-            self.give_up_homes_of_others(&target);
+            self.give_up_homes_of_others(&changes);
         }
         self.put_root(target, &changes);
         if deployment.is_over() {

@@ -1,9 +1,11 @@
 //! Homes of instances with data: asked for, kept, and given back.
 
-use super::{Body, Marathon, stored::Key};
+use super::{
+    Body, Marathon,
+    stored::{Changes, Key},
+};
 use crate::{
     app::PathId,
-    group::Root,
     homes::{Claim, Home, Word},
     instances::{Condition, Instance, write_instance},
     run_spec::RunSpec,
@@ -101,11 +103,11 @@ impl Marathon {
         }
     }
 
-    /// An app that is made anew begins without the data of one that had its name.
-    pub(super) fn give_up_homes_of_others(&mut self, target: &Root) {
-        let is_new = |app: &&PathId| self.view.root.app(app).is_none() && target.app(app).is_some();
-        let apps: Vec<PathId> = self.homes.apps().filter(is_new).cloned().collect();
-        apps.iter().for_each(|app| self.give_up_homes(app));
+    /// A new app or pod begins without the data of an earlier one that had its name.
+    pub(super) fn give_up_homes_of_others(&mut self, changes: &Changes) {
+        let apps = changes.apps.iter().filter(|change| change.before.is_none()).map(|change| &change.id);
+        let pods = changes.pods.iter().filter(|change| change.before.is_none()).map(|change| &change.id);
+        apps.chain(pods).for_each(|id| self.give_up_homes(id));
     }
 
     /// Asks again about all homes in which nobody lives: a leader before may not have come to it, and an agent may be gone.
@@ -141,9 +143,9 @@ impl Marathon {
             return self.outbox.push(Body::GiveBack(agent, home.id.clone()));
         }
         // An app that went back to a version without volumes may come forward again.
-        let Some(app) = spec.as_ref().and_then(RunSpec::app).filter(|app| app.is_resident()) else { return };
+        let Some(spec) = spec.filter(RunSpec::is_resident) else { return };
         let Ok(role) = Role::new(&self.config.launch.role) else { return };
-        self.outbox.push(Body::Claim(agent, Box::new(home.claim(app, &role).reservation)));
+        self.outbox.push(Body::Claim(agent, Box::new(home.claim(&spec, &role).reservation)));
     }
 
     fn put_home(&mut self, home: Home) {

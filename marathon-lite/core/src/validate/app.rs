@@ -26,9 +26,8 @@ pub fn app(app: &AppDefinition, previous: Option<&str>, at: &str, support: &Supp
     let own = app.role.as_deref().unwrap_or(&support.role);
     accepted_roles(&app.accepted_resource_roles, own, &format!("{at}/acceptedResourceRoles"), report);
     role(&app.id, own, previous, &format!("{at}/role"), support, report);
-    if app.is_resident() && own != support.role {
-        let why = format!("must be '{}' with persistent volumes, whose disk is reserved for that role", support.role);
-        report.refuse(&format!("{at}/role"), why);
+    if app.is_resident() {
+        storage::resident_role(own, &format!("{at}/role"), support, report);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Which disks persistent volumes may ask for.
 
 use crate::{
-    app::{AppDefinition, PersistentKind, PersistentVolume, Volume},
+    app::{AppDefinition, PersistentDisk, PersistentKind, Volume},
     json::Report,
 };
 
@@ -13,12 +13,13 @@ pub fn disks(before: Option<&AppDefinition>, after: &AppDefinition, at: &str, re
         if let Volume::Persistent(persistent) = volume
             && !existing.contains(volume)
         {
-            disk(persistent, &format!("{at}/container/volumes({index})/persistent"), report);
+            disk(&persistent.disk, &format!("{at}/container/volumes({index})/persistent"), report);
         }
     }
 }
 
-fn disk(volume: &PersistentVolume, path: &str, report: &Report) {
+/// Checks that agents can provide this kind of disk.
+pub(crate) fn disk(volume: &PersistentDisk, path: &str, report: &Report) {
     if volume.kind != PersistentKind::Root {
         let why = format!(
             "must be root, not {}: agents offer no separate disks, only a part of their own; to use another disk, mount a \

@@ -13,6 +13,9 @@ pub use disks::disks;
 pub use root::root;
 
 pub(crate) use app::{accepted_roles, identifier, patterns, role};
+pub(crate) use disks::disk;
 pub(crate) use networking::{named_networks, repeated};
-pub(crate) use storage::{host_path, mount_path, secret_reference, secret_references};
+pub(crate) use storage::{
+    host_path, mount_path, resident_role, secret_reference, secret_references, volumes_available,
+};
 pub(crate) use strategy::{drain, unreachable};

@@ -43,14 +43,11 @@ fn check_volume(app: &AppDefinition, volume: &Volume, image: bool, path: &str, s
             }
         }
         Volume::Persistent(volume) => {
-            if !support.persistent_volumes {
-                let why = "persistent volumes are not available: start this server with a --role, for which their disk is set aside";
-                report.refuse(&format!("{path}/persistent"), why);
-            }
+            volumes_available(&format!("{path}/persistent"), support, report);
             if volume.container_path.contains('/') {
                 report.refuse(&format!("{path}/containerPath"), "must not contain '/': it is a name in the sandbox");
             }
-            if volume.max_size.is_some_and(|most| most < volume.size) {
+            if volume.disk.max_size.is_some_and(|most| most < volume.disk.size) {
                 report.refuse(&format!("{path}/persistent/maxSize"), "must be at least the size");
             }
         }
@@ -69,6 +66,23 @@ fn check_volume(app: &AppDefinition, volume: &Volume, image: bool, path: &str, s
             }
             mount_path(container_path, &format!("{path}/containerPath"), report);
         }
+    }
+}
+
+/// Checks that this server can create persistent volumes.
+pub(crate) fn volumes_available(path: &str, support: &Support, report: &Report) {
+    if !support.persistent_volumes {
+        let why =
+            "persistent volumes are not available: start this server with a --role, for which their disk is set aside";
+        report.refuse(path, why);
+    }
+}
+
+/// Checks that an app or pod with persistent volumes has the role for which their disk is reserved.
+pub(crate) fn resident_role(role: &str, path: &str, support: &Support, report: &Report) {
+    if role != support.role {
+        let why = format!("must be '{}' with persistent volumes, whose disk is reserved for that role", support.role);
+        report.refuse(path, why);
     }
 }
 

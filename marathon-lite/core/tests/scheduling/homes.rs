@@ -10,7 +10,7 @@ use proto_types::{ReservationInfo, Role, TaskState};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-fn world(agents: &[(&str, &str)]) -> World {
+pub(crate) fn world(agents: &[(&str, &str)]) -> World {
     let support = Support { persistent_volumes: true, role: "web".into(), ..Support::default() };
     let launch = Settings { role: "web".into(), ..Settings::default() };
     World::with(Config { support, launch, ..Config::default() }, agents)
@@ -28,14 +28,14 @@ fn database(instances: u32) -> Value {
 }
 
 /// Where the app's tasks run, and with which volumes.
-fn housed(world: &World) -> Vec<(String, Vec<(String, String)>)> {
+pub(crate) fn housed(world: &World) -> Vec<(String, Vec<(String, String)>)> {
     let mut housed: Vec<_> =
         world.cluster.alive().map(|(_, task)| (task.agent.to_string(), task.volumes.clone())).collect();
     housed.sort();
     housed
 }
 
-const AGENTS: [(&str, &str); 3] = [
+pub(crate) const AGENTS: [(&str, &str); 3] = [
     ("a1", "cpus:2;mem:1000;disk:100;ports:[1000-1009]"),
     ("a2", "cpus:2;mem:1000;disk:100;ports:[1000-1009]"),
     ("a3", "cpus:2;mem:1000;disk:100;ports:[1000-1009]"),

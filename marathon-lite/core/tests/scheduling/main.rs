@@ -8,6 +8,7 @@ mod draining;
 mod failures;
 mod homes;
 mod requests;
+mod resident_pods;
 mod roles;
 mod room;
 mod world;

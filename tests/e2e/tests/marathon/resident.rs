@@ -1,4 +1,4 @@
-//! Apps whose data outlives their instances.
+//! Apps and pods whose data outlives their instances.
 
 use anyhow::Result;
 use e2e::{cluster::Plan, image, marathon::Marathon, wait::until};
@@ -75,4 +75,46 @@ async fn a_container_finds_its_data_where_it_wants_it() -> Result<()> {
         (fs::read_to_string(volume.join("log")).ok()? == "more\nmore\n").then_some(())
     })
     .await
+}
+
+#[tokio::test]
+async fn the_containers_of_a_pod_share_a_volume_that_survives_a_restart() -> Result<()> {
+    let cluster = Plan::agents(2, "cpus:2;mem:512;disk:1000;ports:[31000-31099]").start().await?;
+    let home = cluster.directory.path();
+    let marathon =
+        Marathon::start("marathon", home, cluster.binary(), &cluster.address, &["--role", "services"]).await?;
+    let seen = home.join("seen");
+    let container = |name: &str, line: &str| {
+        json!({
+            "name": name, "exec": {"command": {"shell": line}}, "resources": {"cpus": 0.2, "mem": 32},
+            "endpoints": [{"name": name, "hostPort": 0}], "volumeMounts": [{"name": "data", "mountPath": name}]
+        })
+    };
+    let pod = |version: &str| {
+        json!({
+            "id": "/db", "environment": {"VERSION": version, "SEEN": seen},
+            "volumes": [{"name": "data", "persistent": {"size": 100}}],
+            "containers": [
+                container("reader", "while true; do cp reader/log $SEEN; sleep 0.1; done"),
+                container("writer", "echo $VERSION >>writer/log && exec sleep 1000")
+            ]
+        })
+    };
+    let instance_with = async |lines: &str| {
+        marathon.api.settles().await?;
+        until("the reader sees the writer's lines", || async {
+            (fs::read_to_string(&seen).ok()? == lines).then_some(())
+        })
+        .await?;
+        anyhow::Ok(marathon.api.get("/v2/pods/db::status").await?["instances"][0].take())
+    };
+    marathon.api.post("/v2/pods", &pod("one")).await?;
+    let before = instance_with("one\n").await?;
+    assert_eq!(before["localVolumes"][0]["containerPath"], "data");
+    marathon.api.put("/v2/pods/db", &pod("two")).await?;
+    let after = instance_with("one\ntwo\n").await?;
+    for kept in ["/agentId", "/localVolumes", "/containers/0/endpoints", "/containers/1/endpoints"] {
+        assert_eq!(after.pointer(kept), before.pointer(kept), "{kept}");
+    }
+    Ok(())
 }

@@ -16,6 +16,7 @@ pub(crate) use placement::constraint_of;
 pub(crate) use strategy::{
     canary_steps, executor_resources, kill_selection, refuse_resource_limits, unreachable_strategy,
 };
+pub(crate) use volume::persistent_disk;
 
 use super::{AppUpdate, PathId, RunOnce, extensions};
 use crate::{

@@ -1,7 +1,7 @@
 //! An app's volumes.
 
 use crate::{
-    app::{HostVolume, PersistentKind, PersistentVolume, ReadMode, SecretVolume, Volume},
+    app::{HostVolume, PersistentDisk, PersistentKind, PersistentVolume, ReadMode, SecretVolume, Volume},
     json::{Fields, Item},
 };
 
@@ -26,8 +26,12 @@ pub(super) fn read(item: &Item<'_>) -> Option<Volume> {
     }
     if let Some(persistent) = fields.get("persistent") {
         let mode = mode(&fields);
-        let volume = persistent_volume(&persistent);
-        return Some(Volume::Persistent(PersistentVolume { container_path: container_path?, mode: mode?, ..volume? }));
+        let disk = persistent_disk(&persistent);
+        return Some(Volume::Persistent(PersistentVolume {
+            container_path: container_path?,
+            mode: mode?,
+            disk: disk?,
+        }));
     }
     let host_path = fields.required("hostPath").as_ref().and_then(Item::filled);
     let mode = mode(&fields);
@@ -39,7 +43,7 @@ fn mode(fields: &Fields<'_>) -> Option<ReadMode> {
 }
 
 /// The disk alone; where it is mounted is said beside it.
-fn persistent_volume(item: &Item<'_>) -> Option<PersistentVolume> {
+pub(crate) fn persistent_disk(item: &Item<'_>) -> Option<PersistentDisk> {
     let fields = item.object()?;
     let kind = fields.read("type", |item| item.choice(&KINDS)).unwrap_or_default();
     let max_size = fields.read("maxSize", |item| item.whole(0..=u64::MAX));
@@ -51,13 +55,5 @@ fn persistent_volume(item: &Item<'_>) -> Option<PersistentVolume> {
     if megabytes == 0 {
         size.refuse("must be greater than 0");
     }
-    Some(PersistentVolume {
-        container_path: String::new(),
-        mode: ReadMode::ReadWrite,
-        kind,
-        size: megabytes,
-        max_size,
-        profile_name,
-        constraints,
-    })
+    Some(PersistentDisk { kind, size: megabytes, max_size, profile_name, constraints })
 }

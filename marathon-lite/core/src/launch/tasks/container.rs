@@ -3,7 +3,7 @@
 use super::{Secrets, port, secrets};
 use crate::{
     app::{self, AppDefinition, Container, Docker, Parameter, ReadMode, TaskPort, Volume},
-    homes::{persistent, volume_id},
+    homes::{persistent, volume_of},
     instances::Instance,
 };
 use proto_types::{
@@ -86,21 +86,16 @@ pub(super) fn of_app<'a>(
 /// that mounts a volume from there once more, as Marathon has it done for paths outside of the sandbox, has it there too.
 pub(super) fn directories(app: &AppDefinition, instance: &Instance) -> Result<Vec<Directory>, String> {
     let in_image = app.container.as_ref().is_some_and(|container| container.docker.is_some());
-    let volume = |path: &str| {
-        let index = instance.volumes.iter().position(|own| own == path)?;
-        instance.home.as_ref().and_then(|home| volume_id(home, index)).map(DirectorySource::Volume)
-    };
+    let volume = |path: &str| volume_of(instance, path).map(DirectorySource::Volume);
     let mut directories = Vec::new();
     let options = app.container.iter().filter_map(|container| container.docker.as_ref()).flat_map(option_volumes);
     let volumes: Vec<Volume> = app.volumes().iter().cloned().chain(options).collect();
     for one in &volumes {
         let (source, path, read_only) = match one {
             Volume::Persistent(own) => {
-                let source = volume(&own.container_path);
-                let missing = || format!("persistent volume '{}' has no place", own.container_path);
-                (source.ok_or_else(missing)?, &own.container_path, own.mode == ReadMode::ReadOnly)
+                (volume(&own.container_path)?, &own.container_path, own.mode == ReadMode::ReadOnly)
             }
-            Volume::Host(host) => match volume(&host.host_path) {
+            Volume::Host(host) => match volume(&host.host_path).ok() {
                 Some(source) => (source, &host.container_path, host.mode == ReadMode::ReadOnly),
                 None if in_image => continue,
                 None => (

@@ -9,14 +9,14 @@ mod port;
 mod secrets;
 mod sharing;
 
-use super::{NewInstance, Settings, lot::Lot, needs::Needs, ports};
+use super::{NewInstance, Settings, lot::Lot, needs::Needs, portion, ports};
 use crate::{
-    app::Timestamp,
-    homes::{Home, persistent},
+    app::{AppResources, Timestamp},
+    homes::Home,
     instances::Instance,
     run_spec::RunSpec,
 };
-use proto_types::TaskId;
+use proto_types::{Resources, TaskId};
 use std::sync::Arc;
 
 pub(super) use secrets::blocked;
@@ -50,22 +50,35 @@ pub(super) fn launch(
     let ports = ports.ok_or("the ports are taken")?;
     let mut instance = instance(spec, lot, id, circumstances.now);
     instance.host_ports = ports.iter().copied().flatten().collect();
+    let Some(home) = home else {
+        return with_tasks(spec, instance, &ports, circumstances, |amounts, ports| {
+            lot.take(amounts, ports, needs.accepted)
+        });
+    };
+    instance.home = Some(home.id.clone());
+    let mut left = lot.take_home(&home.id).ok_or("the resources are taken")?;
+    with_tasks(spec, instance, &ports, circumstances, |amounts, ports| portion::take_of_home(&mut left, amounts, ports))
+}
+
+/// Makes the tasks of an instance. `take` gives each task its resources.
+fn with_tasks(
+    spec: &RunSpec,
+    mut instance: Instance,
+    ports: &[Option<u16>],
+    circumstances: &Circumstances<'_>,
+    mut take: impl FnMut(&AppResources, &[u16]) -> Option<Resources>,
+) -> Result<NewInstance, String> {
+    instance.volumes = spec.persistent_volumes().into_iter().map(|(name, _)| name.to_owned()).collect();
     match spec {
         RunSpec::App(app) => {
-            let resources = match home {
-                Some(home) => lot.take_home(&home.id),
-                None => lot.take(&app.resources, &instance.host_ports, needs.accepted),
-            };
-            instance.home = home.map(|home| home.id.clone());
-            instance.volumes = persistent(app).map(|(path, _)| path.to_owned()).collect();
-            let resources = resources.ok_or("the resources are taken")?;
+            let resources = take(&app.resources, &instance.host_ports).ok_or("the resources are taken")?;
             instance.health = vec![Default::default(); app.health_checks.len()];
-            let task = app::task(app, &instance, &ports, resources, circumstances)?;
+            let task = app::task(app, &instance, ports, resources, circumstances)?;
             Ok(NewInstance { instance, tasks: vec![Arc::new(task)], group: false })
         }
         RunSpec::Pod(pod) => {
-            let tasks = pod::tasks(pod, &mut instance, &ports, circumstances, |container, ports| {
-                lot.take(&container.resources, ports, needs.accepted)
+            let tasks = pod::tasks(pod, &mut instance, ports, circumstances, |container, ports| {
+                take(&container.resources, ports)
             })?;
             Ok(NewInstance { instance, tasks, group: true })
         }

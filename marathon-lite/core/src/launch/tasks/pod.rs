@@ -8,8 +8,9 @@ use super::{
 };
 use crate::{
     app::TaskPort,
+    homes::volume_of,
     instances::{Condition, ContainerTask, Instance, container_task_id},
-    pods::{PodCommand, PodContainer, PodDefinition, PodVolume, VolumeMount},
+    pods::{PodCommand, PodContainer, PodDefinition, PodVolume, PodVolumeSource, VolumeMount},
 };
 use proto_types::{
     DirectoryId, KillPolicy, Labels, Resources, TaskId, TaskInfo,
@@ -57,7 +58,7 @@ pub(super) fn tasks(
         let pull_secret = container.image.as_ref().and_then(|image| image.pull_secret.as_ref());
         let credentials = pull_secret.map(|secret| secrets::held(secret, &pod.secrets, circumstances.secrets));
         let mut task = task(pod, container, id, ports, resources, environment);
-        task.command.directories = directories(pod, container, &instance.id)?;
+        task.command.directories = directories(pod, container, instance)?;
         if let Some(Container::Docker(docker)) = &mut task.container {
             docker.credentials = credentials.transpose()?;
             shared.apply(pod, container, &task.id, docker, &published);
@@ -149,17 +150,18 @@ fn command_and_image(
 
 /// What an image mounts of the agent.
 fn mounted(pod: &PodDefinition, mount: &VolumeMount) -> Option<Mount> {
-    let source = volume(pod, mount)?.host.clone()?;
+    let PodVolumeSource::Host(source) = volume(pod, mount)?.source.clone() else { return None };
     Some(Mount { source, container_path: mount.mount_path.clone(), read_only: mount.read_only.unwrap_or(false) })
 }
 
 /// What a container has in common with the others of its instance, and what a process finds of the agent in its sandbox.
-fn directories(pod: &PodDefinition, container: &PodContainer, instance: &TaskId) -> Result<Vec<Directory>, String> {
+fn directories(pod: &PodDefinition, container: &PodContainer, instance: &Instance) -> Result<Vec<Directory>, String> {
     let directory = |mount: &VolumeMount| {
-        let source = match &volume(pod, mount)?.host {
-            Some(_) if container.image.is_some() => return None,
-            Some(path) => Ok(DirectorySource::Host(path.clone())),
-            None => DirectoryId::new(format!("{instance}.{}", mount.name))
+        let source = match &volume(pod, mount)?.source {
+            PodVolumeSource::Host(_) if container.image.is_some() => return None,
+            PodVolumeSource::Host(path) => Ok(DirectorySource::Host(path.clone())),
+            PodVolumeSource::Persistent(_) => volume_of(instance, &mount.name).map(DirectorySource::Volume),
+            PodVolumeSource::Ephemeral => DirectoryId::new(format!("{}.{}", instance.id, mount.name))
                 .map(DirectorySource::Shared)
                 .map_err(|why| format!("the name of volume '{}' with that of its instance {why}", mount.name)),
         };
