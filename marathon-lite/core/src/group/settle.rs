@@ -5,6 +5,7 @@ use crate::{
     app::Timestamp,
     json::{Refusal, Report},
     pods,
+    run_spec::RunSpec,
     support::Support,
     validate,
 };
@@ -19,17 +20,19 @@ pub fn settle(before: &Root, mut after: Root, version: Timestamp, support: &Supp
     let report = Report::default();
     validate::root(before, &after, &report);
     for change in after.changed_apps(before) {
-        if let Some(new) = &change.after {
-            validate::disks(change.before.as_deref(), new, "", &report);
+        let Some(new) = change.after else { continue };
+        validate::disks(change.before.as_deref(), &new, "", &report);
+        if let Some(old) = &change.before {
+            validate::app_change(old, &new, "", &report);
         }
-        if let (Some(old), Some(new)) = (&change.before, &change.after) {
-            validate::app_change(old, new, "", &report);
-        }
+        validate::limits(change.before.map(RunSpec::App).as_ref(), &RunSpec::App(new), &report);
     }
     for change in after.changed_pods(before) {
-        if let (Some(old), Some(new)) = (&change.before, &change.after) {
-            pods::check_change(old, new, &report);
+        let Some(new) = change.after else { continue };
+        if let Some(old) = &change.before {
+            pods::check_change(old, &new, &report);
         }
+        validate::limits(change.before.map(RunSpec::Pod).as_ref(), &RunSpec::Pod(new), &report);
     }
     report.finish()?;
     Ok(after)
@@ -80,9 +83,10 @@ mod tests {
     #[test]
     fn an_app_may_have_all_ports_that_there_are() {
         let mut after = Root::new(at(0));
-        after.put_app(Arc::new(app("/a", &[0; 10_001])), at(1));
-        let root = settle(&Root::new(at(0)), after, at(1), &Support::default()).unwrap();
-        assert_eq!(get(&root, "/a").service_ports(), (10_000..=20_000).collect::<Vec<u16>>());
+        after.put_app(Arc::new(app("/a", &[0; 2_001])), at(1));
+        let root =
+            settle(&Root::new(at(0)), after, at(1), &Support { local_port_max: 12_000, ..Support::default() }).unwrap();
+        assert_eq!(get(&root, "/a").service_ports(), (10_000..=12_000).collect::<Vec<u16>>());
     }
 
     #[test]

@@ -41,6 +41,7 @@ pub use room::Old;
 pub use settings::Settings;
 pub use shortage::Shortage;
 pub use tasks::Secrets;
+pub(crate) use tasks::sample_tasks;
 
 #[cfg(test)]
 mod tests;

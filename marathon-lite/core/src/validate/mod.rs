@@ -3,10 +3,12 @@
 mod app;
 mod disks;
 mod health;
+mod limits;
 mod networking;
 mod root;
 mod storage;
 mod strategy;
+mod task_size;
 
 pub use app::{app, app_change};
 pub use disks::disks;
@@ -14,6 +16,7 @@ pub use root::root;
 
 pub(crate) use app::{accepted_roles, identifier, patterns, role};
 pub(crate) use disks::disk;
+pub(crate) use limits::limits;
 pub(crate) use networking::{named_networks, repeated};
 pub(crate) use storage::{
     host_path, mount_path, resident_role, secret_reference, secret_references, volumes_available,

@@ -6,6 +6,7 @@ mod container;
 mod health;
 mod pod;
 mod port;
+mod sample;
 mod secrets;
 mod sharing;
 
@@ -19,6 +20,7 @@ use crate::{
 use proto_types::{Resources, TaskId};
 use std::sync::Arc;
 
+pub(crate) use sample::sample_tasks;
 pub(super) use secrets::blocked;
 
 /// What secrets hold, by the source that the app names; none: there is no such source.

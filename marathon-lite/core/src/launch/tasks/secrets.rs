@@ -10,7 +10,7 @@ use proto_types::TaskId;
 use std::collections::BTreeMap;
 
 /// A UUID, for its length.
-const SOME_UUID: &str = "00000000-0000-0000-0000-000000000000";
+pub(super) const SOME_UUID: &str = "00000000-0000-0000-0000-000000000000";
 
 /// What keeps an app or a pod from being launched whatever is offered, in words; none: nothing.
 pub(in crate::launch) fn blocked(spec: &RunSpec, secrets: Secrets<'_>) -> Option<String> {

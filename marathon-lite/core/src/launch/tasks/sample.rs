@@ -1,0 +1,25 @@
+//! The tasks of an instance that is never launched. They show at request time whether real ones could be.
+
+use super::{Circumstances, secrets::SOME_UUID, with_tasks};
+use crate::{
+    instances::{Instance, instance_id},
+    launch::{Settings, ports},
+    run_spec::RunSpec,
+};
+use proto_types::{AgentId, ReservationId, Resources, TaskInfo};
+use std::sync::Arc;
+
+/// The tasks of one instance, without resources, host name and the contents of secrets.
+///
+/// # Errors
+/// Why no instance can be launched on any agent.
+pub(crate) fn sample_tasks(spec: &RunSpec) -> Result<Vec<Arc<TaskInfo>>, String> {
+    let id = instance_id(spec.id(), SOME_UUID).map_err(|why| why.to_string())?;
+    let agent = AgentId::new(SOME_UUID).map_err(|why| why.to_string())?;
+    let home = ReservationId::new(id.as_str()).ok();
+    let instance = Instance { home, ..Instance::new(id, spec.id().clone(), agent, String::new(), spec.version()) };
+    let ports = vec![Some(u16::MAX); ports::wishes(spec).len()];
+    let circumstances =
+        Circumstances { now: spec.version(), settings: &Settings::default(), secrets: &|_| Some(String::new()) };
+    Ok(with_tasks(spec, instance, &ports, &circumstances, |_, _| Some(Resources::default()))?.tasks)
+}
