@@ -37,6 +37,8 @@ pub struct Claim {
 #[derive(Debug, Clone, Default)]
 pub struct Homes {
     by_app: BTreeMap<PathId, BTreeMap<ReservationId, Home>>,
+    /// The app or pod of each home.
+    owners: BTreeMap<ReservationId, PathId>,
     /// Offers that are kept from others until the master has answered.
     held: BTreeMap<ReservationId, Vec<OfferId>>,
 }
@@ -136,17 +138,13 @@ impl Homes {
     /// The home of this id.
     #[must_use]
     pub fn get(&self, id: &ReservationId) -> Option<&Home> {
-        self.by_app.values().find_map(|homes| homes.get(id))
+        self.by_app.get(self.owners.get(id)?)?.get(id)
     }
 
     /// Takes one in, or changes it.
     pub fn put(&mut self, home: Home) {
+        self.owners.insert(home.id.clone(), home.place.app.clone());
         self.by_app.entry(home.place.app.clone()).or_default().insert(home.id.clone(), home);
-    }
-
-    /// Apps that have homes.
-    pub fn apps(&self) -> impl Iterator<Item = &PathId> {
-        self.by_app.keys()
     }
 
     /// Keeps the offers of which a home is to be made.
@@ -161,6 +159,7 @@ impl Homes {
 
     /// It is no more.
     pub fn remove(&mut self, home: &Home) {
+        self.owners.remove(&home.id);
         if let Some(homes) = self.by_app.get_mut(&home.place.app) {
             homes.remove(&home.id);
             if homes.is_empty() {

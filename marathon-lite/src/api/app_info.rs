@@ -4,8 +4,7 @@ use super::{embeds::AppEmbed, task_info::TaskInfo};
 use crate::clock;
 use imbl::OrdMap;
 use marathon_lite_core::{
-    app::{AppDefinition, PathId},
-    deployment::DeploymentId,
+    app::AppDefinition,
     health::readiness_result,
     instances::{Counts, Instance, statistics},
     scheduler::View,
@@ -13,32 +12,7 @@ use marathon_lite_core::{
 use proto_types::TaskId;
 use serde::{Serialize, Serializer, ser::SerializeMap};
 use serde_json::{Map, Value};
-use std::{collections::BTreeMap, sync::Arc};
-
-/// Which deployments change which apps and pods. Made once for a whole list.
-#[derive(Debug, Default)]
-pub(crate) struct Affected(BTreeMap<PathId, Vec<DeploymentId>>);
-
-impl Affected {
-    /// Of the deployments that are under way.
-    pub(crate) fn of(view: &View) -> Self {
-        let mut affected: BTreeMap<PathId, Vec<DeploymentId>> = BTreeMap::new();
-        for (id, deployment) in &view.deployments {
-            for action in deployment.steps.iter().flat_map(|step| &step.actions) {
-                let ids = affected.entry(action.id.clone()).or_default();
-                if ids.last() != Some(id) {
-                    ids.push(id.clone());
-                }
-            }
-        }
-        Self(affected)
-    }
-
-    /// The deployments that change this app or pod.
-    pub(crate) fn deployments(&self, id: &PathId) -> &[DeploymentId] {
-        self.0.get(id).map_or(&[], Vec::as_slice)
-    }
-}
+use std::sync::Arc;
 
 /// An app, written as Marathon's `AppInfo`.
 pub(crate) struct AppInfo<'a> {
@@ -46,8 +20,6 @@ pub(crate) struct AppInfo<'a> {
     pub(crate) app: &'a AppDefinition,
     /// Where the rest is looked up.
     pub(crate) view: &'a View,
-    /// See there.
-    pub(crate) affected: &'a Affected,
     /// What is told.
     pub(crate) embed: AppEmbed,
     /// The role of apps that name none.
@@ -70,11 +42,11 @@ impl Serialize for AppInfo<'_> {
             }
         }
         if self.embed.deployments {
-            let deployments = self.affected.deployments(&app.id);
-            out.serialize_entry("deployments", &super::errors::identified(deployments))?;
+            let deployment = self.view.locks.get(&app.id).map(|lock| lock.deployment.clone());
+            out.serialize_entry("deployments", &super::errors::identified(deployment.as_slice()))?;
         }
         if self.embed.readiness {
-            out.serialize_entry("readinessCheckResults", &readiness_results(app, self.view, self.affected))?;
+            out.serialize_entry("readinessCheckResults", &readiness_results(app, self.view))?;
         }
         if self.embed.tasks {
             out.serialize_entry("tasks", &Tasks { instances, role: app.role.as_deref().unwrap_or(self.role) })?;
@@ -110,8 +82,8 @@ pub(crate) fn all(instances: Option<&OrdMap<TaskId, Arc<Instance>>>) -> impl Ite
 }
 
 /// What readiness checks say of the instances of an app that is being deployed.
-pub(crate) fn readiness_results(app: &AppDefinition, view: &View, affected: &Affected) -> Vec<Value> {
-    if affected.deployments(&app.id).is_empty() {
+pub(crate) fn readiness_results(app: &AppDefinition, view: &View) -> Vec<Value> {
+    if !view.locks.contains_key(&app.id) {
         return Vec::new();
     }
     let Some(check) = app.readiness_checks.first() else { return Vec::new() };

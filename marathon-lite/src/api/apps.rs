@@ -2,7 +2,7 @@
 
 use super::{
     Api, Term,
-    app_info::{Affected, AppInfo, all},
+    app_info::{AppInfo, all},
     call::{
         Answered, Call, deployment_result, json_response, ok, ok_unless_known, timestamp, with_deployment, with_header,
     },
@@ -115,9 +115,8 @@ async fn list(api: &Api, term: &Term, call: &Call) -> Answered {
     let (view, role) = (term.view(), api.shown.role.clone());
     let known = call.headers.get(header::IF_NONE_MATCH).cloned();
     api.write(move || {
-        let affected = Affected::of(&view);
         let apps = view.root.apps().filter(|app| filter.matches(app));
-        let info = |app| AppInfo { app, view: &view, affected: &affected, embed, role: &role };
+        let info = |app| AppInfo { app, view: &view, embed, role: &role };
         ok_unless_known(known.as_ref(), &Apps { name: "apps", apps: apps.map(|app| info(app)).collect() })
     })
     .await
@@ -127,8 +126,7 @@ async fn below_group(api: &Api, term: &Term, call: &Call, group: PathId) -> Answ
     let embed = AppEmbed::LIST.asked(&call.query);
     let (view, role) = (term.view(), api.shown.role.clone());
     api.write(move || {
-        let affected = Affected::of(&view);
-        let info = |app| AppInfo { app, view: &view, affected: &affected, embed, role: &role };
+        let info = |app| AppInfo { app, view: &view, embed, role: &role };
         ok(&Apps { name: "*", apps: view.root.apps_below(&group).map(|app| info(app)).collect() })
     })
     .await
@@ -137,8 +135,8 @@ async fn below_group(api: &Api, term: &Term, call: &Call, group: PathId) -> Answ
 fn single(api: &Api, view: &View, call: &Call, parts: &[&str]) -> Answered {
     let id = path_id(parts)?;
     let app = view.root.app(&id).ok_or_else(|| Failure::no_app(&id))?;
-    let (affected, embed) = (Affected::of(view), AppEmbed::SINGLE.asked(&call.query));
-    let info = AppInfo { app, view, affected: &affected, embed, role: &api.shown.role };
+    let embed = AppEmbed::SINGLE.asked(&call.query);
+    let info = AppInfo { app, view, embed, role: &api.shown.role };
     ok(&json!({"app": serde_json::to_value(&info).unwrap_or_default()}))
 }
 

@@ -2,7 +2,7 @@
 
 use super::{
     Term,
-    app_info::{Affected, readiness_results},
+    app_info::readiness_results,
     call::{Answered, Call, deployment_result, ok},
     errors::Failure,
     progress, unexpected,
@@ -33,14 +33,13 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
 
 fn list(term: &Term) -> Answered {
     let view = term.view();
-    let affected = Affected::of(&view);
-    ok(&view.deployments.values().map(|one| render(one, &view, &affected)).collect::<Vec<Value>>())
+    ok(&view.deployments.values().map(|one| render(one, &view)).collect::<Vec<Value>>())
 }
 
-fn render(deployment: &Deployment, view: &View, affected: &Affected) -> Value {
+fn render(deployment: &Deployment, view: &View) -> Value {
     let readiness = |id: &PathId| {
         let app = view.root.app(id);
-        app.map(|app| readiness_results(app, view, affected)).unwrap_or_default()
+        app.map(|app| readiness_results(app, view)).unwrap_or_default()
     };
     deployment.render(readiness)
 }
@@ -49,7 +48,7 @@ fn render(deployment: &Deployment, view: &View, affected: &Affected) -> Value {
 fn single(term: &Term, id: &DeploymentId) -> Answered {
     let view = term.view();
     if let Some(deployment) = view.deployments.get(id) {
-        let mut shown = render(deployment, &view, &Affected::of(&view));
+        let mut shown = render(deployment, &view);
         shown["state"] = "running".into();
         shown["progress"] = progress::progress(deployment, &view, clock::timestamp()).into();
         return ok(&shown);

@@ -2,7 +2,7 @@
 
 use super::{
     Api, Term,
-    app_info::{Affected, AppInfo},
+    app_info::AppInfo,
     call::{Answered, Call, deployment_result, ok, timestamp, with_header},
     embeds::{self, AppEmbed},
     errors::Failure,
@@ -64,15 +64,14 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
 /// What apps and pods of a group are shown with.
 struct Shown<'a> {
     view: &'a View,
-    affected: Affected,
     embed: AppEmbed,
     role: &'a str,
 }
 
 impl Extras for Shown<'_> {
     fn app(&mut self, app: &AppDefinition) -> Option<Value> {
-        let Self { view, affected, embed, role } = self;
-        serde_json::to_value(AppInfo { app, view, affected, embed: *embed, role }).ok()
+        let Self { view, embed, role } = self;
+        serde_json::to_value(AppInfo { app, view, embed: *embed, role }).ok()
     }
 
     fn pod(&mut self, pod: &PodDefinition) -> Option<Value> {
@@ -86,7 +85,7 @@ fn shown(api: &Api, view: &View, root: &Root, call: &Call, id: &PathId) -> Answe
 
 fn render(api: &Api, view: &View, root: &Root, embed: (group::Embed, AppEmbed), id: &PathId) -> Answered {
     let (parts, apps) = embed;
-    let mut extras = Shown { view, affected: Affected::of(view), embed: apps, role: &api.shown.role };
+    let mut extras = Shown { view, embed: apps, role: &api.shown.role };
     let group = root.render_group(id, parts, &mut extras).ok_or_else(|| Failure::no_group(id))?;
     ok(&group)
 }
@@ -94,7 +93,7 @@ fn render(api: &Api, view: &View, root: &Root, embed: (group::Embed, AppEmbed), 
 fn apps(api: &Api, view: &View, call: &Call, id: &PathId) -> Answered {
     view.root.group(id).ok_or_else(|| Failure::no_group(id))?;
     let embed = AppEmbed::LIST.asked(&call.query);
-    let mut extras = Shown { view, affected: Affected::of(view), embed, role: &api.shown.role };
+    let mut extras = Shown { view, embed, role: &api.shown.role };
     let apps: Vec<Value> = view.root.apps_below(id).filter_map(|app| extras.app(app)).collect();
     ok(&apps)
 }

@@ -79,7 +79,10 @@ pub(super) async fn listed(api: &Api, term: &Term, call: &Call) -> Answered {
     let body = call.json()?;
     let ids = ids(&body)?.iter().map(|id| task_id(id)).collect::<Result<Vec<TaskId>, Failure>>()?;
     let view = term.view();
-    let known = |id: &TaskId| view.instances.values().any(|instances| instances.contains_key(id));
+    let known = |id: &TaskId| {
+        let app = id.as_str().rsplit_once('.').and_then(|(app, _)| PathId::from_safe_path(app).ok());
+        app.and_then(|app| view.instances.get(&app)).is_some_and(|instances| instances.contains_key(id))
+    };
     let ids = ids.into_iter().filter(known).collect();
     match kill(term, how, ids).await? {
         Outcome::Killed(killed) => ok(&json!({"tasks": shown(api, &view, &killed)})),

@@ -158,6 +158,7 @@ fn view() -> View {
         ]
         .into_iter()
         .collect(),
+        locks: deployment.locks().collect(),
         deployments: [(deployment.id.clone(), Arc::new(deployment))].into_iter().collect(),
         ended: [(ended.id.clone(), Arc::new(ended))].into_iter().collect(),
         queue: imbl::OrdMap::new(),

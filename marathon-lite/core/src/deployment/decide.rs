@@ -1,7 +1,7 @@
 //! What is to be done now for one app or pod of a deployment.
 
 use super::{
-    Action, ActionKind, Decision, Deployment, InstanceView, Replace, Scale, progress::OpenAction, replace,
+    ActionKind, Decision, Deployment, InstanceView, Replace, Scale, progress::OpenAction, replace,
     replace::first_to_go, scale, stop,
 };
 use crate::{
@@ -65,12 +65,6 @@ impl Deployment {
     ) -> Vec<TaskId> {
         let Some(wanted) = RunSpec::find(&self.target, id) else { return Vec::new() };
         first_to_go(&views(instances, &wanted), wanted.kill_selection(), false, usize::MAX)
-    }
-
-    /// The action of an app or pod in the current step, finished or not.
-    #[must_use]
-    pub fn action(&self, id: &PathId) -> Option<&Action> {
-        self.step()?.actions.iter().find(|action| action.id == *id)
     }
 
     fn spec_of(&self, id: &PathId, open: &OpenAction) -> Option<RunSpec> {

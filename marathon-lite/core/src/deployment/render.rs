@@ -33,12 +33,17 @@ impl Deployment {
     /// nothing.
     #[must_use]
     pub fn render_plan(&self) -> Value {
+        self.render_plan_with(&self.steps)
+    }
+
+    /// The plan with only these of its steps.
+    pub(crate) fn render_plan_with(&self, steps: &[Step]) -> Value {
         json!({
             "id": self.id.0,
             "version": self.version.to_string(),
             "original": {},
             "target": {},
-            "steps": render_steps(&self.steps),
+            "steps": render_steps(steps),
         })
     }
 }

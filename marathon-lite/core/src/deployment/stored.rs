@@ -11,7 +11,7 @@ use crate::{
     stored::{Read, Stored, Wrong, bytes, moment, number, parse, path, sound},
 };
 use serde_json::{Map, Value, json};
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 /// What was there before and after; none: nothing.
 type Sides<T> = [Option<T>; 2];
@@ -149,9 +149,11 @@ impl Deployment {
     fn read_progress(&mut self, progress: Stored<'_>) -> Read<()> {
         let steps = self.steps.len();
         self.current_step = progress.need("currentStep", |value| number(value).filter(|step| *step <= steps))?;
+        let actions = self.step().into_iter().flat_map(|step| &step.actions);
+        let actions: BTreeMap<&PathId, &Action> = actions.map(|action| (&action.id, action)).collect();
         let open = progress.each("open", |value| {
             let stored = Stored::of(value)?;
-            let action = |value| self.action(&path(value)?).map(|action| (action.id.clone(), action.kind));
+            let action = |value| actions.get(&path(value)?).map(|action| (action.id.clone(), action.kind));
             let (id, kind) = stored.need("id", action)?;
             let canary = Canary {
                 step: stored.may("canaryStep", number)?.unwrap_or(0),

@@ -7,6 +7,10 @@ use crate::{
 };
 use serde_json::json;
 
+/// Up to this many steps, every event has the whole plan, as in Marathon. In longer deployments, that would cost the square of
+/// their length, so events about later steps list only their own step.
+const REPEATED_STEPS_MAX: usize = 32;
+
 /// A deployment begins its current step.
 #[must_use]
 pub fn deployment_info(now: Timestamp, deployment: &Deployment) -> Event {
@@ -41,5 +45,7 @@ pub fn deployment_failed(now: Timestamp, deployment: &Deployment, reason: Option
 
 fn of_step(kind: &'static str, now: Timestamp, deployment: &Deployment, index: usize) -> Event {
     let current = deployment.steps.get(index).map_or_else(|| json!({"actions": []}), Step::render);
-    Event::new(kind, now, [("plan", deployment.render_plan()), ("currentStep", current)])
+    let own = deployment.steps.get(index..=index).filter(|_| index > 0 && deployment.steps.len() > REPEATED_STEPS_MAX);
+    let plan = deployment.render_plan_with(own.unwrap_or(&deployment.steps));
+    Event::new(kind, now, [("plan", plan), ("currentStep", current)])
 }

@@ -4,9 +4,14 @@ use crate::{
     app::{RunOnce, Timestamp},
     stored::{Read, Stored, bytes, moment, number, parse, sound},
 };
+use imbl::OrdMap;
 use proto_types::{TaskId, TaskState};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, iter::repeat_n, num::NonZeroU32};
+
+/// The stored progress is rewritten at every launch and end, so it lists at most this many runs and retries. The lists exist
+/// because earlier releases read nothing else.
+const LISTED_MAX: usize = 32;
 
 /// How far an app with `runOnce` is: each of its instances is a run, which is started until it ends with success, and at
 /// most as often as the policy says. A new configuration begins anew.
@@ -18,10 +23,12 @@ pub struct RunProgress {
     pub succeeded: u32,
     /// So many failed for the last time.
     pub given_up: u32,
-    /// How often those were started that are to be started again.
-    retries: Vec<u32>,
-    /// The attempt that each instance is, from 1.
-    running: BTreeMap<TaskId, u32>,
+    /// How many runs wait for a retry, by the number of attempts that they had.
+    retries: BTreeMap<u32, usize>,
+    /// The attempt, from 1, of each instance that is listed in the stored progress.
+    running: OrdMap<TaskId, u32>,
+    /// The same for the other instances. Each of them is stored as a separate object.
+    separate: OrdMap<TaskId, u32>,
 }
 
 impl RunProgress {
@@ -33,15 +40,35 @@ impl RunProgress {
 
     /// An instance is launched: for a run that failed before, if there is one.
     pub fn launched(&mut self, instance: &TaskId) {
-        if !self.running.contains_key(instance) {
-            let attempts = self.retries.pop().unwrap_or(0);
-            self.running.insert(instance.clone(), attempts.saturating_add(1));
+        if !self.running.contains_key(instance) && !self.separate.contains_key(instance) {
+            let attempt = self.take_retry().saturating_add(1);
+            let list = if self.running.len() < LISTED_MAX { &mut self.running } else { &mut self.separate };
+            list.insert(instance.clone(), attempt);
         }
+    }
+
+    /// Takes the waiting run with the most attempts and returns their number, or 0 if no run waits.
+    fn take_retry(&mut self) -> u32 {
+        let Some((attempts, runs)) = self.retries.pop_last() else { return 0 };
+        if runs > 1 {
+            self.retries.insert(attempts, runs - 1);
+        }
+        attempts
+    }
+
+    /// The attempts that [`Self::write`] leaves out. The caller stores each of them separately.
+    pub(crate) const fn separate(&self) -> &OrdMap<TaskId, u32> {
+        &self.separate
+    }
+
+    /// Adds an attempt that was stored separately.
+    pub(crate) fn restore(&mut self, instance: TaskId, attempt: NonZeroU32) {
+        self.separate.insert(instance, attempt.get());
     }
 
     /// An instance ended. What certainly never ran was no attempt.
     pub fn ended(&mut self, instance: &TaskId, state: TaskState, policy: RunOnce) {
-        let Some(attempt) = self.running.remove(instance) else { return };
+        let Some(attempt) = self.running.remove(instance).or_else(|| self.separate.remove(instance)) else { return };
         match state {
             TaskState::Finished => self.succeeded = self.succeeded.saturating_add(1),
             TaskState::Dropped => self.again(attempt - 1),
@@ -67,8 +94,7 @@ impl RunProgress {
 
     fn again(&mut self, attempts: u32) {
         if attempts > 0 {
-            self.retries.push(attempts);
-            self.retries.sort_unstable();
+            *self.retries.entry(attempts).or_default() += 1;
         }
     }
 
@@ -76,11 +102,13 @@ impl RunProgress {
     pub(crate) fn write(&self) -> Vec<u8> {
         let running: BTreeMap<&str, u32> =
             self.running.iter().map(|(task, attempt)| (task.as_str(), *attempt)).collect();
+        let retries = self.retries.iter().flat_map(|(attempts, runs)| repeat_n(*attempts, *runs));
         bytes(&json!({
             "configVersion": self.config_version.millis(),
             "succeeded": self.succeeded,
             "givenUp": self.given_up,
-            "retries": self.retries,
+            "retries": retries.take(LISTED_MAX).collect::<Value>(),
+            "retryCounts": self.retries,
             "running": running,
         }))
     }
@@ -90,17 +118,29 @@ impl RunProgress {
         let value = parse(bytes)?;
         let stored = Stored::of(&value)?;
         let run = |(task, attempt): (&String, &Value)| {
-            Some((TaskId::new(task).ok()?, number(attempt).filter(|attempt| *attempt > 0)?))
+            Some((TaskId::new(task).ok()?, number::<u32>(attempt).filter(|attempt| *attempt > 0)?))
         };
         let running = |value: &Value| value.as_object()?.iter().map(run).collect();
         Ok(Self {
             config_version: stored.need("configVersion", moment)?,
             succeeded: stored.need("succeeded", number)?,
             given_up: stored.need("givenUp", number)?,
-            retries: stored.each("retries", |value| sound(value, number))?,
+            retries: read_retries(stored)?,
+            separate: OrdMap::new(),
             running: stored.need("running", running)?,
         })
     }
+}
+
+fn read_retries(stored: Stored<'_>) -> Read<BTreeMap<u32, usize>> {
+    if let Some(counts) = stored.may("retryCounts", |value| serde_json::from_value(value.clone()).ok())? {
+        return Ok(counts);
+    }
+    let mut counts = BTreeMap::new();
+    for attempts in stored.each("retries", |value| sound(value, number))? {
+        *counts.entry(attempts).or_default() += 1;
+    }
+    Ok(counts)
 }
 
 #[cfg(test)]
@@ -136,6 +176,17 @@ mod tests {
             progress.ended(&task(number), TaskState::Dropped, policy);
             assert_eq!((progress.succeeded, progress.given_up), (0, 0));
         }
+    }
+
+    #[test]
+    fn progress_of_an_earlier_release_is_read_completely() {
+        let running: BTreeMap<String, u32> = (0..50).map(|number| (task(number).to_string(), 2)).collect();
+        let old = json!({"configVersion": 7, "succeeded": 3, "givenUp": 0, "retries": vec![1; 50], "running": running});
+        let rewritten = RunProgress::read(&bytes(&old)).unwrap().write();
+        let mut progress = RunProgress::read(&rewritten).unwrap();
+        (50..110).for_each(|number| progress.launched(&task(number)));
+        (0..110).for_each(|number| progress.ended(&task(number), TaskState::Failed, RunOnce { max_attempts: 2 }));
+        assert_eq!((progress.succeeded, progress.given_up), (3, 100));
     }
 
     #[test]

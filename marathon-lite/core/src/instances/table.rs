@@ -10,7 +10,7 @@ use crate::{
     kill::PendingKills,
 };
 use imbl::OrdMap;
-use proto_types::TaskId;
+use proto_types::{ReservationId, TaskId};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -29,6 +29,8 @@ pub struct Instances {
     /// The app and the instance of each task: a pod's instance has several.
     tasks: BTreeMap<TaskId, (PathId, TaskId)>,
     counts: BTreeMap<PathId, Counts>,
+    /// The number of instances in each home that has any.
+    occupants: BTreeMap<ReservationId, u32>,
     pub(super) unreachable: Deadlines,
     /// The strategies of unreachable instances.
     pub(super) strategies: BTreeMap<TaskId, UnreachableStrategy>,
@@ -68,6 +70,12 @@ impl Instances {
     #[must_use]
     pub fn counts(&self, app: &PathId) -> Counts {
         self.counts.get(app).copied().unwrap_or_default()
+    }
+
+    /// Whether an instance lives in this home.
+    #[must_use]
+    pub fn occupy(&self, home: &ReservationId) -> bool {
+        self.occupants.contains_key(home)
     }
 
     /// How many there are.
@@ -144,6 +152,13 @@ impl Instances {
         counts.count(one, add);
         if counts.total == 0 {
             self.counts.remove(&instance.app);
+        }
+        if let Some(home) = &instance.home {
+            let occupants = self.occupants.entry(home.clone()).or_default();
+            *occupants = if add { *occupants + 1 } else { occupants.saturating_sub(1) };
+            if *occupants == 0 {
+                self.occupants.remove(home);
+            }
         }
     }
 }

@@ -25,8 +25,10 @@ impl Marathon {
         let id = DeploymentId(self.ids.uuid());
         let version = self.next_version();
         let mut deployment = plan(&self.view.root, &target, &BTreeSet::new(), id.clone(), version);
-        let in_the_way: BTreeSet<DeploymentId> =
-            deployment.actions().filter_map(|action| self.locks.get(&action.id).cloned()).collect();
+        let in_the_way: BTreeSet<DeploymentId> = deployment
+            .actions()
+            .filter_map(|action| Some(self.view.locks.get(&action.id)?.deployment.clone()))
+            .collect();
         if !force && !in_the_way.is_empty() {
             return Err(Refused::Locked(in_the_way.into_iter().collect()));
         }
@@ -51,9 +53,7 @@ impl Marathon {
             return Ok(id);
         }
         self.outbox.put(&Key::Deployment(id.clone()), deployment.stored_plan());
-        for action in deployment.actions() {
-            self.locks.insert(action.id.clone(), id.clone());
-        }
+        self.view.locks.extend(deployment.locks());
         self.put_step(deployment);
         self.begin_step(&id);
         Ok(id)
@@ -164,7 +164,7 @@ impl Marathon {
         self.outbox.remove(&Key::Deployment(id.clone()));
         self.outbox.remove(&Key::DeploymentStep(id.clone()));
         for action in deployment.actions() {
-            self.locks.remove(&action.id);
+            self.view.locks.remove(&action.id);
             self.dirty.insert(action.id.clone());
             if RunSpec::find(&self.view.root, &action.id).is_none() {
                 self.drop_versions(&action.id);

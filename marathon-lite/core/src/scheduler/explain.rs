@@ -82,8 +82,7 @@ impl View {
             (None, Some(restarted)) if !is_over => format!("{headline}; {restarted}"),
             (None, _) => headline,
         };
-        let deployments = self.deployments.values().filter(|one| one.affected().contains(id));
-        let deployments = deployments.map(|one| {
+        let deployments = self.deployment_of(id).into_iter().map(|one| {
             let (step, steps) = ((one.current_step + 1).min(one.steps.len()), one.steps.len());
             format!("deployment {} is under way, step {step} of {steps}", one.id)
         });

@@ -7,10 +7,10 @@ use super::{
 };
 use crate::{
     app::UnreachableStrategy,
-    instances::{Condition, Instance, Restarts, Rules, RunProgress, TaskFailure, Transition, TransitionKind},
+    instances::{Instance, Restarts, Rules, TaskFailure, Transition, TransitionKind},
     run_spec::RunSpec,
 };
-use proto_types::{KillPolicy, TaskId, TaskState};
+use proto_types::{KillPolicy, TaskId};
 use std::time::Duration;
 
 impl Marathon {
@@ -121,43 +121,8 @@ impl Marathon {
         let now = RunSpec::find(&self.view.root, id).filter(|spec| spec.config_version() == config);
         let kept = || self.view.kept_spec(instance);
         // What is being stopped has no versions any more.
-        let before = || RunSpec::find(&self.view.deployments.get(self.locks.get(id)?)?.original, id);
+        let before = || RunSpec::find(&self.view.deployment_of(id)?.original, id);
         now.or_else(kept).or_else(before)
-    }
-
-    /// A run of an app that runs to its end is begun.
-    pub(super) fn run_began(&mut self, instance: &Instance, spec: &RunSpec) {
-        if spec.run_once().is_none() {
-            return;
-        }
-        let config = instance.config_version;
-        let runs = self.view.runs.entry(instance.app.clone()).or_default();
-        if runs.config_version != config {
-            *runs = RunProgress::new(config);
-        }
-        runs.launched(&instance.id);
-        self.outbox.put(&Key::Runs(instance.app.clone()), runs.write());
-    }
-
-    fn run_ended(&mut self, instance: &Instance) {
-        let Some(policy) = self.spec_of(instance).and_then(|spec| spec.run_once()) else { return };
-        let Some(runs) = self.view.runs.get_mut(&instance.app) else { return };
-        let state = match instance.condition {
-            Condition::Task(TaskState::Finished) => TaskState::Finished,
-            // Killed on purpose is no attempt.
-            _ if instance.goal_stopped => TaskState::Dropped,
-            Condition::Task(state) => state,
-            Condition::Created | Condition::UnreachableInactive => TaskState::Unreachable,
-        };
-        runs.ended(&instance.id, state, policy);
-        self.outbox.put(&Key::Runs(instance.app.clone()), runs.write());
-    }
-
-    /// A run failed although its task is still to be killed.
-    pub(super) fn run_failed(&mut self, instance: &Instance) {
-        let failed =
-            Instance { goal_stopped: false, condition: Condition::Task(TaskState::Failed), ..instance.clone() };
-        self.run_ended(&failed);
     }
 }
 

@@ -129,7 +129,7 @@ impl Marathon {
     }
 
     fn is_vacant(&self, home: &Home) -> bool {
-        !self.instances.of_app(&home.place.app).any(|one| one.home.as_ref() == Some(&home.id))
+        !self.instances.occupy(&home.id)
     }
 
     /// Has the master keep a home or take it back, as it is to be.
@@ -137,7 +137,7 @@ impl Marathon {
         let agent = home.agent().clone();
         let spec = RunSpec::find(&self.view.root, &home.place.app);
         // A deletion may be taken back until its deployment is over.
-        let is_deleted = spec.is_none() && !self.locks.contains_key(&home.place.app);
+        let is_deleted = spec.is_none() && !self.view.locks.contains_key(&home.place.app);
         if home.is_given_up() || is_deleted {
             self.give_up_home(&home.id);
             return self.outbox.push(Body::GiveBack(agent, home.id.clone()));

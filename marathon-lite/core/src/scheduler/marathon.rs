@@ -15,11 +15,7 @@ use crate::{
 };
 use durable_core::{Effect, Machine, Outbox};
 use proto_types::{Now, time::Monotonic};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// Apps with more instances than this are looked at when time passes, not at every report: a report on one of ten
 /// thousand instances then costs as little as any other.
@@ -45,8 +41,6 @@ pub struct Marathon {
     pub(super) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
     pub(super) now: Now,
-    /// The deployment by which each app or pod is being changed.
-    pub(super) locks: BTreeMap<PathId, DeploymentId>,
     /// Apps and pods that are to be looked at.
     pub(super) dirty: BTreeSet<PathId>,
     /// Those of them that wait for the next tick.
@@ -120,7 +114,6 @@ impl Marathon {
             homes,
             outbox: Outbox::default(),
             now,
-            locks: BTreeMap::new(),
             dirty: BTreeSet::new(),
             dirty_large: BTreeSet::new(),
             dirty_deployments: BTreeSet::new(),
@@ -171,17 +164,12 @@ impl Marathon {
 
     /// A new leader takes up everything where it is.
     fn take_up(&mut self) {
-        let mut deployments = Vec::new();
-        for (id, deployment) in &self.view.deployments {
-            self.dirty_deployments.insert(id.clone());
-            deployments.extend(deployment.actions().map(|action| (action.id.clone(), id.clone())));
-        }
-        self.locks.extend(deployments);
+        self.dirty_deployments.extend(self.view.deployments.keys().cloned());
         self.dirty.extend(self.view.root.apps().map(|app| app.id.clone()));
         self.dirty.extend(self.view.root.pods().map(|pod| pod.id.clone()));
         // Those too whose app is gone.
         self.dirty.extend(self.instances.by_app().keys().cloned());
-        self.dirty.extend(self.locks.keys().cloned());
+        self.dirty.extend(self.view.locks.keys().cloned());
         let wanted = |one: &&Arc<Instance>| one.is_wanted();
         let wanted: Vec<Arc<Instance>> =
             self.instances.by_app().values().flat_map(|all| all.values()).filter(wanted).cloned().collect();

@@ -26,6 +26,7 @@ mod offers;
 mod recover;
 mod reports;
 mod root;
+mod runs;
 mod stored;
 mod subscription;
 mod tend;

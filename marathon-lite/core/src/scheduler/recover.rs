@@ -18,7 +18,7 @@ use crate::{
 };
 use imbl::OrdMap;
 use proto_types::{FrameworkId, Now, TaskId};
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, num::NonZeroU32, sync::Arc};
 
 /// A stored object that this program cannot read. Going on without it could kill what runs.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -41,6 +41,7 @@ struct Found {
     progress: BTreeMap<DeploymentId, Vec<u8>>,
     delays: BTreeMap<PathId, Delay>,
     instances: Vec<Instance>,
+    attempts: Vec<(TaskId, NonZeroU32)>,
     homes: Homes,
 }
 
@@ -70,6 +71,9 @@ impl Marathon {
         let instances = found.instances(wall);
         let queue = LaunchQueue::new(config.launch.clone(), found.delays);
         let mut marathon = Self::new(config, found.view, instances, queue, found.homes, seed, now);
+        for (instance, attempt) in found.attempts {
+            marathon.restore_attempt(instance, attempt);
+        }
         for id in lost {
             marathon.outbox.remove(&Key::Deployment(id.clone()));
             marathon.outbox.remove(&Key::DeploymentStep(id));
@@ -86,6 +90,7 @@ impl Found {
                 framework: None,
                 instances: OrdMap::new(),
                 deployments: OrdMap::new(),
+                locks: OrdMap::new(),
                 ended: OrdMap::new(),
                 queue: OrdMap::new(),
                 failures: OrdMap::new(),
@@ -103,6 +108,7 @@ impl Found {
             progress: BTreeMap::new(),
             delays: BTreeMap::new(),
             instances: Vec::new(),
+            attempts: Vec::new(),
             homes: Homes::default(),
         }
     }
@@ -153,6 +159,10 @@ impl Found {
             Key::Restarts(id) => {
                 self.view.restarts.insert(id, stored::read_restarts(bytes)?);
             }
+            Key::Attempt(id) => {
+                let attempt = serde_json::from_slice(bytes).map_err(|error| Wrong(error.to_string()))?;
+                self.attempts.push((id, attempt));
+            }
             Key::Runs(id) => {
                 self.view.runs.insert(id, RunProgress::read(bytes)?);
             }
@@ -191,6 +201,7 @@ impl Found {
                 Err(Unrecoverable::Wrong(Wrong(why))) => return Err(unreadable(why)),
             };
             deployment.resume(now);
+            self.view.locks.extend(deployment.locks());
             self.view.deployments.insert(id, Arc::new(deployment));
         }
         Ok(lost)

@@ -18,13 +18,12 @@ use std::{
 impl Marathon {
     /// Looks at one app or pod, and does what is missing to what it is to be.
     pub(super) fn tend(&mut self, id: &PathId) {
-        let deployment = self.locks.get(id).and_then(|lock| self.view.deployments.get(lock)).cloned();
-        let Some(deployment) = deployment else {
+        let Some(deployment) = self.view.deployment_of(id).cloned() else {
             return self.keep(id, RunSpec::find(&self.view.root, id));
         };
         if deployment.progress.open(id).is_some() {
             self.bring_about(id, &deployment);
-        } else if is_ahead(&deployment, id) {
+        } else if self.view.locks.get(id).is_some_and(|lock| lock.last_step > deployment.current_step) {
             // Its turn has not come: it stays as it was.
             let before = RunSpec::find(&deployment.original, id);
             if before.is_some() { self.keep(id, before) } else { self.queue.unwant(id) }
@@ -152,7 +151,7 @@ impl Marathon {
     fn clean_up(&mut self, id: &PathId) {
         self.queue.forget(id);
         // The end of the deployment comes here again; until then it may be taken back.
-        if !self.locks.contains_key(id) {
+        if !self.view.locks.contains_key(id) {
             self.give_up_homes(id);
         }
         if self.view.failures.remove(id).is_some() {
@@ -161,14 +160,6 @@ impl Marathon {
         if self.view.restarts.remove(id).is_some() {
             self.outbox.remove(&Key::Restarts(id.clone()));
         }
-        if self.view.runs.remove(id).is_some() {
-            self.outbox.remove(&Key::Runs(id.clone()));
-        }
+        self.forget_runs(id);
     }
-}
-
-/// Whether an app's turn in a deployment is still to come.
-fn is_ahead(deployment: &Deployment, id: &PathId) -> bool {
-    let ahead = deployment.steps.iter().skip(deployment.current_step + 1).flat_map(|step| &step.actions);
-    ahead.into_iter().any(|action| action.id == *id)
 }

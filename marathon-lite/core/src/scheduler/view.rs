@@ -2,7 +2,7 @@
 
 use crate::{
     app::{AppDefinition, PathId, Timestamp},
-    deployment::{Deployment, DeploymentId, Ended},
+    deployment::{Deployment, DeploymentId, Ended, Lock},
     group::Root,
     instances::{Instance, Restarts, RunProgress, TaskFailure},
     launch::QueueItem,
@@ -24,6 +24,8 @@ pub struct View {
     pub instances: OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
     /// The deployments that are under way, by their id.
     pub deployments: OrdMap<DeploymentId, Arc<Deployment>>,
+    /// The apps and pods that these deployments change.
+    pub locks: OrdMap<PathId, Lock>,
     /// What became of the last ones that are over.
     pub ended: OrdMap<DeploymentId, Arc<Ended>>,
     /// What waits to be launched.
@@ -43,6 +45,12 @@ pub struct View {
 }
 
 impl View {
+    /// The deployment that is changing an app or pod, if any.
+    #[must_use]
+    pub fn deployment_of(&self, id: &PathId) -> Option<&Arc<Deployment>> {
+        self.deployments.get(&self.locks.get(id)?.deployment)
+    }
+
     /// The app or pod as it was when an instance was launched from it, if that version is kept. One that was only scaled since may
     /// stand for it.
     pub(super) fn kept_spec(&self, instance: &Instance) -> Option<RunSpec> {

@@ -7,6 +7,7 @@ mod deployments;
 mod draining;
 mod failures;
 mod homes;
+mod large;
 mod limits;
 mod requests;
 mod resident_pods;

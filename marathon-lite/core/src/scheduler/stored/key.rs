@@ -26,6 +26,7 @@ pub(in crate::scheduler) enum Key {
     Delay(PathId),
     Restarts(PathId),
     Runs(PathId),
+    Attempt(TaskId),
 }
 
 impl fmt::Display for Key {
@@ -47,6 +48,7 @@ impl fmt::Display for Key {
             Self::Delay(id) => write!(f, "delays{id}"),
             Self::Restarts(id) => write!(f, "restarts{id}"),
             Self::Runs(id) => write!(f, "runs{id}"),
+            Self::Attempt(id) => write!(f, "attempts/{id}"),
         }
     }
 }
@@ -81,6 +83,7 @@ impl Key {
             "delays" => path().map(Self::Delay),
             "restarts" => path().map(Self::Restarts),
             "runs" => path().map(Self::Runs),
+            "attempts" => TaskId::new(name).ok().map(Self::Attempt),
             _ => None,
         }
     }

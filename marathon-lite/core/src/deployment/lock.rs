@@ -1,0 +1,22 @@
+//! Which deployment changes an app or pod.
+
+use super::{Deployment, DeploymentId};
+use crate::app::PathId;
+
+/// The hold of a deployment on an app or pod. Each has at most one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Lock {
+    /// The deployment.
+    pub deployment: DeploymentId,
+    /// The last step with an action for the app or pod, from 0.
+    pub last_step: usize,
+}
+
+impl Deployment {
+    /// The locks of this deployment in the order of its steps, so that a map keeps the last one of each id.
+    pub fn locks(&self) -> impl Iterator<Item = (PathId, Lock)> {
+        self.steps.iter().enumerate().flat_map(move |(last_step, step)| {
+            step.actions.iter().map(move |action| (action.id.clone(), Lock { deployment: self.id.clone(), last_step }))
+        })
+    }
+}
