@@ -19,11 +19,13 @@
 mod pattern;
 mod place;
 mod placed;
+mod places;
 mod rules;
 mod surplus;
 
 pub use pattern::check;
 pub use place::Place;
 pub use placed::Placed;
+pub(crate) use places::Places;
 pub use rules::{Broken, Penalty, Rules, Verdict};
 pub use surplus::surplus;

@@ -6,17 +6,17 @@ use regex::Regex;
 
 /// The constraints of one app, ready to be applied.
 #[derive(Debug, Clone, Default)]
-pub struct Rules(Vec<Rule>);
+pub struct Rules(pub(super) Vec<Rule>);
 
 #[derive(Debug, Clone)]
-struct Rule {
-    constraint: Constraint,
-    test: Test,
+pub(super) struct Rule {
+    pub(super) constraint: Constraint,
+    pub(super) test: Test,
 }
 
 /// What a constraint's operator and value come to.
 #[derive(Debug, Clone)]
-enum Test {
+pub(super) enum Test {
     /// At most so many with the same value.
     AtMost(u32),
     /// The same as the others.
@@ -90,7 +90,7 @@ impl Rules {
     /// Whether one agent can be better than another, so that waiting for a better one makes sense.
     #[must_use]
     pub fn have_degrees(&self) -> bool {
-        self.0.iter().any(|rule| rule.constraint.preferred || matches!(rule.test, Test::Spread(_)))
+        self.0.iter().any(Rule::has_degrees)
     }
 
     /// What these say of an agent, with the instances that are placed.
@@ -122,6 +122,13 @@ impl Rules {
     }
 }
 
+impl Rule {
+    /// Whether this rule can make one allowed agent better than another.
+    pub(super) fn has_degrees(&self) -> bool {
+        self.constraint.preferred || matches!(self.test, Test::Spread(_))
+    }
+}
+
 fn test(constraint: &Constraint) -> Test {
     let number = || constraint.value.as_deref().and_then(|value| value.parse().ok());
     let pattern = || constraint.value.as_deref().and_then(|value| pattern::compile(value).ok());
@@ -138,7 +145,7 @@ fn test(constraint: &Constraint) -> Test {
 }
 
 impl Test {
-    fn holds(&self, text: Option<&str>, tally: &Tally) -> bool {
+    pub(super) fn holds(&self, text: Option<&str>, tally: &Tally) -> bool {
         let Some(text) = text else { return matches!(self, Self::Differs(_)) };
         match self {
             Self::AtMost(most) => tally.all(text) < *most,

@@ -3,9 +3,12 @@
 
 use super::{
     LaunchQueue,
+    batch::Batch,
     demand::Demand,
-    lot::{Lot, Slots},
-    matching::{Placing, Rank, Situation, record},
+    lot::Lot,
+    matching::{Placing, Situation},
+    ranking::Ranking,
+    record::record,
     tally::Tally,
     tasks::{self, Circumstances},
 };
@@ -31,14 +34,13 @@ impl LaunchQueue {
     pub(super) fn house(
         &mut self,
         id: &PathId,
-        lots: &mut [Lot],
-        slots: &Slots,
+        batch: &mut Batch,
         situation: &Situation<'_>,
         next_id: &mut dyn FnMut(&PathId) -> TaskId,
     ) {
         let (Some(item), Some(demand)) = (self.items.get(id), self.demands.get_mut(id)) else { return };
         let Ok(role) = Role::new(&self.settings.role) else { return };
-        if item.delayed_until.is_some() || lots.is_empty() {
+        if item.delayed_until.is_some() || batch.lots().is_empty() {
             return;
         }
         let mut item = Arc::clone(item);
@@ -47,38 +49,37 @@ impl LaunchQueue {
         let instances = situation.instances.get(id).unwrap_or(&none);
         let mut tally = Tally::new(&item.spec);
         tally.follow(instances);
-        let mut placing = Placing::new(tally, lots.len(), slots);
+        let mut placing = Placing::new(tally);
         let circumstances = Circumstances { now: situation.now, settings: &self.settings, secrets: situation.secrets };
         let resident = Resident { spec: &item.spec, role: &role, demand };
         let (mut missing, mut others) = (item.count, Vec::new());
         for home in vacant(situation, id, instances) {
-            let index = lots.iter().position(|lot| resident.can_live(home, lot));
+            let index = batch.lot_of(&home.id).filter(|index| resident.can_live(home, &batch.lots()[*index]));
             let Some(index) = index.filter(|_| missing > 0 && blocked.is_none()) else {
                 others.push(home);
                 continue;
             };
-            let lot = &mut lots[index];
-            match tasks::launch(&item.spec, &resident.demand.needs, lot, Some(home), next_id(id), &circumstances) {
-                Ok(launched) => {
-                    placing.launched(lot, index, launched);
-                    missing -= 1;
-                }
+            let launch =
+                |lot: &mut Lot| tasks::launch(&item.spec, &demand.needs, lot, Some(home), next_id(id), &circumstances);
+            match placing.launch(batch, index, launch) {
+                Ok(()) => missing -= 1,
                 Err(why) => blocked = Some(why),
             }
         }
         // Those that are not offered are waited for, and as many as are needed changed if the app needs more or less now.
         let homeless = if blocked.is_some() { 0 } else { (missing as usize).saturating_sub(others.len()) };
-        resident.change(&others, missing, lots, &mut placing);
+        resident.change(&others, missing, batch, &mut placing);
+        let mut ranking = Ranking::new(batch, &demand.needs, &placing.tally);
         for _ in 0..homeless {
-            if !resident.settle(next_id(id), lots, &mut placing, situation) {
-                break;
-            }
+            let Some(rank) = ranking.best(batch, &demand.needs, &placing.tally) else { break };
+            let Some(home) = batch.change(rank.lot, |lot| resident.settle(next_id(id), lot, situation)) else { break };
+            placing.tally.launched(&home.place);
         }
         if !placing.used.is_empty() {
             demand.searches(situation.now);
         }
         if missing > 0 {
-            record(Arc::make_mut(&mut item), missing, blocked, demand, &placing, lots, situation.now);
+            record(Arc::make_mut(&mut item), missing, blocked, demand, &placing, batch, situation.now);
             self.items.insert(id.clone(), item);
         } else {
             self.remove(id);
@@ -100,35 +101,27 @@ impl Resident<'_> {
     }
 
     /// Changes `count` vacant homes to the app's present needs.
-    fn change(&self, homes: &[&Home], count: u32, lots: &mut [Lot], placing: &mut Placing<'_>) {
+    fn change(&self, homes: &[&Home], count: u32, batch: &mut Batch, placing: &mut Placing) {
         let mut changing = 0;
         for home in homes {
             placing.tally.launched(&home.place);
             if changing == count {
                 break;
             }
-            let lot = lots.iter_mut().find(|lot| lot.home(&home.id).is_some());
-            if let Some(lot) = lot
-                && let Some(home) = lot.with_ports(home, &self.demand.needs)
+            if let Some(index) = batch.lot_of(&home.id)
+                && let Some(home) = batch.lots()[index].with_ports(home, &self.demand.needs)
             {
                 let claim = self.claim(&home);
-                let is_other = lot.home(&home.id) != Some(&claim.reservation.makes());
-                changing += u32::from(is_other && lot.set_aside(claim));
+                let is_other = batch.lots()[index].home(&home.id) != Some(&claim.reservation.makes());
+                changing += u32::from(is_other && batch.change(index, |lot| lot.set_aside(claim)));
             }
         }
     }
 
-    /// Has a home made where an instance fits best. Says whether there was a place for it.
-    fn settle(&self, id: TaskId, lots: &mut [Lot], placing: &mut Placing<'_>, situation: &Situation<'_>) -> bool {
-        let untouched = (0..lots.len()).filter(|index| lots[*index].is_untouched());
-        let ranks = untouched.filter_map(|index| placing.rank(self.demand, lots, index));
-        let Some(Rank { lot: index, .. }) = ranks.min() else { return false };
-        let lot = &mut lots[index];
-        let place = tasks::instance(self.spec, lot, id, situation.now);
-        let home = Home::new(place).and_then(|home| lot.with_ports(&home, &self.demand.needs));
-        let Some(home) = home.filter(|home| lot.set_aside(self.claim(home))) else { return false };
-        placing.tally.launched(&home.place);
-        true
+    /// Claims a new home in a lot. Returns none if there is no room for it.
+    fn settle(&self, id: TaskId, lot: &mut Lot, situation: &Situation<'_>) -> Option<Home> {
+        let home = Home::new(tasks::instance(self.spec, lot, id, situation.now))?;
+        lot.with_ports(&home, &self.demand.needs).filter(|home| lot.set_aside(self.claim(home)))
     }
 }
 

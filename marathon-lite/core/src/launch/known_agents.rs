@@ -40,6 +40,10 @@ impl KnownAgents {
         }
     }
 
+    pub(super) fn get(&self, id: &AgentId) -> Option<&AgentInfo> {
+        self.agents.get(id).map(|(info, _)| &**info)
+    }
+
     /// In the order of their ids.
     pub(super) fn iter(&self) -> impl Iterator<Item = (&AgentId, &AgentInfo)> {
         self.agents.iter().map(|(id, (info, _))| (id, &**info))

@@ -21,8 +21,6 @@ use std::{collections::BTreeMap, sync::Arc};
 #[derive(Debug)]
 pub(super) struct Lot {
     pub(super) offers: Vec<Arc<Offer>>,
-    /// Numbers its agent within the batch.
-    pub(super) slot: usize,
     /// What no instance took yet.
     left: Resources,
     /// What of it is the home of an instance with data.
@@ -46,8 +44,22 @@ pub(super) struct Lot {
     bytes: usize,
 }
 
-/// The numbers of the agents of a batch.
-pub(super) type Slots = BTreeMap<AgentId, usize>;
+/// A number that describes a lot. Conditions are 1 if they hold, and 0 otherwise.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Measure {
+    /// The number of its offers.
+    Offers,
+    /// Whether any accepted resources were offered.
+    Offered(Accepted),
+    /// Whether no maintenance is near.
+    InService,
+    WithoutGpus,
+    Untouched,
+    /// The free amount, in thousandths.
+    Free(ResourceName, Accepted),
+    /// The number of free ports.
+    Ports(Accepted),
+}
 
 #[derive(Debug, Clone, Default)]
 struct Amounts {
@@ -60,20 +72,17 @@ struct Amounts {
 }
 
 impl Lot {
-    /// Puts offers together, in the order in which they came; and numbers their agents.
-    pub(super) fn gather(offers: Vec<Offer>, homes: &Homes, settings: &Settings, now: Timestamp) -> (Vec<Self>, Slots) {
+    /// Puts offers together, in the order in which they came.
+    pub(super) fn gather(offers: Vec<Offer>, homes: &Homes, settings: &Settings, now: Timestamp) -> Vec<Self> {
         let mut places: BTreeMap<(AgentId, Role), usize> = BTreeMap::new();
-        let (mut lots, mut slots) = (Vec::<Self>::new(), Slots::new());
+        let mut lots = Vec::<Self>::new();
         for offer in offers {
             let offer = Arc::new(offer);
             let next = lots.len();
             let place = *places.entry((offer.agent.clone(), offer.role.clone())).or_insert(next);
             match lots.get_mut(place) {
                 Some(lot) => lot.add(offer, settings, now),
-                None => {
-                    let slot = *slots.entry(offer.agent.clone()).or_insert(next);
-                    lots.push(Self::new(offer, slot, settings, now));
-                }
+                None => lots.push(Self::new(offer, settings, now)),
             }
         }
         for lot in &mut lots {
@@ -81,12 +90,11 @@ impl Lot {
             lot.sum_up();
             lot.offered = Accepted { shared: !lot.shared.is_empty(), reserved: !lot.reserved.is_empty() };
         }
-        (lots, slots)
+        lots
     }
 
-    fn new(offer: Arc<Offer>, slot: usize, settings: &Settings, now: Timestamp) -> Self {
+    fn new(offer: Arc<Offer>, settings: &Settings, now: Timestamp) -> Self {
         Self {
-            slot,
             left: offer.resources.clone(),
             homes: BTreeMap::new(),
             shared: Amounts::default(),
@@ -129,10 +137,17 @@ impl Lot {
         };
         let reserved: Vec<(ReservationId, Resource)> =
             self.left.iter().filter_map(|resource| Some((home(resource)?, resource.clone()))).collect();
+        if !reserved.is_empty() {
+            self.left = self.left.iter().filter(|resource| home(resource).is_none()).cloned().collect();
+        }
         for (id, resource) in reserved {
-            self.left = self.left.minus(&Resources::from_iter([resource.clone()]));
             self.homes.entry(id).or_default().add_resource(resource);
         }
+    }
+
+    /// The homes of which anything is offered.
+    pub(super) fn homes(&self) -> impl Iterator<Item = &ReservationId> {
+        self.homes.keys()
     }
 
     /// What is offered of a home; none: nothing, such as while somebody lives there.
@@ -201,6 +216,30 @@ impl Lot {
         self.sides(accepted).map(|side| side.scalar(name)).sum()
     }
 
+    fn port_count(&self, accepted: Accepted) -> u64 {
+        self.sides(accepted).map(|side| side.port_count).sum()
+    }
+
+    const fn has_offered(&self, accepted: Accepted) -> bool {
+        accepted.shared && self.offered.shared || accepted.reserved && self.offered.reserved
+    }
+
+    pub(super) fn has_fixed_ports(&self, needs: &Needs) -> bool {
+        needs.fixed_ports.iter().all(|port| self.sides(needs.accepted).any(|side| ports::is_free(&side.ports, *port)))
+    }
+
+    pub(super) fn measure(&self, measure: &Measure) -> u64 {
+        match measure {
+            Measure::Offers => self.offers.len() as u64,
+            Measure::Offered(accepted) => self.has_offered(*accepted).into(),
+            Measure::InService => self.maintenance.is_none().into(),
+            Measure::WithoutGpus => (!self.has_gpus).into(),
+            Measure::Untouched => self.is_untouched().into(),
+            Measure::Free(name, accepted) => self.free(name, *accepted).milli(),
+            Measure::Ports(accepted) => self.port_count(*accepted),
+        }
+    }
+
     /// Whether so many more tasks can be launched with the others. What the next ones weigh is not known before they are
     /// made; half of what may be launched at once is left for them.
     pub(super) const fn has_room_for(&self, tasks: usize) -> bool {
@@ -214,22 +253,20 @@ impl Lot {
 
     /// Whether another instance fits, whatever constraints say.
     pub(super) fn fits(&self, needs: &Needs) -> bool {
-        let port_is_free = |port: &u16| self.sides(needs.accepted).any(|side| ports::is_free(&side.ports, *port));
         self.is_for(needs)
             && self.maintenance.is_none()
             && self.claim.is_none()
             && !(needs.avoids_gpus && self.has_gpus)
             && self.has_room_for(needs.tasks)
             && needs.amounts.iter().all(|(name, needed)| self.free(name, needs.accepted) >= *needed)
-            && self.sides(needs.accepted).map(|side| side.port_count).sum::<u64>() >= needs.port_count
-            && needs.fixed_ports.iter().all(port_is_free)
+            && self.port_count(needs.accepted) >= needs.port_count
+            && self.has_fixed_ports(needs)
     }
 
     /// Everything that is in the way of another instance, besides constraints.
     pub(super) fn shortages(&self, needs: &Needs) -> Vec<Shortage> {
         let mut shortages = Vec::new();
-        let Accepted { shared, reserved } = needs.accepted;
-        if !(shared && self.offered.shared || reserved && self.offered.reserved) {
+        if !self.has_offered(needs.accepted) {
             shortages.push(Shortage::Role);
         }
         shortages.extend(self.maintenance.map(|from| Shortage::Maintenance { from }));
@@ -239,7 +276,7 @@ impl Lot {
                 shortages.push(Shortage::Amount { name: name.clone(), needed: *needed, free });
             }
         }
-        let free = self.sides(needs.accepted).map(|side| side.port_count).sum();
+        let free = self.port_count(needs.accepted);
         if free < needs.port_count {
             shortages.push(Shortage::Ports { needed: needs.port_count, free });
         }

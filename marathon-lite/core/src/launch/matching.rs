@@ -1,17 +1,17 @@
 //! Putting instances on offers.
 //!
-//! The apps come in the order in which they began to wait. For each, all lots where an instance fits are ranked: first by
-//! its constraints' wishes and the spread that they ask for, then by how many of its instances the agent has. The best is
-//! taken, ranked anew, and so on. Ranks only get worse as instances are placed, so a lot whose rank did not change since
-//! it was put into the heap is the best of all: n instances on m lots cost (n + m) log m.
+//! The apps come in the order in which they began to wait. Each instance takes the best lot where it fits: first by its
+//! constraints' wishes and the spread that they ask for, then by how many of its instances the agent has.
 
 use super::{
     LaunchQueue, NewInstance, OfferUse, QueueItem, Shortage,
+    batch::Batch,
     demand::Demand,
     known_agents::KnownAgents,
-    lot::{Lot, Slots},
+    lot::Lot,
     offer_use::{LEAST_REFUSAL, refusal},
-    queue_item::{UNUSED_OFFERS_MAX, UnusedOffer},
+    ranking::Ranking,
+    record::record,
     tally::Tally,
     tasks::{self, Circumstances, Secrets},
 };
@@ -24,8 +24,7 @@ use crate::{
 use imbl::OrdMap;
 use proto_types::{AgentId, AgentInfo, Offer, Resources, TaskId};
 use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, BinaryHeap},
+    collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
@@ -42,31 +41,13 @@ pub struct Situation<'a> {
     pub secrets: Secrets<'a>,
 }
 
-/// How good a lot is for one more instance; the least is the best.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Rank {
-    penalty: Penalty,
-    stranger: bool,
-    /// Instances of this version on the agent.
-    own: u32,
-    /// Those of older ones.
-    older: u32,
-    /// Whether graphics processors lie idle there meanwhile.
-    wastes_gpus: bool,
-    pub(super) lot: usize,
-}
-
 /// How far one app came.
-pub(super) struct Placing<'a> {
+pub(super) struct Placing {
     pub(super) tally: Tally,
-    /// By the number of the agent: instances of this version, and older ones.
-    on_agents: Vec<(u32, u32)>,
-    /// Agents that are not in this batch, one of each kind that the constraints tell apart.
-    elsewhere: Vec<&'a AgentInfo>,
     /// The lots that were used.
     pub(super) used: BTreeSet<usize>,
     /// Whether what is left is not good enough yet.
-    waits: bool,
+    pub(super) waits: bool,
 }
 
 impl LaunchQueue {
@@ -81,7 +62,7 @@ impl LaunchQueue {
         let now = situation.now;
         self.end_delays(now);
         self.agents.forget_old(now);
-        let (mut lots, slots) = Lot::gather(offers, situation.homes, &self.settings, now);
+        let mut lots = Lot::gather(offers, situation.homes, &self.settings, now);
         let needs_ports = self.demands.values().any(|demand| !demand.needs.fixed_ports.is_empty());
         for lot in &mut lots {
             let agent = &lot.offers[0].agent;
@@ -91,14 +72,15 @@ impl LaunchQueue {
                 lot.seen_ports = self.ports.of(agent);
             }
         }
+        let mut batch = Batch::new(lots);
         let mut waiting: Vec<(Timestamp, PathId)> =
             self.items.iter().map(|(id, item)| (item.since, id.clone())).collect();
         waiting.sort_unstable();
         for (_, id) in waiting {
             if self.items.get(&id).is_some_and(|item| item.spec.is_resident()) {
-                self.house(&id, &mut lots, &slots, situation, next_id);
+                self.house(&id, &mut batch, situation, next_id);
             } else {
-                self.place(&id, &mut lots, &slots, situation, next_id);
+                self.place(&id, &mut batch, situation, next_id);
             }
         }
         let refuse = refusal(&self.settings, now, !self.items.is_empty(), self.wakes());
@@ -106,6 +88,7 @@ impl LaunchQueue {
         let makes_homes = self.items.values().any(|item| item.spec.is_resident());
         // Of a lot that took as much as can be launched at once, the rest is of use for more.
         let refuse_rest = |lot: &Lot| if makes_homes || !lot.has_room_for(1) { LEAST_REFUSAL } else { refuse };
+        let lots = batch.into_lots();
         self.refused |= !lots.is_empty();
         let used = |lot: Lot| OfferUse {
             offers: lot.offers.iter().map(|offer| offer.id.clone()).collect(),
@@ -120,13 +103,12 @@ impl LaunchQueue {
     fn place(
         &mut self,
         id: &PathId,
-        lots: &mut [Lot],
-        slots: &Slots,
+        batch: &mut Batch,
         situation: &Situation<'_>,
         next_id: &mut dyn FnMut(&PathId) -> TaskId,
     ) {
         let (Some(item), Some(demand)) = (self.items.get(id), self.demands.get_mut(id)) else { return };
-        if item.delayed_until.is_some() || lots.is_empty() {
+        if item.delayed_until.is_some() || batch.lots().is_empty() {
             return;
         }
         let mut item = Arc::clone(item);
@@ -134,49 +116,36 @@ impl LaunchQueue {
         let tally = self.tallies.remove(id).filter(|tally| tally.is_of(&item.spec));
         let mut tally = tally.unwrap_or_else(|| Tally::new(&item.spec));
         tally.follow(situation.instances.get(id).unwrap_or(&OrdMap::new()));
-        let mut placing = Placing::new(tally, lots.len(), slots);
-        if placing.tally.rules.have_degrees() {
-            placing.elsewhere = elsewhere(&item, demand, &placing.tally.rules, &self.agents, slots);
-        }
+        let mut placing = Placing::new(tally);
+        let mut others = None;
         let circumstances = Circumstances { now: situation.now, settings: &self.settings, secrets: situation.secrets };
         let mut count = item.count;
-        let mut order: BinaryHeap<Reverse<Rank>> = if blocked.is_some() {
-            BinaryHeap::new()
-        } else {
-            (0..lots.len()).filter_map(|index| placing.rank(demand, lots, index).map(Reverse)).collect()
-        };
+        let mut ranking = Ranking::new(batch, &demand.needs, &placing.tally);
         while count > 0
-            && let Some(Reverse(was)) = order.pop()
+            && blocked.is_none()
+            && let Some(rank) = ranking.best(batch, &demand.needs, &placing.tally)
         {
-            let Some(rank) = placing.rank(demand, lots, was.lot) else { continue };
-            if rank > was {
-                order.push(Reverse(rank));
-                continue;
-            }
-            if !placing.is_best(rank.penalty) {
-                if !demand.settles(self.settings.patience, situation.now) {
-                    placing.waits = true;
-                    break;
-                }
-            } else {
+            let find = || elsewhere(&item, demand, &placing.tally.rules, &self.agents, batch);
+            if rank.penalty == Penalty::default()
+                || placing.is_best(rank.penalty, others.get_or_insert_with(find).as_slice())
+            {
                 demand.is_content();
+            } else if !demand.settles(self.settings.patience, situation.now) {
+                placing.waits = true;
+                break;
             }
-            let lot = &mut lots[rank.lot];
-            match tasks::launch(&item.spec, &demand.needs, lot, None, next_id(id), &circumstances) {
-                Ok(launched) => placing.launched(lot, rank.lot, launched),
-                Err(why) => {
-                    blocked = Some(why);
-                    break;
-                }
+            let launch =
+                |lot: &mut Lot| tasks::launch(&item.spec, &demand.needs, lot, None, next_id(id), &circumstances);
+            match placing.launch(batch, rank.lot, launch) {
+                Ok(()) => count -= 1,
+                Err(why) => blocked = Some(why),
             }
-            count -= 1;
-            order.extend(placing.rank(demand, lots, rank.lot).map(Reverse));
         }
         if !placing.used.is_empty() {
             demand.searches(situation.now);
         }
         if count > 0 {
-            record(Arc::make_mut(&mut item), count, blocked, demand, &placing, lots, situation.now);
+            record(Arc::make_mut(&mut item), count, blocked, demand, &placing, batch, situation.now);
             self.items.insert(id.clone(), item);
         }
         self.tallies.insert(id.clone(), placing.tally);
@@ -186,52 +155,33 @@ impl LaunchQueue {
     }
 }
 
-impl<'a> Placing<'a> {
-    pub(super) fn new(tally: Tally, lots: usize, slots: &Slots) -> Self {
-        let mut on_agents = vec![(0, 0); lots];
-        if tally.on_agents.len() < slots.len() {
-            for (agent, counts) in &tally.on_agents {
-                if let Some(slot) = slots.get(agent) {
-                    on_agents[*slot] = *counts;
-                }
-            }
-        } else {
-            for (agent, slot) in slots {
-                on_agents[*slot] = tally.on_agents.get(agent).copied().unwrap_or_default();
-            }
-        }
-        Self { tally, on_agents, elsewhere: Vec::new(), used: BTreeSet::new(), waits: false }
-    }
-
-    /// How good a lot is for one more instance; none: it does not do.
-    pub(super) fn rank(&self, demand: &Demand, lots: &[Lot], index: usize) -> Option<Rank> {
-        let lot = &lots[index];
-        if !lot.fits(&demand.needs) {
-            return None;
-        }
-        let verdict = self.tally.rules.judge(&Place::from(&*lot.offer().agent_info), &self.tally.placed);
-        if verdict.broken.is_some() {
-            return None;
-        }
-        let (own, older) = self.on_agents[lot.slot];
-        let wastes_gpus = demand.needs.needs_no_gpus && lot.has_gpus;
-        Some(Rank { penalty: verdict.penalty, stranger: verdict.stranger, own, older, wastes_gpus, lot: index })
+impl Placing {
+    pub(super) const fn new(tally: Tally) -> Self {
+        Self { tally, used: BTreeSet::new(), waits: false }
     }
 
     /// Whether no agent elsewhere is better than this.
-    fn is_best(&self, penalty: Penalty) -> bool {
-        penalty == Penalty::default()
-            || self.elsewhere.iter().all(|agent| {
-                let verdict = self.tally.rules.judge(&Place::from(*agent), &self.tally.placed);
-                verdict.broken.is_some() || verdict.penalty >= penalty
-            })
+    fn is_best(&self, penalty: Penalty, elsewhere: &[&AgentInfo]) -> bool {
+        elsewhere.iter().all(|agent| {
+            let verdict = self.tally.rules.judge(&Place::from(*agent), &self.tally.placed);
+            verdict.broken.is_some() || verdict.penalty >= penalty
+        })
     }
 
-    pub(super) fn launched(&mut self, lot: &mut Lot, index: usize, launched: NewInstance) {
-        self.tally.launched(&launched.instance);
-        self.on_agents[lot.slot].0 += 1;
-        self.used.insert(index);
-        lot.launch(launched);
+    /// Puts the instance that `make` returns on a lot, and counts it.
+    pub(super) fn launch(
+        &mut self,
+        batch: &mut Batch,
+        index: usize,
+        make: impl FnOnce(&mut Lot) -> Result<NewInstance, String>,
+    ) -> Result<(), String> {
+        batch.change(index, |lot| {
+            let launched = make(lot)?;
+            self.tally.launched(&launched.instance);
+            self.used.insert(index);
+            lot.launch(launched);
+            Ok(())
+        })
     }
 }
 
@@ -242,7 +192,7 @@ fn elsewhere<'a>(
     demand: &Demand,
     rules: &Rules,
     agents: &'a KnownAgents,
-    slots: &Slots,
+    batch: &mut Batch,
 ) -> Vec<&'a AgentInfo> {
     let large_enough = |all: &Resources| demand.needs.amounts.iter().all(|(name, needed)| all.scalar(name) >= *needed);
     let lacking = |id: &AgentId| {
@@ -250,82 +200,10 @@ fn elsewhere<'a>(
         unused.is_some_and(|unused| !unused.shortages.contains(&Shortage::BetterElsewhere))
     };
     let mut kinds: BTreeMap<Vec<Option<String>>, &AgentInfo> = BTreeMap::new();
-    for (id, agent) in agents.iter() {
-        if !slots.contains_key(id) && large_enough(&agent.resources) && !lacking(id) {
+    for (id, agent) in batch.absent(agents).iter().filter_map(|id| Some((id, agents.get(id)?))) {
+        if large_enough(&agent.resources) && !lacking(id) {
             kinds.entry(rules.signature(&Place::from(agent))).or_insert(agent);
         }
     }
     kinds.into_values().collect()
-}
-
-/// Writes down what came of a batch for an app that still wants instances.
-pub(super) fn record(
-    item: &mut QueueItem,
-    count: u32,
-    blocked: Option<String>,
-    demand: &Demand,
-    placing: &Placing<'_>,
-    lots: &[Lot],
-    now: Timestamp,
-) {
-    item.count = count;
-    if blocked.is_some() {
-        item.blocked = blocked;
-        return;
-    }
-    item.blocked = None;
-    if !placing.used.is_empty() {
-        item.last_used_at = Some(now);
-    }
-    let mut kept = 0;
-    // Offers for other roles say nothing about this one.
-    for (index, lot) in lots.iter().enumerate().filter(|(_, lot)| lot.is_for(&demand.needs)) {
-        let offers = lot.offers.len() as u64;
-        if placing.used.contains(&index) {
-            item.processed += offers;
-            item.all_offers.used(offers);
-            item.last_unused_offers.remove(&lot.offer().agent);
-        }
-        // The rest of a used offer counts as another offer, as in Marathon, where the master offers it again.
-        let shortages = shortages(demand, placing, lot);
-        if shortages.is_empty() {
-            continue;
-        }
-        item.processed += offers;
-        item.unused += offers;
-        item.last_unused_at = Some(now);
-        item.all_offers.unused(offers, &shortages);
-        if kept < UNUSED_OFFERS_MAX {
-            kept += 1;
-            let unused = UnusedOffer { offer: lot.rest(), shortages, timestamp: now };
-            item.last_unused_offers.insert(lot.offer().agent.clone(), Arc::new(unused));
-        }
-    }
-    drop_oldest(item);
-}
-
-fn shortages(demand: &Demand, placing: &Placing<'_>, lot: &Lot) -> Vec<Shortage> {
-    let mut shortages = lot.shortages(&demand.needs);
-    let verdict = placing.tally.rules.judge(&Place::from(&*lot.offer().agent_info), &placing.tally.placed);
-    if let Some(broken) = verdict.broken {
-        shortages.push(Shortage::Constraint { index: broken.index, found: broken.found });
-    } else if shortages.is_empty() && placing.waits {
-        shortages.push(Shortage::BetterElsewhere);
-    }
-    shortages.sort_by_key(Shortage::reason);
-    shortages
-}
-
-/// Keeps the latest of the last unused offers.
-fn drop_oldest(item: &mut QueueItem) {
-    let surplus = item.last_unused_offers.len().saturating_sub(UNUSED_OFFERS_MAX);
-    if surplus == 0 {
-        return;
-    }
-    let mut by_time: Vec<(Timestamp, AgentId)> =
-        item.last_unused_offers.iter().map(|(agent, unused)| (unused.timestamp, agent.clone())).collect();
-    by_time.sort_unstable();
-    for (_, agent) in by_time.into_iter().take(surplus) {
-        item.last_unused_offers.remove(&agent);
-    }
 }

@@ -11,6 +11,8 @@
 //! is launched satisfies every constraint that is no wish, together with all that runs and all that is launched with it.
 
 mod backoffs;
+mod batch;
+mod column;
 mod demand;
 mod explain;
 mod housing;
@@ -23,6 +25,8 @@ mod portion;
 mod ports;
 mod queue;
 mod queue_item;
+mod ranking;
+mod record;
 mod room;
 mod seen_ports;
 mod settings;

@@ -31,7 +31,7 @@ pub(super) struct Needs {
 }
 
 /// Whose resources may be used.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Accepted {
     /// Everybody's.
     pub(super) shared: bool,

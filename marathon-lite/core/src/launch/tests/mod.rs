@@ -1,6 +1,7 @@
 //! Tests of the launch queue as a whole.
 
 mod explaining;
+mod indexes;
 mod matching;
 mod placing;
 mod properties;

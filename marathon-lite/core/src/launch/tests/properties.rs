@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone)]
-struct Agent {
+pub(super) struct Agent {
     rack: Option<u8>,
     cpus: u32,
     reserved: u32,
@@ -16,7 +16,7 @@ struct Agent {
     ports: u16,
 }
 
-fn agents() -> impl Strategy<Value = Vec<Agent>> {
+pub(super) fn agents() -> impl Strategy<Value = Vec<Agent>> {
     let agent = (proptest::option::weighted(0.9, 0_u8..4), 0_u32..6, 0_u32..3, 0_u32..600, 0_u16..12)
         .prop_map(|(rack, cpus, reserved, mem, ports)| Agent { rack, cpus, reserved, mem, ports });
     proptest::collection::vec(agent, 1..12)
@@ -38,7 +38,7 @@ fn constraints() -> impl Strategy<Value = Value> {
     proptest::collection::vec(one, 0..3).prop_map(Value::from)
 }
 
-fn apps() -> impl Strategy<Value = Vec<(Value, u32)>> {
+pub(super) fn apps() -> impl Strategy<Value = Vec<(Value, u32)>> {
     let app = (1_u32..30, 1_u32..300, 0_usize..4, constraints(), 1_u32..9, any::<bool>());
     let app = app.prop_map(|(cpus, mem, ports, constraints, count, shared_only)| {
         let ports: Vec<Value> = (0..ports).map(|_| json!({"port": 0})).collect();
@@ -52,7 +52,7 @@ fn apps() -> impl Strategy<Value = Vec<(Value, u32)>> {
     proptest::collection::vec(app, 1..5)
 }
 
-fn offers(world: &mut World, agents: &[Agent]) -> Vec<Offer> {
+pub(super) fn offers(world: &mut World, agents: &[Agent]) -> Vec<Offer> {
     let offer = |(index, agent): (usize, &Agent)| {
         let rack = agent.rack.map_or_else(String::new, |rack| format!(";rack:r{rack}"));
         let ports = if agent.ports == 0 { String::new() } else { format!(";ports:[31000-{}]", 30_999 + agent.ports) };

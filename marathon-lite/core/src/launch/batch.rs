@@ -1,0 +1,123 @@
+//! The offers that arrived together, indexed so that an app does not have to look at each of them.
+
+use super::{
+    column::Column,
+    known_agents::KnownAgents,
+    lot::{Lot, Measure},
+    needs::Needs,
+    tally::Tally,
+};
+use crate::constraints::{Place, Places, Rules};
+use fixedbitset::FixedBitSet;
+use proto_types::{AgentId, ReservationId};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+/// Lots with their indexes. Sets of lots contain positions in [`Batch::lots`].
+#[derive(Debug)]
+pub(super) struct Batch {
+    lots: Vec<Lot>,
+    absent: Option<Vec<AgentId>>,
+    homes: BTreeMap<ReservationId, usize>,
+    roles: BTreeMap<String, FixedBitSet>,
+    places: Places,
+    /// Built on first use, and updated when a lot changes.
+    columns: BTreeMap<Measure, Column>,
+}
+
+/// The lots of an app's role, divided by the first check that they fail.
+pub(super) struct Sifted {
+    /// The lots that fail no check.
+    pub(super) passed: FixedBitSet,
+    /// One set for each check that any lot fails.
+    pub(super) failed: Vec<FixedBitSet>,
+}
+
+impl Batch {
+    pub(super) fn new(lots: Vec<Lot>) -> Self {
+        let (mut homes, mut roles) = (BTreeMap::new(), BTreeMap::new());
+        for (index, lot) in lots.iter().enumerate() {
+            homes.extend(lot.homes().map(|home| (home.clone(), index)));
+            let role = roles.entry(lot.offer().role.as_str().to_owned());
+            role.or_insert_with(|| FixedBitSet::with_capacity(lots.len())).insert(index);
+        }
+        let places = Places::new(lots.iter().map(|lot| Arc::clone(&lot.offer().agent_info)).collect());
+        Self { lots, absent: None, homes, roles, places, columns: BTreeMap::new() }
+    }
+
+    pub(super) fn lots(&self) -> &[Lot] {
+        &self.lots
+    }
+
+    pub(super) fn into_lots(self) -> Vec<Lot> {
+        self.lots
+    }
+
+    /// The known agents that are not in this batch. They are listed once, for all apps.
+    pub(super) fn absent(&mut self, known: &KnownAgents) -> &[AgentId] {
+        self.absent.get_or_insert_with(|| {
+            let present: BTreeSet<&AgentId> = self.lots.iter().map(|lot| &lot.offer().agent).collect();
+            known.iter().map(|(id, _)| id).filter(|id| !present.contains(id)).cloned().collect()
+        })
+    }
+
+    /// The lot in which a home was offered.
+    pub(super) fn lot_of(&self, home: &ReservationId) -> Option<usize> {
+        self.homes.get(home).copied()
+    }
+
+    /// Changes a lot and updates the indexes.
+    pub(super) fn change<T>(&mut self, index: usize, change: impl FnOnce(&mut Lot) -> T) -> T {
+        let lot = &mut self.lots[index];
+        let result = change(lot);
+        for (measure, column) in &mut self.columns {
+            column.set(index, lot.measure(measure));
+        }
+        result
+    }
+
+    pub(super) fn column(&mut self, measure: Measure) -> &Column {
+        let build = |measure: &Measure| Column::new(self.lots.iter().map(|lot| lot.measure(measure)));
+        self.columns.entry(measure).or_insert_with_key(build)
+    }
+
+    /// The lots that always get the same penalty as this one.
+    pub(super) fn alike(&mut self, rules: &Rules, lot: usize) -> FixedBitSet {
+        self.places.alike(rules, &Place::from(&*self.lots[lot].offer().agent_info))
+    }
+
+    /// Checks all lots for one more instance, in the order of [`super::RejectReason`].
+    pub(super) fn sift(&mut self, needs: &Needs, tally: &Tally) -> Sifted {
+        let mut sifted =
+            Sifted { passed: self.roles.get(&needs.role).cloned().unwrap_or_default(), failed: Vec::new() };
+        sifted.keep(self.column(Measure::Offered(needs.accepted)).at_least(1));
+        sifted.keep(self.places.allowed(&tally.rules, &tally.placed));
+        sifted.keep(self.column(Measure::InService).at_least(1));
+        for (name, needed) in &needs.amounts {
+            sifted.keep(self.column(Measure::Free(name.clone(), needs.accepted)).at_least(needed.milli()));
+        }
+        sifted.keep(self.column(Measure::Ports(needs.accepted)).at_least(needs.port_count));
+        if !needs.fixed_ports.is_empty() {
+            // Apps rarely share a fixed port, so an index of it would be used only once.
+            let mut free = FixedBitSet::with_capacity(self.lots.len());
+            free.extend(sifted.passed.ones().filter(|lot| self.lots[*lot].has_fixed_ports(needs)));
+            sifted.keep(free);
+        }
+        if needs.avoids_gpus {
+            sifted.keep(self.column(Measure::WithoutGpus).at_least(1));
+        }
+        sifted
+    }
+}
+
+impl Sifted {
+    fn keep(&mut self, mut passing: FixedBitSet) {
+        if !self.passed.is_subset(&passing) {
+            passing &= &self.passed;
+            self.passed.difference_with(&passing);
+            self.failed.push(std::mem::replace(&mut self.passed, passing));
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! The indexes of a batch give the same answers as a look at every lot.
+
+use super::{
+    properties::{agents, apps, offers},
+    world::{World, app_spec},
+};
+use crate::{
+    launch::{
+        QueueItem,
+        batch::Batch,
+        demand::Demand,
+        lot::Lot,
+        matching::Placing,
+        queue_item::Funnel,
+        ranking::{Rank, Ranking},
+        record::{record, shortages},
+        tally::Tally,
+        tasks::{self, Circumstances},
+    },
+    run_spec::RunSpec,
+};
+use proptest::{prelude::*, test_runner::RngSeed};
+use proto_types::{Role, TaskId};
+use serde_json::json;
+
+/// Places instances, and compares each choice and the final counts.
+fn place_and_compare(world: &World, batch: &mut Batch, spec: &RunSpec, count: u32) {
+    let circumstances = Circumstances { now: world.now, settings: world.queue.settings(), secrets: &|_| None };
+    let demand = Demand::new(spec, circumstances.settings, world.now);
+    let (needs, mut placing) = (&demand.needs, Placing::new(Tally::new(spec)));
+    let mut ranking = Ranking::new(batch, needs, &placing.tally);
+    for number in 0..count {
+        let best = (0..batch.lots().len()).filter_map(|lot| Rank::of(batch.lots(), lot, needs, &placing.tally)).min();
+        assert_eq!(ranking.best(batch, needs, &placing.tally), best);
+        let Some(best) = best else { break };
+        let id = TaskId::new(format!("a.{number}")).unwrap();
+        placing.launch(batch, best.lot, |lot| tasks::launch(spec, needs, lot, None, id, &circumstances)).unwrap();
+    }
+    let mut expected = Funnel::default();
+    placing.used.iter().for_each(|lot| expected.used(batch.lots()[*lot].offers.len() as u64));
+    for lot in batch.lots().iter().filter(|lot| lot.is_for(needs)) {
+        let shortages = shortages(&demand, &placing, lot);
+        if !shortages.is_empty() {
+            expected.unused(lot.offers.len() as u64, &shortages);
+        }
+    }
+    let mut item = QueueItem::new(spec.clone(), 1, world.now);
+    record(&mut item, 1, None, &demand, &placing, batch, world.now);
+    assert_eq!(item.all_offers, expected);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn choices_and_counts_are_those_of_a_full_scan(agents in agents(), apps in apps(), copies in 1_usize..15) {
+        let mut world = World::new();
+        let mut all = vec![world.offer("gpu;rack:r1", "cpus:4;mem:500;gpus:1;ports:[31000-31009]")];
+        all.extend(offers(&mut world, &vec![agents; copies].concat()));
+        all.extend([world.offer("h0", "cpus:1"), world.offer("other", "cpus:9;mem:999")]);
+        all.last_mut().unwrap().role = Role::any();
+        let mut batch = Batch::new(Lot::gather(all, &world.homes, world.queue.settings(), world.now));
+        for (mut body, count) in apps {
+            body["id"] = json!("/a");
+            match count % 4 {
+                0 => body["labels"] = json!({crate::launch::Settings::GPU_LABEL: "unrestricted"}),
+                1 => (body["requirePorts"], body["portDefinitions"]) = (json!(true), json!([{"port": 31005}])),
+                2 => body["constraints"].as_array_mut().unwrap().push(json!(["rack", "IS", "r1"])),
+                _ => body["labels"] = json!({crate::launch::Settings::GPU_LABEL: "restricted"}),
+            }
+            place_and_compare(&world, &mut batch, &app_spec(body), count);
+        }
+    }
+}
