@@ -44,16 +44,17 @@ impl Hosts {
 
     /// The addresses of these names, as far as they have any. Only names that are new are waited for.
     pub(crate) async fn addresses(&mut self, names: &BTreeSet<&str>) -> BTreeMap<String, IpAddr> {
-        let mut addresses = self.known(names);
+        // This starts the lookups.
+        self.known(names);
         let enough = sleep(PATIENCE);
         tokio::pin!(enough);
         while self.known.values().any(|host| host.is_new) {
             tokio::select! {
                 () = &mut enough => self.known.values_mut().for_each(|host| host.is_new = false),
-                () = self.found() => addresses = self.known(names),
+                () = self.found() => {}
             }
         }
-        addresses
+        self.known(names)
     }
 
     /// The addresses that these names are known to have. Where none is known, or for long, they are looked up meanwhile.

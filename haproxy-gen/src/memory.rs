@@ -3,13 +3,12 @@
 use crate::apply::files::{Error, Files};
 use haproxy_gen_core::{
     apply::Departures,
-    source::{App, AppId, TaskId, verdicts},
+    source::{AppId, Apps, TaskId, verdicts},
 };
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
-    sync::Arc,
 };
 
 /// Where it is kept.
@@ -75,7 +74,7 @@ impl Memory {
     /// Notes what is known now.
     pub(crate) fn note(
         &mut self,
-        apps: &BTreeMap<AppId, Arc<App>>,
+        apps: &Apps,
         assigned: &BTreeMap<(AppId, u32), u16>,
         hosts: &BTreeMap<String, IpAddr>,
         departures: &Departures,

@@ -7,7 +7,7 @@ use axum::response::{
 };
 use futures::{StreamExt, stream};
 use kit::shutdown::CancellationToken;
-use std::{convert::Infallible, sync::Arc};
+use std::{collections::BTreeSet, convert::Infallible, sync::Arc};
 
 /// Tells what is not done as apps ask for it (`report`), and what is again (`report_over`); likewise of HAProxy itself
 /// (`trouble`, `trouble_over`). First of all comes what is so already.
@@ -26,9 +26,9 @@ pub(crate) fn follow(board: &Board, stop: CancellationToken) -> Response {
 
 fn news(before: &Status, now: &Status) -> Vec<Result<Event, axum::Error>> {
     let tell = |name: &'static str, report: &Report| Event::default().event(name).json_data(report);
-    let mut news: Vec<_> =
-        now.reports.iter().filter(|one| !before.reports.contains(one)).map(|one| tell("report", one)).collect();
-    news.extend(before.reports.iter().filter(|one| !now.reports.contains(one)).map(|one| tell("report_over", one)));
+    let [old, new] = [before, now].map(|status| status.reports.iter().collect::<BTreeSet<_>>());
+    let mut news: Vec<_> = new.difference(&old).map(|one| tell("report", one)).collect();
+    news.extend(old.difference(&new).map(|one| tell("report_over", one)));
     if before.trouble != now.trouble {
         news.push(match &now.trouble {
             Some(trouble) => Ok(Event::default().event("trouble").data(trouble.replace(['\r', '\n'], " "))),

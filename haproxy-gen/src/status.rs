@@ -6,7 +6,7 @@ use haproxy_gen_core::{
     model::{Built, ServerState},
 };
 use serde::Serialize;
-use std::{sync::Arc, time::SystemTime};
+use std::{collections::BTreeSet, sync::Arc, time::SystemTime};
 use tokio::sync::watch;
 
 /// How all is.
@@ -37,7 +37,7 @@ pub(crate) struct Source {
 }
 
 /// Something about an app that is not done as it was asked for.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) struct Report {
     pub(crate) app: String,
     pub(crate) port: Option<u32>,
@@ -75,8 +75,8 @@ impl Status {
             is_left_out: matches!(report.effect, Effect::AppLeftOut | Effect::PortLeftOut),
         };
         let reports: Vec<Report> = built.reports.iter().map(report).collect();
-        let is_news =
-            |report: &&Report| !self.reports.iter().any(|old| (&old.app, &old.why) == (&report.app, &report.why));
+        let logged: BTreeSet<_> = self.reports.iter().map(|old| (&old.app, &old.why)).collect();
+        let is_news = |report: &&Report| !logged.contains(&(&report.app, &report.why));
         for Report { app, label, why, effect, remedy, .. } in reports.iter().filter(is_news) {
             tracing::warn!("{app} {label}: {why}; {effect}: {remedy}");
         }

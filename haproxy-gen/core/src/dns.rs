@@ -1,10 +1,12 @@
 //! Names for what runs, in the way of Mesos-DNS: `web.marathon.proffer` has the addresses of the app `/web`,
 //! `_web._tcp.marathon.proffer` also its ports; groups come reversed, as in `web.shop.marathon.proffer`.
 
+mod apps;
 mod machines;
 mod name;
 mod options;
 mod records;
+mod table;
 mod tasks;
 mod zone;
 

@@ -12,7 +12,7 @@ mod read_ports;
 mod read_task;
 mod task;
 
-pub use app::{App, AppId, AppPort, CheckProtocol, HealthCheck, Network, Protocol};
+pub use app::{App, AppId, AppPort, Apps, CheckProtocol, HealthCheck, Network, Protocol};
 pub use digest::Digest;
 pub use event::{EVENT_TYPES, Event, read_event};
 pub use json::Malformed;

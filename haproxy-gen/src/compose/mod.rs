@@ -24,11 +24,9 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, SocketAddr},
     path::PathBuf,
-    sync::Arc,
 };
 
-/// All apps that are known.
-pub(crate) type Apps = BTreeMap<AppId, Arc<App>>;
+pub(crate) use haproxy_gen_core::source::Apps;
 
 /// A configuration, and the model that it says.
 #[derive(Debug, Clone)]

@@ -1,6 +1,7 @@
 //! What the masters tell: the agents, the masters themselves, and where frameworks have their schedulers.
 
 use crate::source::pauses;
+use imbl::OrdMap;
 use proffer_framework::{
     MasterAddress,
     operator::{
@@ -8,7 +9,7 @@ use proffer_framework::{
         v1::{AgentRecord, AgentState, FrameworkRecord, WatchKind, watch_event::Change},
     },
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
@@ -24,13 +25,13 @@ pub(super) type Place = (String, u16);
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Cluster {
     /// The agents that are there, by id.
-    pub(super) agents: BTreeMap<String, Agent>,
+    pub(super) agents: OrdMap<String, Agent>,
     /// Where masters listen that are known.
     pub(super) masters: Vec<Place>,
     /// Where the one listens that leads.
     pub(super) leader: Option<Place>,
     /// Where schedulers are found, by the id of their framework: its name, and where.
-    pub(super) schedulers: BTreeMap<String, (String, Place)>,
+    pub(super) schedulers: OrdMap<String, (String, Place)>,
 }
 
 /// An agent.
@@ -89,51 +90,52 @@ async fn listen(
     cluster.masters.sort();
     cluster.masters.dedup();
     while let Ok(Ok(Some(event))) = timeout(SILENCE_MAX, changes.message()).await {
-        match event.change {
+        let changed = match event.change {
             Some(Change::Agent(agent)) => cluster.take_agent(agent),
             Some(Change::Framework(framework)) => cluster.take_framework(framework),
             Some(Change::Removed(removed)) if removed.kind() == WatchKind::Agents => {
-                cluster.agents.remove(&removed.id);
+                set(&mut cluster.agents, removed.id, None)
             }
             Some(Change::Removed(removed)) if removed.kind() == WatchKind::Frameworks => {
-                cluster.schedulers.remove(&removed.id);
+                set(&mut cluster.schedulers, removed.id, None)
             }
-            Some(Change::Synced(_)) => *told = true,
-            _ => continue,
-        }
+            Some(Change::Synced(_)) => !std::mem::replace(told, true),
+            _ => false,
+        };
         // Before everything was told, agents would seem to be gone. Most changes are about what agents have left.
-        if *told {
-            sender.send_if_modified(|known| {
-                let is_news = **known != cluster;
-                if is_news {
-                    *known = Arc::new(cluster.clone());
-                }
-                is_news
-            });
+        if *told && changed {
+            sender.send_replace(Arc::new(cluster.clone()));
         }
     }
     Ok(())
 }
 
 impl Cluster {
-    fn take_agent(&mut self, agent: AgentRecord) {
+    /// Returns whether the cluster changed.
+    fn take_agent(&mut self, agent: AgentRecord) -> bool {
         let is_there = !matches!(agent.state(), AgentState::Unreachable | AgentState::Gone);
-        match agent.info.filter(|_| is_there) {
-            Some(info) => {
-                let listens = place(&info.address).unwrap_or_default();
-                self.agents.insert(agent.id, Agent { host: info.hostname, listens });
-            }
-            None => drop(self.agents.remove(&agent.id)),
-        }
+        let info = agent.info.filter(|_| is_there);
+        let known = info.map(|info| Agent { listens: place(&info.address).unwrap_or_default(), host: info.hostname });
+        set(&mut self.agents, agent.id, known)
     }
 
-    fn take_framework(&mut self, framework: FrameworkRecord) {
+    /// Returns whether the cluster changed.
+    fn take_framework(&mut self, framework: FrameworkRecord) -> bool {
         let info = framework.info.filter(|_| framework.connected && !framework.removed).unwrap_or_default();
-        match web_place(&info.webui_url) {
-            Some(place) => drop(self.schedulers.insert(framework.id, (info.name, place))),
-            None => drop(self.schedulers.remove(&framework.id)),
-        }
+        set(&mut self.schedulers, framework.id, web_place(&info.webui_url).map(|place| (info.name, place)))
     }
+}
+
+/// Sets or removes an entry. Returns whether it changed.
+fn set<T: Clone + PartialEq>(map: &mut OrdMap<String, T>, id: String, value: Option<T>) -> bool {
+    if map.get(&id) == value.as_ref() {
+        return false;
+    }
+    match value {
+        Some(value) => map.insert(id, value),
+        None => map.remove(&id),
+    };
+    true
 }
 
 /// Reads `host:port`.
@@ -188,8 +190,8 @@ mod tests {
             (AgentState::Gone, framework(true, ""), 0),
         ];
         for (state, framework, count) in steps {
-            cluster.take_agent(agent(state));
-            cluster.take_framework(framework);
+            assert!(cluster.take_agent(agent(state)) && cluster.take_framework(framework.clone()));
+            assert!(!cluster.take_agent(agent(state)) && !cluster.take_framework(framework), "a repeat is no change");
             assert_eq!((cluster.agents.len(), cluster.schedulers.len()), (count, count), "{state:?}");
         }
     }

@@ -7,17 +7,20 @@ use super::{
 };
 use crate::{hosts::Hosts, source::Snapshot};
 use haproxy_gen_core::{
-    dns::{Agent, Master, Scheduler, Unnamed},
-    model::hosts_named,
+    dns::{Agent, Master, Scheduler, Unnamed, Zone},
     source::{App, AppId},
 };
+use imbl::ordmap::DiffItem;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     sync::Arc,
     time::Duration,
 };
-use tokio::{sync::watch, time::sleep};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep_until},
+};
 
 /// How often addresses of hosts are looked up again although nothing happened.
 const LOOK: Duration = Duration::from_secs(60);
@@ -34,8 +37,8 @@ pub(super) struct Publisher {
     /// What the names of machines follow from.
     cluster: Arc<Cluster>,
     found: Addresses,
-    /// The addresses of the hosts of tasks.
-    addresses: Addresses,
+    /// When to check the addresses of hosts again.
+    look_at: Instant,
     /// The apps without a name, and the agents.
     unnamed_apps: BTreeMap<AppId, Unnamed>,
     unnamed_agents: Vec<Unnamed>,
@@ -58,7 +61,7 @@ impl Publisher {
             names,
             cluster: Arc::default(),
             found: Addresses::new(),
-            addresses: Addresses::new(),
+            look_at: Instant::now(),
             unnamed_apps: BTreeMap::new(),
             unnamed_agents: Vec::new(),
             metrics,
@@ -78,8 +81,8 @@ impl Publisher {
             tokio::select! {
                 changed = self.snapshots.changed() => if changed.is_err() { return },
                 changed = self.clusters.changed() => if changed.is_err() { return },
-                () = self.hosts.found() => {}
-                () = sleep(LOOK) => {}
+                () = self.hosts.found() => self.look_at = Instant::now(),
+                () = sleep_until(self.look_at) => {}
             }
         }
     }
@@ -87,12 +90,17 @@ impl Publisher {
     fn update(&mut self) {
         let snapshot = Arc::clone(&self.snapshots.borrow_and_update());
         let cluster = Arc::clone(&self.clusters.borrow_and_update());
-        let found = self.hosts.known(&hosts(&snapshot, &cluster));
         let serial = self.names.zone.serial();
-        let is_elsewhere =
-            (found != self.found || !Arc::ptr_eq(&cluster, &self.cluster)) && self.take_machines(cluster, found);
-        self.take_apps(&snapshot, is_elsewhere);
+        self.take_apps(&snapshot);
         self.names.snapshot = snapshot;
+        let is_other_cluster = !Arc::ptr_eq(&cluster, &self.cluster);
+        if self.names.zone.take_has_new_hosts() || is_other_cluster || Instant::now() >= self.look_at {
+            let found = self.hosts.known(&hosts(&self.names.zone, &cluster));
+            self.look_at = Instant::now() + LOOK;
+            if is_other_cluster || found != self.found {
+                self.take_machines(cluster, found);
+            }
+        }
         if self.names.zone.serial() != serial {
             tracing::debug!(serial = self.names.zone.serial(), "names changed");
         }
@@ -100,8 +108,8 @@ impl Publisher {
         self.board.show(self.names.clone());
     }
 
-    /// Takes in the machines; whether tasks are elsewhere now because hosts have other addresses.
-    fn take_machines(&mut self, cluster: Arc<Cluster>, found: Addresses) -> bool {
+    /// Takes in the machines and the addresses of hosts.
+    fn take_machines(&mut self, cluster: Arc<Cluster>, found: Addresses) {
         let address = |host: &str| host.parse().ok().or_else(|| found.get(host).copied());
         let agents = cluster.agents.iter().filter_map(|(id, agent)| {
             let (listens, port) = &agent.listens;
@@ -129,45 +137,41 @@ impl Publisher {
         let mut addresses = found.clone();
         addresses.extend(agents.into_iter().map(|agent| (agent.host, agent.address)));
         (self.cluster, self.found) = (cluster, found);
-        let is_news = addresses != self.addresses;
-        if is_news {
-            self.names.zone.set_hosts(addresses.clone());
-            self.addresses = addresses;
-        }
-        is_news
+        self.names.zone.set_hosts(addresses);
     }
 
-    /// Takes in the apps that are different, new or gone; or all.
-    fn take_apps(&mut self, snapshot: &Snapshot, all: bool) {
-        let before = Arc::clone(&self.names.snapshot);
-        let Some(apps) = &snapshot.apps else { return };
-        let known = |id: &AppId| before.apps.as_ref().and_then(|apps| apps.get(id));
-        let is_same = |id: &AppId, app: &Arc<App>| !all && known(id).is_some_and(|known| Arc::ptr_eq(known, app));
-        for (id, app) in apps.iter().filter(|(id, app)| !is_same(id, app)) {
-            match self.names.zone.update_app(app) {
-                None => drop(self.unnamed_apps.remove(id)),
-                Some(unnamed) => {
-                    if self.unnamed_apps.get(id) != Some(&unnamed) {
-                        tracing::warn!("an app has no name: {unnamed}");
-                    }
-                    self.unnamed_apps.insert(id.clone(), unnamed);
+    /// Takes in the apps that are different, new or gone.
+    fn take_apps(&mut self, snapshot: &Snapshot) {
+        let before = self.names.snapshot.apps.clone().unwrap_or_default();
+        for change in snapshot.apps.iter().flat_map(|apps| before.diff(apps)) {
+            match change {
+                DiffItem::Add(_, app) | DiffItem::Update { new: (_, app), .. } => self.take_app(app),
+                DiffItem::Remove(id, _) => {
+                    self.names.zone.remove_app(id);
+                    self.unnamed_apps.remove(id);
                 }
             }
         }
-        for id in before.apps.iter().flat_map(BTreeMap::keys).filter(|id| !apps.contains_key(*id)) {
-            self.names.zone.remove_app(id);
-            self.unnamed_apps.remove(id);
+    }
+
+    fn take_app(&mut self, app: &Arc<App>) {
+        let before = self.unnamed_apps.remove(&app.id);
+        if let Some(unnamed) = self.names.zone.update_app(app) {
+            if before.as_ref() != Some(&unnamed) {
+                tracing::warn!("an app has no name: {unnamed}");
+            }
+            self.unnamed_apps.insert(app.id.clone(), unnamed);
         }
     }
 }
 
 /// The hosts whose addresses are wanted.
-fn hosts<'a>(snapshot: &'a Snapshot, cluster: &'a Cluster) -> BTreeSet<&'a str> {
+fn hosts<'a>(zone: &'a Zone, cluster: &'a Cluster) -> BTreeSet<&'a str> {
     let of_place = |(host, _): &'a Place| host.as_str();
     let machines = cluster.agents.values().map(|agent| agent.host.as_str());
     let machines = machines.chain(cluster.masters.iter().map(of_place));
     let machines = machines.chain(cluster.schedulers.values().map(|(_, place)| of_place(place)));
-    let mut hosts = snapshot.apps.as_ref().map(hosts_named).unwrap_or_default();
+    let mut hosts: BTreeSet<&str> = zone.hosts_named().collect();
     hosts.extend(machines.filter(|host| !host.is_empty() && host.parse::<IpAddr>().is_err()));
     hosts
 }

@@ -73,7 +73,7 @@ async fn service(State(asked): State<Asked>, Path(service): Path<String>) -> Jso
 /// All names of tasks.
 async fn enumerate(State(asked): State<Asked>) -> Json<Value> {
     let names = asked.board.read();
-    let apps = names.snapshot.apps.iter().flat_map(BTreeMap::values);
+    let apps = names.snapshot.apps.iter().flat_map(|apps| apps.values());
     let tasks: Vec<Value> = apps.flat_map(|app| tasks(&names, app)).collect();
     Json(json!({"frameworks": [{"name": &*asked.framework, "tasks": tasks}]}))
 }
@@ -102,7 +102,7 @@ fn tasks(names: &Names, app: &App) -> Vec<Value> {
         let records: Vec<Value> = records.iter().map(|(name, record)| written(name, record)).collect();
         json!({"name": name, "id": task.id.0, "records": records})
     };
-    app.tasks.values().map(task).collect()
+    app.tasks.values().map(AsRef::as_ref).map(task).collect()
 }
 
 fn written(name: &Name, record: &Record) -> Value {

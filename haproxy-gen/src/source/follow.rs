@@ -8,7 +8,12 @@ use super::{
 };
 use futures::future::BoxFuture;
 use haproxy_gen_core::source::{AppId, Event, Known, Merge, Next, Reading, Refused, TaskId};
-use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+    sync::Arc,
+    time::Duration,
+};
 use tokio::{
     sync::{mpsc, watch},
     time::{Instant, sleep_until},
@@ -240,7 +245,8 @@ impl Follower {
     }
 
     fn note_unread(&mut self, unread: Vec<Refused>) {
-        for refused in unread.iter().filter(|refused| !self.unread.contains(refused)) {
+        let logged: BTreeSet<&Refused> = self.unread.iter().collect();
+        for refused in unread.iter().filter(|refused| !logged.contains(refused)) {
             tracing::warn!(why = %refused.malformed, "a part of the source's answer cannot be read and stays as it was");
         }
         self.is_news |= self.unread != unread;

@@ -27,7 +27,7 @@ pub use releases::{Releases, Speaker, release};
 use api::Api;
 use clap::Args;
 use follow::Follower;
-use haproxy_gen_core::source::{App, AppId, Refused, TaskId};
+use haproxy_gen_core::source::{Apps, Refused, TaskId};
 use kit::{api_address::ApiAddress, shutdown::CancellationToken};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
@@ -67,7 +67,7 @@ fn at_least_a_second(text: &str) -> Result<Duration, String> {
 pub struct Snapshot {
     /// All apps with their tasks; none until the source has told them for the first time. An app that did not change is the
     /// same `Arc` as in the snapshot before.
-    pub apps: Option<BTreeMap<AppId, Arc<App>>>,
+    pub apps: Option<Apps>,
     /// What of the source's answers could not be read. Such apps and tasks stay as they were.
     pub unread: Vec<Refused>,
     /// Why the source cannot be reached, while it cannot.

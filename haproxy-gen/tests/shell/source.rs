@@ -124,7 +124,7 @@ async fn garbage_takes_nothing_away_and_another_instance_is_asked() {
     other.babbles("{\"apps\": [{\"id\": \"/a\"");
     stream.tell(Some("1-1"), &json!("nonsense"));
     let away = watched.until("both talk nonsense", |snapshot| snapshot.away.is_some()).await;
-    assert_eq!(away.apps.as_ref().map(BTreeMap::len), Some(1));
+    assert_eq!(away.apps.as_ref().map(|apps| apps.len()), Some(1));
     let why = away.away.as_deref().expect("a reason");
     assert!(why.contains("answers with garbage: the answer is not JSON"), "{why}");
     other.has(&[app("/a", &["a.1", "a.2"])]);

@@ -3,12 +3,9 @@
 use super::{Running, ServerKey};
 use crate::{
     model::{Model, ServerState},
-    source::{App, AppId, TaskId, TaskState},
+    source::{AppId, Apps, TaskId, TaskState},
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The tasks that get traffic here, until they have ended. Of others nothing can be said: another load balancer may serve
 /// them.
@@ -29,7 +26,7 @@ struct Served {
 
 impl Departures {
     /// Notes who gets traffic, and forgets who has ended.
-    pub fn note(&mut self, apps: &BTreeMap<AppId, Arc<App>>, model: &Model) {
+    pub fn note(&mut self, apps: &Apps, model: &Model) {
         let has_ended =
             |task: &TaskId, served: &Served| apps.get(&served.app).is_some_and(|app| !app.tasks.contains_key(task));
         self.served.retain(|task, served| !has_ended(task, served));
@@ -52,7 +49,7 @@ impl Departures {
 
     /// Those that are being killed, as the source says, or whose app is gone, so that it says nothing of them.
     #[must_use]
-    pub fn departing(&self, apps: &BTreeMap<AppId, Arc<App>>) -> BTreeSet<TaskId> {
+    pub fn departing(&self, apps: &Apps) -> BTreeSet<TaskId> {
         let own = apps.iter().filter(|(id, _)| self.apps.contains(*id)).flat_map(|(_, app)| app.tasks.values());
         let killed = own.filter(|task| task.state == TaskState::Killing).map(|task| &task.id);
         killed.chain(self.abandoned(apps).map(|(task, ..)| task)).cloned().collect()
@@ -69,10 +66,7 @@ impl Departures {
     }
 
     /// Those whose app is gone: nothing else tells of them any more. To be given back with [`Departures::restore`].
-    pub fn abandoned(
-        &self,
-        apps: &BTreeMap<AppId, Arc<App>>,
-    ) -> impl Iterator<Item = (&TaskId, &AppId, &BTreeSet<String>)> {
+    pub fn abandoned(&self, apps: &Apps) -> impl Iterator<Item = (&TaskId, &AppId, &BTreeSet<String>)> {
         let abandoned = self.served.iter().filter(|(_, served)| !apps.contains_key(&served.app));
         abandoned.map(|(task, served)| (task, &served.app, &served.servers))
     }

@@ -7,14 +7,13 @@ use super::{
 use crate::{
     model::{Built, Model, Options, ServerState, build},
     render::{Map, Params, Rendered, Renderer},
-    source::{App, AppId, Known, TaskId, read_apps},
+    source::{Apps, Known, TaskId, read_apps},
 };
 use proptest::prelude::*;
 use proto_types::time::Monotonic;
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
     time::Duration,
 };
 
@@ -31,7 +30,7 @@ fn key(server: u8) -> ServerKey {
 }
 
 /// An app with tasks: number, whether about to be killed.
-fn apps(tasks: &[(u8, bool)], labels: Value) -> BTreeMap<AppId, Arc<App>> {
+fn apps(tasks: &[(u8, bool)], labels: Value) -> Apps {
     let tasks: Vec<Value> = tasks
         .iter()
         .map(|(number, killing)| {
@@ -238,7 +237,7 @@ fn tasks_of_an_app_that_is_gone_depart_until_the_source_knows_them_no_more() {
     departures.note(&running, &wanted(&[(1, false), (2, false)], json!({})).0.model);
     let one = apps(&[(2, false)], json!({}));
     departures.note(&one, &wanted(&[(2, false)], json!({})).0.model);
-    let none = BTreeMap::new();
+    let none = Apps::new();
     departures.note(&none, &Model::default());
     let two = TaskId("web.2".to_owned());
     assert_eq!(departures.departing(&none), BTreeSet::from([two.clone()]), "the other has ended before");

@@ -7,6 +7,9 @@ pub(super) const LABEL_MAX: usize = 63;
 
 /// The text with each label cut to what fits, as Mesos-DNS does it, and whether nothing was cut.
 pub(super) fn fit(text: &str) -> (String, bool) {
+    if text.len() < LABEL_MAX {
+        return (text.to_owned(), true);
+    }
     let cut = |label: &str| label.get(..LABEL_MAX).map_or(label, |short| short.trim_end_matches('-')).to_owned();
     let fitting = text.split('.').map(cut).collect::<Vec<_>>().join(".");
     let is_whole = fitting == text;

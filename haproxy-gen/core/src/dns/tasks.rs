@@ -2,88 +2,126 @@
 
 use super::{
     DnsOptions, Name, Record, Unnamed,
-    machines::Records,
     name::{LABEL_MAX, fit},
+    table::Owner,
 };
 use crate::source::{App, Network, Task, TaskState, Verdict};
 use imbl::OrdMap;
 use sha2::{Digest as _, Sha256};
-use std::net::IpAddr;
+use std::{collections::BTreeMap, net::IpAddr};
 
 /// The addresses of hosts that tasks name.
 pub(super) type Hosts = OrdMap<String, IpAddr>;
 
 /// The name of an app below that of its framework: groups come reversed, as in `web.shop`.
-pub(super) fn stem(app: &App) -> String {
+fn stem(app: &App) -> String {
     app.id.segments().rev().collect::<Vec<_>>().join(".")
 }
 
 /// The same in one label, as in `web-shop`, for an app in a group.
-pub(super) fn plain_stem(app: &App) -> Option<String> {
+fn plain_stem(app: &App) -> Option<String> {
     let stem = stem(app);
     stem.contains('.').then(|| stem.replace('.', "-"))
 }
 
-/// The records of an app. Only names that are too long are left out.
+/// The names that the tasks of an app share. They follow from its id and ports, and exist even without tasks. Only names
+/// that are too long are left out.
 #[derive(Debug, Default)]
-pub(super) struct Named {
-    /// By names that say all of what they are made of.
-    pub(super) whole: Records,
-    /// By names of which a label was shortened. Other apps may have the same.
-    pub(super) shortened: Records,
+pub(super) struct Layout {
+    /// The shared names, each with a number.
+    pub(super) shared: BTreeMap<(Owner, Name), usize>,
+    /// Why the app has no name, if it has none.
+    pub(super) unnamed: Option<Unnamed>,
+    branches: Vec<Branch>,
 }
 
-impl Named {
-    /// The records of an app below this stem. Its names are there even while no task has records.
-    ///
-    /// # Errors
-    /// If the app itself has no name.
-    pub(super) fn of(app: &App, stem: &str, hosts: &Hosts, options: &DnsOptions) -> Result<Self, Unnamed> {
-        let own = options.task(&fit(stem).0);
-        own.map_err(|why| Unnamed { app: Some(app.id.clone()), why })?;
-        let mut named = Self::default();
-        named.add(options, Side::Task, stem, []);
-        named.add(options, Side::Agent, stem, []);
-        for side in [Side::Task, Side::Agent] {
-            services(app, stem, side).for_each(|(_, name)| named.add(options, side, &name, []));
+/// The shared names of one stem and side.
+#[derive(Debug)]
+struct Branch {
+    stem: String,
+    side: Side,
+    owner: Owner,
+    /// The number of the name with all addresses.
+    addresses: Option<usize>,
+    /// The index of a port with the number of one of its names.
+    services: Vec<(usize, usize)>,
+}
+
+/// The records of one task.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct TaskRecords {
+    /// The task's own names.
+    pub(super) own: Vec<((Owner, Name), Vec<Record>)>,
+    /// Its part of the shared names, sorted by their numbers.
+    shared: Vec<(usize, Record)>,
+}
+
+impl TaskRecords {
+    /// The task's records of the shared name with this number.
+    pub(super) fn of_shared(&self, number: usize) -> impl Iterator<Item = &Record> {
+        let first = self.shared.partition_point(|(other, _)| *other < number);
+        self.shared[first..].iter().take_while(move |(other, _)| *other == number).map(|(_, record)| record)
+    }
+}
+
+impl Layout {
+    pub(super) fn of(app: &App, options: &DnsOptions) -> Self {
+        let mut layout = Self::default();
+        let named = layout.add_stem(app, &stem(app), &Owner::App(app.id.clone()), options);
+        layout.unnamed = named.err().map(|why| Unnamed { app: Some(app.id.clone()), why });
+        if let Some(stem) = plain_stem(app) {
+            // Without this name, the app is still found by the other one.
+            let _ = layout.add_stem(app, &stem, &Owner::Plain(app.id.clone()), options);
         }
-        for task in app.tasks.values() {
-            named.add_task(app, task, stem, hosts, options);
-        }
-        Ok(named)
+        layout
     }
 
-    /// Adds the records of one task, if it is to be found now.
-    pub(super) fn add_task(&mut self, app: &App, task: &Task, stem: &str, hosts: &Hosts, options: &DnsOptions) {
+    fn add_stem(&mut self, app: &App, stem: &str, owner: &Owner, options: &DnsOptions) -> Result<(), String> {
+        options.task(&fit(stem).0)?;
+        for side in [Side::Task, Side::Agent] {
+            let mut number = |text: &str| {
+                let next = self.shared.len();
+                Some(*self.shared.entry(side.name(app, owner, text, options)?).or_insert(next))
+            };
+            let addresses = number(stem);
+            let services =
+                services(app, stem, side).filter_map(|(index, text)| Some((index, number(&text)?))).collect();
+            self.branches.push(Branch { stem: stem.to_owned(), side, owner: owner.clone(), addresses, services });
+        }
+        Ok(())
+    }
+
+    /// The records of one task, or none if it is not to be found now.
+    pub(super) fn records(&self, app: &App, task: &Task, hosts: &Hosts, options: &DnsOptions) -> Option<TaskRecords> {
         let healthy = !options.healthy_only || app.checks.is_empty() || task.verdict == Verdict::Alive;
         // Names are kept for a while by those who asked: a task that is about to end must not be given out any more.
         if !healthy || task.state != TaskState::Running {
-            return;
+            return None;
         }
         let agent: Option<IpAddr> = task.host.parse().ok().or_else(|| hosts.get(&task.host).copied());
-        let own = if app.network == Network::Container { task.addresses.as_slice() } else { &[] };
-        let addresses = if own.is_empty() { agent.as_slice() } else { own };
-        let instance = instance(stem, &format!("-{}{}", short(&task.id.0), agent_part(task)));
-        for (side, addresses) in [(Side::Task, addresses), (Side::Agent, agent.as_slice())] {
-            self.add(options, side, stem, addresses.iter().copied().map(Record::address));
-            self.add(options, side, &instance, addresses.iter().copied().map(Record::address));
-            let Ok(target) = side.name(options, &fit(&instance).0) else { continue };
-            for (index, name) in services(app, stem, side).filter(|_| !addresses.is_empty()) {
-                let given = task.ports.get(index).copied().filter(|port| *port != 0);
-                let inside = app.ports[index].container.filter(|_| side == Side::Task && !own.is_empty());
-                let service = |port| Record::Srv { port, target: target.clone() };
-                self.add(options, side, &name, inside.or(given).map(service));
+        let end = format!("-{}{}", short(&task.id.0), agent_part(task));
+        let mut records = TaskRecords::default();
+        for branch in &self.branches {
+            let is_inside =
+                branch.side == Side::Task && app.network == Network::Container && !task.addresses.is_empty();
+            let addresses = if is_inside { task.addresses.as_slice() } else { agent.as_slice() };
+            let addresses: Vec<Record> = addresses.iter().copied().map(Record::address).collect();
+            if let Some(number) = branch.addresses {
+                records.shared.extend(addresses.iter().map(|record| (number, record.clone())));
             }
+            let Some((owner, name)) = branch.side.name(app, &branch.owner, &instance(&branch.stem, &end), options)
+            else {
+                continue;
+            };
+            for &(index, number) in branch.services.iter().filter(|_| !addresses.is_empty()) {
+                let given = task.ports.get(index).copied().filter(|port| *port != 0);
+                let port = app.ports[index].container.filter(|_| is_inside).or(given);
+                records.shared.extend(port.map(|port| (number, Record::Srv { port, target: name.clone() })));
+            }
+            records.own.push(((owner, name), addresses));
         }
-    }
-
-    fn add(&mut self, options: &DnsOptions, side: Side, text: &str, new: impl IntoIterator<Item = Record>) {
-        let (fitting, is_whole) = fit(text);
-        // Even with short labels it may be too long as a whole.
-        if let Ok(name) = side.name(options, &fitting) {
-            let records = if is_whole { &mut self.whole } else { &mut self.shortened };
-            records.entry(name).or_default().extend(new);
-        }
+        records.shared.sort_by_key(|(number, _)| *number);
+        Some(records)
     }
 }
 
@@ -97,11 +135,15 @@ enum Side {
 }
 
 impl Side {
-    fn name(self, options: &DnsOptions, text: &str) -> Result<Name, String> {
-        match self {
-            Self::Task => options.task(text),
-            Self::Agent => options.task_agent(text),
-        }
+    /// The full name for a text with its owner, which differs from `owner` if a label had to be shortened. None if the name
+    /// is too long as a whole.
+    fn name(self, app: &App, owner: &Owner, text: &str, options: &DnsOptions) -> Option<(Owner, Name)> {
+        let (fitting, is_whole) = fit(text);
+        let name = match self {
+            Self::Task => options.task(&fitting),
+            Self::Agent => options.task_agent(&fitting),
+        };
+        Some((if is_whole { owner.clone() } else { Owner::Shortened(app.id.clone()) }, name.ok()?))
     }
 }
 

@@ -281,6 +281,28 @@ fn ports_of_names_are_those_of_their_services() {
     assert!(ports("nobody.proffer").is_empty());
 }
 
+#[test]
+fn tasks_follow_their_hosts_and_apps_their_ports() {
+    let mut changed = zone();
+    update(&mut changed, web(&[task("web.1", "agent1.lan", 1), task("web.2", "agent2.lan", 1)]));
+    assert!(!changed.take_has_new_hosts());
+    let mut app = web(&[task("web.1", "new.lan", 1), task("web.2", "agent2.lan", 1)]);
+    update(&mut changed, app.clone());
+    assert!(changed.take_has_new_hosts());
+    assert_eq!(changed.hosts_named().collect::<Vec<_>>(), ["agent2.lan", "new.lan"]);
+    let hosts = [("new.lan".to_owned(), [10, 0, 0, 9].into())];
+    changed.set_hosts(hosts.clone());
+    assert_eq!(ask(&changed, "web.shop.marathon.proffer", Kind::A), ["10.0.0.9"]);
+    app["portDefinitions"][0]["name"] = json!("other");
+    update(&mut changed, app.clone());
+    let mut fresh = zone();
+    fresh.set_hosts(hosts);
+    update(&mut fresh, app);
+    assert_eq!(changed.iter().collect::<Vec<_>>(), fresh.iter().collect::<Vec<_>>());
+    changed.remove_app(&AppId::new("/shop/web").expect("an id"));
+    assert_eq!((changed.iter().count(), changed.hosts_named().count()), (zone().iter().count(), 0));
+}
+
 proptest! {
     #[test]
     fn changes_one_by_one_lead_where_all_at_once_do(

@@ -2,17 +2,14 @@
 
 use super::{
     Agent, DnsOptions, Kind, Master, Name, Record, Scheduler, Unnamed,
+    apps::NamedApp,
     machines::{self, Records},
-    tasks::{self, Hosts, Named},
+    table::{self, Entry, Owner, Owners, Table},
+    tasks::{Hosts, Layout},
 };
-use crate::source::{App, AppId, Task};
-use imbl::OrdMap;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    mem::discriminant,
-    net::IpAddr,
-    sync::Arc,
-};
+use crate::source::{App, AppId, Task, TaskId};
+use imbl::{OrdMap, OrdSet};
+use std::{collections::BTreeSet, iter::repeat, net::IpAddr, sync::Arc};
 
 /// The answer to a question.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,31 +24,18 @@ pub enum Answer {
     NotOurs,
 }
 
-/// Whose records they are. If several kinds have records of one name, those of the first kind count.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Owner {
-    Server,
-    Masters,
-    Agents,
-    App(AppId),
-    Schedulers,
-    /// An app in a group, by its name in one label.
-    Plain(AppId),
-    /// An app by names that were shortened.
-    Shortened(AppId),
-}
-
-/// The records of one name.
-type Owners = BTreeMap<Owner, Vec<Record>>;
+type TaskSet = OrdSet<Arc<(AppId, TaskId)>>;
 
 /// All records. A change costs what changed, a question the depth of a tree, and a copy nothing.
 #[derive(Debug, Clone)]
 pub struct Zone {
     options: Arc<DnsOptions>,
-    hosts: Hosts,
-    records: OrdMap<Name, Arc<Owners>>,
-    /// The names that each has records of.
-    names: OrdMap<Owner, Arc<BTreeSet<Name>>>,
+    pub(super) hosts: Hosts,
+    pub(super) table: Table,
+    pub(super) apps: OrdMap<AppId, NamedApp>,
+    /// The tasks on each host that is known by a name.
+    pub(super) tasks_by_host: OrdMap<Arc<str>, TaskSet>,
+    pub(super) has_new_hosts: bool,
     serial: u32,
 }
 
@@ -60,7 +44,15 @@ impl Zone {
     #[must_use]
     pub fn new(options: DnsOptions) -> Self {
         let options = Arc::new(options);
-        Self { options, hosts: Hosts::new(), records: OrdMap::new(), names: OrdMap::new(), serial: 1 }
+        Self {
+            options,
+            hosts: Hosts::new(),
+            table: Table::default(),
+            apps: OrdMap::new(),
+            tasks_by_host: OrdMap::new(),
+            has_new_hosts: false,
+            serial: 1,
+        }
     }
 
     /// The zone's serial number: another one whenever something is different.
@@ -73,37 +65,6 @@ impl Zone {
     #[must_use]
     pub fn options(&self) -> &DnsOptions {
         &self.options
-    }
-
-    /// Takes an app as it is now, and says what of it has no name.
-    pub fn update_app(&mut self, app: &App) -> Option<Unnamed> {
-        let mut unnamed = None;
-        let named = Named::of(app, &tasks::stem(app), &self.hosts, &self.options);
-        let Named { whole, mut shortened } = named.unwrap_or_else(|why| {
-            unnamed = Some(why);
-            Named::default()
-        });
-        self.replace(Owner::App(app.id.clone()), whole);
-        if let Some(stem) = tasks::plain_stem(app) {
-            // If it has no such name it is found by the other one alone.
-            let plain = Named::of(app, &stem, &self.hosts, &self.options).unwrap_or_default();
-            self.replace(Owner::Plain(app.id.clone()), plain.whole);
-            shortened.extend(plain.shortened);
-        }
-        self.replace(Owner::Shortened(app.id.clone()), shortened);
-        unnamed
-    }
-
-    /// Forgets an app.
-    pub fn remove_app(&mut self, id: &AppId) {
-        self.replace(Owner::App(id.clone()), Records::new());
-        self.replace(Owner::Plain(id.clone()), Records::new());
-        self.replace(Owner::Shortened(id.clone()), Records::new());
-    }
-
-    /// Takes the addresses of the hosts that tasks name, as they are now. Apps with tasks there are to be updated after that.
-    pub fn set_hosts(&mut self, hosts: impl IntoIterator<Item = (String, IpAddr)>) {
-        self.hosts = hosts.into_iter().collect();
     }
 
     /// Takes the agents as they are now, and says which have no name.
@@ -139,13 +100,13 @@ impl Zone {
         if !name.is_within(domain) {
             return Answer::NotOurs;
         }
-        let Some(owners) = self.records.get(name) else {
+        let Some(owners) = self.table.entries.get(name) else {
             let below = name.below();
-            let first = self.records.range::<_, Name>(&below..).next();
+            let first = self.table.entries.range::<_, Name>(&below..).next();
             let is_between = name == domain || first.is_some_and(|(other, _)| below.begins(other));
             return if is_between { Answer::NoData } else { Answer::NoSuchName };
         };
-        let found: BTreeSet<&Record> = counting(owners).filter(|record| record.is(kind)).collect();
+        let found: BTreeSet<&Record> = self.records(owners).filter(|record| record.is(kind)).collect();
         if found.is_empty() {
             return Answer::NoData;
         }
@@ -171,21 +132,19 @@ impl Zone {
 
     /// All names with their records, in order.
     pub fn iter(&self) -> impl Iterator<Item = (&Name, BTreeSet<&Record>)> {
-        self.records.iter().map(|(name, owners)| (name, counting(owners).collect()))
+        self.table.entries.iter().map(|(name, owners)| (name, self.records(owners).collect()))
     }
 
     /// The records that are there because of one task.
     #[must_use]
     pub fn of_task(&self, app: &App, task: &Task) -> Vec<(Name, Record)> {
-        let mut named = Named::default();
-        for stem in [Some(tasks::stem(app)), tasks::plain_stem(app)].into_iter().flatten() {
-            named.add_task(app, task, &stem, &self.hosts, &self.options);
-        }
-        let records = named.whole.into_iter().chain(named.shortened);
-        let with_name = |(name, records): (Name, Vec<Record>)| {
-            records.into_iter().map(move |record| (name.clone(), record)).collect::<Vec<_>>()
-        };
-        records.flat_map(with_name).collect()
+        let layout = Layout::of(app, &self.options);
+        let records = layout.records(app, task, &self.hosts, &self.options).unwrap_or_default();
+        let shared = layout.shared.iter().flat_map(|((_, name), number)| repeat(name).zip(records.of_shared(*number)));
+        let own = records.own.iter().flat_map(|((_, name), records)| repeat(name).zip(records));
+        let mut all: Vec<_> = shared.chain(own).map(|(name, record)| (name.clone(), record.clone())).collect();
+        all.sort();
+        all
     }
 
     /// The ports at which a name is reached: those of records that name it, or else of its owner's records that name the same
@@ -197,10 +156,10 @@ impl Zone {
             _ => BTreeSet::new(),
         };
         let own = addresses(name);
-        let owners = self.records.get(name).into_iter().flat_map(|owners| owners.keys());
-        let names = owners.filter_map(|owner| self.names.get(owner)).flat_map(|names| names.iter());
+        let owners = self.table.entries.get(name).into_iter().flat_map(|owners| owners.iter().map(|(owner, _)| owner));
+        let names = owners.filter_map(|owner| self.table.names.get(owner)).flat_map(|names| names.iter());
         let services: BTreeSet<(Name, u16)> = names
-            .flat_map(|name| self.records.get(name).into_iter().flat_map(|owners| counting(owners)))
+            .flat_map(|name| self.table.entries.get(name).into_iter().flat_map(|owners| self.records(owners)))
             .filter_map(|record| match record {
                 Record::Srv { port, target } => Some((target.clone(), *port)),
                 Record::A(_) | Record::Aaaa(_) => None,
@@ -213,40 +172,28 @@ impl Zone {
     }
 
     fn replace(&mut self, owner: Owner, records: Records) {
-        let before = self.names.remove(&owner).unwrap_or_default();
-        let mut changed = false;
-        for name in before.iter().filter(|name| !records.contains_key(*name)) {
-            changed = true;
-            if let Some(owners) = self.records.get_mut(name) {
-                let owners = Arc::make_mut(owners);
-                owners.remove(&owner);
-                if owners.is_empty() {
-                    self.records.remove(name);
+        let entries = records.into_iter().map(|(name, records)| (name, Entry::Records(records))).collect();
+        if self.table.replace(owner, entries) {
+            self.count_change();
+        }
+    }
+
+    pub(super) const fn count_change(&mut self) {
+        self.serial = self.serial.wrapping_add(1);
+    }
+
+    /// The records of a name that count.
+    fn records<'a>(&'a self, owners: &'a Owners) -> impl Iterator<Item = &'a Record> {
+        let mut found = Vec::new();
+        for entry in table::counting(owners) {
+            match entry {
+                Entry::Records(records) => found.extend(records),
+                Entry::Shared(app, number) => {
+                    let tasks = self.apps.get(app).into_iter().flat_map(|app| app.records.values());
+                    found.extend(tasks.flat_map(|task| task.of_shared(*number)));
                 }
             }
         }
-        let names: BTreeSet<Name> = records.keys().cloned().collect();
-        for (name, records) in records {
-            let owners = self.records.entry(name).or_default();
-            if owners.get(&owner) != Some(&records) {
-                Arc::make_mut(owners).insert(owner.clone(), records);
-                changed = true;
-            }
-        }
-        if !names.is_empty() {
-            self.names.insert(owner, Arc::new(names));
-        }
-        if changed {
-            self.serial = self.serial.wrapping_add(1);
-        }
+        found.into_iter()
     }
-}
-
-/// The records of a name that count.
-fn counting(owners: &Owners) -> impl Iterator<Item = &Record> {
-    let first = owners.keys().next();
-    // A shortened name that several apps would share leads to none of them.
-    let is_ambiguous = matches!(first, Some(Owner::Shortened(_))) && owners.len() > 1;
-    let kind = first.map(discriminant).filter(|_| !is_ambiguous);
-    owners.iter().take_while(move |(owner, _)| Some(discriminant(*owner)) == kind).flat_map(|(_, records)| records)
 }

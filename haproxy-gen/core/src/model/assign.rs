@@ -15,19 +15,20 @@ pub(super) fn assign(wanting: &[PortKey], taken: &BTreeSet<u16>, options: &Optio
             assigned.insert(key.clone(), Some(*port));
         }
     }
+    if assigned.len() == wanting.len() {
+        return assigned;
+    }
+    let mut free: BTreeSet<u16> = options.service_ports.clone().filter(|port| !taken.contains(port)).collect();
     for key in wanting {
-        if !assigned.contains_key(key) {
-            let port = candidates(key, options).find(|port| !taken.contains(port));
-            taken.extend(port);
-            assigned.insert(key.clone(), port);
-        }
+        assigned.entry(key.clone()).or_insert_with(|| take_next(&mut free, key, options));
     }
     assigned
 }
 
-fn candidates(key: &PortKey, options: &Options) -> impl Iterator<Item = u16> {
-    let (first, last) = (u64::from(*options.service_ports.start()), u64::from(*options.service_ports.end()));
-    let number = (last + 1).saturating_sub(first);
-    let start = if number == 0 { 0 } else { Digest::of(key).number() % number };
-    (0..number).filter_map(move |step| u16::try_from(first + (start + step) % number).ok())
+/// Takes the first free port from the one that follows from the key, wrapping around at the end of the range.
+fn take_next(free: &mut BTreeSet<u16>, key: &PortKey, options: &Options) -> Option<u16> {
+    let offset = Digest::of(key).number().checked_rem(options.service_ports.len() as u64)?;
+    let start = options.service_ports.start() + u16::try_from(offset).ok()?;
+    let port = *free.range(start..).next().or(free.first())?;
+    free.take(&port)
 }

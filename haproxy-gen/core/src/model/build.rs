@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     labels::{Balance, Effect, Mode, PortLabels, parse, shown},
-    source::{App, AppId},
+    source::{App, Apps},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -40,7 +40,7 @@ pub struct Built {
 
 /// Builds the model of these apps. Same apps and options, same model: two load balancers agree.
 #[must_use]
-pub fn build(apps: &BTreeMap<AppId, Arc<App>>, options: &Options) -> Built {
+pub fn build(apps: &Apps, options: &Options) -> Built {
     let mut built = Built::default();
     let labelled = apps.values().filter_map(|app| read_labels(app, options, &mut built.reports)).collect();
     let candidates = join(labelled, &mut built.reports);
@@ -48,6 +48,7 @@ pub fn build(apps: &BTreeMap<AppId, Arc<App>>, options: &Options) -> Built {
     let named: BTreeSet<u16> = chosen.iter().filter_map(|choice| choice.port).collect();
     let wanting: Vec<PortKey> = chosen.iter().filter(|choice| choice.port.is_none()).map(Choice::key).collect();
     let assigned = assign(&wanting, &named, options);
+    let mut by_port: BTreeMap<u16, Vec<String>> = BTreeMap::new();
     for choice in chosen {
         let port = choice.port.or_else(|| assigned.get(&choice.key()).copied().flatten());
         let Some(port) = port else {
@@ -61,7 +62,9 @@ pub fn build(apps: &BTreeMap<AppId, Arc<App>>, options: &Options) -> Built {
         if choice.port.is_none() {
             built.model.assigned.insert(choice.key(), port);
         }
-        if let Some((label, why, remedy)) = refusal(&choice, port, options, &built.model.services) {
+        let on_port = by_port.entry(port).or_default();
+        let rivals = on_port.iter().filter_map(|name| built.model.services.get(name));
+        if let Some((label, why, remedy)) = refusal(&choice, port, options, rivals) {
             built.reports.push(choice.report(&label, why, remedy));
             continue;
         }
@@ -72,6 +75,7 @@ pub fn build(apps: &BTreeMap<AppId, Arc<App>>, options: &Options) -> Built {
             report.effect = Effect::ListenerLeftOut;
             built.reports.push(report);
         }
+        on_port.push(service.name.clone());
         built.model.services.insert(service.name.clone(), service);
     }
     built.model.routes = route(&built.model.services, &mut built.reports);
@@ -174,12 +178,12 @@ fn somebody_listens(port: u16) -> String {
     format!("another process of the load balancer's machine listens at port {port}")
 }
 
-/// Why a port cannot be served as it is asked for: label, reason and remedy.
-fn refusal(
+/// Why a port cannot be served as it is asked for: label, reason and remedy. `rivals` have the same port number.
+fn refusal<'a>(
     choice: &Choice<'_>,
     port: u16,
     options: &Options,
-    services: &BTreeMap<String, Service>,
+    rivals: impl Iterator<Item = &'a Service>,
 ) -> Option<(String, String, &'static str)> {
     let label = |name: &str| format!("HAPROXY_{}_{name}", choice.index);
     let port_label = choice.port_label();
@@ -198,7 +202,7 @@ fn refusal(
     }
     let name = choice.name(port);
     let holder =
-        services.values().find(|other| other.port == port && (other.address.meets(address) || other.name == name));
+        rivals.filter(|other| other.address.meets(address) || other.name == name).min_by_key(|other| &other.name);
     if let Some(holder) = holder {
         let why = format!("port {port} already belongs to {}", holder.app);
         return Some((port_label, why, "choose another service port; the app whose id comes first has this one"));

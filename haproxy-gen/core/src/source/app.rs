@@ -1,11 +1,15 @@
 //! An app as far as traffic goes.
 
 use super::task::{Task, TaskId};
-use std::{collections::BTreeMap, fmt};
+use imbl::OrdMap;
+use std::{collections::BTreeMap, fmt, sync::Arc};
+
+/// Apps by id. Copies share their unchanged parts, so copying and comparing cost only what changed.
+pub type Apps = OrdMap<AppId, Arc<App>>;
 
 /// The absolute id of an app, as in `/shop/web`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct AppId(String);
+pub struct AppId(Arc<str>);
 
 impl AppId {
     /// The longest id that is taken. Marathon has no limit, but names made of it appear in every line about the app.
@@ -24,7 +28,7 @@ impl AppId {
         if path.is_empty() || !path.split('/').all(|segment| !segment.is_empty() && segment.bytes().all(allowed)) {
             return Err("is not an app id: segments of a-z, 0-9, \"-\" and \".\", divided by \"/\"".to_owned());
         }
-        Ok(Self(format!("/{path}")))
+        Ok(Self(format!("/{path}").into()))
     }
 
     /// The id with its leading slash.
@@ -67,7 +71,7 @@ pub struct App {
     /// Its health checks, in order.
     pub checks: Vec<HealthCheck>,
     /// Its tasks that may get traffic.
-    pub tasks: BTreeMap<TaskId, Task>,
+    pub tasks: OrdMap<TaskId, Arc<Task>>,
 }
 
 /// How the tasks of an app are reached.

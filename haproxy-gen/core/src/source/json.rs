@@ -4,7 +4,7 @@ use serde_json::Value;
 use std::fmt;
 
 /// Something in a JSON text that is not what it must be.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[error("{path}: {why}")]
 pub struct Malformed {
     /// Where, as in `apps[3].tasks[0].ports[1]`.

@@ -1,6 +1,6 @@
 //! What is believed to run: the last good word of the source, app by app and task by task.
 
-use super::{App, AppId, Digest, Event, Reading, Refused, Task, TaskId, Verdict, read::AppReading};
+use super::{App, AppId, Apps, Digest, Event, Reading, Refused, Task, TaskId, Verdict, read::AppReading};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -9,7 +9,7 @@ use std::{
 /// Everything that is believed to run. It never shrinks because a source is away, answers garbage or does not say.
 #[derive(Debug, Clone, Default)]
 pub struct Known {
-    apps: BTreeMap<AppId, Arc<App>>,
+    apps: Apps,
     /// Verdicts of an earlier run, until the source gives its own.
     restored: BTreeMap<TaskId, bool>,
     /// Whether there was ever a full answer that was believed.
@@ -52,7 +52,7 @@ impl Known {
 
     /// The apps, by id.
     #[must_use]
-    pub fn apps(&self) -> &BTreeMap<AppId, Arc<App>> {
+    pub fn apps(&self) -> &Apps {
         &self.apps
     }
 
@@ -105,9 +105,7 @@ impl Known {
                 merge.changed.insert(id);
             }
         }
-        for (id, app) in reading.apps {
-            self.take(id, app, &mut merge);
-        }
+        self.take_all(reading.apps, &mut merge);
         self.restored.clear();
         merge
     }
@@ -117,9 +115,7 @@ impl Known {
         self.away = None;
         let mut merge = Merge { refused: reading.refused, ..Merge::default() };
         merge.kept = merge.refused.iter().filter_map(|refused| refused.app.clone()).collect();
-        for (id, app) in reading.apps {
-            self.take(id, app, &mut merge);
-        }
+        self.take_all(reading.apps, &mut merge);
         merge
     }
 
@@ -142,31 +138,26 @@ impl Known {
         }
     }
 
-    fn apply_task(&mut self, id: &AppId, task: &TaskId, new: Option<Task>) -> (Merge, Next) {
+    fn apply_task(&mut self, id: &AppId, task: &TaskId, mut new: Option<Task>) -> (Merge, Next) {
         let Some(app) = self.apps.get(id) else {
             return (Merge::default(), Next::Apps([id.clone()].into()));
         };
-        let mut changed = App::clone(app);
-        match new {
-            None => {
-                changed.tasks.remove(task);
+        let old = app.tasks.get(task).map(Arc::as_ref);
+        if let (Some(old), Some(new)) = (old, &mut new) {
+            new.verdict = old.verdict;
+            new.started.clone_from(&old.started);
+            // Updates about a task that is being killed may come without what it was given.
+            if new.ports.is_empty() {
+                new.ports.clone_from(&old.ports);
             }
-            Some(mut new) => {
-                if let Some(old) = changed.tasks.get(task) {
-                    new.verdict = old.verdict;
-                    new.started = old.started.clone();
-                    // Updates about a task that is being killed may come without what it was given.
-                    if new.ports.is_empty() {
-                        new.ports.clone_from(&old.ports);
-                    }
-                    if new.addresses.is_empty() {
-                        new.addresses.clone_from(&old.addresses);
-                    }
-                }
-                changed.tasks.insert(task.clone(), new);
+            if new.addresses.is_empty() {
+                new.addresses.clone_from(&old.addresses);
             }
         }
-        self.replace(changed)
+        if old == new.as_ref() {
+            return (Merge::default(), Next::Nothing);
+        }
+        self.put_task(id, task.clone(), new)
     }
 
     /// Such an event tells of one check alone: of a task with several, only an answer says whether any is passed.
@@ -174,25 +165,41 @@ impl Known {
         let Some(app) = self.apps.get(id).filter(|app| app.checks.len() <= 1) else {
             return (Merge::default(), Next::Apps([id.clone()].into()));
         };
-        let mut changed = App::clone(app);
         let verdict = if alive { Verdict::Alive } else { Verdict::Dead };
-        match changed.tasks.values_mut().find(|task| is_of_instance(&task.id.0, instance)) {
+        match task_of_instance(app, instance) {
+            Some(task) if task.verdict == verdict => (Merge::default(), Next::Nothing),
             Some(task) => {
-                task.verdict = verdict;
-                self.replace(changed)
+                let task = Task { verdict, ..Task::clone(task) };
+                self.put_task(id, task.id.clone(), Some(task))
             }
             None => (Merge::default(), Next::Apps([id.clone()].into())),
         }
     }
 
-    fn replace(&mut self, app: App) -> (Merge, Next) {
-        let id = app.id.clone();
-        let mut merge = Merge::default();
-        if self.apps.get(&id).is_none_or(|old| **old != app) {
-            self.apps.insert(id.clone(), Arc::new(app));
-            merge.changed.insert(id);
+    /// Replaces or removes one task.
+    fn put_task(&mut self, app: &AppId, id: TaskId, task: Option<Task>) -> (Merge, Next) {
+        if let Some(app) = self.apps.get_mut(app).map(Arc::make_mut) {
+            match task {
+                Some(task) => app.tasks.insert(id, Arc::new(task)),
+                None => app.tasks.remove(&id),
+            };
         }
-        (merge, Next::Nothing)
+        (Merge { changed: [app.clone()].into(), ..Merge::default() }, Next::Nothing)
+    }
+
+    /// Takes the apps of an answer over. Tasks that could not be read stay as they were.
+    fn take_all(&mut self, mut apps: BTreeMap<AppId, AppReading>, merge: &mut Merge) {
+        for refused in &merge.refused {
+            if let (Some(id), Some(task)) = (&refused.app, &refused.task)
+                && let (Some(old), Some(new)) = (self.apps.get(id), apps.get_mut(id))
+                && let Some(task) = old.tasks.get(&TaskId(task.clone()))
+            {
+                Arc::make_mut(&mut new.app).tasks.insert(task.id.clone(), Arc::clone(task));
+            }
+        }
+        for (id, app) in apps {
+            self.take(id, app, merge);
+        }
     }
 
     /// Takes one app over, and keeps of the old one what the answer does not say.
@@ -205,24 +212,15 @@ impl Known {
             Arc::make_mut(&mut app).tasks = old.tasks.clone();
             merge.kept.insert(id.clone());
         }
-        if let Some(old) = old {
-            let mine = |refused: &&Refused| refused.app.as_ref() == Some(&id) && refused.task.is_some();
-            for task in merge.refused.iter().filter(mine).filter_map(|refused| refused.task.as_deref()) {
-                if let Some(task) = old.tasks.get(&TaskId(task.to_owned())) {
-                    Arc::make_mut(&mut app).tasks.insert(task.id.clone(), task.clone());
-                }
-            }
-        }
-        let silent = app.tasks.values().any(|task| task.verdict == Verdict::Unknown);
-        if silent && (old.is_some() || !self.restored.is_empty()) {
-            for task in Arc::make_mut(&mut app).tasks.values_mut().filter(|task| task.verdict == Verdict::Unknown) {
-                let before = old.and_then(|old| old.tasks.get(&task.id)).map(|task| task.verdict);
-                task.verdict = match (before, self.restored.get(&task.id)) {
-                    (Some(Verdict::Alive), _) | (None, Some(true)) => Verdict::Alive,
-                    (Some(Verdict::Dead), _) | (None, Some(false)) => Verdict::Dead,
-                    _ => Verdict::Unknown,
-                };
-            }
+        let tasks = app.tasks.clone();
+        for task in tasks.values().filter(|task| task.verdict == Verdict::Unknown) {
+            let before = old.and_then(|old| old.tasks.get(&task.id)).map(|task| task.verdict);
+            let verdict = match (before, self.restored.get(&task.id)) {
+                (Some(Verdict::Alive), _) | (None, Some(true)) => Verdict::Alive,
+                (Some(Verdict::Dead), _) | (None, Some(false)) => Verdict::Dead,
+                _ => continue,
+            };
+            Arc::make_mut(&mut app).tasks.insert(task.id.clone(), Arc::new(Task { verdict, ..Task::clone(task) }));
         }
         if old.is_none_or(|old| **old != *app) {
             merge.changed.insert(id.clone());
@@ -233,18 +231,23 @@ impl Known {
 
 /// What is known of the tasks' health, to be kept for the next run.
 #[must_use]
-pub fn verdicts(apps: &BTreeMap<AppId, Arc<App>>) -> BTreeMap<TaskId, bool> {
+pub fn verdicts(apps: &Apps) -> BTreeMap<TaskId, bool> {
     let tasks = apps.values().flat_map(|app| app.tasks.values()).filter(|task| task.verdict != Verdict::Unknown);
     tasks.map(|task| (task.id.clone(), task.verdict == Verdict::Alive)).collect()
 }
 
-/// Whether a task is (a part of) an instance: `a_b.<uuid>` is its own, `a_b.instance-<uuid>._app.1` belongs to
+/// The task of an instance: `a_b.<uuid>` is its own, `a_b.instance-<uuid>._app.1` belongs to
 /// `a_b.instance-<uuid>` and, as Marathon 1.4 and later write it, to `a_b.marathon-<uuid>`.
-fn is_of_instance(task: &str, instance: &str) -> bool {
-    if task == instance || task.strip_prefix(instance).is_some_and(|rest| rest.starts_with('.')) {
-        return true;
-    }
-    let of_marathon = |(stem, uuid): (&str, &str)| task == format!("{stem}.{uuid}");
-    instance.split_once(".marathon-").is_some_and(of_marathon)
-        || instance.split_once(".instance-").is_some_and(of_marathon)
+fn task_of_instance<'a>(app: &'a App, instance: &str) -> Option<&'a Arc<Task>> {
+    let part = || {
+        let prefix = TaskId(format!("{instance}."));
+        let (id, task) = app.tasks.range::<_, TaskId>(&prefix..).next()?;
+        id.0.starts_with(&prefix.0).then_some(task)
+    };
+    let without = |marker| {
+        let (stem, uuid) = instance.rsplit_once(marker)?;
+        app.tasks.get(&TaskId(format!("{stem}.{uuid}")))
+    };
+    let own = app.tasks.get(&TaskId(instance.to_owned()));
+    own.or_else(part).or_else(|| without(".marathon-")).or_else(|| without(".instance-"))
 }

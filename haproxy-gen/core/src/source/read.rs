@@ -16,7 +16,7 @@ pub enum Garbage {
 }
 
 /// A part of an answer that could not be read.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Refused {
     /// The app it belongs to, if that much could be read.
     pub app: Option<AppId>,

@@ -7,6 +7,7 @@ use super::{
     read_ports::{network_at, ports_at},
     read_task::task_at,
 };
+use imbl::OrdMap;
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Ports, health checks or labels beyond this are a mistake or an attack.
@@ -23,7 +24,7 @@ pub(super) fn app_at(place: &At<'_>, id: AppId, refused: &mut Vec<Refused>) -> R
         network,
         ports: ports_at(place, network)?,
         checks: checks_at(place)?,
-        tasks: BTreeMap::new(),
+        tasks: OrdMap::new(),
         id,
     };
     for (what, number) in [("labels", app.labels.len()), ("ports", app.ports.len()), ("checks", app.checks.len())] {
@@ -37,7 +38,7 @@ pub(super) fn app_at(place: &At<'_>, id: AppId, refused: &mut Vec<Refused>) -> R
             let place = tasks.element(index, value);
             match task_at(&place) {
                 Ok(Some(task)) => {
-                    app.tasks.insert(task.id.clone(), task);
+                    app.tasks.insert(task.id.clone(), Arc::new(task));
                 }
                 Ok(None) => {}
                 Err(malformed) => {

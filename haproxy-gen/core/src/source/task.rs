@@ -64,3 +64,11 @@ pub struct Task {
     /// What its health checks say.
     pub verdict: Verdict,
 }
+
+impl Task {
+    /// Its host, if that is a name whose address has to be looked up.
+    #[must_use]
+    pub fn host_name(&self) -> Option<&str> {
+        Some(self.host.as_str()).filter(|host| !host.is_empty() && host.parse::<IpAddr>().is_err())
+    }
+}

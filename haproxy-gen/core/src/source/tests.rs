@@ -212,7 +212,7 @@ fn events_are_taken_over_or_say_what_to_ask() {
     };
     let (merge, next) = known.apply(status("TASK_KILLING", json!([])));
     assert_eq!((merge.changed, next), ([id("/a")].into(), Next::Nothing));
-    let killing = known.apps()[&id("/a")].tasks.values().next().expect("a task").clone();
+    let killing = known.apps()[&id("/a")].tasks.values().next().expect("a task").as_ref().clone();
     assert_eq!((killing.state, killing.ports, killing.verdict), (TaskState::Killing, vec![31000], Verdict::Alive));
     let (merge, _) = known.apply(status("TASK_KILLING", json!([31000])));
     assert!(merge.changed.is_empty(), "nothing is different");
