@@ -12,7 +12,8 @@ pub(crate) type Read<T> = Result<T, Wrong>;
 
 /// JSON as it is stored.
 pub(crate) fn bytes(value: &Value) -> Vec<u8> {
-    value.to_string().into_bytes()
+    // Faster than `Display`. Writing a `Value` to memory cannot fail.
+    serde_json::to_vec(value).unwrap_or_default()
 }
 
 /// The JSON of a stored object.

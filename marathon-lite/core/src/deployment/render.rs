@@ -38,13 +38,10 @@ impl Deployment {
 
     /// The plan with only these of its steps.
     pub(crate) fn render_plan_with(&self, steps: &[Step]) -> Value {
-        json!({
-            "id": self.id.0,
-            "version": self.version.to_string(),
-            "original": {},
-            "target": {},
-            "steps": render_steps(steps),
-        })
+        let mut plan = json!({"id": self.id.0, "version": self.version.to_string(), "original": {}, "target": {}});
+        // `json!` would copy the steps.
+        plan["steps"] = render_steps(steps);
+        plan
     }
 }
 
@@ -62,7 +59,7 @@ impl Step {
     /// The step: `{"actions": [{"action": "ScaleApplication", "app": "/web"}]}`.
     #[must_use]
     pub fn render(&self) -> Value {
-        json!({"actions": self.actions.iter().map(Action::render).collect::<Vec<_>>()})
+        Value::from_iter([("actions", self.actions.iter().map(Action::render).collect::<Value>())])
     }
 }
 

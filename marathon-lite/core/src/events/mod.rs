@@ -37,7 +37,8 @@ pub use system::{
 };
 
 use crate::app::Timestamp;
-use serde_json::{Map, Value};
+use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// An event, as it is told.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,9 +53,9 @@ impl Event {
     /// One with these fields besides its type and time.
     fn new<'a>(kind: &'static str, now: Timestamp, fields: impl IntoIterator<Item = (&'a str, Value)>) -> Self {
         let own = [("eventType", kind.into()), ("timestamp", text(&now))];
-        let all: Map<String, Value> =
-            fields.into_iter().chain(own).map(|(key, value)| (key.to_owned(), value)).collect();
-        Self { kind, json: Value::Object(all).to_string() }
+        let all: BTreeMap<&str, Value> = fields.into_iter().chain(own).collect();
+        // Writing values with text keys to memory cannot fail.
+        Self { kind, json: serde_json::to_string(&all).unwrap_or_default() }
     }
 }
 

@@ -99,16 +99,18 @@ impl<T> Kind<T> {
             drop_all(all, id, before, outbox, self.key_of_version);
             return;
         };
-        outbox.put(&key, (self.bytes)(after));
+        let bytes = (self.bytes)(after);
         let versions = all.entry(id.clone()).or_default();
         let mut needed = Vec::new();
         for one in change.before.iter().chain([after]) {
             let version = (self.version)(one);
             needed.push(version);
             if versions.insert(version, Arc::clone(one)).is_none() {
-                outbox.put(&(self.key_of_version)(id.clone(), version), (self.bytes)(one));
+                let bytes = if Arc::ptr_eq(one, after) { bytes.clone() } else { (self.bytes)(one) };
+                outbox.put(&(self.key_of_version)(id.clone(), version), bytes);
             }
         }
+        outbox.put(&key, bytes);
         let only_scaled = |one: &Arc<T>| (self.info)(one).last_config_change_at != (self.version)(one);
         for gone in surplus(versions, kept, &needed, only_scaled) {
             outbox.remove(&(self.key_of_version)(id.clone(), gone));

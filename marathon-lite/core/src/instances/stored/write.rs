@@ -5,6 +5,7 @@ use crate::{
     app::Timestamp,
     app::render::{put_list, put_some},
     instances::{CheckHealth, ContainerTask, Instance},
+    stored::bytes,
 };
 use proto_types::{Attribute, attributes::AttributeValue};
 use serde_json::{Map, Value, json};
@@ -34,7 +35,7 @@ pub(crate) fn write_instance(instance: &Instance) -> Vec<u8> {
     put_some(&mut out, "home", instance.home.as_ref().map(ToString::to_string));
     put_list(&mut out, "volumes", instance.volumes.iter().map(|path| path.clone().into()));
     put_list(&mut out, "containers", instance.containers.iter().map(container));
-    Value::Object(out).to_string().into_bytes()
+    bytes(&Value::Object(out))
 }
 
 /// A list of name, kind and value: an attribute of text may look like a number.
