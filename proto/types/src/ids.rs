@@ -1,5 +1,6 @@
 //! Names of things. Each kind is a type of its own, so that one cannot be passed for another.
 
+use crate::short_text::ShortText;
 use std::{borrow::Borrow, fmt, sync::Arc};
 
 /// Longest id accepted, in bytes. Ids become file names, and most file systems end at 255.
@@ -44,9 +45,12 @@ pub fn validate_id(text: &str) -> Result<(), InvalidId> {
 
 macro_rules! text_id {
     ($(#[$doc:meta])* $name:ident) => {
+        text_id! { $(#[$doc])* $name(Arc<str>) }
+    };
+    ($(#[$doc:meta])* $name:ident($text:ty)) => {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub struct $name(Arc<str>);
+        pub struct $name($text);
 
         impl $name {
             /// The id that `text` spells.
@@ -55,7 +59,7 @@ macro_rules! text_id {
             /// The rule of [`validate_id`] that it breaks.
             pub fn new(text: impl AsRef<str>) -> Result<Self, InvalidId> {
                 validate_id(text.as_ref())?;
-                Ok(Self(Arc::from(text.as_ref())))
+                Ok(Self(text.as_ref().into()))
             }
 
             /// The id as text.
@@ -99,11 +103,11 @@ text_id! {
 }
 text_id! {
     /// An agent, named by the master that admitted it; it lives in the agent's work directory and survives restarts.
-    AgentId
+    AgentId(ShortText)
 }
 text_id! {
     /// A framework, named by the master at its first subscription.
-    FrameworkId
+    FrameworkId(ShortText)
 }
 text_id! {
     /// One run of a scheduler, named by itself at its start.
@@ -131,11 +135,11 @@ text_id! {
 }
 text_id! {
     /// An offer of one epoch.
-    OfferId
+    OfferId(ShortText)
 }
 text_id! {
     /// One subscription of a scheduler to one master; every call of it carries this.
-    SessionId
+    SessionId(ShortText)
 }
 text_id! {
     /// Chosen by a client to make a retried call answer what the first one did.
@@ -180,7 +184,7 @@ impl fmt::Display for Epoch {
 
 /// A role: a path such as `research/physics` in the tree by which resources are shared.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Role(Arc<str>);
+pub struct Role(ShortText);
 
 /// The longest role, in bytes. Everything that names a role is stored and sent whole.
 pub const ROLE_BYTES_MAX: usize = 1024;
@@ -208,7 +212,7 @@ impl Role {
     /// The role `*`, of whoever names none.
     #[must_use]
     pub fn any() -> Self {
-        Self(Arc::from("*"))
+        Self("*".into())
     }
 
     /// The role that `text` spells (the rules of Mesos: `src/common/roles.cpp`).
@@ -239,7 +243,7 @@ impl Role {
                 return Err(InvalidRole::Part { role: text.to_owned(), part: part.to_owned() });
             }
         }
-        Ok(Self(Arc::from(text)))
+        Ok(Self(text.into()))
     }
 
     /// The role as text.
@@ -257,7 +261,7 @@ impl Role {
     /// The role one level up; none for a top-level role.
     #[must_use]
     pub fn parent(&self) -> Option<Self> {
-        self.0.rsplit_once('/').map(|(parent, _)| Self(Arc::from(parent)))
+        self.0.rsplit_once('/').map(|(parent, _)| Self(parent.into()))
     }
 
     /// Whether this role is `other` or stands below it.

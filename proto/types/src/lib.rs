@@ -22,6 +22,7 @@ pub mod registry;
 mod reservation;
 pub mod resources;
 pub mod scheduling;
+mod short_text;
 pub mod status;
 pub mod task;
 mod task_format;

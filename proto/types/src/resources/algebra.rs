@@ -58,6 +58,9 @@ impl Resources {
     /// The part that a framework of this role may use.
     #[must_use]
     pub fn usable_by(&self, role: &Role) -> Self {
+        if self.iter().all(|resource| resource.kind.usable_by(role)) {
+            return self.clone();
+        }
         Self(self.0.iter().filter(|resource| resource.kind.usable_by(role)).cloned().collect())
     }
 
@@ -94,17 +97,20 @@ impl Resources {
             return;
         }
         match self.position(&resource) {
-            Ok(index) => add_owned_value(&mut self.0[index].value, resource.value),
-            Err(index) => self.0.insert(index, resource),
+            Ok(index) => add_owned_value(&mut self.0.edit()[index].value, resource.value),
+            Err(index) => self.0.edit().insert(index, resource),
         }
     }
 
     /// Adds all of `other`.
     pub fn add(&mut self, other: &Self) {
-        for resource in &other.0 {
+        if self.is_empty() {
+            return self.clone_from(other);
+        }
+        for resource in other.iter() {
             match self.position(resource) {
-                Ok(index) => add_value(&mut self.0[index].value, &resource.value),
-                Err(index) => self.0.insert(index, resource.clone()),
+                Ok(index) => add_value(&mut self.0.edit()[index].value, &resource.value),
+                Err(index) => self.0.edit().insert(index, resource.clone()),
             }
         }
     }
@@ -112,7 +118,7 @@ impl Resources {
     /// Whether all of `other` is here.
     #[must_use]
     pub fn contains(&self, other: &Self) -> bool {
-        other.0.iter().all(|resource| self.contains_resource(resource))
+        self.0.is_copy_of(&other.0) || other.0.iter().all(|resource| self.contains_resource(resource))
     }
 
     fn contains_resource(&self, resource: &Resource) -> bool {
@@ -127,24 +133,18 @@ impl Resources {
         if let Some(missing) = other.0.iter().find(|resource| !self.contains_resource(resource)) {
             return Err(self.insufficient(missing));
         }
-        for resource in &other.0 {
-            let Ok(index) = self.position(resource) else { continue };
-            subtract_value(&mut self.0[index].value, &resource.value);
-            if self.0[index].value.is_empty() {
-                self.0.remove(index);
-            }
-        }
+        self.remove(other);
         Ok(())
     }
 
     /// Takes out what there is of one resource, up to `wanted`.
     pub fn take(&mut self, wanted: &Resource) -> Option<Resource> {
         let index = self.position(wanted).ok()?;
-        let mine = &mut self.0[index].value;
+        let mine = &mut self.0.edit()[index].value;
         let value = common_value(mine, &wanted.value);
         subtract_value(mine, &value);
         if mine.is_empty() {
-            self.0.remove(index);
+            self.0.edit().remove(index);
         }
         Some(Resource { kind: wanted.kind.clone(), value }).filter(|taken| !taken.value.is_empty())
     }
@@ -152,23 +152,35 @@ impl Resources {
     /// The part of this that is not in `other`, where `other` may hold more.
     #[must_use]
     pub fn minus(&self, other: &Self) -> Self {
+        if self.0.is_copy_of(&other.0) {
+            return Self::default();
+        }
         let mut left = self.clone();
-        for resource in &other.0 {
-            let Ok(index) = left.position(resource) else { continue };
-            subtract_value(&mut left.0[index].value, &resource.value);
-            if left.0[index].value.is_empty() {
-                left.0.remove(index);
+        left.remove(other);
+        left
+    }
+
+    /// Takes away as much of `other` as there is.
+    fn remove(&mut self, other: &Self) {
+        for resource in other.iter() {
+            let Ok(index) = self.position(resource) else { continue };
+            let list = self.0.edit();
+            subtract_value(&mut list[index].value, &resource.value);
+            if list[index].value.is_empty() {
+                list.remove(index);
             }
         }
-        left
     }
 
     /// The same resources with every scalar of an unreserved kind cut to what `limits` leave of its name.
     #[must_use]
     pub fn shrunk_to(&self, limits: &Limits) -> Self {
+        if limits.iter().all(|(name, bound)| self.scalar(name) <= *bound) {
+            return self.clone();
+        }
         let mut left = limits.clone();
         let mut shrunk = Vec::new();
-        for resource in &self.0 {
+        for resource in self.iter() {
             let limit = match resource.kind.reservation {
                 None => left.get_mut(&resource.kind.name),
                 Some(_) => None,
@@ -183,7 +195,7 @@ impl Resources {
                 shrunk.push(Resource { kind: resource.kind.clone(), value: Value::Scalar(granted) });
             }
         }
-        Self(shrunk)
+        Self(shrunk.into_iter().collect())
     }
 
     fn insufficient(&self, missing: &Resource) -> Insufficient {
@@ -191,7 +203,7 @@ impl Resources {
             Ok(index) => self.0[index].to_string(),
             Err(_) => format!("no {}", missing.kind.name),
         };
-        Insufficient { needed: Self(vec![missing.clone()]), available }
+        Insufficient { needed: Self::from_iter([missing.clone()]), available }
     }
 
     fn position(&self, resource: &Resource) -> Result<usize, usize> {
@@ -258,7 +270,11 @@ fn subtract_value(mine: &mut Value, other: &Value) {
     match (mine, other) {
         (Value::Scalar(mine), Value::Scalar(other)) => *mine = mine.saturating_sub(*other),
         (Value::Ranges(mine), Value::Ranges(other)) => *mine = mine.difference(other),
-        (Value::Set(mine), Value::Set(other)) => mine.retain(|item| !other.contains(item)),
+        (Value::Set(mine), Value::Set(other)) => {
+            for item in other {
+                mine.remove(item);
+            }
+        }
         _ => {}
     }
 }

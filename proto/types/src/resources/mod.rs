@@ -8,6 +8,7 @@ mod quantities;
 mod ranges;
 mod rules;
 mod scalar;
+mod shared;
 mod text;
 
 pub use algebra::Insufficient;
@@ -82,7 +83,7 @@ pub struct Resource {
 
 /// A bag of resources in canonical form: sorted by kind, each kind once, nothing empty. Equal bags compare equal.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub struct Resources(Vec<Resource>);
+pub struct Resources(shared::Shared);
 
 impl ResourceName {
     /// The resource of this name.

@@ -22,13 +22,20 @@ impl Quantities {
 
     /// How much there is of this.
     #[must_use]
+    #[inline]
     pub fn get(&self, name: &ResourceName) -> Scalar {
         self.position(name).map_or(Scalar::ZERO, |index| self.0[index].1)
     }
 
     /// Sets how much there is of this.
     pub fn set(&mut self, name: &ResourceName, amount: Scalar) {
-        match (self.position(name), amount) {
+        self.change(name, |_| amount);
+    }
+
+    fn change(&mut self, name: &ResourceName, change: impl FnOnce(Scalar) -> Scalar) {
+        let position = self.position(name);
+        let amount = change(position.map_or(Scalar::ZERO, |index| self.0[index].1));
+        match (position, amount) {
             (Ok(index), Scalar::ZERO) => drop(self.0.remove(index)),
             (Ok(index), _) => self.0[index].1 = amount,
             (Err(_), Scalar::ZERO) => {}
@@ -39,35 +46,35 @@ impl Quantities {
     /// Adds the scalars of `resources`.
     pub fn add(&mut self, resources: &Resources) {
         for (name, amount) in scalars(resources) {
-            self.set(name, self.get(name) + amount);
+            self.change(name, |mine| mine + amount);
         }
     }
 
     /// Takes the scalars of `resources` away, down to zero.
     pub fn subtract(&mut self, resources: &Resources) {
         for (name, amount) in scalars(resources) {
-            self.set(name, self.get(name).saturating_sub(amount));
+            self.change(name, |mine| mine.saturating_sub(amount));
         }
     }
 
     /// Adds the scalars of `resources` that are for everybody.
     pub fn add_unreserved(&mut self, resources: &Resources) {
         for (name, amount) in unreserved(resources) {
-            self.set(name, self.get(name) + amount);
+            self.change(name, |mine| mine + amount);
         }
     }
 
     /// Takes the scalars of `resources` that are for everybody away, down to zero.
     pub fn subtract_unreserved(&mut self, resources: &Resources) {
         for (name, amount) in unreserved(resources) {
-            self.set(name, self.get(name).saturating_sub(amount));
+            self.change(name, |mine| mine.saturating_sub(amount));
         }
     }
 
     /// Adds all of `other`.
     pub fn join(&mut self, other: &Self) {
         for (name, amount) in &other.0 {
-            self.set(name, self.get(name) + *amount);
+            self.change(name, |mine| mine + *amount);
         }
     }
 
@@ -89,8 +96,14 @@ impl Quantities {
         self.0.iter().all(|(name, amount)| *amount <= other.get(name))
     }
 
+    #[inline]
     fn position(&self, name: &ResourceName) -> Result<usize, usize> {
-        self.0.binary_search_by(|(mine, _)| mine.cmp(name))
+        if let ResourceName::Custom(_) = name {
+            return self.0.binary_search_by(|(mine, _)| mine.cmp(name));
+        }
+        // The few usual names sort first.
+        let index = self.0.iter().take_while(|(mine, _)| mine < name).count();
+        if self.0.get(index).is_some_and(|(mine, _)| mine == name) { Ok(index) } else { Err(index) }
     }
 }
 

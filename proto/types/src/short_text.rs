@@ -1,0 +1,111 @@
+//! Text for ids that are usually short and are looked up all the time.
+
+use std::{
+    cmp::Ordering,
+    hash::{Hash, Hasher},
+    ops::Deref,
+    sync::Arc,
+};
+
+/// The longest text that is stored inline, in bytes.
+const INLINE_MAX: usize = 15;
+
+/// A text that orders and hashes like `str`. Short texts are compared as two numbers, unlike in the usual small-string
+/// libraries, which call `memcmp`. Comparing ids is most of the cost of a lookup in a table.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum ShortText {
+    /// Padded with zeroes. The text itself has none.
+    Inline([u8; INLINE_MAX]),
+    /// A thin pointer, so that the whole value takes 16 bytes.
+    Long(Arc<String>),
+}
+
+/// Two numbers that order like the bytes. They overlap by one byte.
+#[inline]
+fn numbers(bytes: &[u8; INLINE_MAX]) -> (u64, u64) {
+    let number = |chunk: Option<&[u8; 8]>| chunk.map_or(0, |chunk| u64::from_be_bytes(*chunk));
+    (number(bytes.first_chunk()), number(bytes.last_chunk()))
+}
+
+impl ShortText {
+    #[inline]
+    fn bytes(&self) -> &[u8] {
+        match self {
+            Self::Inline(bytes) => {
+                let (first, last) = numbers(bytes);
+                let padding = if last == 0 { 7 + first.trailing_zeros() / 8 } else { last.trailing_zeros() / 8 };
+                &bytes[..INLINE_MAX - padding as usize]
+            }
+            Self::Long(text) => text.as_bytes(),
+        }
+    }
+}
+
+impl From<&str> for ShortText {
+    fn from(text: &str) -> Self {
+        if text.len() > INLINE_MAX || text.as_bytes().contains(&0) {
+            return Self::Long(Arc::new(text.to_owned()));
+        }
+        let mut bytes = [0; INLINE_MAX];
+        bytes[..text.len()].copy_from_slice(text.as_bytes());
+        Self::Inline(bytes)
+    }
+}
+
+impl Deref for ShortText {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        match self {
+            Self::Inline(_) => str::from_utf8(self.bytes()).unwrap_or_else(|_| unreachable!("copied from a whole str")),
+            Self::Long(text) => text,
+        }
+    }
+}
+
+impl Ord for ShortText {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        match (self, other) {
+            (Self::Inline(mine), Self::Inline(theirs)) => numbers(mine).cmp(&numbers(theirs)),
+            _ => self.bytes().cmp(other.bytes()),
+        }
+    }
+}
+
+impl PartialOrd for ShortText {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Hash for ShortText {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        // The same as `str` does, without checking the encoding first.
+        state.write(self.bytes());
+        state.write_u8(0xff);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
+    #[test]
+    fn texts_of_every_length_read_hash_and_order_like_str() {
+        let ends = ["", "a", "b", "é", "\0", "-z"];
+        let texts: Vec<String> = (0..18).flat_map(|length| ends.map(|end| "a".repeat(length) + end)).collect();
+        for one in &texts {
+            let short = ShortText::from(one.as_str());
+            assert_eq!(&*short, one);
+            let hasher = BuildHasherDefault::<DefaultHasher>::default();
+            assert_eq!(hasher.hash_one(&short), hasher.hash_one(one));
+            for other in &texts {
+                let theirs = ShortText::from(other.as_str());
+                assert_eq!((short.cmp(&theirs), short == theirs), (one.cmp(other), one == other));
+            }
+        }
+    }
+}
