@@ -2,12 +2,19 @@
 //! carried out. Nothing is changed by what is refused.
 
 use crate::{
-    CallId, Master, accounts::Charges, agents::is_plain_disk, description::validate_task, minted::epoch_of,
-    roles::lineage, tasks::Task, volumes::check_mounts,
+    CallId, Master,
+    accounts::Charges,
+    agents::is_plain_disk,
+    description::validate_task,
+    minted::epoch_of,
+    plan::{Plan, Savepoint, Step},
+    roles::lineage,
+    tasks::Task,
+    volumes::check_mounts,
 };
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkId, OfferId, Principal, Rejection, RejectionKind, Resource, Resources, Role,
-    Scalar, TaskId, TaskInfo, TaskKey, TaskState, TaskStatus,
+    Scalar, TaskInfo, TaskKey, TaskState, TaskStatus,
     link::{AgentLaunch, HeldExecutor, ToAgent},
     offer::REFUSE_DEFAULT,
     resources::Quantities,
@@ -17,56 +24,18 @@ use proto_types::{
     verdict::TaskVerdict,
     weight::{BATCH_MAX, Weigh},
 };
-use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::Arc,
-};
+use std::{collections::VecDeque, sync::Arc};
 
 /// How many acceptances in a row may be refused before what they named is kept away as usual. A scheduler that repeats a
 /// mistake would be offered the same agent again without end.
 const REJECTIONS_MAX: u32 = 16;
-
-/// What an accept would do.
-#[derive(Debug, Default)]
-struct Plan {
-    steps: Vec<Step>,
-    /// Tasks that were left out as malformed: they count as refused.
-    malformed: BTreeSet<TaskPlace>,
-    verdicts: Vec<TaskVerdict>,
-    task_ids: BTreeSet<TaskId>,
-    offers: BTreeSet<OfferId>,
-    /// What is left on each agent.
-    pools: BTreeMap<AgentId, Resources>,
-    /// What each role, with those below it, gets beyond what was offered.
-    beyond: BTreeMap<Role, Quantities>,
-    /// What is taken beyond what was offered, by all of them.
-    taken: Quantities,
-    executors: BTreeMap<(AgentId, ExecutorId), ExecutorInfo>,
-}
-
-/// What is done with the offers of one acceptance.
-#[derive(Debug)]
-struct Step {
-    agent: AgentId,
-    role: Role,
-    offers: Vec<OfferId>,
-    launches: Vec<Launch>,
-    new_executors: Vec<ExecutorInfo>,
-    /// What of the offers no task took.
-    left: Resources,
-    /// What of them no task may take, because the role is over its limit by so much.
-    barred: Quantities,
-    /// Whether a task was refused: then what is left is offered again at once.
-    rejected: bool,
-    filters: Filters,
-}
 
 impl Master {
     pub(crate) fn on_accept(&mut self, call: CallId, principal: &Principal, id: &FrameworkId, accept: Accept) {
         let Some(framework) = self.frameworks.get(id) else { return };
         let written = framework.written;
         if let Some(answer) = framework.answers.get(&accept.request) {
-            let verdicts = Vec::clone(answer);
+            let verdicts = answer.to_vec();
             self.out.reply(written, call, Ok(Reply::Verdicts(verdicts)));
             return;
         }
@@ -84,7 +53,7 @@ impl Master {
         let mut verdicts = plan.verdicts;
         shorten(&mut verdicts);
         if let Some(framework) = self.frameworks.change(id) {
-            framework.answers.keep(accept.request, Arc::new(verdicts.clone()));
+            framework.answers.keep(accept.request, verdicts.clone());
         }
         self.out.reply(written, call, Ok(Reply::Verdicts(verdicts)));
     }
@@ -176,8 +145,7 @@ impl Master {
         let first = plan.verdicts.len();
         let numbers: Vec<usize> = plan.numbers(place).take(launch.tasks.len()).collect();
         let malformed = plan.malformed.range(place..).next().is_some_and(|other| other.launches_with(place));
-        let undo =
-            launch.group.then(|| (plan.pools.clone(), plan.beyond.clone(), plan.taken.clone(), step.left.clone()));
+        let undo = launch.group.then(|| Savepoint::of(plan, step));
         let executor = launch.executor.as_ref();
         let planned = executor.and_then(|executor| plan.executors.get(&(step.agent.clone(), executor.id.clone())));
         let mut needs_executor = match self.needs_executor(&step.agent, id, at, executor, planned) {
@@ -207,8 +175,8 @@ impl Master {
             }
         }
         let refused = malformed || plan.verdicts.len() - first > accepted.len();
-        if refused && let Some((pools, beyond, taken, left)) = undo {
-            (plan.pools, plan.beyond, plan.taken, step.left) = (pools, beyond, taken, left);
+        if refused && let Some(savepoint) = undo {
+            savepoint.restore(plan, step);
             abort_from(plan, first, "another task of the group was refused");
             return;
         }
@@ -366,7 +334,7 @@ impl Master {
             self.insert_task(&key, task);
         }
         self.charge_tasks(agent_id, charges);
-        if let Some(framework) = self.frameworks.change(id) {
+        if let Some(framework) = self.frameworks.change_on(id, agent_id) {
             framework.agents.insert(agent_id.clone());
         }
         let Some(agent) = self.agents.get(agent_id) else { return };
@@ -377,13 +345,6 @@ impl Master {
         if let Some(link) = agent.link {
             self.out.send_agent(after, link, ToAgent::Launch(Box::new(message)));
         }
-    }
-}
-
-impl Plan {
-    /// The numbers that the tasks of a launch had before some were left out.
-    fn numbers(&self, launch: TaskPlace) -> impl Iterator<Item = usize> {
-        (0..).filter(move |task| !self.malformed.contains(&TaskPlace { task: *task, ..launch }))
     }
 }
 

@@ -90,25 +90,24 @@ impl Master {
 
     /// The offer holds its resources from now on.
     pub(crate) fn hold(&mut self, offer: &Arc<Offer>) {
-        if let Some(agent) = self.agents.change(&offer.agent) {
+        self.agents.account_after(&offer.agent, |agent| {
             agent.offered.add(&offer.resources);
             agent.offers.insert(offer.id.clone());
-        }
+        });
         if let Some(framework) = self.frameworks.change(&offer.framework) {
             framework.offered.add(&offer.resources);
             framework.offers.insert(offer.id.clone());
         }
         self.roles.allocate(&offer.role, &offer.framework, &offer.resources);
-        self.agents.account(&offer.agent);
     }
 
     /// The offer is no more, and what it held is free.
     pub(crate) fn let_go(&mut self, id: &OfferId) -> Option<Arc<Offer>> {
         let offer = self.offers.remove(id)?;
-        if let Some(agent) = self.agents.change(&offer.agent) {
+        self.agents.account_after(&offer.agent, |agent| {
             agent.offered = agent.offered.minus(&offer.resources);
             agent.offers.remove(id);
-        }
+        });
         if let Some(framework) = self.frameworks.change(&offer.framework) {
             let had_credit = framework.has_credit();
             framework.offered.subtract(&offer.resources);
@@ -118,7 +117,6 @@ impl Master {
             }
         }
         self.roles.release(&offer.role, &offer.framework, &offer.resources);
-        self.agents.account(&offer.agent);
         self.out.push(None, crate::Body::Changed(crate::Change::OfferRemoved(id.clone())));
         Some(offer)
     }

@@ -4,12 +4,13 @@ use crate::{
     effect::{AgentStanding, AgentView, LogIndex},
     input::LinkId,
     strays::Stray,
+    table::{Map, Table, Touched},
     timers::TimerKey,
     volumes::Borrowed,
 };
 use proto_types::{
     AgentId, AgentInfo, ExecutorId, FrameworkId, KillPolicy, OfferId, Principal, ReservationId, ReservationInfo,
-    Resource, ResourceName, Resources, Role, TaskKey, VolumeId,
+    Resource, ResourceName, Resources, Role, TaskId, TaskKey, VolumeId,
     agent::{Duty, Unavailability},
     link::HeldExecutor,
     resources::{Quantities, Value},
@@ -22,13 +23,15 @@ use std::{
 
 #[derive(Debug, Default)]
 pub(crate) struct Agents {
-    by_id: BTreeMap<AgentId, Agent>,
+    by_id: Table<AgentId, Agent>,
     links: BTreeMap<LinkId, AgentId>,
+    /// Those that have not registered in this term and are not gone.
+    unheard: BTreeSet<AgentId>,
     /// Those with something to offer.
     pub(crate) offerable: BTreeSet<AgentId>,
     /// Those of which a round of allocation must look at anew.
     pub(crate) dirty: BTreeSet<AgentId>,
-    pub(crate) touched: BTreeSet<AgentId>,
+    pub(crate) touched: Touched<AgentId>,
     /// Those whose tasks have to end.
     pub(crate) draining: BTreeSet<AgentId>,
     /// When maintenance begins or ends.
@@ -79,12 +82,16 @@ pub(crate) struct Agent {
     /// Tasks that it holds for nobody, and was told to end.
     pub(crate) strays: BTreeMap<TaskKey, Stray>,
     pub(crate) executors: BTreeMap<(FrameworkId, ExecutorId), HeldExecutor>,
+    /// Tasks of frameworks' own executors on which it has not reported yet.
+    pub(crate) under_way: BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>,
+    /// The result of [`Agent::unused`] at the last [`Agents::account`]. Offers come and go without changing it.
+    unused: Resources,
     pub(crate) used: Resources,
     pub(crate) borrowed: Borrowed,
     pub(crate) offered: Resources,
     pub(crate) free: Resources,
     pub(crate) offers: BTreeSet<OfferId>,
-    pub(crate) filters: BTreeMap<(FrameworkId, Role), Filter>,
+    pub(crate) filters: Map<(FrameworkId, Role), Filter>,
     /// Kills that it may not have got.
     pub(crate) kills: BTreeMap<TaskKey, KillPolicy>,
     pub(crate) liveness: Liveness,
@@ -140,12 +147,14 @@ impl Agent {
             lost_tasks: 0,
             strays: BTreeMap::new(),
             executors: BTreeMap::new(),
+            under_way: BTreeMap::new(),
+            unused: Resources::default(),
             used: Resources::default(),
             borrowed: Borrowed::default(),
             offered: Resources::default(),
             free: Resources::default(),
             offers: BTreeSet::new(),
-            filters: BTreeMap::new(),
+            filters: Map::default(),
             kills: BTreeMap::new(),
             liveness: Liveness::default(),
         }
@@ -188,16 +197,20 @@ impl Agent {
 
     /// Resources of the agent that may be offered now.
     pub(crate) fn offerable(&self) -> Resources {
+        self.offerable_of(&self.unused())
+    }
+
+    fn offerable_of(&self, unused: &Resources) -> Resources {
         if !self.may_be_offered() {
             return Resources::default();
         }
-        let free = self.unused().minus(&self.offered);
+        let free = unused.minus(&self.offered);
         if self.disk_full { free.iter().filter(|resource| !is_plain_disk(resource)).cloned().collect() } else { free }
     }
 
-    /// Whether tasks may run on it that this master does not know of.
-    pub(crate) fn may_hold_unknown_tasks(&self) -> bool {
-        !self.known && matches!(self.standing, AgentStanding::Recovered | AgentStanding::Unreachable)
+    /// Whether all its tasks have ended.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.active_tasks + self.lost_tasks == 0 && self.strays.is_empty()
     }
 
     /// Whether its resources may be offered and used: it is there, and no operator wants it otherwise.
@@ -243,8 +256,19 @@ impl Agents {
         Some(agent)
     }
 
+    /// The agent, for a change that its view doesn't show.
+    pub(crate) fn change_unseen(&mut self, id: &AgentId) -> Option<&mut Agent> {
+        self.by_id.get_mut(id)
+    }
+
+    /// Whether tasks may run on some agent that this master does not know of.
+    pub(crate) fn may_hold_unknown_tasks(&self) -> bool {
+        !self.unheard.is_empty()
+    }
+
     pub(crate) fn insert(&mut self, id: AgentId, agent: Agent) {
         self.touched.insert(id.clone());
+        self.unheard.insert(id.clone());
         self.by_id.insert(id, agent);
     }
 
@@ -253,7 +277,7 @@ impl Agents {
         let agent = self.by_id.remove(id)?;
         self.offerable.remove(id);
         self.dirty.remove(id);
-        self.touched.remove(id);
+        self.unheard.remove(id);
         self.draining.remove(id);
         self.gone.remove(&(agent.since, id.clone()));
         self.set_edges(id, agent.unavailability, None);
@@ -301,6 +325,7 @@ impl Agents {
         (agent.standing, agent.since, agent.marked_by) = (AgentStanding::Gone, since, by.clone());
         agent.reservations.clear();
         agent.discarded.clear();
+        self.unheard.remove(id);
         self.gone.insert((since, id.clone()));
         self.set_duty(id, Duty::Active, by);
         self.set_unavailability(id, None, by);
@@ -315,6 +340,7 @@ impl Agents {
     }
 
     pub(crate) fn bind(&mut self, link: LinkId, id: &AgentId) {
+        self.unheard.remove(id);
         self.links.insert(link, id.clone());
     }
 
@@ -324,9 +350,15 @@ impl Agents {
 
     /// Computes anew what is free on the agent, and marks it for allocation.
     pub(crate) fn account(&mut self, id: &AgentId) {
+        self.account_after(id, |agent| agent.unused = agent.unused());
+    }
+
+    /// The same after a change of the agent's offers.
+    pub(crate) fn account_after(&mut self, id: &AgentId, change: impl FnOnce(&mut Agent)) {
         let Some(agent) = self.by_id.get_mut(id) else { return };
+        change(agent);
         self.free.subtract_unreserved(&agent.free);
-        agent.free = agent.offerable();
+        agent.free = agent.offerable_of(&agent.unused);
         self.free.add_unreserved(&agent.free);
         self.touched.insert(id.clone());
         if agent.free.is_empty() {

@@ -131,7 +131,7 @@ impl Master {
             return;
         }
         let due = self.now.monotonic + filters.refuse.min(REFUSE_MAX);
-        let Some(agent) = self.agents.change(agent_id) else { return };
+        let Some(agent) = self.agents.change_unseen(agent_id) else { return };
         let present = agent.filters.get(&(framework.clone(), role.clone()));
         if present.is_some_and(|present| present.timer.due() >= due && present.refused.contains(refused)) {
             return;
@@ -140,34 +140,36 @@ impl Master {
         let filter = Filter { refused: refused.clone(), timer, ignored: false };
         if let Some(old) = agent.filters.insert((framework.clone(), role.clone()), filter) {
             self.timers.cancel(Some(old.timer));
+            self.allocator.forget_filter(&self.roles, agent_id, framework, role);
         }
-        if let Some(framework) = self.frameworks.change(framework) {
+        if let Some(framework) = self.frameworks.change_unseen(framework) {
             framework.filtered.insert((agent_id.clone(), role.clone()));
         }
     }
 
     pub(crate) fn on_filter_expired(&mut self, agent: &AgentId, framework: &FrameworkId, role: &Role) {
-        let Some(changed) = self.agents.change(agent) else { return };
-        changed.filters.remove(&(framework.clone(), role.clone()));
+        let Some(changed) = self.agents.change_unseen(agent) else { return };
+        changed.filters.swap_remove(&(framework.clone(), role.clone()));
+        self.allocator.forget_filter(&self.roles, agent, framework, role);
         if !changed.free.is_empty() {
             self.agents.dirty.insert(agent.clone());
         }
-        if let Some(framework) = self.frameworks.change(framework) {
-            framework.filtered.remove(&(agent.clone(), role.clone()));
+        if let Some(framework) = self.frameworks.change_unseen(framework) {
+            framework.filtered.swap_remove(&(agent.clone(), role.clone()));
         }
     }
 
-    /// Forgets what the framework refused, for one role or all.
-    pub(crate) fn clear_filters(&mut self, id: &FrameworkId, role: Option<&Role>) {
+    /// Forgets what the framework refused, for some roles or all. The allocator notices when the framework is activated.
+    pub(crate) fn clear_filters(&mut self, id: &FrameworkId, roles: Option<&BTreeSet<Role>>) {
         let Some(framework) = self.frameworks.change(id) else { return };
-        let (cleared, kept) =
-            std::mem::take(&mut framework.filtered).into_iter().partition(|(_, of)| role.is_none_or(|role| role == of));
+        let (cleared, kept) = std::mem::take(&mut framework.filtered)
+            .into_iter()
+            .partition(|(_, of)| roles.is_none_or(|roles| roles.contains(of)));
         framework.filtered = kept;
-        framework.neglect.forget_role(role);
-        let cleared: BTreeSet<(AgentId, Role)> = cleared;
+        framework.neglect.forget_roles(roles);
         for (agent_id, of) in cleared {
-            let Some(agent) = self.agents.change(&agent_id) else { continue };
-            if let Some(filter) = agent.filters.remove(&(id.clone(), of)) {
+            let Some(agent) = self.agents.change_unseen(&agent_id) else { continue };
+            if let Some(filter) = agent.filters.swap_remove(&(id.clone(), of)) {
                 self.timers.cancel(Some(filter.timer));
             }
         }
@@ -175,22 +177,24 @@ impl Master {
 
     /// Forgets what was refused of an agent: it may be another one now.
     pub(crate) fn clear_agent_filters(&mut self, id: &AgentId) {
+        self.allocator.forget_agent(id);
         let Some(agent) = self.agents.change(id) else { return };
         for ((framework, role), filter) in std::mem::take(&mut agent.filters) {
             self.timers.cancel(Some(filter.timer));
             if let Some(framework) = self.frameworks.change(&framework) {
-                framework.filtered.remove(&(id.clone(), role));
+                framework.filtered.swap_remove(&(id.clone(), role));
             }
         }
     }
 
     fn on_revive(&mut self, id: &FrameworkId, roles: Vec<Role>) -> Result<Reply, Refusal> {
-        for role in self.own_roles(id, roles)? {
-            if let Some(framework) = self.frameworks.change(id) {
-                framework.suppressed.remove(&role);
+        let roles = self.own_roles(id, roles)?;
+        if let Some(framework) = self.frameworks.change(id) {
+            for role in &roles {
+                framework.suppressed.remove(role);
             }
-            self.clear_filters(id, Some(&role));
         }
+        self.clear_filters(id, Some(&roles));
         self.activate(id);
         Ok(Reply::Done)
     }
@@ -206,17 +210,17 @@ impl Master {
     }
 
     /// The roles named, or all of the framework if none is.
-    fn own_roles(&self, id: &FrameworkId, roles: Vec<Role>) -> Result<Vec<Role>, Refusal> {
-        let own = self.frameworks.get(id).map(|framework| framework.info.roles.clone()).unwrap_or_default();
+    fn own_roles(&self, id: &FrameworkId, roles: Vec<Role>) -> Result<BTreeSet<Role>, Refusal> {
+        let own: BTreeSet<Role> = self.frameworks.get(id).iter().flat_map(|found| &found.info.roles).cloned().collect();
         if roles.is_empty() {
             return Ok(own);
         }
-        match roles.iter().find(|role| !own.contains(role)) {
+        match roles.iter().find(|role| !own.contains(*role)) {
             Some(role) => Err(Refusal::Invalid {
                 field: "roles".to_owned(),
                 message: format!("role {role} is not among the framework's roles"),
             }),
-            None => Ok(roles),
+            None => Ok(roles.into_iter().collect()),
         }
     }
 

@@ -8,7 +8,10 @@ use proto_types::{
     registry::Fact,
     status::Reason,
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 impl Master {
     /// Has no more offers made of the agent. One that drains or is drained has none made anyway; if that was for its
@@ -66,7 +69,7 @@ impl Master {
     pub(crate) fn drain_again(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         match agent.duty {
-            Duty::Drained(drain) if !self.tasks_of_agent(id).is_empty() || !agent.strays.is_empty() => {
+            Duty::Drained(drain) if !agent.is_idle() => {
                 let principal = agent.duty_by.clone();
                 self.begin_drain(id, &principal, drain);
             }
@@ -131,8 +134,8 @@ impl Master {
 
     /// Notes which draining agents have no task any more.
     pub(crate) fn conclude_drains(&mut self) {
-        let touched = self.agents.draining.intersection(&self.agents.touched);
-        let idle: Vec<AgentId> = touched.filter(|id| self.is_drained(id)).cloned().collect();
+        let touched = self.agents.touched.iter().filter(|id| self.agents.draining.contains(*id));
+        let idle: BTreeSet<AgentId> = touched.filter(|id| self.is_drained(id)).cloned().collect();
         for id in idle {
             let Some(agent) = self.agents.get(&id) else { continue };
             let Duty::Draining(drain) = agent.duty else { continue };
@@ -156,7 +159,7 @@ impl Master {
             return false;
         };
         let waits = |drain: Drain| drain.mark_gone && !is_overdue(agent, drain) && !agent.tasks.is_empty();
-        self.tasks_of_agent(id).is_empty() && agent.strays.is_empty() && !agent.duty.drain().is_some_and(waits)
+        agent.is_idle() && !agent.duty.drain().is_some_and(waits)
     }
 
     /// The update as frameworks are told it: a task that is killed on an agent that drains is killed because of that.

@@ -1,6 +1,7 @@
 //! Everything that a master does.
 
 use crate::input::{CallId, ConnectionId, LinkId, OperatorReply};
+use imbl::OrdSet;
 use proto_types::{
     AgentId, AgentInfo, Epoch, ExecutorId, FrameworkId, FrameworkInfo, Offer, OfferId, Principal, ReservationInfo,
     Resources, Role, TaskInfo, TaskKey, TaskStatus,
@@ -179,7 +180,7 @@ pub struct FrameworkView {
     /// When it is removed if its scheduler does not come back.
     pub deadline: Option<Wall>,
     /// Roles without offers.
-    pub suppressed: Vec<Role>,
+    pub suppressed: OrdSet<Role>,
     /// Used by its tasks and executors.
     pub used: Quantities,
     /// Offered to it.
@@ -231,5 +232,5 @@ pub struct RoleView {
     /// Its dominant share, in thousandths of the cluster.
     pub share_milli: u64,
     /// Frameworks subscribed for it.
-    pub frameworks: Vec<FrameworkId>,
+    pub frameworks: OrdSet<FrameworkId>,
 }

@@ -1,40 +1,41 @@
 //! The table of frameworks.
 
 use crate::{
+    answers::Answers,
     effect::{FrameworkView, LogIndex, TaskView},
     input::ConnectionId,
     neglect::Neglect,
     seat::Seat,
     session::Session,
+    table::{Map, Set, Table, Touched},
     tasks::Task,
     timers::TimerKey,
 };
+use imbl::OrdSet;
 use proto_types::{
-    AgentId, FrameworkId, FrameworkInfo, OfferId, Principal, RequestId, Role, SessionId, TaskId, TaskKey,
+    AgentId, FrameworkId, FrameworkInfo, OfferId, Principal, Role, SessionId, TaskId, TaskKey,
     resources::Quantities,
     scheduling::Wants,
     time::{Monotonic, Wall},
-    verdict::TaskVerdict,
 };
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
 };
 
-/// Answers of accepts kept for each framework. A retry comes within seconds; more would only cost memory.
-const ANSWERS_MAX: usize = 256;
-
 #[derive(Debug, Default)]
 pub(crate) struct Frameworks {
-    by_id: BTreeMap<FrameworkId, Framework>,
+    by_id: Table<FrameworkId, Framework>,
+    /// The frameworks that may remember something about an agent.
+    by_agent: BTreeMap<AgentId, BTreeSet<FrameworkId>>,
     pub(crate) connections: BTreeMap<ConnectionId, FrameworkId>,
-    sessions: BTreeMap<SessionId, FrameworkId>,
+    sessions: Map<SessionId, FrameworkId>,
     /// Sessions of schedulers that were replaced while they were connected: their calls are told so.
     superseded: Superseded,
     /// Those that want offers which they did not want at the last round.
     pub(crate) dirty: BTreeSet<FrameworkId>,
-    pub(crate) touched: BTreeSet<FrameworkId>,
-    pub(crate) touched_tasks: BTreeSet<TaskKey>,
+    pub(crate) touched: Touched<FrameworkId>,
+    pub(crate) touched_tasks: Touched<TaskKey>,
 }
 
 #[derive(Debug)]
@@ -53,7 +54,7 @@ pub(crate) struct Framework {
     /// Acceptances in a row of which every task was refused.
     pub(crate) rejections: u32,
     pub(crate) wants: Wants,
-    pub(crate) suppressed: BTreeSet<Role>,
+    pub(crate) suppressed: OrdSet<Role>,
     pub(crate) tasks: BTreeMap<TaskId, Task>,
     /// Tasks that are over and acknowledged, oldest first.
     pub(crate) completed: VecDeque<TaskId>,
@@ -61,9 +62,11 @@ pub(crate) struct Framework {
     pub(crate) completed_on: BTreeMap<TaskId, Arc<TaskView>>,
     /// Where it has or had tasks or executors since this master leads: these agents hear of its end.
     pub(crate) agents: BTreeSet<AgentId>,
+    /// The agents under which the table lists it.
+    listed_on: BTreeSet<AgentId>,
     pub(crate) offers: BTreeSet<OfferId>,
     /// Where it has filters, so that reviving costs what there is to revive.
-    pub(crate) filtered: BTreeSet<(AgentId, Role)>,
+    pub(crate) filtered: Set<(AgentId, Role)>,
     pub(crate) used: Quantities,
     pub(crate) offered: Quantities,
     pub(crate) answers: Answers,
@@ -113,29 +116,6 @@ impl Superseded {
     }
 }
 
-/// The verdicts of the last accepts, so that a retried one gets the answer of the first.
-#[derive(Debug, Default)]
-pub(crate) struct Answers {
-    by_request: BTreeMap<RequestId, Arc<Vec<TaskVerdict>>>,
-    order: VecDeque<RequestId>,
-}
-
-impl Answers {
-    pub(crate) fn get(&self, request: &RequestId) -> Option<&Arc<Vec<TaskVerdict>>> {
-        self.by_request.get(request)
-    }
-
-    pub(crate) fn keep(&mut self, request: RequestId, verdicts: Arc<Vec<TaskVerdict>>) {
-        if self.order.len() == ANSWERS_MAX
-            && let Some(oldest) = self.order.pop_front()
-        {
-            self.by_request.remove(&oldest);
-        }
-        self.order.push_back(request.clone());
-        self.by_request.insert(request, verdicts);
-    }
-}
-
 impl Framework {
     pub(crate) fn new(info: Arc<FrameworkInfo>, incarnation: u64, principal: Principal, registered: Wall) -> Self {
         Self {
@@ -149,13 +129,14 @@ impl Framework {
             neglect: Neglect::default(),
             rejections: 0,
             wants: Wants::default(),
-            suppressed: BTreeSet::new(),
+            suppressed: OrdSet::new(),
             tasks: BTreeMap::new(),
             completed: VecDeque::new(),
             completed_on: BTreeMap::new(),
             agents: BTreeSet::new(),
+            listed_on: BTreeSet::new(),
             offers: BTreeSet::new(),
-            filtered: BTreeSet::new(),
+            filtered: Set::default(),
             used: Quantities::default(),
             offered: Quantities::default(),
             answers: Answers::default(),
@@ -193,7 +174,7 @@ impl Framework {
             connected: self.is_connected(),
             incarnation: self.incarnation,
             deadline: self.away.as_ref().map(|away| away.deadline_wall),
-            suppressed: self.suppressed.iter().cloned().collect(),
+            suppressed: self.suppressed.clone(),
             used: self.used.clone(),
             offered: self.offered.clone(),
             tasks: self.active_tasks + self.lost_tasks,
@@ -214,6 +195,19 @@ impl Frameworks {
         let framework = self.by_id.get_mut(id)?;
         self.touched.insert(id.clone());
         Some(framework)
+    }
+
+    /// The framework, for a change that its view doesn't show.
+    pub(crate) fn change_unseen(&mut self, id: &FrameworkId) -> Option<&mut Framework> {
+        self.by_id.get_mut(id)
+    }
+
+    /// The framework, to note something about an agent until [`Frameworks::forget_agent`].
+    pub(crate) fn change_on(&mut self, id: &FrameworkId, agent: &AgentId) -> Option<&mut Framework> {
+        if self.by_id.get_mut(id)?.listed_on.insert(agent.clone()) {
+            self.by_agent.entry(agent.clone()).or_default().insert(id.clone());
+        }
+        self.change(id)
     }
 
     /// The framework's task, to be changed.
@@ -239,7 +233,7 @@ impl Frameworks {
             self.sessions.insert(new.id.clone(), id.clone());
         }
         if let Some(old) = std::mem::replace(&mut framework.session, session) {
-            self.sessions.remove(&old.id);
+            self.sessions.swap_remove(&old.id);
         }
         self.touched.insert(id.clone());
     }
@@ -265,14 +259,21 @@ impl Frameworks {
 
     pub(crate) fn remove(&mut self, id: &FrameworkId) -> Option<Framework> {
         self.set_session(id, None);
-        self.touched.remove(id);
         self.dirty.remove(id);
-        self.by_id.remove(id)
+        let framework = self.by_id.remove(id)?;
+        for agent in &framework.listed_on {
+            if let Some(listed) = self.by_agent.get_mut(agent) {
+                listed.remove(id);
+            }
+        }
+        Some(framework)
     }
 
     /// The agent is forgotten: nobody tells it anything any more.
     pub(crate) fn forget_agent(&mut self, agent: &AgentId) {
-        for framework in self.by_id.values_mut() {
+        for id in self.by_agent.remove(agent).unwrap_or_default() {
+            let Some(framework) = self.by_id.get_mut(&id) else { continue };
+            framework.listed_on.remove(agent);
             framework.agents.remove(agent);
             framework.neglect.forget_agent(agent);
         }

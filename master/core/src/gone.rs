@@ -102,6 +102,7 @@ impl Master {
             self.last_removal = Some(written);
             self.agents.remove(&id);
             self.frameworks.forget_agent(&id);
+            self.allocator.forget_agent(&id);
             self.remember_forgotten_agent(&id);
             self.out.push(Some(written), Body::Changed(Change::AgentRemoved(id)));
         }

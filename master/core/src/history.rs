@@ -1,6 +1,6 @@
 //! Tasks that are over, for people who still want to know how they ended, or to see their logs.
 
-use crate::{Body, Change, Master, effect::TaskView};
+use crate::{Body, Change, Master, abridge, effect::TaskView};
 use proto_types::{
     AgentId, FrameworkId, KillPolicy, Principal, TaskId, TaskInfo, TaskKey, link::PastTask, task::Command,
 };
@@ -110,7 +110,8 @@ impl Master {
     }
 }
 
-fn view(past: PastTask, agent: &AgentId, hostname: &str, principal: Principal) -> TaskView {
+fn view(mut past: PastTask, agent: &AgentId, hostname: &str, principal: Principal) -> TaskView {
+    abridge::status(&mut past.latest);
     let info = TaskInfo {
         id: past.key.task,
         name: past.name,

@@ -20,11 +20,13 @@
 //!
 //! **Architecture invariant:** handlers mark what changed; only [`Input::Allocate`] allocates.
 
+mod abridge;
 mod accept;
 mod accounts;
 mod adoption;
 mod agents;
 mod allocator;
+mod answers;
 mod calls;
 pub mod check;
 pub mod config;
@@ -45,6 +47,7 @@ mod operate;
 mod output;
 mod outranked;
 mod own_executors;
+mod plan;
 mod reconcile;
 mod recover;
 mod register;
@@ -55,6 +58,7 @@ mod seat;
 mod session;
 mod strays;
 mod subscribe;
+mod table;
 mod tasks;
 #[cfg(test)]
 mod tests;
@@ -71,14 +75,14 @@ pub use liveness::Absence;
 
 use adoption::Adoption;
 use agents::Agents;
+use allocator::Allocator;
 use frameworks::Frameworks;
 use history::History;
 use minted::Mint;
 use offers::Offers;
 use output::Output;
-use proto_types::{AgentId, ClusterId, Epoch, Now, link::FromAgent, resources::Limits, time::Monotonic};
+use proto_types::{ClusterId, Epoch, Now, link::FromAgent, time::Monotonic};
 use roles::Roles;
-use std::collections::BTreeSet;
 use timers::Timers;
 
 /// A master for one term.
@@ -97,9 +101,7 @@ pub struct Master {
     out: Output,
     last_tick: Option<Monotonic>,
     last_round: RoundReport,
-    /// Agents of which a round kept something free for guarantees, and what these left to others then.
-    withheld: BTreeSet<AgentId>,
-    spared: Limits,
+    allocator: Allocator,
     history: History,
     last_marked: Option<Monotonic>,
     absence: Option<Absence>,
@@ -137,7 +139,7 @@ impl Master {
         !self.agents.dirty.is_empty()
             || !self.frameworks.dirty.is_empty()
             || self.roles.is_loosened()
-            || self.has_more_to_spare()
+            || self.allocator.may_have_more_to_spare(self)
     }
 
     /// What the last round of allocation looked at and did.

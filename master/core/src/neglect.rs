@@ -3,7 +3,10 @@
 
 use crate::{Master, timers::Timer};
 use proto_types::{AgentId, Filters, FrameworkId, Offer, Role, offer::REFUSE_DEFAULT, time::Monotonic};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// Maximum pause between offers after one has expired, also for schedulers that work again.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
@@ -22,7 +25,7 @@ pub(crate) struct Neglect {
     /// Whose offer was the latest to expire without a word from it.
     last_agent: Option<AgentId>,
     /// How often in a row the offers of an agent expired although the scheduler answers others.
-    ignored: BTreeMap<(AgentId, Role), u32>,
+    ignored: BTreeMap<AgentId, BTreeMap<Role, u32>>,
 }
 
 impl Neglect {
@@ -47,12 +50,15 @@ impl Neglect {
     }
 
     pub(crate) fn forget_agent(&mut self, agent: &AgentId) {
-        self.ignored.retain(|(ignored, _), _| ignored != agent);
+        self.ignored.remove(agent);
     }
 
-    /// Forgets which agents it ignored for a role, or for all.
-    pub(crate) fn forget_role(&mut self, role: Option<&Role>) {
-        self.ignored.retain(|(_, ignored), _| role.is_some_and(|role| role != ignored));
+    /// Forgets which agents it ignored for some roles, or for all.
+    pub(crate) fn forget_roles(&mut self, roles: Option<&BTreeSet<Role>>) {
+        self.ignored.retain(|_, ignored| {
+            ignored.retain(|role, _| roles.is_some_and(|roles| !roles.contains(role)));
+            !ignored.is_empty()
+        });
     }
 }
 
@@ -65,11 +71,11 @@ impl Master {
     /// An offer was held for too long, since it was made then. Its resources go to others first.
     pub(crate) fn on_offer_neglected(&mut self, offer: &Offer, made: Monotonic) {
         let now = self.now.monotonic;
-        let Some(framework) = self.frameworks.change(&offer.framework) else { return };
+        let Some(framework) = self.frameworks.change_on(&offer.framework, &offer.agent) else { return };
         let neglect = &mut framework.neglect;
         let mut refuse = REFUSE_DEFAULT;
         if neglect.answered.is_some_and(|answered| answered > made) {
-            let times = neglect.ignored.entry((offer.agent.clone(), offer.role.clone())).or_default();
+            let times = neglect.ignored.entry(offer.agent.clone()).or_default().entry(offer.role.clone()).or_default();
             *times += 1;
             refuse = pause(*times);
         } else if neglect.silent_at.is_none_or(|last| made >= last) {
@@ -99,8 +105,10 @@ impl Master {
 
     /// The scheduler says what it does with this offer.
     pub(crate) fn heed(&mut self, offer: &Offer) {
-        if let Some(framework) = self.frameworks.change(&offer.framework) {
-            framework.neglect.ignored.remove(&(offer.agent.clone(), offer.role.clone()));
+        if let Some(framework) = self.frameworks.change_unseen(&offer.framework)
+            && let Some(ignored) = framework.neglect.ignored.get_mut(&offer.agent)
+        {
+            ignored.remove(&offer.role);
         }
     }
 

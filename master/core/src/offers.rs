@@ -1,14 +1,12 @@
 //! The table of offers.
 
+use crate::table::Map;
 use proto_types::{Offer, OfferId, time::Monotonic};
-use std::{
-    collections::{BTreeMap, VecDeque},
-    sync::Arc,
-};
+use std::{collections::VecDeque, sync::Arc};
 
 #[derive(Debug, Default)]
 pub(crate) struct Offers {
-    outstanding: BTreeMap<OfferId, Arc<Offer>>,
+    outstanding: Map<OfferId, Arc<Offer>>,
     /// In the order made, which is the order in which they expire. Those gone by then are passed over.
     expiring: VecDeque<(Monotonic, OfferId)>,
 }
@@ -25,7 +23,7 @@ impl Offers {
     }
 
     pub(crate) fn remove(&mut self, id: &OfferId) -> Option<Arc<Offer>> {
-        self.outstanding.remove(id)
+        self.outstanding.swap_remove(id)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<Offer>> {

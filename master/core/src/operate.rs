@@ -167,8 +167,6 @@ impl Master {
         }
         let written = self.out.append(principal, settings.clone().fact(role));
         self.roles.configure(role, settings, principal.clone());
-        let frameworks: Vec<FrameworkId> = self.frameworks.iter().map(|(id, _)| id.clone()).collect();
-        self.frameworks.dirty.extend(frameworks);
         Ok(Some(written))
     }
 

@@ -64,17 +64,17 @@ impl Master {
 
     /// Shows what changed to the read model.
     pub(crate) fn publish(&mut self) {
-        for key in std::mem::take(&mut self.frameworks.touched_tasks) {
+        for key in self.frameworks.touched_tasks.take() {
             self.publish_task(key);
         }
-        for id in std::mem::take(&mut self.frameworks.touched) {
+        for id in self.frameworks.touched.take() {
             let change = match self.frameworks.get(&id) {
                 Some(framework) => (framework.written, Change::Framework(id, Arc::new(framework.view()))),
                 None => continue,
             };
             self.out.push(change.0, Body::Changed(change.1));
         }
-        for id in std::mem::take(&mut self.agents.touched) {
+        for id in self.agents.touched.take() {
             let Some(agent) = self.agents.get(&id) else { continue };
             let (written, view) = (agent.written, agent.view());
             self.out.push(written, Body::Changed(Change::Agent(id, Arc::new(view))));

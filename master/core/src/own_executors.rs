@@ -1,12 +1,32 @@
 //! Executors that frameworks bring along.
 
 use crate::{Master, accept::reject};
-use proto_types::{AgentId, ExecutorId, FrameworkId, Rejection, RejectionKind, task::ExecutorInfo};
+use proto_types::{AgentId, ExecutorId, FrameworkId, Rejection, RejectionKind, TaskKey, task::ExecutorInfo};
 
 impl Master {
     pub(crate) fn has_executor(&self, agent: &AgentId, framework: &FrameworkId, executor: &ExecutorId) -> bool {
         let key = (framework.clone(), executor.clone());
         self.agents.get(agent).is_some_and(|agent| agent.executors.contains_key(&key))
+    }
+
+    /// Whether the master sent a task for this executor on which the agent has not reported yet.
+    pub(crate) fn has_launch_under_way(&self, agent: &AgentId, framework: &FrameworkId, executor: &ExecutorId) -> bool {
+        self.agents.get(agent).is_some_and(|agent| agent.under_way.contains_key(&(framework.clone(), executor.clone())))
+    }
+
+    /// Updates the agent's launches under way after a task has changed. `leaves`: the task is about to be forgotten.
+    pub(crate) fn track_launch(&mut self, key: &TaskKey, leaves: bool) {
+        let Some(task) = self.frameworks.task(key).filter(|task| !task.executor.is_built_in()) else { return };
+        let Some(agent) = self.agents.change_unseen(&task.agent) else { return };
+        let executor = (key.framework.clone(), task.executor.clone());
+        if !leaves && task.received == 0 && !task.state().is_terminal() {
+            agent.under_way.entry(executor).or_default().insert(key.task.clone());
+        } else if let Some(tasks) = agent.under_way.get_mut(&executor) {
+            tasks.remove(&key.task);
+            if tasks.is_empty() {
+                agent.under_way.remove(&executor);
+            }
+        }
     }
 
     /// Checks a framework's own executor. Says whether it has to be started on the agent, and so paid for. `planned` is the

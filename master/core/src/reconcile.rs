@@ -8,7 +8,7 @@ use proto_types::{
     status::{Reason, Source},
     weight::{BATCH_MAX, Weigh as _},
 };
-use std::{cell::LazyCell, ops::Bound, time::Duration};
+use std::{ops::Bound, time::Duration};
 
 /// When to ask again about a task that an agent which is away may hold. Sooner would only ask in vain: agents come
 /// back within seconds of a failover, and those that do not, not for minutes.
@@ -28,15 +28,10 @@ impl Master {
 
     /// Answers about each of these.
     pub(crate) fn answer_all(&self, id: &FrameworkId, queries: &[Query]) -> Reply {
-        // Asked of all agents, so once for all queries, and only if one depends on it.
-        let may_be_held = LazyCell::new(|| {
-            self.expects_lost_agents() || self.agents.iter().any(|(_, agent)| agent.may_hold_unknown_tasks())
-        });
-        as_many_as_fit(queries.iter().map(|query| self.answer(id, query, || *may_be_held)))
+        as_many_as_fit(queries.iter().map(|query| self.answer(id, query)))
     }
 
-    /// `may_be_held` says whether any agent may hold tasks that nobody knows of.
-    fn answer(&self, id: &FrameworkId, query: &Query, may_be_held: impl Fn() -> bool) -> Answer {
+    fn answer(&self, id: &FrameworkId, query: &Query) -> Answer {
         let key = TaskKey { framework: id.clone(), task: query.task.clone() };
         if let Some(task) = self.frameworks.task(&key) {
             return Answer::Status(self.reconciled(&task.latest));
@@ -50,7 +45,9 @@ impl Master {
                 AgentStanding::Unreachable => TaskState::Unreachable,
                 AgentStanding::Gone => TaskState::GoneByOperator,
             },
-            None if may_be_held() => return self.recovering(&query.task),
+            None if self.expects_lost_agents() || self.agents.may_hold_unknown_tasks() => {
+                return self.recovering(&query.task);
+            }
             None => TaskState::Unknown,
         };
         let since = agent.filter(|_| state == TaskState::Unreachable).map(|agent| agent.since);

@@ -4,7 +4,7 @@ use crate::{
     Config, Master,
     adoption::Adoption,
     agents::{Agent, Agents, Reserved},
-    allocator::RoundReport,
+    allocator::{Allocator, RoundReport},
     effect::AgentStanding,
     frameworks::{Framework, Frameworks},
     history::History,
@@ -18,13 +18,8 @@ use proto_types::{
     ClusterId, Epoch, FrameworkId, Now, Principal,
     agent::Duty,
     registry::{Fact, RegistryChange},
-    resources::Limits,
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 impl Master {
     /// A master that begins its term with what its registry holds, oldest change first.
@@ -50,8 +45,7 @@ impl Master {
             out: Output::default(),
             last_tick: None,
             last_round: RoundReport::default(),
-            withheld: BTreeSet::new(),
-            spared: Limits::default(),
+            allocator: Allocator::default(),
             history: History::default(),
             last_marked: None,
             absence: None,
@@ -134,7 +128,9 @@ impl Master {
             }
             Fact::AgentVolumesWiped { agent: id, volumes } => {
                 if let Some(agent) = self.agents.change(&id) {
-                    agent.discarded.retain(|volume| !volumes.contains(volume));
+                    for volume in &volumes {
+                        agent.discarded.remove(volume);
+                    }
                 }
             }
             Fact::FrameworkRegistered { info, incarnation, registered } => {

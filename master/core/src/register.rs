@@ -198,7 +198,7 @@ impl Master {
         for framework in met {
             if self.is_dead(framework) {
                 self.out.send_agent(self.last_removal, link, ToAgent::ShutdownFramework(framework.clone()));
-            } else if let Some(framework) = self.frameworks.change(framework) {
+            } else if let Some(framework) = self.frameworks.change_on(framework, id) {
                 framework.agents.insert(id.clone());
             }
         }
@@ -374,13 +374,6 @@ impl Master {
         }
         let event = Event::Failure { agent: id.clone(), executor: Some(executor), message };
         self.tell(&framework, None, event);
-    }
-
-    fn has_launch_under_way(&self, id: &AgentId, framework: &FrameworkId, executor: &ExecutorId) -> bool {
-        let under_way = |task: &Task| task.received == 0 && task.executor == *executor && !task.state().is_terminal();
-        let tasks = self.agents.get(id).map(|agent| &agent.tasks).into_iter().flatten();
-        let mut own = tasks.filter(|key| key.framework == *framework);
-        own.any(|key| self.frameworks.task(key).is_some_and(under_way))
     }
 
     /// Whether the framework is torn down or was never registered: its tasks must end.

@@ -35,7 +35,7 @@ impl Master {
         }
         self.clear_filters(id, None);
         for role in &roles {
-            self.roles.unsubscribe(role, id);
+            self.leave_role(role, id);
         }
         // One that is away is told when it comes back with something of the framework.
         for link in agents.iter().filter_map(|agent| self.agents.get(agent)?.link) {

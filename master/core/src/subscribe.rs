@@ -14,7 +14,7 @@ use proto_types::{
     scheduling::{CREDIT_MAX, CloseReason, Event, NumberedEvent, Refusal, Resume, Subscribe, Wants, superseded},
     time::Wall,
 };
-use std::{cmp::Ordering, sync::Arc, time::Duration};
+use std::{cmp::Ordering, collections::BTreeSet, sync::Arc, time::Duration};
 
 /// How often what is left of a failover timeout is stored while a scheduler is away. A leader that dies loses so much
 /// of the count at most; more often would only write.
@@ -156,14 +156,15 @@ impl Master {
         let registered = framework.registered;
         let fact = Fact::FrameworkRegistered { info: Arc::clone(&info), incarnation, registered };
         framework.written = Some(self.out.append(principal, fact));
-        let dropped: Vec<Role> = old.roles.iter().filter(|role| !info.roles.contains(role)).cloned().collect();
+        let kept: BTreeSet<&Role> = info.roles.iter().collect();
+        let dropped: BTreeSet<Role> = old.roles.iter().filter(|role| !kept.contains(role)).cloned().collect();
         let lost = |role: &Role| dropped.contains(role);
         let offers: Vec<_> = framework.offers.iter().cloned().collect();
         let gone = offers.into_iter().filter(|offer| self.offers.get(offer).is_some_and(|offer| lost(&offer.role)));
         let gone: Vec<_> = gone.collect();
         self.rescind(gone);
         for role in &dropped {
-            self.roles.unsubscribe(role, id);
+            self.leave_role(role, id);
         }
         self.subscribe_roles(id);
     }
@@ -357,7 +358,8 @@ pub(crate) fn validate(info: &FrameworkInfo, wants: &Wants) -> Result<(), Refusa
     if info.roles.is_empty() {
         return invalid("framework.roles", "must name at least one role".to_owned());
     }
-    let stranger = |role: &&Role| !info.roles.contains(role);
+    let own: BTreeSet<&Role> = info.roles.iter().collect();
+    let stranger = |role: &&Role| !own.contains(role);
     if let Some(role) = wants.suppressed.iter().find(stranger) {
         return invalid("suppressed_roles", format!("role {role} is not among the framework's roles"));
     }

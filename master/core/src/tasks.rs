@@ -85,10 +85,12 @@ impl Task {
         if !masters {
             self.acknowledged = self.acknowledged.max(sequence);
         }
-        let covered =
-            |status: &TaskStatus| (status.sequence >= MASTER_SEQUENCES) == masters && status.sequence <= sequence;
-        let freed = self.tail.iter().take(self.sent).filter(|status| covered(status)).count();
-        self.tail.retain(|status| !covered(status));
+        // Each numbering rises, so the search ends at its first higher number. Updates of the other numbering stay.
+        let own = |status: &TaskStatus| (status.sequence >= MASTER_SEQUENCES) == masters;
+        let end = self.tail.iter().take_while(|status| !own(status) || status.sequence <= sequence).count();
+        let freed = self.tail.iter().take(end.min(self.sent)).filter(|status| own(status)).count();
+        let others: Vec<TaskStatus> = self.tail.drain(..end).filter(|status| !own(status)).collect();
+        others.into_iter().rev().for_each(|status| self.tail.push_front(status));
         self.sent -= freed;
         freed
     }

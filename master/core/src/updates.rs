@@ -1,6 +1,6 @@
 //! The way of a status update: from the agent into the task's tail, to the scheduler, and out when acknowledged.
 
-use crate::{Body, Change, LinkId, Master, accounts::Charges, frameworks::Framework, tasks::Task};
+use crate::{Body, Change, LinkId, Master, abridge, accounts::Charges, frameworks::Framework, tasks::Task};
 use proto_types::{
     AgentId, FrameworkId, TaskId, TaskKey, TaskState, TaskStatus,
     link::ToAgent,
@@ -54,6 +54,7 @@ impl Master {
             framework.tasks.insert(key.task.clone(), task);
         }
         self.frameworks.touched_tasks.insert(key.clone());
+        self.track_launch(key, false);
     }
 
     /// Takes an agent's new update into the task's tail.
@@ -87,11 +88,15 @@ impl Master {
         let (charged, agent) = (task.charged, task.agent.clone());
         let lost = task.state() == TaskState::Unreachable;
         self.count_lost(key, lost);
+        self.track_launch(key, false);
         if active != charged || terminal {
             self.settle_account(key, &agent, active);
             if terminal && let Some(agent) = self.agents.change(&agent) {
                 agent.kills.remove(key);
             }
+        }
+        if terminal && let Some(info) = self.frameworks.change_task(key).and_then(|task| task.info.as_mut()) {
+            abridge::description(info);
         }
         if self.frameworks.get(&key.framework).is_some_and(|framework| framework.removed) {
             self.acknowledge_all(key);
@@ -190,6 +195,7 @@ impl Master {
         }
         if done {
             self.count_lost(key, false);
+            self.track_launch(key, true);
             self.complete(key);
         }
     }
@@ -197,7 +203,8 @@ impl Master {
     /// The task is over and its scheduler knows: it becomes history.
     fn complete(&mut self, key: &TaskKey) {
         let Some(framework) = self.frameworks.change(&key.framework) else { return };
-        let Some(task) = framework.tasks.remove(&key.task) else { return };
+        let Some(mut task) = framework.tasks.remove(&key.task) else { return };
+        abridge::status(&mut task.latest);
         framework.backlog.remove(&key.task);
         if let Some(agent) = self.agents.change(&task.agent) {
             agent.tasks.remove(key);
@@ -216,7 +223,6 @@ impl Master {
         }
         let empty_and_dead = framework.removed && framework.tasks.is_empty();
         self.out.push(None, Body::Changed(Change::Task(key.clone(), view)));
-        self.frameworks.touched_tasks.remove(key);
         if let Some(task) = forgotten {
             let key = TaskKey { framework: key.framework.clone(), task };
             self.out.push(None, Body::Changed(Change::TaskForgotten(key)));

@@ -37,14 +37,17 @@ impl Roles {
     /// It is back, or given up: what it has is counted like that of others, or no more.
     pub(crate) fn expect_no_more(&mut self, resources: &Resources) {
         self.missing.subtract(resources);
-        let missing = &self.missing;
-        for role in &self.limited {
-            let Some(node) = self.nodes.get(role) else { continue };
-            let has_room = |(name, bound): &(_, Scalar)| node.consumed(name) + missing.get(name) < *bound;
-            if node.limit.iter().any(has_room) {
-                self.loosened.insert(role.clone());
-            }
-        }
+        self.loosened.all |= self.highest_limit.iter().any(|(name, bound)| self.missing.get(name) < *bound);
+    }
+
+    /// Whether any agent may have a reservation that the role can use.
+    pub(crate) fn may_have_reservations(&self, role: &Role) -> bool {
+        self.upwards(role).any(|(_, node)| !node.reserved.is_empty())
+    }
+
+    /// A number that grows whenever the amount that must stay free for some role changes.
+    pub(crate) fn need_changes(&self) -> u64 {
+        self.need_changes
     }
 
     /// What agents have that are not back after a failover.
@@ -61,9 +64,8 @@ impl Roles {
     /// The same once each role, with those below it, has been given what is planned for it.
     pub(crate) fn headroom_beside(&self, role: &Role, planned: &BTreeMap<Role, Quantities>) -> Limits {
         let mut headroom = Limits::default();
-        for ancestor in lineage(role) {
-            let Some(node) = self.nodes.get(&ancestor) else { continue };
-            let planned = planned.get(&ancestor);
+        for (ancestor, node) in self.upwards(role) {
+            let planned = planned.get(ancestor);
             for (name, bound) in node.limit.iter() {
                 let beside = planned.map_or_else(Scalar::default, |planned| planned.get(name));
                 let taken = node.consumed(name) + self.missing.get(name) + beside;
@@ -77,8 +79,7 @@ impl Roles {
     /// known when offers were made.
     pub(crate) fn excess(&self, role: &Role) -> Quantities {
         let mut excess = Quantities::default();
-        for ancestor in lineage(role) {
-            let Some(node) = self.nodes.get(&ancestor) else { continue };
+        for (_, node) in self.upwards(role) {
             for (name, bound) in node.limit.iter() {
                 let over = node.consumed(name).saturating_sub(*bound);
                 excess.set(name, over.max(excess.get(name)));
@@ -95,8 +96,7 @@ impl Roles {
             return withheld;
         }
         let mut own = Quantities::default();
-        for ancestor in lineage(role) {
-            let Some(node) = self.nodes.get(&ancestor) else { continue };
+        for (_, node) in self.upwards(role) {
             withheld.join(&node.need_below.minus(&own));
             own = node.need.clone();
         }
@@ -111,32 +111,39 @@ impl Roles {
         capacity
     }
 
-    /// What must stay free for the guarantees of all roles.
-    pub(crate) fn need(&self) -> &Quantities {
-        &self.need
-    }
-
     /// What is guaranteed to all roles together, if `role` were guaranteed this much.
     pub(crate) fn guaranteed_with(&self, role: &Role, guarantee: &Quantities) -> Quantities {
-        let mut below: BTreeMap<Option<Role>, Quantities> = BTreeMap::new();
-        let mut roles = self.guaranteed.clone();
-        roles.insert(role.clone());
-        // A role comes before those below it.
-        for one in roles.iter().rev() {
-            let own = if one == role { Some(guarantee) } else { self.nodes.get(one).map(|node| &node.guarantee) };
-            let mut sum = below.remove(&Some(one.clone())).unwrap_or_default();
-            for (name, amount) in own.into_iter().flat_map(Quantities::iter) {
-                sum.set(name, sum.get(name).max(*amount));
-            }
-            let above = lineage(one).skip(1).find(|above| roles.contains(above));
-            below.entry(above).or_default().join(&sum);
+        self.promises_with(role, guarantee).pop().unwrap_or_default()
+    }
+
+    /// Updates the sums of guarantees before the role's guarantee is set to this.
+    pub(super) fn promise(&mut self, role: &Role, guarantee: &Quantities) {
+        let mut sums = self.promises_with(role, guarantee);
+        self.promised = sums.pop().unwrap_or_default();
+        for (ancestor, sum) in lineage(role).zip(sums) {
+            self.ensure(&ancestor).promised_below = sum;
         }
-        below.remove(&None).unwrap_or_default()
+    }
+
+    /// The sums of guarantees if `role` had this one: below the role, below each role above it, and in the cluster.
+    fn promises_with(&self, role: &Role, guarantee: &Quantities) -> Vec<Quantities> {
+        let none = Quantities::default();
+        let (mut old, mut new) = (none.clone(), none.clone());
+        let mut sums = Vec::new();
+        for ancestor in lineage(role) {
+            let (own, below) =
+                self.get(&ancestor).map_or((&none, &none), |node| (&node.guarantee, &node.promised_below));
+            let sum = replaced(below, &old, &new);
+            (old, new) = (larger(own, below), larger(if ancestor == *role { guarantee } else { own }, &sum));
+            sums.push(sum);
+        }
+        sums.push(replaced(&self.promised, &old, &new));
+        sums
     }
 
     /// Brings what must stay free in line with what the role and those above it have now.
     pub(super) fn update_needs(&mut self, role: &Role) {
-        if self.guaranteed.is_empty() && self.need.is_empty() {
+        if self.promised.is_empty() && self.need.is_empty() {
             return;
         }
         for ancestor in lineage(role) {
@@ -146,13 +153,13 @@ impl Roles {
             if old == new {
                 continue;
             }
+            self.need_changes += 1;
             let above = match ancestor.parent() {
                 Some(parent) => self.nodes.get_mut(&parent).map(|node| &mut node.need_below),
                 None => Some(&mut self.need),
             };
             if let Some(above) = above {
-                *above = above.minus(&old);
-                above.join(&new);
+                *above = replaced(above, &old, &new);
             }
         }
     }
@@ -174,6 +181,18 @@ impl Roles {
             self.prune(&reservation.role);
         }
     }
+}
+
+/// The sum after one of its parts has changed.
+fn replaced(sum: &Quantities, old: &Quantities, new: &Quantities) -> Quantities {
+    let mut sum = sum.minus(old);
+    sum.join(new);
+    sum
+}
+
+/// The larger amount of each name.
+fn larger(one: &Quantities, other: &Quantities) -> Quantities {
+    replaced(one, other, other)
 }
 
 #[cfg(test)]
@@ -221,6 +240,8 @@ mod tests {
         let together = |name, amounts| roles.guaranteed_with(&role(name), &resources(amounts).quantities()).to_string();
         assert_eq!(together("b", "cpus:1"), "cpus:11");
         assert_eq!(together("a/y", "cpus:9;mem:1"), "cpus:13;mem:1");
+        assert_eq!(together("a", ""), "cpus:4");
+        assert_eq!(together("a/x/new/deep", "cpus:12"), "cpus:12");
     }
 
     #[test]

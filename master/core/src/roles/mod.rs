@@ -1,21 +1,24 @@
 //! The tree of roles: who has how much, and in which order they are served.
 //!
 //! Dominant resource fairness (Ghodsi et al., NSDI 2011) over the tree, with weights, as in Mesos's hierarchical
-//! sorter. Shares are kept in order incrementally: a change costs the depth of the tree times a logarithm. A change of
-//! the cluster's total moves every share, so then the order is made anew, once, before it is next read.
+//! sorter. A change moves one framework and the roles above it in the [`Ranking`]. A change of the cluster's total moves
+//! every share that is not zero, so these are computed again once, before the next round.
 
 mod bounds;
+pub(crate) mod ranking;
 
-use crate::effect::RoleView;
+use crate::{
+    effect::RoleView,
+    table::{Map, Table, Touched},
+};
+use imbl::OrdSet;
 use proto_types::{
-    FrameworkId, Principal, Resources, Role, Scalar,
+    FrameworkId, Principal, Resources, Role,
     registry::Fact,
     resources::{Limits, Quantities},
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::ControlFlow,
-};
+use ranking::{Member, ROOT, Ranking, Share, Slot};
+use std::collections::BTreeSet;
 
 /// The weight of a role of which nothing was said.
 pub(crate) const WEIGHT_DEFAULT_MILLI: u64 = 1000;
@@ -28,34 +31,43 @@ pub(crate) struct Settings {
     pub(crate) guarantee: Quantities,
 }
 
-/// A dominant share as a fixed-point fraction of the cluster, divided by the weight.
-type Share = u64;
-
 /// One whole cluster at weight 1. Finer would overflow with the smallest weight, coarser would take small tasks of a
 /// large cluster for equal.
 const WHOLE: u128 = 1_000_000_000_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Roles {
-    nodes: BTreeMap<Role, Node>,
-    top: BTreeSet<(Share, Role)>,
+    nodes: Table<Role, Node>,
+    ranking: Ranking,
+    /// Roles to which something is allocated.
+    holding: BTreeSet<Role>,
     total: Quantities,
     stale: bool,
-    touched: BTreeSet<Role>,
-    /// The roles with a limit under which there is more room than before, or the highest of them.
-    loosened: BTreeSet<Role>,
-    /// Roles with a limit.
-    limited: BTreeSet<Role>,
-    /// Roles with a guarantee.
-    guaranteed: BTreeSet<Role>,
+    touched: Touched<Role>,
+    loosened: Loosened,
+    /// The highest limit that any role has had in this term, by name.
+    highest_limit: Quantities,
+    /// The guarantees of all roles together.
+    promised: Quantities,
+    /// How often the need of a role has changed.
+    need_changes: u64,
     /// What must stay free for the guarantees of all roles.
     need: Quantities,
     /// What agents have that are not back after a failover. Which roles use it is not known, so it may be any of them.
     missing: Quantities,
 }
 
+/// The roles that may have more room than in the last round.
+#[derive(Debug, Default)]
+pub(crate) struct Loosened {
+    pub(crate) all: bool,
+    /// These roles and those below them.
+    pub(crate) within: BTreeSet<Role>,
+}
+
 #[derive(Debug)]
 pub(crate) struct Node {
+    parent: Option<Role>,
     pub(crate) weight_milli: u64,
     pub(crate) limit: Limits,
     pub(crate) guarantee: Quantities,
@@ -70,22 +82,25 @@ pub(crate) struct Node {
     /// What must stay free for the guarantees of it and the roles below, and of the roles below alone.
     need: Quantities,
     need_below: Quantities,
+    /// The guarantees of the roles below, together.
+    promised_below: Quantities,
     /// Of frameworks in this very role.
     own: Quantities,
-    rank: Share,
-    children: BTreeSet<(Share, Role)>,
-    clients: BTreeMap<FrameworkId, Client>,
-    order: BTreeSet<(Share, FrameworkId)>,
-    /// Active clients here and below: a subtree without any is passed over.
-    active: usize,
+    /// Its entry in the ranking.
+    slot: Slot,
+    /// The entry of its own frameworks.
+    pub(crate) own_slot: Slot,
+    /// How many roles are directly below.
+    children: usize,
+    clients: Map<FrameworkId, Client>,
+    /// Views share this set, so showing a change of the role doesn't copy it.
+    subscribed: OrdSet<FrameworkId>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Client {
     allocated: Quantities,
-    rank: Share,
-    active: bool,
-    subscribed: bool,
+    slot: Slot,
 }
 
 impl Settings {
@@ -102,9 +117,10 @@ impl Default for Settings {
     }
 }
 
-impl Default for Node {
-    fn default() -> Self {
+impl Node {
+    fn new(parent: Option<Role>, slot: Slot, own_slot: Slot) -> Self {
         Self {
+            parent,
             weight_milli: WEIGHT_DEFAULT_MILLI,
             limit: Limits::default(),
             guarantee: Quantities::default(),
@@ -115,16 +131,15 @@ impl Default for Node {
             need: Quantities::default(),
             need_below: Quantities::default(),
             own: Quantities::default(),
-            rank: 0,
-            children: BTreeSet::new(),
-            clients: BTreeMap::new(),
-            order: BTreeSet::new(),
-            active: 0,
+            promised_below: Quantities::default(),
+            slot,
+            own_slot,
+            children: 0,
+            clients: Map::default(),
+            subscribed: OrdSet::new(),
         }
     }
-}
 
-impl Node {
     /// What operators decided about it.
     pub(crate) fn settings(&self) -> Settings {
         Settings { weight_milli: self.weight_milli, limit: self.limit.clone(), guarantee: self.guarantee.clone() }
@@ -132,12 +147,12 @@ impl Node {
 
     /// The frameworks subscribed for this very role.
     pub(crate) fn frameworks(&self) -> impl Iterator<Item = &FrameworkId> {
-        self.clients.iter().filter(|(_, client)| client.subscribed).map(|(id, _)| id)
+        self.subscribed.iter()
     }
 
     fn is_blank(&self) -> bool {
         self.clients.is_empty()
-            && self.children.is_empty()
+            && self.children == 0
             && self.allocated.is_empty()
             && self.reserved.is_empty()
             && self.reserved_allocated.is_empty()
@@ -157,13 +172,15 @@ impl Roles {
     }
 
     /// Roles changed since this was last asked.
-    pub(crate) fn take_touched(&mut self) -> BTreeSet<Role> {
-        std::mem::take(&mut self.touched)
+    pub(crate) fn take_touched(&mut self) -> Vec<Role> {
+        self.touched.take()
     }
 
     /// The cluster has more: this much, with its reservations.
     pub(crate) fn add_total(&mut self, resources: &Resources) {
         self.total.add(resources);
+        // A role at its limit can still use its reservations.
+        self.loosened.all |= resources.iter().any(|resource| resource.kind.reservation.is_some());
         self.stale = true;
         self.count_reserved(resources, |node, amounts| node.reserved.join(amounts));
     }
@@ -177,52 +194,53 @@ impl Roles {
     /// Sets what operators decide about the role.
     pub(crate) fn configure(&mut self, role: &Role, settings: Settings, by: Principal) {
         self.ensure(role);
-        mark(&mut self.limited, role, !settings.limit.is_empty());
-        mark(&mut self.guaranteed, role, !settings.guarantee.is_empty());
+        self.promise(role, &settings.guarantee);
+        for (name, bound) in settings.limit.iter() {
+            self.highest_limit.set(name, self.highest_limit.get(name).max(*bound));
+        }
         if let Some(node) = self.nodes.get_mut(role) {
             (node.weight_milli, node.limit, node.guarantee, node.configured_by) =
                 (settings.weight_milli, settings.limit, settings.guarantee, by);
+            self.ranking.set_share(node.slot, share(&node.allocated, &self.total, node.weight_milli));
         }
         self.touched.insert(role.clone());
-        self.rerank(role);
+        self.loosened.within.insert(role.clone());
         self.update_needs(role);
         self.prune(role);
     }
 
     /// Makes the framework a client of the role.
     pub(crate) fn subscribe(&mut self, role: &Role, framework: &FrameworkId) {
-        self.client(role, framework).subscribed = true;
+        self.ensure_client(role, framework);
+        if let Some(node) = self.nodes.get_mut(role) {
+            node.subscribed.insert(framework.clone());
+        }
         self.touched.insert(role.clone());
     }
 
     /// Ends it. What the framework still has in the role stays accounted.
     pub(crate) fn unsubscribe(&mut self, role: &Role, framework: &FrameworkId) {
         self.set_active(role, framework, false);
-        self.client(role, framework).subscribed = false;
+        if let Some(node) = self.nodes.get_mut(role) {
+            node.subscribed.remove(framework);
+        }
         self.touched.insert(role.clone());
         self.drop_client_if_blank(role, framework);
     }
 
     /// Whether the framework is served for the role.
     pub(crate) fn set_active(&mut self, role: &Role, framework: &FrameworkId, active: bool) {
-        let client = self.client(role, framework);
-        if client.active == active {
-            return;
+        let slot = self.ensure_client(role, framework);
+        if active {
+            self.ranking.activate(slot);
+        } else {
+            self.ranking.deactivate(slot);
         }
-        client.active = active;
-        let key = (client.rank, framework.clone());
-        if let Some(node) = self.nodes.get_mut(role) {
-            if active {
-                node.order.insert(key)
-            } else {
-                node.order.remove(&key)
-            };
-        }
-        for ancestor in lineage(role) {
-            if let Some(node) = self.nodes.get_mut(&ancestor) {
-                node.active = if active { node.active + 1 } else { node.active - 1 };
-            }
-        }
+    }
+
+    /// The framework's entry in the ranking, if it is served for the role.
+    pub(crate) fn active_slot(&self, role: &Role, framework: &FrameworkId) -> Option<Slot> {
+        Some(self.nodes.get(role)?.clients.get(framework)?.slot).filter(|slot| self.ranking.is_active(*slot))
     }
 
     pub(crate) fn allocate(&mut self, role: &Role, framework: &FrameworkId, resources: &Resources) {
@@ -231,37 +249,31 @@ impl Roles {
     }
 
     pub(crate) fn release(&mut self, role: &Role, framework: &FrameworkId, resources: &Resources) {
-        self.change(role, framework, |amounts| amounts.subtract(resources));
+        let idle = self.change(role, framework, |amounts| amounts.subtract(resources));
         self.count_reserved(resources, |node, amounts| {
             node.reserved_allocated = node.reserved_allocated.minus(amounts);
         });
         self.loosen(role);
-        self.drop_client_if_blank(role, framework);
+        if idle {
+            self.drop_client_if_blank(role, framework);
+        }
     }
 
     /// There may be more room under the limits of the role.
     fn loosen(&mut self, role: &Role) {
-        let limited = |role: &Role| self.nodes.get(role).is_some_and(|node| !node.limit.is_empty());
-        if let Some(highest) = lineage(role).filter(limited).last() {
-            self.loosened.insert(highest);
+        if let Some((highest, _)) = self.upwards(role).filter(|(_, node)| !node.limit.is_empty()).last() {
+            self.loosened.within.insert(highest.clone());
         }
     }
 
     /// Whether there is more room under a limit since this was last asked.
     pub(crate) fn is_loosened(&self) -> bool {
-        !self.loosened.is_empty()
+        self.loosened.all || !self.loosened.within.is_empty()
     }
 
-    /// The active frameworks that may have more because there is more room under a limit.
-    pub(crate) fn take_loosened(&mut self) -> BTreeSet<FrameworkId> {
-        let mut frameworks = BTreeSet::new();
-        for role in std::mem::take(&mut self.loosened) {
-            let _: ControlFlow<()> = self.visit_role(&role, &mut |_, framework| {
-                frameworks.insert(framework.clone());
-                ControlFlow::Continue(())
-            });
-        }
-        frameworks
+    /// The roles that may have more room since this was last asked.
+    pub(crate) fn take_loosened(&mut self) -> Loosened {
+        std::mem::take(&mut self.loosened)
     }
 
     /// The dominant share of the role in thousandths of the cluster, not divided by its weight.
@@ -277,158 +289,125 @@ impl Roles {
             allocated: node.allocated.clone(),
             reserved: node.reserved.clone(),
             share_milli: self.share_milli(node),
-            frameworks: node.frameworks().cloned().collect(),
+            frameworks: node.subscribed.clone(),
         }
     }
 
-    /// Shows active frameworks in the order in which they are to be served, until `visit` breaks. The order is that of
-    /// the last [`Roles::refresh`].
-    pub(crate) fn in_order<B>(&self, visit: &mut impl FnMut(&Role, &FrameworkId) -> ControlFlow<B>) -> ControlFlow<B> {
-        self.top.iter().try_for_each(|(_, role)| self.visit_role(role, visit))
+    /// The order in which frameworks are served, by the cluster's total at the last [`Roles::refresh`].
+    pub(crate) fn ranking(&self) -> &Ranking {
+        &self.ranking
     }
 
-    fn visit_role<B>(
-        &self,
-        role: &Role,
-        visit: &mut impl FnMut(&Role, &FrameworkId) -> ControlFlow<B>,
-    ) -> ControlFlow<B> {
-        let Some(node) = self.nodes.get(role).filter(|node| node.active > 0) else { return ControlFlow::Continue(()) };
-        // The frameworks of the very role compete with the roles below it as one, as with Mesos's virtual leaf.
-        let own_rank = self.share(&node.own, WEIGHT_DEFAULT_MILLI);
-        let mut own_served = false;
-        for (rank, child) in &node.children {
-            if !own_served && own_rank <= *rank {
-                own_served = true;
-                node.order.iter().try_for_each(|(_, framework)| visit(role, framework))?;
-            }
-            self.visit_role(child, visit)?;
-        }
-        if own_served { ControlFlow::Continue(()) } else { node.order.iter().try_for_each(|(_, id)| visit(role, id)) }
+    /// The nodes of the role and of all roles above it, as far as they exist.
+    fn upwards(&self, role: &Role) -> impl Iterator<Item = (&Role, &Node)> {
+        let known = |role: &Role| self.nodes.get_key_value(role);
+        let first = known(role).or_else(|| lineage(role).find_map(|above| known(&above)));
+        std::iter::successors(first, move |(_, node)| known(node.parent.as_ref()?))
     }
 
-    fn change(&mut self, role: &Role, framework: &FrameworkId, apply: impl Fn(&mut Quantities)) {
-        self.client(role, framework);
-        let Some(node) = self.nodes.get_mut(role) else { return };
-        apply(&mut node.own);
-        if let Some(client) = node.clients.get_mut(framework) {
-            apply(&mut client.allocated);
-            let rank = (dominant(&client.allocated, &self.total)) as Share;
-            if client.active && rank != client.rank {
-                node.order.remove(&(client.rank, framework.clone()));
-                node.order.insert((rank, framework.clone()));
-            }
-            client.rank = rank;
+    /// Changes what is allocated to the framework in the role. Returns whether it is inactive and has nothing left.
+    fn change(&mut self, role: &Role, framework: &FrameworkId, apply: impl Fn(&mut Quantities)) -> bool {
+        let node = self.nodes.get_mut(role);
+        let found = node.and_then(|node| Some((node.clients.get_mut(framework)?, &mut node.own, node.own_slot)));
+        let Some((client, own, own_slot)) = found else {
+            self.ensure_client(role, framework);
+            return self.change(role, framework, apply);
+        };
+        for (allocated, slot) in [(&mut client.allocated, client.slot), (own, own_slot)] {
+            apply(allocated);
+            self.ranking.set_share(slot, share(allocated, &self.total, WEIGHT_DEFAULT_MILLI));
         }
-        for ancestor in lineage(role) {
-            if let Some(node) = self.nodes.get_mut(&ancestor) {
-                apply(&mut node.allocated);
+        let idle = client.allocated.is_empty() && !self.ranking.is_active(client.slot);
+        let mut next = Some(role.clone());
+        while let Some(ancestor) = next
+            && let Some(node) = self.nodes.get_mut(&ancestor)
+        {
+            if node.allocated.is_empty() {
+                self.holding.insert(ancestor.clone());
             }
-            self.rerank(&ancestor);
+            apply(&mut node.allocated);
+            if node.allocated.is_empty() {
+                self.holding.remove(&ancestor);
+            }
+            self.ranking.set_share(node.slot, share(&node.allocated, &self.total, node.weight_milli));
+            self.touched.insert(ancestor);
+            next = node.parent.clone();
         }
         self.update_needs(role);
+        idle
     }
 
-    fn rerank(&mut self, role: &Role) {
-        let Some(node) = self.nodes.get(role) else { return };
-        let (old, new) = (node.rank, self.share(&node.allocated, node.weight_milli));
-        self.touched.insert(role.clone());
-        if old == new {
-            return;
-        }
-        let siblings = match role.parent() {
-            Some(parent) => self.nodes.get_mut(&parent).map(|node| &mut node.children),
-            None => Some(&mut self.top),
-        };
-        if let Some(siblings) = siblings {
-            siblings.remove(&(old, role.clone()));
-            siblings.insert((new, role.clone()));
-        }
-        if let Some(node) = self.nodes.get_mut(role) {
-            node.rank = new;
-        }
-    }
-
-    /// Makes the order anew if the cluster's total changed.
+    /// Computes the shares again if the cluster's total changed.
     pub(crate) fn refresh(&mut self) {
         if !std::mem::take(&mut self.stale) {
             return;
         }
-        let roles: Vec<Role> = self.nodes.keys().cloned().collect();
-        for role in &roles {
-            self.rerank(role);
-            let total = &self.total;
-            let Some(node) = self.nodes.get_mut(role) else { continue };
-            node.order.clear();
-            for (id, client) in &mut node.clients {
-                client.rank = dominant(&client.allocated, total) as Share;
-                if client.active {
-                    node.order.insert((client.rank, id.clone()));
-                }
+        for (role, node) in self.holding.iter().filter_map(|role| self.nodes.get_key_value(role)) {
+            self.touched.insert(role.clone());
+            self.ranking.set_share(node.slot, share(&node.allocated, &self.total, node.weight_milli));
+            self.ranking.set_share(node.own_slot, share(&node.own, &self.total, WEIGHT_DEFAULT_MILLI));
+            for client in node.clients.values() {
+                self.ranking.set_share(client.slot, share(&client.allocated, &self.total, WEIGHT_DEFAULT_MILLI));
             }
         }
     }
 
-    fn share(&self, allocated: &Quantities, weight_milli: u64) -> Share {
-        let weighted =
-            dominant(allocated, &self.total) * u128::from(WEIGHT_DEFAULT_MILLI) / u128::from(weight_milli.max(1));
-        weighted.min(u128::from(Share::MAX)) as Share
+    fn ensure_client(&mut self, role: &Role, framework: &FrameworkId) -> Slot {
+        let node = self.ensure(role);
+        if let Some(client) = node.clients.get(framework) {
+            return client.slot;
+        }
+        let above = node.own_slot;
+        let slot = self.ranking.add(above, Member::Framework(framework.clone()));
+        self.ensure(role).clients.insert(framework.clone(), Client { allocated: Quantities::default(), slot });
+        slot
     }
 
-    fn client(&mut self, role: &Role, framework: &FrameworkId) -> &mut Client {
-        self.ensure(role);
-        let node = self.nodes.entry(role.clone()).or_default();
-        node.clients.entry(framework.clone()).or_default()
-    }
-
-    fn ensure(&mut self, role: &Role) {
-        if self.nodes.contains_key(role) {
-            return;
+    fn ensure(&mut self, role: &Role) -> &mut Node {
+        let mut above = ROOT;
+        if self.nodes.get(role).is_none()
+            && let Some(parent) = role.parent()
+        {
+            let parent = self.ensure(&parent);
+            parent.children += 1;
+            above = parent.slot;
         }
-        self.nodes.insert(role.clone(), Node::default());
-        self.touched.insert(role.clone());
-        match role.parent() {
-            Some(parent) => {
-                self.ensure(&parent);
-                if let Some(node) = self.nodes.get_mut(&parent) {
-                    node.children.insert((0, role.clone()));
-                }
-            }
-            None => drop(self.top.insert((0, role.clone()))),
-        }
+        self.nodes.get_or_insert_with(role, || {
+            self.touched.insert(role.clone());
+            let slot = self.ranking.add(above, Member::Role(role.clone()));
+            Node::new(role.parent(), slot, self.ranking.add(slot, Member::FrameworksOf(role.clone())))
+        })
     }
 
     fn drop_client_if_blank(&mut self, role: &Role, framework: &FrameworkId) {
-        let Some(node) = self.nodes.get_mut(role) else { return };
-        let blank = |client: &Client| !client.subscribed && !client.active && client.allocated.is_empty();
-        if node.clients.get(framework).is_some_and(blank) {
-            node.clients.remove(framework);
+        let Some(node) = self.nodes.get_mut(role).filter(|node| !node.subscribed.contains(framework)) else { return };
+        let blank = |client: &&Client| !self.ranking.is_active(client.slot) && client.allocated.is_empty();
+        if let Some(client) = node.clients.get(framework).filter(blank) {
+            self.ranking.remove(client.slot);
+            node.clients.swap_remove(framework);
             self.prune(role);
         }
     }
 
     fn prune(&mut self, role: &Role) {
         let Some(node) = self.nodes.get(role).filter(|node| node.is_blank()) else { return };
-        let key = (node.rank, role.clone());
+        self.ranking.remove(node.own_slot);
+        self.ranking.remove(node.slot);
         self.nodes.remove(role);
         self.touched.insert(role.clone());
-        match role.parent() {
-            Some(parent) => {
-                if let Some(node) = self.nodes.get_mut(&parent) {
-                    node.children.remove(&key);
-                }
-                self.prune(&parent);
-            }
-            None => drop(self.top.remove(&key)),
+        if let Some(parent) = role.parent() {
+            self.ensure(&parent).children -= 1;
+            self.prune(&parent);
         }
     }
 }
 
-fn mark(roles: &mut BTreeSet<Role>, role: &Role, belongs: bool) {
-    if belongs {
-        roles.insert(role.clone());
-    } else {
-        roles.remove(role);
+fn share(allocated: &Quantities, total: &Quantities, weight_milli: u64) -> Share {
+    let mut share = dominant(allocated, total);
+    if weight_milli != WEIGHT_DEFAULT_MILLI {
+        share = share * u128::from(WEIGHT_DEFAULT_MILLI) / u128::from(weight_milli.max(1));
     }
+    Share::try_from(share).unwrap_or(Share::MAX)
 }
 
 /// The role and all above it, upwards.
@@ -438,16 +417,21 @@ pub(crate) fn lineage(role: &Role) -> impl Iterator<Item = Role> {
 
 /// The largest fraction that the amounts are of the total, over all names.
 fn dominant(amounts: &Quantities, total: &Quantities) -> u128 {
-    let fraction = |(name, amount): &(_, Scalar)| match total.get(name) {
-        Scalar::ZERO => 0,
-        all => u128::from(amount.milli()) * WHOLE / u128::from(all.milli()),
-    };
-    amounts.iter().map(fraction).max().unwrap_or(0).min(u128::from(u64::MAX))
+    // Fractions are compared by multiplying, because dividing such large numbers is slow.
+    let (mut part, mut whole) = (0, 1);
+    for (name, amount) in amounts.iter() {
+        let (amount, all) = (u128::from(amount.milli()), u128::from(total.get(name).milli()));
+        if all > 0 && amount * whole > part * all {
+            (part, whole) = (amount, all);
+        }
+    }
+    (part * WHOLE / whole).min(u128::from(u64::MAX))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proto_types::Scalar;
 
     pub(super) fn role(text: &str) -> Role {
         Role::new(text).unwrap()
@@ -462,13 +446,16 @@ mod tests {
     }
 
     fn served(roles: &mut Roles) -> Vec<String> {
-        let mut order = Vec::new();
         roles.refresh();
-        let _: ControlFlow<()> = roles.in_order(&mut |role, framework| {
-            order.push(format!("{role}:{framework}"));
-            ControlFlow::Continue(())
-        });
-        order
+        served_below(roles.ranking(), ROOT)
+    }
+
+    fn served_below(ranking: &Ranking, slot: Slot) -> Vec<String> {
+        let served = |below: &Slot| match (ranking.member(slot), ranking.member(*below)) {
+            (Member::FrameworksOf(role), Member::Framework(id)) => vec![format!("{role}:{id}")],
+            _ => served_below(ranking, *below),
+        };
+        ranking.members(slot).iter().flat_map(served).collect()
     }
 
     pub(super) fn world(clients: &[(&str, &str)]) -> Roles {

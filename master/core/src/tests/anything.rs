@@ -1,12 +1,14 @@
 //! Whatever happens, in whatever order, the invariants hold. `World::give` checks all of them after every input.
 
+use super::reference::Reference;
 use super::world::{AgentHandle, Scheduler, World, framework, launch, role as role_of, task};
-use crate::{Config, Input, OperatorCall, RoleChange, effect::AgentStanding};
-use proptest::prelude::*;
+use crate::{Body, Change, Config, Input, OperatorCall, RoleChange, effect::AgentStanding, minted::number_of};
+use proptest::{prelude::*, test_runner::RngSeed};
 use proto_types::{
     Filters, FrameworkInfo, KillPolicy, Offer, RequestId, ReservationInfo, ResourceName, Resources, Scalar, TaskInfo,
     TaskKey, TaskState,
     agent::Unavailability,
+    constraints::{Constraint, OfferConstraints, Predicate, Selector},
     link::{FromAgent, HeldTask},
     scheduling::{Accept, Acceptance, Call, Wants},
     time::Wall,
@@ -70,6 +72,21 @@ enum Step {
         role: u8,
         cpus: u8,
     },
+    /// A limit and a weight. Amounts from 8 on mean no limit.
+    Limit {
+        role: u8,
+        cpus: u8,
+        mem: u8,
+        weight: u8,
+    },
+    Want {
+        framework: usize,
+        credit: u8,
+        cpus: u8,
+        avoid: usize,
+    },
+    /// Seconds pass with a single tick.
+    Wait(u8),
     FailOver,
 }
 
@@ -102,6 +119,20 @@ fn step() -> impl Strategy<Value = Step> {
         2 => any::<usize>().prop_map(Step::Wiped),
         1 => (1_u8..6, 0_u8..5).prop_map(|(role, cpus)| Step::Guarantee { role, cpus }),
         1 => Just(Step::FailOver),
+    ]
+}
+
+/// Mostly steps that change what is offered.
+fn allocation_step() -> impl Strategy<Value = Step> {
+    prop_oneof![
+        12 => step().prop_map(|step| if let Step::Advance(seconds) = step { Step::Wait(seconds / 8) } else { step }),
+        10 => Just(Step::Allocate),
+        8 => (any::<usize>(), 0_u8..20).prop_map(|(framework, seconds)| Step::Decline { framework, seconds }),
+        2 => (0_u8..6, 0_u8..10, 0_u8..12, 1_u8..4).prop_map(|(role, cpus, mem, weight)| Step::Limit { role, cpus, mem, weight }),
+        1 => (1_u8..6, 0_u8..12).prop_map(|(role, cpus)| Step::Guarantee { role, cpus }),
+        1 => (any::<usize>(), 1_u8..5, 0_u8..4, any::<usize>())
+            .prop_map(|(framework, credit, cpus, avoid)| Step::Want { framework, credit, cpus, avoid }),
+        1 => (1_u8..6).prop_map(Step::Wait),
     ]
 }
 
@@ -150,7 +181,13 @@ impl Actors {
                 self.world.give(Input::SchedulerClosed { connection, too_slow: false });
             }
             Step::Resubscribe(index) => self.resubscribe(index),
-            Step::Allocate => self.world.allocate(),
+            Step::Allocate => self.allocate(),
+            Step::Limit { role, cpus, mem, weight } => self.limit(role, cpus, mem, weight),
+            Step::Want { framework, credit, cpus, avoid } => self.want(framework, credit, cpus, avoid),
+            Step::Wait(seconds) => {
+                self.world.now.monotonic = self.world.now.monotonic + Duration::from_secs(u64::from(seconds));
+                self.world.give(Input::Tick);
+            }
             Step::Accept { framework, tasks, milli, gang } => {
                 let resources: Resources = format!("cpus:{}.{:03}", milli / 1000, milli % 1000).parse().unwrap();
                 self.accept(framework, tasks, milli, gang, |_| resources.clone());
@@ -210,6 +247,50 @@ impl Actors {
                 self.agents.iter_mut().for_each(|(_, connected)| *connected = false);
             }
         }
+    }
+
+    /// Runs rounds until the master wants no more, and compares each with the reference.
+    fn allocate(&mut self) {
+        let world = &mut self.world;
+        if !world.master.wants_allocation() {
+            Reference::of(&world.master).judge(&world.master, &[]);
+        }
+        while world.master.wants_allocation() {
+            let reference = Reference::of(&world.master);
+            world.effects.clear();
+            world.give(Input::Allocate);
+            let offers = world.effects.iter().filter_map(|effect| match &effect.body {
+                Body::Changed(Change::Offer(_, offer)) => Some(&**offer),
+                _ => None,
+            });
+            let mut made: Vec<&Offer> = offers.collect();
+            made.sort_by_key(|offer| number_of(offer.id.as_str()));
+            reference.judge(&world.master, &made);
+        }
+    }
+
+    fn limit(&mut self, role: u8, cpus: u8, mem: u8, weight: u8) {
+        let bounds =
+            [(ResourceName::Cpus, cpus, 1), (ResourceName::Mem, mem, 1024)].into_iter().filter(|bound| bound.1 < 8);
+        let limit = bounds.map(|(name, count, unit)| (name, Scalar::from_units(u64::from(count) * unit))).collect();
+        let change =
+            RoleChange { limit: Some(limit), weight_milli: Some(u64::from(weight) * 500), ..RoleChange::default() };
+        let _ = self
+            .world
+            .operate(OperatorCall::UpdateRole { role: role_of(ROLES[usize::from(role)]), change: Box::new(change) });
+    }
+
+    fn want(&mut self, index: usize, credit: u8, cpus: u8, avoid: usize) {
+        let Some((index, avoid)) = pick(&self.schedulers, index).zip(pick(&self.agents, avoid)) else { return };
+        let Some(known) = self.world.master.frameworks.get(&self.schedulers[index].id) else { return };
+        let framework = Box::new(FrameworkInfo::clone(&known.info));
+        let predicate = Predicate::NotEquals(format!("host{}", self.agents[avoid].0.link.0));
+        let groups = vec![vec![Constraint { selector: Selector::Hostname, predicate }]];
+        let minimum = [(ResourceName::Cpus, Scalar::from_units(u64::from(cpus)))].into_iter().collect();
+        let mut wants = Wants::default();
+        wants.credit.offers = u32::from(credit);
+        wants.constraints.insert(framework.roles[0].clone(), OfferConstraints { groups, minimum });
+        self.call(index, Call::UpdateFramework { framework, wants });
     }
 
     fn reserve(&mut self, agent: usize, framework: Option<usize>, id: u8, role: u8, (cpus, volumes): (u8, u8)) {
@@ -347,6 +428,24 @@ proptest! {
         let world = World::with(config);
         let mut actors = Actors { world, agents: Vec::new(), schedulers: Vec::new(), tasks: Vec::new(), names: 0 };
         for step in steps {
+            actors.take(step);
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn the_allocator_agrees_with_the_reference(
+        agents in prop::collection::vec((1_u8..8).prop_map(Step::AddAgent), 2..6),
+        frameworks in prop::collection::vec((0_u8..6).prop_map(Step::AddFramework), 2..6),
+        steps in prop::collection::vec(allocation_step(), 1..150),
+    ) {
+        let config = Config { offer_timeout: Duration::from_secs(12), ping_misses: 1000, ..Config::default() };
+        let world = World::with(config);
+        let mut actors = Actors { world, agents: Vec::new(), schedulers: Vec::new(), tasks: Vec::new(), names: 0 };
+        for step in agents.into_iter().chain(frameworks).chain(steps) {
             actors.take(step);
         }
     }

@@ -1,0 +1,54 @@
+//! Finished tasks are only kept to be shown, so the master drops their scripts and other large parts.
+
+use proto_types::{TaskInfo, TaskStatus, weight::Weigh};
+use std::sync::Arc;
+
+/// The most that is kept of each part, in bytes.
+const PART_MAX: usize = 4096;
+
+/// Shortens the description of a task that has ended.
+pub(crate) fn description(info: &mut Arc<TaskInfo>) {
+    if info.weight() <= PART_MAX {
+        return;
+    }
+    let TaskInfo { command, labels, data, .. } = Arc::make_mut(info);
+    // Lists never show the environment.
+    command.environment.clear();
+    shorten(&mut command.value);
+    labels.values_mut().for_each(shorten);
+    keep_first(&mut command.arguments, String::len);
+    command.arguments.iter_mut().for_each(shorten);
+    keep_first(&mut command.uris, |uri| uri.value.len());
+    drop_if_large(data);
+}
+
+/// Shortens the last update of a task after its scheduler has acknowledged it.
+pub(crate) fn status(status: &mut TaskStatus) {
+    shorten(&mut status.message);
+    drop_if_large(&mut status.data);
+}
+
+fn shorten(text: &mut String) {
+    if text.len() > PART_MAX {
+        let end = (0..=PART_MAX - "...".len()).rfind(|end| text.is_char_boundary(*end)).unwrap_or(0);
+        *text = [&text[..end], "..."].concat();
+    }
+}
+
+/// Keeps the items that start within the limit.
+fn keep_first<T>(items: &mut Vec<T>, bytes: impl Fn(&T) -> usize) {
+    let mut total = 0;
+    items.retain(|item| {
+        let start = total;
+        total += bytes(item) + 1;
+        start < PART_MAX
+    });
+    items.shrink_to_fit();
+}
+
+/// A part of binary data would be of no use.
+fn drop_if_large(data: &mut Vec<u8>) {
+    if data.len() > PART_MAX {
+        *data = Vec::new();
+    }
+}

@@ -1,0 +1,58 @@
+//! The frameworks that are known not to get the free resources of one agent, so that no round asks them twice.
+
+use super::{Room, slots::Slots, waiting::Waiting};
+use crate::Master;
+use proto_types::{AgentId, Resources, Role, resources::Limits};
+use std::collections::BTreeMap;
+
+/// A refusal holds until the free resources change, the framework is activated, its filter ends or its room grows.
+#[derive(Debug, Default)]
+pub(super) struct Refusals {
+    pub(super) slots: Slots,
+    /// The resources that were refused.
+    free: Resources,
+    /// How many activations of the ranking are taken into account.
+    activations: u64,
+    /// The refusals in these roles hold only while the role's room stays within these bounds.
+    bounds: BTreeMap<Role, Limits>,
+}
+
+impl Refusals {
+    /// Forgets the refusals that may no longer hold.
+    pub(super) fn update(&mut self, master: &Master, agent: &AgentId, free: &Resources, waiting: &mut Waiting) {
+        let ranking = master.roles.ranking();
+        match ranking.activated_since(self.activations).filter(|_| self.free == *free) {
+            Some(activated) => self.slots.remove(activated),
+            None => {
+                self.clear(agent, waiting);
+                self.free = free.clone();
+            }
+        }
+        self.activations = ranking.activations();
+        self.bounds.retain(|role, bounds| {
+            let Some(node) = master.roles.get(role) else { return false };
+            let room = master.room(role);
+            let grown = bounds.iter().any(|(name, bound)| room.exceeds(name, *bound));
+            if grown {
+                waiting.remove_agent(role, agent, bounds);
+                self.slots.remove(ranking.members(node.own_slot).iter().copied().chain(ranking.lineage(node.own_slot)));
+            }
+            !grown
+        });
+    }
+
+    /// Notes that a framework of the role would get an offer if the role had more room.
+    pub(super) fn wait_for_room(&mut self, agent: &AgentId, role: &Role, room: &Room, waiting: &mut Waiting) {
+        let bounds = self.bounds.entry(role.clone()).or_default();
+        waiting.remove_agent(role, agent, bounds);
+        *bounds = room.cutting(&self.free);
+        waiting.add_agent(role, room, agent, bounds);
+    }
+
+    pub(super) fn clear(&mut self, agent: &AgentId, waiting: &mut Waiting) {
+        self.slots.clear();
+        for (role, bounds) in std::mem::take(&mut self.bounds) {
+            waiting.remove_agent(&role, agent, &bounds);
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! Which agents a round looks at, and in which order.
+
+use super::{Allocator, RoundReport, search::Taker};
+use crate::{Body, Change, LogIndex, Master, roles::ranking::Slot, table::Map};
+use proto_types::{
+    AgentId, FrameworkId, Offer, Role,
+    scheduling::Event,
+    weight::{BATCH_MAX, Weigh, batches},
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+    sync::Arc,
+};
+
+/// One round of allocation.
+pub(super) struct Round<'a> {
+    master: &'a mut Master,
+    allocator: &'a mut Allocator,
+    /// Frameworks that may take offers of unchanged agents, with their entries in the ranking.
+    wanting: BTreeMap<FrameworkId, Vec<Slot>>,
+    made: Map<FrameworkId, Vec<Made>>,
+    report: RoundReport,
+}
+
+/// An offer, and the write about its agent that it has to wait for.
+struct Made {
+    offer: Arc<Offer>,
+    after: Option<LogIndex>,
+}
+
+impl Weigh for Made {
+    fn weight(&self) -> usize {
+        self.offer.weight()
+    }
+}
+
+impl<'a> Round<'a> {
+    /// Makes and sends all offers that have become possible since the last round.
+    pub(super) fn run(master: &'a mut Master, allocator: &'a mut Allocator) -> RoundReport {
+        master.roles.refresh();
+        let report = RoundReport::default();
+        let mut round = Self { master, allocator, wanting: BTreeMap::new(), made: Map::default(), report };
+        let roles = round.review_rooms();
+        round.wake_frameworks();
+        let changed = std::mem::take(&mut round.master.agents.dirty);
+        changed.iter().for_each(|agent| round.offer_agent(agent));
+        round.serve_wanting(&changed);
+        for role in &roles {
+            while let Some(agent) = round.allocator.waiting.pop_agent(role, &round.master.room(role)) {
+                round.offer_agent(&agent);
+            }
+        }
+        round.allocator.free = round.master.agents.free.clone();
+        round.send();
+        round.report
+    }
+
+    /// Returns the waiting roles whose room may have grown. Their frameworks want offers unless they are still starved.
+    fn review_rooms(&mut self) -> BTreeSet<Role> {
+        let mut roles = self.allocator.waiting.among(&self.master.roles.take_loosened());
+        let master = &*self.master;
+        if self.allocator.may_have_more_to_spare(master) {
+            roles.extend(self.allocator.waiting.behind_guarantees.iter().cloned());
+        }
+        self.allocator.need_changes = master.roles.need_changes();
+        for (id, slot) in self.allocator.unstarve(master, &roles) {
+            self.wanting.entry(id).or_default().push(slot);
+        }
+        roles
+    }
+
+    fn wake_frameworks(&mut self) {
+        for id in std::mem::take(&mut self.master.frameworks.dirty) {
+            let Some(framework) = self.master.frameworks.get(&id) else { continue };
+            let slots =
+                framework.info.roles.iter().filter_map(|role| self.master.roles.active_slot(role, &id)).collect();
+            self.wanting.insert(id, slots);
+        }
+        let ranking = self.master.roles.ranking();
+        self.allocator.parked.remove(self.wanting.values().flatten().flat_map(|slot| ranking.lineage(*slot)));
+        self.report.frameworks = self.wanting.len();
+    }
+
+    /// Offers the unchanged agents. A framework that let its offers expire gets one at a time. It starts after the agent
+    /// that it was offered last, so that each agent has its turn: only one of them may be of use to it.
+    fn serve_wanting(&mut self, changed: &BTreeSet<AgentId>) {
+        let (mut taking, mut later) = (Vec::new(), BTreeSet::new());
+        for (id, slots) in &self.wanting {
+            match self.master.frameworks.get(id).and_then(|framework| framework.neglect.last_agent()) {
+                Some(last) => later.extend(slots.iter().map(|slot| (last.clone(), *slot))),
+                None => taking.extend(slots),
+            }
+        }
+        let mut silent: Vec<Slot> = later.iter().map(|(_, slot)| *slot).collect();
+        silent.iter().for_each(|slot| self.allocator.parked.insert(*slot));
+        let mut start = Bound::Unbounded;
+        for (last, slot) in later {
+            self.offer_range(start, Bound::Included(&last), changed, &mut taking);
+            self.allocator.parked.remove(self.master.roles.ranking().lineage(slot));
+            taking.push(slot);
+            start = Bound::Excluded(last);
+        }
+        self.offer_range(start, Bound::Unbounded, changed, &mut taking);
+        self.offer_range(Bound::Unbounded, Bound::Unbounded, changed, &mut silent);
+    }
+
+    /// Offers the unchanged agents in a range of ids, until all frameworks in `taking` are parked.
+    fn offer_range(
+        &mut self,
+        mut start: Bound<AgentId>,
+        end: Bound<&AgentId>,
+        changed: &BTreeSet<AgentId>,
+        taking: &mut Vec<Slot>,
+    ) {
+        while let Some(slot) = taking.last() {
+            if self.allocator.parked.contains(*slot) {
+                taking.pop();
+                continue;
+            }
+            let mut agents = self.master.agents.offerable.range::<AgentId, _>((start.as_ref(), end));
+            let Some(agent) = agents.find(|agent| !changed.contains(*agent)).cloned() else { return };
+            self.offer_agent(&agent);
+            start = Bound::Excluded(agent);
+        }
+    }
+
+    /// Offers the agent's free resources to one framework after another, until none wants the rest.
+    fn offer_agent(&mut self, id: &AgentId) {
+        self.report.agents += 1;
+        let master = &mut *self.master;
+        while let Some(agent) = master.agents.get(id)
+            && let Some(Taker { role, framework, resources }) = self.allocator.next_taker(master, id, agent)
+        {
+            let (takes_all, after) = (resources == agent.free, agent.written);
+            let offer = Arc::new(Offer {
+                id: master.mint.offer(),
+                framework: framework.clone(),
+                role,
+                agent: id.clone(),
+                agent_info: Arc::clone(&agent.info),
+                resources,
+                unavailability: agent.unavailability,
+            });
+            let need_changes = master.roles.need_changes();
+            master.hold(&offer);
+            master.offers.insert(Arc::clone(&offer), master.now.monotonic + master.config.offer_timeout);
+            if master.roles.need_changes() != need_changes && has_inherited_reservation(&offer) {
+                self.allocator.wake_behind_guarantees(master);
+            }
+            self.made.entry(framework).or_default().push(Made { offer, after });
+            self.report.offers += 1;
+            if takes_all {
+                // Another search would forget the refusals, which still hold if the offer is declined.
+                break;
+            }
+        }
+        master.agents.dirty.remove(id);
+    }
+
+    fn send(&mut self) {
+        self.made.sort_unstable_keys();
+        for (framework, offers) in std::mem::take(&mut self.made) {
+            for batch in batches(offers, BATCH_MAX) {
+                let after = batch.iter().filter_map(|made| made.after).max();
+                let event = Event::Offers(batch.iter().map(|made| Offer::clone(&made.offer)).collect());
+                for Made { offer, .. } in batch {
+                    self.master.out.push(after, Body::Changed(Change::Offer(offer.id.clone(), offer)));
+                }
+                self.master.tell(&framework, after, event);
+            }
+        }
+    }
+}
+
+/// Whether the offer has resources that are reserved for a role above. They fill a guarantee without using unreserved
+/// resources, so this is the only kind of offer that leaves more room to other roles.
+fn has_inherited_reservation(offer: &Offer) -> bool {
+    offer.resources.iter().filter_map(|resource| resource.kind.reservation.as_ref()).any(|of| of.role != offer.role)
+}

@@ -1,0 +1,128 @@
+//! What one framework may be offered of one agent.
+
+use crate::{Master, agents::Agent, frameworks::Framework};
+use proto_types::{
+    FrameworkId, ResourceName, Resources, Role, Scalar, constraints::OfferConstraints, resources::Limits,
+    time::Monotonic,
+};
+
+/// Less than both of these is not worth an offer (Mesos's `--min_allocatable_resources`).
+const CPUS_MIN: Scalar = Scalar::from_milli(10);
+const MEM_MIN: Scalar = Scalar::from_units(32);
+
+/// Why a framework is not offered what is free on an agent.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum WhyNot {
+    /// The agent does not satisfy the framework's constraints.
+    Constraint,
+    /// Everything usable is too little for the framework's or the master's minimum.
+    TooLittle,
+    /// The role's limit leaves too little of it.
+    Limit,
+    /// What is kept free for the guarantees of other roles leaves too little of it.
+    Guaranteed,
+    /// The framework refused as much or more of the agent.
+    Filtered {
+        /// Until when.
+        until: Monotonic,
+        /// Its scheduler did not refuse it: it let the offer expire.
+        ignored: bool,
+    },
+    /// The framework holds as many offers as it can take.
+    NoCredit,
+    /// Its scheduler let offers expire without a word.
+    Neglected,
+}
+
+/// How much more of what is for everybody a role may be offered.
+#[derive(Debug, Default)]
+pub(crate) struct Room {
+    /// By its limit and those above it.
+    pub(crate) limit: Limits,
+    /// So that what is guaranteed to others stays free.
+    pub(crate) spare: Limits,
+}
+
+impl Room {
+    /// The lower of both bounds. None if the name is unbounded.
+    pub(super) fn get(&self, name: &ResourceName) -> Option<Scalar> {
+        self.limit.get(name).into_iter().chain(self.spare.get(name)).min()
+    }
+
+    /// Whether there is room for more than this amount.
+    pub(super) fn exceeds(&self, name: &ResourceName, amount: Scalar) -> bool {
+        self.get(name).is_none_or(|bound| bound > amount)
+    }
+
+    /// The bounds that are lower than the amounts in `free`.
+    pub(super) fn cutting(&self, free: &Resources) -> Limits {
+        self.limit.iter().chain(self.spare.iter()).filter(|(name, bound)| *bound < free.scalar(name)).cloned().collect()
+    }
+
+    /// Whether the guarantees of other roles leave less of something than the limits do.
+    pub(super) fn depends_on_guarantees(&self) -> bool {
+        self.spare.iter().any(|(name, spare)| self.limit.get(name).is_none_or(|limit| *spare < limit))
+    }
+}
+
+impl Master {
+    /// How much more of what is for everybody the role may be offered.
+    pub(crate) fn room(&self, role: &Role) -> Room {
+        let left = |(name, withheld): &(ResourceName, Scalar)| {
+            (name.clone(), self.agents.free.get(name).saturating_sub(*withheld))
+        };
+        Room { limit: self.roles.headroom(role), spare: self.roles.withheld_from(role).iter().map(left).collect() }
+    }
+
+    /// Whether the role's room is too small for an offer to the framework, whatever is free on an agent.
+    pub(super) fn is_starved(&self, framework: &Framework, role: &Role, room: &Room) -> bool {
+        !is_enough(framework.wants.constraints.get(role), |name| room.get(name).unwrap_or(Scalar::MAX))
+            && !self.roles.may_have_reservations(role)
+    }
+}
+
+/// Whether the amounts reach the framework's minimum, or the master's if the framework has none.
+fn is_enough(constraints: Option<&OfferConstraints>, amount: impl Fn(&ResourceName) -> Scalar) -> bool {
+    match constraints.filter(|constraints| !constraints.minimum.is_empty()) {
+        Some(constraints) => constraints.minimum.iter().all(|(name, minimum)| amount(name) >= *minimum),
+        None => amount(&ResourceName::Cpus) >= CPUS_MIN || amount(&ResourceName::Mem) >= MEM_MIN,
+    }
+}
+
+/// What of the agent's free resources the framework would be offered for the role, or why nothing.
+pub(crate) fn offerable(
+    agent: &Agent,
+    id: &FrameworkId,
+    framework: &Framework,
+    role: &Role,
+    room: &Room,
+) -> Result<Resources, WhyNot> {
+    if framework.neglect.until().is_some() {
+        return Err(WhyNot::Neglected);
+    }
+    if !framework.has_credit() {
+        return Err(WhyNot::NoCredit);
+    }
+    let constraints = framework.wants.constraints.get(role);
+    if constraints.is_some_and(|constraints| !constraints.admits_agent(&agent.info)) {
+        return Err(WhyNot::Constraint);
+    }
+    let usable = agent.free.usable_by(role);
+    let enough = |resources: &Resources| is_enough(constraints, |name| resources.scalar(name));
+    if !enough(&usable) {
+        return Err(WhyNot::TooLittle);
+    }
+    let mut allowed = usable;
+    for (bounds, reason) in [(&room.limit, WhyNot::Limit), (&room.spare, WhyNot::Guaranteed)] {
+        if !bounds.is_empty() {
+            allowed = allowed.shrunk_to(bounds);
+            if !enough(&allowed) {
+                return Err(reason);
+            }
+        }
+    }
+    match agent.filtered(id, role, &allowed) {
+        Some(filter) => Err(WhyNot::Filtered { until: filter.timer.due(), ignored: filter.ignored }),
+        None => Ok(allowed),
+    }
+}

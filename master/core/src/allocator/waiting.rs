@@ -1,0 +1,100 @@
+//! Offers that were not made because a role had too little room. When the room grows, only these are tried again.
+
+use super::Room;
+use crate::roles::Loosened;
+use proto_types::{AgentId, FrameworkId, ResourceName, Role, Scalar, resources::Limits};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+};
+
+/// The roles that wait for room.
+#[derive(Debug, Default)]
+pub(super) struct Waiting {
+    roles: BTreeMap<Role, Waiters>,
+    /// Those of them whose room depends on the guarantees of other roles.
+    pub(super) behind_guarantees: BTreeSet<Role>,
+}
+
+#[derive(Debug, Default)]
+struct Waiters {
+    /// Agents to try again when the room for a resource exceeds an amount.
+    agents: BTreeMap<ResourceName, BTreeSet<(Scalar, AgentId)>>,
+    /// Frameworks for which the room is too small on any agent.
+    starved: BTreeSet<FrameworkId>,
+}
+
+impl Waiting {
+    fn waiters(&mut self, role: &Role, room: &Room) -> &mut Waiters {
+        if room.depends_on_guarantees() {
+            self.behind_guarantees.insert(role.clone());
+        }
+        self.roles.entry(role.clone()).or_default()
+    }
+
+    pub(super) fn add_framework(&mut self, role: &Role, room: &Room, framework: &FrameworkId) {
+        self.waiters(role, room).starved.insert(framework.clone());
+    }
+
+    pub(super) fn remove_framework(&mut self, role: &Role, framework: &FrameworkId) {
+        if let Some(waiters) = self.roles.get_mut(role) {
+            waiters.starved.remove(framework);
+        }
+    }
+
+    /// The agent waits until the role's room exceeds one of the bounds.
+    pub(super) fn add_agent(&mut self, role: &Role, room: &Room, agent: &AgentId, bounds: &Limits) {
+        let waiters = self.waiters(role, room);
+        for (name, bound) in bounds.iter() {
+            waiters.agents.entry(name.clone()).or_default().insert((*bound, agent.clone()));
+        }
+    }
+
+    pub(super) fn remove_agent(&mut self, role: &Role, agent: &AgentId, bounds: &Limits) {
+        let Some(waiters) = self.roles.get_mut(role) else { return };
+        for (name, bound) in bounds.iter() {
+            if let Some(agents) = waiters.agents.get_mut(name) {
+                agents.remove(&(*bound, agent.clone()));
+            }
+        }
+    }
+
+    pub(super) fn remove_role(&mut self, role: &Role) {
+        self.roles.remove(role);
+        self.behind_guarantees.remove(role);
+    }
+
+    /// The waiting roles among the loosened ones.
+    pub(super) fn among(&self, loosened: &Loosened) -> BTreeSet<Role> {
+        if loosened.all || self.roles.is_empty() {
+            return self.roles.keys().cloned().collect();
+        }
+        let mut roles = BTreeSet::new();
+        for top in &loosened.within {
+            let prefix = format!("{top}/");
+            let after = self.roles.range::<str, _>((Bound::Included(prefix.as_str()), Bound::Unbounded));
+            let below = after.take_while(|(role, _)| role.is_within(top));
+            roles.extend(below.chain(self.roles.get_key_value(top)).map(|(role, _)| role.clone()));
+        }
+        roles
+    }
+
+    /// Notes the role's new room, and keeps only the frameworks that are still starved.
+    pub(super) fn review(&mut self, role: &Role, room: &Room, is_starved: impl FnMut(&FrameworkId) -> bool) {
+        self.behind_guarantees.remove(role);
+        let waiters = self.waiters(role, room);
+        waiters.starved.retain(is_starved);
+        if waiters.starved.is_empty() && waiters.agents.values().all(BTreeSet::is_empty) {
+            self.remove_role(role);
+        }
+    }
+
+    /// Takes out an agent of which the role may get more with this room than when it was tried last.
+    pub(super) fn pop_agent(&mut self, role: &Role, room: &Room) -> Option<AgentId> {
+        self.roles.get(role)?;
+        let mut lists = self.waiters(role, room).agents.iter_mut();
+        let (_, agents) =
+            lists.find(|(name, agents)| agents.first().is_some_and(|(bound, _)| room.exceeds(name, *bound)))?;
+        agents.pop_first().map(|(_, agent)| agent)
+    }
+}

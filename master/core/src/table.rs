@@ -1,0 +1,89 @@
+//! Collections for records that are looked up many times for each offer. Their order never depends on hashes.
+
+use indexmap::{IndexMap, IndexSet};
+use rustc_hash::FxBuildHasher;
+use std::{collections::BTreeSet, hash::Hash};
+
+/// A map with lookups in constant time. Its order follows from the insertions and removals.
+pub(crate) type Map<K, V> = IndexMap<K, V, FxBuildHasher>;
+
+/// The same for a set.
+pub(crate) type Set<K> = IndexSet<K, FxBuildHasher>;
+
+/// A map with lookups in constant time that lists its records in the order of their keys.
+#[derive(Debug)]
+pub(crate) struct Table<K, V> {
+    records: Map<K, Box<V>>,
+    order: BTreeSet<K>,
+}
+
+impl<K, V> Default for Table<K, V> {
+    fn default() -> Self {
+        Self { records: Map::default(), order: BTreeSet::new() }
+    }
+}
+
+impl<K: Clone + Hash + Ord, V> Table<K, V> {
+    pub(crate) fn get(&self, key: &K) -> Option<&V> {
+        self.records.get(key).map(Box::as_ref)
+    }
+
+    pub(crate) fn get_key_value(&self, key: &K) -> Option<(&K, &V)> {
+        self.records.get_key_value(key).map(|(key, record)| (key, &**record))
+    }
+
+    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+        self.records.get_mut(key).map(Box::as_mut)
+    }
+
+    pub(crate) fn get_or_insert_with(&mut self, key: &K, make: impl FnOnce() -> V) -> &mut V {
+        self.records.entry(key.clone()).or_insert_with(|| {
+            self.order.insert(key.clone());
+            Box::new(make())
+        })
+    }
+
+    pub(crate) fn insert(&mut self, key: K, record: V) {
+        self.order.insert(key.clone());
+        self.records.insert(key, Box::new(record));
+    }
+
+    pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
+        self.order.remove(key);
+        self.records.swap_remove(key).map(|record| *record)
+    }
+
+    pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (&K, &V)> {
+        self.order.iter().map(|key| (key, &*self.records[key]))
+    }
+}
+
+/// The keys of the records that the present input has changed or removed.
+#[derive(Debug)]
+pub(crate) struct Touched<K>(Vec<K>);
+
+impl<K> Default for Touched<K> {
+    fn default() -> Self {
+        Self(Vec::new())
+    }
+}
+
+impl<K: Ord> Touched<K> {
+    pub(crate) fn insert(&mut self, key: K) {
+        if self.0.last() != Some(&key) {
+            self.0.push(key);
+        }
+    }
+
+    /// The keys in any order, some of them several times.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &K> {
+        self.0.iter()
+    }
+
+    /// Takes the keys out, sorted and each once.
+    pub(crate) fn take(&mut self) -> Vec<K> {
+        self.0.sort_unstable();
+        self.0.dedup();
+        std::mem::take(&mut self.0)
+    }
+}

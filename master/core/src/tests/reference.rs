@@ -1,0 +1,177 @@
+//! A slow allocator that computes everything from tasks and offers for each decision. The real one must agree with it.
+
+use crate::{
+    Master,
+    roles::{Node, Settings, lineage},
+};
+use proto_types::{
+    AgentId, FrameworkId, Offer, ResourceName, Resources, Role, Scalar,
+    resources::{Limits, Quantities},
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Resources that a framework has, or would get, in a role.
+type Holding = (Role, FrameworkId, Resources);
+
+pub(super) struct Reference {
+    total: Resources,
+    roles: BTreeMap<Role, Settings>,
+    free: BTreeMap<AgentId, Resources>,
+    holdings: Vec<Holding>,
+    /// The framework of each outstanding offer.
+    offers: Vec<FrameworkId>,
+}
+
+impl Reference {
+    /// Copies the state before a round.
+    pub(super) fn of(master: &Master) -> Self {
+        let (mut total, mut holdings) = (Resources::default(), Vec::new());
+        let mut hold = |role: &Role, id: &FrameworkId, resources: &Resources| {
+            holdings.push((role.clone(), id.clone(), resources.clone()))
+        };
+        for (_, agent) in master.agents.iter().filter(|(_, agent)| agent.counts()) {
+            total.add(&agent.total);
+            agent.executors.values().for_each(|held| hold(&held.role, &held.framework, &held.info.resources));
+            agent.strays.iter().for_each(|(key, stray)| hold(&stray.role, &key.framework, &stray.resources));
+        }
+        for (id, framework) in master.frameworks.iter() {
+            framework
+                .tasks
+                .values()
+                .filter(|task| task.is_active())
+                .for_each(|task| hold(&task.role, id, &task.resources()));
+        }
+        master.offers.iter().for_each(|offer| hold(&offer.role, &offer.framework, &offer.resources));
+        Self {
+            total,
+            roles: master.roles.iter().map(|(role, node)| (role.clone(), Node::settings(node))).collect(),
+            free: master.agents.iter().map(|(id, agent)| (id.clone(), agent.offerable())).collect(),
+            holdings,
+            offers: master.offers.iter().map(|offer| offer.framework.clone()).collect(),
+        }
+    }
+
+    /// Checks the offers of a round in the order in which they were made, and that none is missing. The order of the
+    /// agents is the allocator's choice.
+    pub(super) fn judge(mut self, master: &Master, made: &[&Offer]) {
+        for offer in made {
+            let holding = (offer.role.clone(), offer.framework.clone(), offer.resources.clone());
+            assert_eq!(
+                Some(&holding),
+                self.next_offer(master, &offer.agent, Some(offer)).as_ref(),
+                "offer {}",
+                offer.id
+            );
+            self.free.get_mut(&offer.agent).unwrap().subtract(&offer.resources).unwrap();
+            self.holdings.push(holding);
+            self.offers.push(offer.framework.clone());
+        }
+        if !master.wants_allocation() {
+            for (agent, _) in self.free.iter().filter(|(_, free)| !free.is_empty()) {
+                assert_eq!(self.next_offer(master, agent, None), None, "an offer of {agent} is missing");
+            }
+        }
+    }
+
+    fn next_offer(&self, master: &Master, agent: &AgentId, made: Option<&Offer>) -> Option<Holding> {
+        let mut possible = Vec::new();
+        for (id, framework) in master.frameworks.iter().filter(|(_, framework)| framework.is_connected()) {
+            for role in framework.info.roles.iter().filter(|role| !framework.suppressed.contains(*role)) {
+                possible
+                    .extend(self.offer(master, agent, id, role).map(|resources| (role.clone(), id.clone(), resources)));
+            }
+        }
+        // A scheduler that let offers expire may skip an agent, so that it sees each of them in turn.
+        possible.retain(|(role, id, _)| {
+            let silent = master.frameworks.get(id).is_some_and(|framework| framework.neglect.silences() > 0);
+            !silent || made.is_none_or(|made| made.framework == *id && made.role == *role)
+        });
+        possible.into_iter().min_by_key(|(role, id, _)| self.rank(role, id))
+    }
+
+    fn offer(&self, master: &Master, agent: &AgentId, id: &FrameworkId, role: &Role) -> Option<Resources> {
+        let resources = self.free[agent].usable_by(role).shrunk_to(&self.room(master, role));
+        let (agent, framework) = (master.agents.get(agent)?, master.frameworks.get(id)?);
+        let constraints = framework.wants.constraints.get(role).cloned().unwrap_or_default();
+        let worthwhile = !constraints.minimum.is_empty()
+            || resources.scalar(&ResourceName::Cpus).milli() >= 10
+            || resources.scalar(&ResourceName::Mem).milli() >= 32_000;
+        let credit = framework.neglect.credit(framework.wants.credit.offers) as usize;
+        let wanted = framework.neglect.until().is_none()
+            && self.offers.iter().filter(|holder| *holder == id).count() < credit
+            && constraints.admits_agent(&agent.info)
+            && constraints.admits_amounts(&resources)
+            && agent.filtered(id, role, &resources).is_none();
+        (worthwhile && wanted).then_some(resources)
+    }
+
+    /// Shares and names on the way from the top of the tree to the framework.
+    fn rank(&self, role: &Role, id: &FrameworkId) -> Vec<(u128, String)> {
+        let mut rank = vec![
+            (self.share(|held| held.0 == *role && held.1 == *id), id.to_string()),
+            (self.share(|held| held.0 == *role), String::new()),
+        ];
+        for above in lineage(role) {
+            let weight = u128::from(self.roles[&above].weight_milli);
+            rank.push((self.share(|held| held.0.is_within(&above)) * 1000 / weight, above.to_string()));
+        }
+        rank.reverse();
+        rank
+    }
+
+    fn held(&self, counts: impl Fn(&Holding) -> bool) -> Resources {
+        self.holdings.iter().filter(|held| counts(held)).flat_map(|held| held.2.iter().cloned()).collect()
+    }
+
+    fn share(&self, counts: impl Fn(&Holding) -> bool) -> u128 {
+        let held = self.held(counts);
+        let fraction = |(name, all): &(ResourceName, Scalar)| {
+            u128::from(held.scalar(name).milli()) * 10_u128.pow(12) / u128::from(all.milli())
+        };
+        self.total.quantities().iter().map(fraction).max().unwrap_or(0)
+    }
+
+    fn room(&self, master: &Master, role: &Role) -> Limits {
+        let mut room = Limits::default();
+        for above in lineage(role) {
+            for (name, limit) in self.roles[&above].limit.iter() {
+                room.tighten(
+                    name,
+                    limit.saturating_sub(self.consumed(&above).get(name) + master.roles.missing().get(name)),
+                );
+            }
+        }
+        let line: BTreeSet<Role> = lineage(role).collect();
+        let beside = |other: &Role| !line.contains(other) && other.parent().is_none_or(|parent| line.contains(&parent));
+        for (name, needed) in self.need(&beside).iter() {
+            let free: Scalar = self.free.values().map(|free| free.unreserved().scalar(name)).sum();
+            room.tighten(name, free.saturating_sub(*needed));
+        }
+        room
+    }
+
+    /// What must stay free for the guarantees of these roles and those below them.
+    fn need(&self, counts: &dyn Fn(&Role) -> bool) -> Quantities {
+        let mut need = Quantities::default();
+        for (role, settings) in self.roles.iter().filter(|(role, _)| counts(role)) {
+            let below = self.need(&|other| other.parent().as_ref() == Some(role));
+            need.join(&below);
+            if !settings.guarantee.is_empty() {
+                need.join(&settings.guarantee.minus(&self.consumed(role)).minus(&below));
+            }
+        }
+        need
+    }
+
+    /// What the role holds, with its idle reservations.
+    fn consumed(&self, role: &Role) -> Quantities {
+        let reserved = |resources: &Resources| {
+            let own =
+                resources.iter().filter(|one| one.kind.reservation.as_ref().is_some_and(|of| of.role.is_within(role)));
+            own.cloned().collect::<Resources>().quantities()
+        };
+        let mut consumed = reserved(&self.total).minus(&reserved(&self.held(|_| true)));
+        consumed.add(&self.held(|held| held.0.is_within(role)));
+        consumed
+    }
+}
