@@ -11,6 +11,7 @@
 
 mod allowance;
 mod container_gc;
+pub mod cores;
 pub mod detect;
 mod disk_watch;
 mod driver;

@@ -51,6 +51,10 @@ pub struct Options {
     /// machine, or as many as --resources says.
     #[arg(long, value_name = "LIST", env = "PROFFER_AGENT_GPU_DEVICES")]
     pub gpu_devices: Option<String>,
+    /// Cores for tasks that request exclusive ones, such as `0-3,8`; `none` pins no task. Default: the cores that the
+    /// agent may run on.
+    #[arg(long, value_name = "LIST", env = "PROFFER_AGENT_CORES")]
+    pub cores: Option<String>,
     /// Attributes for constraints, such as `rack:r1;zone:a`.
     #[arg(long, value_name = "ATTRIBUTES", env = "PROFFER_AGENT_ATTRIBUTES", default_value = "")]
     pub attributes: String,

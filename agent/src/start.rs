@@ -2,6 +2,7 @@
 
 use crate::{
     container_gc::{self, Owners},
+    cores::{self, Claim},
     detect, disk_watch,
     driver::{Clock, Event},
     executors::{
@@ -32,7 +33,7 @@ use agent_executor::{
 };
 use kit::{guard::Guard, shutdown::CancellationToken};
 use proto_types::{
-    AgentInfo,
+    AgentInfo, ResourceName,
     resources::{InvalidText, parse_attributes},
 };
 use std::{io, net::SocketAddr, path::PathBuf, time::Duration};
@@ -123,6 +124,7 @@ pub struct Running {
     stop: CancellationToken,
     stop_tasks: bool,
     grace: Duration,
+    _cores: Claim,
     gone: Gone,
     _socket: Socket,
     _scope: Option<Scope>,
@@ -156,6 +158,8 @@ pub async fn start(options: Options) -> Result<Running, AgentError> {
     let scope = Scope::hold().await;
     let isolation = Isolation::detect(options.isolation.into()).map_err(AgentError::Isolation)?;
     let config = config(&options, &isolation, address, layout.root())?;
+    let claim = claim_cores(&options, &config.info)?;
+    let config = Config { cores: claim.cores.clone(), ..config };
     info!(
         hostname = %config.info.hostname, resources = %config.info.resources, attributes = %config.info.attributes,
         isolation = %config.info.isolation, directory = %layout.root().display(), %address, "the agent starts"
@@ -210,6 +214,7 @@ pub async fn start(options: Options) -> Result<Running, AgentError> {
         stop,
         stop_tasks: options.stop_tasks,
         grace: options.kill_grace,
+        _cores: claim,
         gone,
         _socket: socket,
         _scope: scope,
@@ -276,6 +281,16 @@ fn check(options: &Options) -> Result<(), AgentError> {
         return Err(AgentError::Option { option: "--disk-watch-interval", problem });
     }
     Ok(())
+}
+
+/// Chooses one core for each whole cpu that the agent offers.
+fn claim_cores(options: &Options, agent: &AgentInfo) -> Result<Claim, AgentError> {
+    let candidates = options.cores.as_deref().map_or_else(|| Ok(cores::detected()), cores::named);
+    let candidates = candidates.map_err(|problem| AgentError::Option { option: "--cores", problem })?;
+    let cpus = agent.resources.scalar(&ResourceName::Cpus).milli() / 1000;
+    let claim = Claim::take(candidates, usize::try_from(cpus).unwrap_or(usize::MAX));
+    info!(cores = ?claim.cores, "cores that tasks may be pinned to");
+    Ok(claim)
 }
 
 fn config(

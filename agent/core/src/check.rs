@@ -2,6 +2,7 @@
 
 use crate::{
     Agent,
+    cores::CoreLoad,
     frameworks::{Framework, Standing},
     recover::UPDATES_LOST_MAX,
 };
@@ -25,6 +26,7 @@ impl Agent {
         self.check_used(&mut violations);
         self.check_indexes(&mut violations);
         self.check_gpus(&mut violations);
+        self.check_cores(&mut violations);
         self.check_connections(&mut violations);
         for (id, framework) in &self.frameworks.all {
             self.check_standing(id, framework, &mut violations);
@@ -61,6 +63,16 @@ impl Agent {
         if with_gpus.iter().ne(&self.frameworks.with_gpus) || in_groups.iter().ne(members) {
             let detail = format!("with GPUs: {with_gpus:?}, in groups: {in_groups:?}");
             violations.push(Violation { rule: "the indexes match the tasks", detail });
+        }
+    }
+
+    fn check_cores(&self, violations: &mut Vec<Violation>) {
+        let mut load = CoreLoad::default();
+        let tasks = self.frameworks.all.values().flat_map(|framework| framework.tasks.values());
+        tasks.filter_map(|task| task.info.as_deref()).for_each(|info| load.add(info));
+        if load != self.frameworks.cores {
+            let detail = format!("the tasks have {load:?}, the index has {:?}", self.frameworks.cores);
+            violations.push(Violation { rule: "the load of cores matches the tasks", detail });
         }
     }
 

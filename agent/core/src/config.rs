@@ -16,6 +16,8 @@ pub struct Config {
     /// The GPUs that tasks may get, at least as many as there are in the resources. None: the machine has none that are known,
     /// and tasks see whatever there is.
     pub gpus: Option<Vec<GpuDevice>>,
+    /// The cores that tasks may be pinned to, in the order of preference. Empty: no task is pinned.
+    pub cores: Vec<u32>,
     /// Told apart from every other run of this agent; the tokens of executors begin with it.
     pub nonce: String,
     /// From the polite to the hard kill where a task says nothing.
@@ -49,6 +51,7 @@ impl Default for Config {
         Self {
             info: AgentInfo::default(),
             gpus: None,
+            cores: Vec::new(),
             nonce: String::new(),
             kill_grace: Duration::from_secs(5),
             registration_timeout: Duration::from_secs(60),

@@ -1,6 +1,7 @@
 //! The table of frameworks, with their tasks and executors.
 
 use crate::{
+    cores::CoreLoad,
     executors::Executor,
     tasks::{GroupId, Task},
 };
@@ -38,6 +39,8 @@ pub(crate) struct Frameworks {
     pub(crate) touched_executors: BTreeSet<(FrameworkId, ExecutorId)>,
     /// The tasks that have GPUs and are not over.
     pub(crate) with_gpus: BTreeSet<TaskKey>,
+    /// The cores of tasks that are not over.
+    pub(crate) cores: CoreLoad,
     /// The tasks of each group that are not over.
     pub(crate) members: BTreeMap<GroupId, BTreeSet<TaskKey>>,
     groups: u64,
@@ -80,6 +83,7 @@ impl Frameworks {
             }
             if let Some(info) = &task.info {
                 self.used.add(&info.resources.as_registered());
+                self.cores.add(info);
             }
             if let Some(executor) = framework.executors.get_mut(&task.executor) {
                 executor.tasks.insert(key.task.clone());

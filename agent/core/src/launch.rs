@@ -33,7 +33,7 @@ impl Agent {
         let total = launch.tasks.len();
         let new = self.unheard_of(&framework, &executor.id, &role, launch.tasks);
         let verdict = self.admit_executor(&framework, &executor);
-        let accepted = match verdict {
+        let mut accepted = match verdict {
             Err(refusal) => self.refuse(&framework, &executor.id, &role, new, &refusal),
             Ok(()) if launch.group && new.len() < total => {
                 let refusal = Refusal {
@@ -55,6 +55,7 @@ impl Agent {
         }
         let id = executor.id.clone();
         self.ensure_executor(&framework, executor, &role, user.as_ref());
+        self.assign_cores(&mut accepted);
         let gpus = self.assign_gpus_to_all(&accepted);
         let record = LaunchRecord { framework, executor: id, tasks: accepted, group: launch.group, role, user, gpus };
         self.record_launch(record);

@@ -23,6 +23,7 @@
 mod attach;
 pub mod check;
 pub mod config;
+mod cores;
 mod durability;
 pub mod effect;
 mod executors;

@@ -123,6 +123,7 @@ impl Agent {
         self.timers.cancel(task.kill_limit.take());
         self.frameworks.unindex(key);
         if let Some(info) = freed {
+            self.frameworks.cores.remove(&info);
             self.frameworks.used = self.frameworks.used.minus(&info.resources.as_registered());
         }
         if let Some(executor) = self.frameworks.change_executor(&key.framework, &executor) {

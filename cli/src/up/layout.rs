@@ -3,7 +3,7 @@
 use super::{
     ports::Ports,
     role::Role,
-    shares::{gpu_devices, shares},
+    shares::{cores, gpu_devices, shares},
     start::this_program,
     zookeeper::Ensemble,
 };
@@ -177,7 +177,9 @@ impl Layout {
                 let place = ["agent", "--listen", "127.0.0.1:0", "--dir", &home, "--hostname", &hostname];
                 let gpus = gpu_devices(&self.resources, index, &agent::gpus::detected());
                 let gpus = gpus.map(|list| vec!["--gpu-devices".to_owned(), list]).unwrap_or_default();
-                [words(&[&place[..], &["--resources", resources, "--stop-tasks"]].concat()), gpus].concat()
+                let cores = cores(self.resources.len(), index, &agent::cores::detected());
+                [words(&[&place[..], &["--resources", resources, "--cores", &cores, "--stop-tasks"]].concat()), gpus]
+                    .concat()
             }
             Role::Marathon => {
                 let drain: &[&str] = if self.http.is_some() { &["--drain", DRAIN] } else { &[] };

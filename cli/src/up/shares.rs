@@ -47,6 +47,15 @@ pub(super) fn gpu_devices(shares: &[String], index: usize, all: &[impl ToString]
     Some(own.collect::<Vec<_>>().join(",")).filter(|list| !list.is_empty()).or_else(|| Some("none".to_owned()))
 }
 
+/// The cores of one agent, as `--cores` takes them. The list wraps around if there are more agents than cores.
+pub(super) fn cores(agents: usize, index: usize, all: &[u32]) -> String {
+    if all.is_empty() {
+        return "none".to_owned();
+    }
+    let each = (all.len() / agents).max(1);
+    all.iter().cycle().skip(index * each).take(each).map(u32::to_string).collect::<Vec<_>>().join(",")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -62,6 +71,14 @@ mod tests {
         let gpus = |all: &[&str]| [0, 1, 2].map(|index| gpu_devices(&shares, index, all));
         assert_eq!(gpus(&["a", "b", "c", "d"]), ["a,b", "c", "d"].map(|list| Some(list.to_owned())));
         assert_eq!(gpus(&[]), [None, None, None]);
+    }
+
+    #[test]
+    fn cores_are_divided_and_wrap_around() {
+        let divided = |all: &[u32]| [0, 1, 2].map(|index| cores(3, index, all));
+        assert_eq!(divided(&[0, 4, 1, 5, 2, 6, 3]), ["0,4", "1,5", "2,6"]);
+        assert_eq!(divided(&[0, 1]), ["0", "1", "0"]);
+        assert_eq!(divided(&[]), ["none"; 3]);
     }
 
     #[test]

@@ -16,6 +16,7 @@ pub mod ids;
 pub mod ipc;
 mod kill;
 pub mod link;
+pub mod metering;
 pub mod offer;
 pub mod reconcile;
 pub mod registry;

@@ -1,5 +1,6 @@
 //! Tests of the whole core.
 
+mod cores;
 mod executors;
 mod gpus;
 mod launches;

@@ -5,7 +5,11 @@ use crate::{
     reporting::status,
     task::{Kill, Phase, Stage, Why},
 };
-use proto_types::{KillPolicy, TaskId, TaskState, TaskStatus, status::Reason};
+use proto_types::{
+    KillPolicy, TaskId, TaskState, TaskStatus,
+    metering::{self, REPORT_USAGE, Usage},
+    status::Reason,
+};
 
 impl Executor {
     pub(crate) fn on_tick(&mut self) {
@@ -77,6 +81,12 @@ impl Executor {
         self.report(id, status);
     }
 
+    pub(crate) fn on_measured(&mut self, id: &TaskId, usage: Usage) {
+        if let Some(task) = self.tasks.get_mut(id).filter(|task| metering::requests(&task.launch.task, REPORT_USAGE)) {
+            task.usage = Some(usage);
+        }
+    }
+
     pub(crate) fn on_exited(&mut self, id: &TaskId, exit: Exit) {
         let Some(task) = self.tasks.get(id).filter(|task| !task.is_over()) else { return };
         if task.kill.is_some() {
@@ -141,9 +151,10 @@ impl Executor {
         self.end(id, status);
     }
 
-    pub(crate) fn end(&mut self, id: &TaskId, status: TaskStatus) {
+    pub(crate) fn end(&mut self, id: &TaskId, mut status: TaskStatus) {
         let Some(task) = self.tasks.get_mut(id) else { return };
         task.phase = Phase::Ended;
+        status.labels.extend(task.usage.into_iter().flat_map(Usage::labels));
         let (group, well) = (task.group, status.state == TaskState::Finished);
         self.remember_ended(id.clone());
         self.report(id, status);

@@ -3,6 +3,7 @@
 use proto_types::{
     TaskId,
     executing::{FromExecutor, TaskLaunch, ToExecutor},
+    metering::Usage,
     status::ContainerStatus,
 };
 use std::{sync::Arc, time::Duration};
@@ -52,6 +53,13 @@ pub enum Input {
         task: TaskId,
         /// Why, for people.
         message: String,
+    },
+    /// A task's usage is known. Its end follows.
+    Measured {
+        /// Which.
+        task: TaskId,
+        /// Its CPU time and peak memory.
+        usage: Usage,
     },
     /// A task's first process is over.
     Exited {

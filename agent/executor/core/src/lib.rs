@@ -121,6 +121,7 @@ impl Executor {
             Input::Progress { task, message } => self.on_progress(&task, message),
             Input::Started { task, container } => self.on_running(&task, container, Duration::ZERO),
             Input::StartFailed { task, message } => self.on_start_failed(&task, message),
+            Input::Measured { task, usage } => self.on_measured(&task, usage),
             Input::Exited { task, exit } => self.on_exited(&task, exit),
             Input::Probed { task, result } => self.on_probed(&task, result),
             Input::Adopted { task, adoption } => self.on_adopted(&task, adoption),

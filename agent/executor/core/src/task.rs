@@ -4,6 +4,7 @@ use crate::health::Health;
 use proto_types::{
     KillPolicy,
     executing::{NumberedStatus, TaskLaunch},
+    metering::Usage,
     status::ContainerStatus,
     time::Monotonic,
 };
@@ -23,6 +24,8 @@ pub(crate) struct Task {
     pub(crate) progress: String,
     pub(crate) updates: VecDeque<NumberedStatus>,
     pub(crate) number: u64,
+    /// For its terminal update, if it requested that.
+    pub(crate) usage: Option<Usage>,
 }
 
 /// Where a task stands.
@@ -82,6 +85,7 @@ impl Task {
             progress: String::new(),
             updates: VecDeque::new(),
             number: 0,
+            usage: None,
         }
     }
 

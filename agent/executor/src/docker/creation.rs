@@ -9,6 +9,7 @@ use bollard::models::{
 use proto_types::{
     ResourceName,
     container::{self, Docker, Network, Protocol},
+    metering,
     task::DirectorySource,
 };
 use std::{collections::HashMap, path::Path};
@@ -57,6 +58,7 @@ fn host(spec: &Spec, ports: &[container::PortMapping], brand: Brand) -> Result<H
     let (binds, mounts) = volumes(spec)?;
     Ok(HostConfig {
         cpu_shares: (cpus > 0).then(|| clip(cpus.saturating_mul(1024) / 1000).clamp(2, 262_144)),
+        cpuset_cpus: cpuset(spec, brand),
         memory,
         // No swap beyond it: what a task gets is what it asked for.
         memory_swap: memory,
@@ -71,6 +73,13 @@ fn host(spec: &Spec, ports: &[container::PortMapping], brand: Brand) -> Result<H
         log_config: Some(log(brand)),
         ..HostConfig::default()
     })
+}
+
+/// The task's exclusive cores. Rootless Podman usually lacks the cpuset controller, and would refuse the container.
+fn cpuset(spec: &Spec, brand: Brand) -> Option<String> {
+    let cores = metering::cores(&spec.task);
+    let is_supported = matches!(brand, Brand::Docker) || nix::unistd::geteuid().is_root();
+    (is_supported && !cores.is_empty()).then(|| metering::core_list(&cores))
 }
 
 /// The most processes and threads, as the engine has it.

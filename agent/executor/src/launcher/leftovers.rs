@@ -5,7 +5,7 @@ use std::{fs::File, io::Read, path::Path};
 
 /// Memory in use below which it is not asked what it is used for: an empty cgroup has half as much. A file in memory that
 /// is smaller counts against the next task; asking each time would cost every short task.
-const USUAL_BYTES: u64 = 4 * 1024 * 1024;
+pub(super) const USUAL_BYTES: u64 = 4 * 1024 * 1024;
 
 /// Whether files in memory are left: they count against the limit of the cgroup until they are removed.
 pub(super) fn holds_files(hierarchy: &Hierarchy, name: &Path) -> bool {
@@ -18,7 +18,7 @@ pub(super) fn oom_kills(hierarchy: &Hierarchy, name: &Path) -> u64 {
     number(&read(&hierarchy.oom_kills(name)), "oom_kill ")
 }
 
-fn number(text: &str, name: &str) -> u64 {
+pub(super) fn number(text: &str, name: &str) -> u64 {
     text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
 }
 
@@ -28,7 +28,7 @@ pub(super) fn processes(directory: &Path) -> Vec<i32> {
 }
 
 /// Reads a file of the kernel's, at once if it is short: each is asked for after every task.
-fn read(path: &Path) -> String {
+pub(super) fn read(path: &Path) -> String {
     let mut bytes = [0_u8; 4096];
     let Ok(mut file) = File::open(path) else { return String::new() };
     let count = file.read(&mut bytes).unwrap_or(0);

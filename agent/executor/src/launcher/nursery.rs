@@ -10,6 +10,7 @@ use super::{
 };
 use nix::{
     libc,
+    sched::{sched_getaffinity, sched_setaffinity},
     sys::{
         prctl,
         signal::{Signal, kill},
@@ -125,9 +126,12 @@ pub(super) fn receive<M: prost::Message + Default>(stream: &mut UnixStream, fram
 /// The life of a nursery: enters, then bears one process for each request, and ends with its launcher.
 fn live(stream: UnixStream, doors: &[File]) -> io::Result<()> {
     prctl::set_pdeathsig(Signal::SIGKILL)?;
+    let affinity = sched_getaffinity(Pid::this());
     for door in doors {
         (&*door).write_all(b"0")?;
     }
+    // Before Linux 6.2, entering a cgroup that has the cpuset controller discards the affinity inherited from the agent.
+    let _ = affinity.and_then(|affinity| sched_setaffinity(Pid::this(), &affinity));
     let mut stream = only(stream)?;
     let mut frames = Frames::default();
     loop {

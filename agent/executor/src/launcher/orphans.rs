@@ -1,6 +1,7 @@
 //! Processes of an earlier launcher: they run on, but are nobody's children, so that nobody will see how they end.
 
 use super::{
+    optional::remove_everywhere,
     records::{Contents, Recorded},
     spawn::is_running,
 };
@@ -139,8 +140,9 @@ impl Orphans {
     }
 
     fn remove(&self, name: &Path) {
-        let trees = self.hierarchy.iter().flat_map(Hierarchy::trees);
-        trees.for_each(|tree| drop(fs::remove_dir(tree.join(name))));
+        if let Some(hierarchy) = &self.hierarchy {
+            remove_everywhere(hierarchy, name);
+        }
     }
 }
 

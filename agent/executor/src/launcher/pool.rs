@@ -1,25 +1,55 @@
 //! Ready cgroups that are used again, each with a nursery inside: making, entering and removing one costs two
 //! milliseconds, most of them behind a lock of the whole kernel, which short tasks would feel.
 
-use super::{leftovers, nursery::Nursery};
+use super::{
+    leftovers,
+    meter::Meter,
+    nursery::Nursery,
+    optional::{self, remove_everywhere},
+};
 use crate::cgroup::Hierarchy;
 use nix::unistd::Pid;
+use proffer_proto::storage::v1::ProcessSpec;
 use std::{
+    collections::BTreeSet,
     fs::{self, OpenOptions},
     io,
-    path::{Path, PathBuf},
+    path::PathBuf,
 };
 
-/// Idle cgroups kept ready. A burst may need more; those beyond are removed.
+/// Idle cgroups kept ready. A burst may need more; the oldest are removed then.
 const IDLE_MAX: usize = 64;
 
+/// The most processes and threads of a task whose executor is of an earlier version, which does not say.
+const EARLIER_PIDS_MAX: u32 = 4096;
+
 /// What a cgroup is to hold its processes to.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Limits {
-    pub(super) cpus_milli: u64,
-    pub(super) memory_bytes: u64,
+    cpus_milli: u64,
+    memory_bytes: u64,
     /// 0: unlimited.
-    pub(super) pids_max: u32,
+    pids_max: u32,
+    /// Empty: not pinned.
+    cores: Vec<u32>,
+    measured: bool,
+}
+
+impl Limits {
+    pub(super) fn of(spec: &ProcessSpec) -> Self {
+        Self {
+            cpus_milli: spec.cpus_milli,
+            memory_bytes: spec.memory_bytes,
+            pids_max: spec.pids_max.unwrap_or(EARLIER_PIDS_MAX),
+            cores: spec.cores.clone(),
+            measured: spec.measured,
+        }
+    }
+
+    /// Whether one cgroup can serve both. A nursery enters its trees only once.
+    fn needs_same_controllers(&self, other: &Self) -> bool {
+        self.cores.is_empty() == other.cores.is_empty() && self.measured == other.measured
+    }
 }
 
 /// The cgroups of one launcher.
@@ -37,7 +67,11 @@ pub(super) struct Pool {
 #[derive(Debug)]
 pub(super) struct Slot {
     name: PathBuf,
-    limits: Option<Limits>,
+    limits: Limits,
+    /// The directory of its cpuset, if its tasks are pinned and the controller is available.
+    cpuset: Option<PathBuf>,
+    /// Present if its tasks report their usage.
+    pub(super) meter: Option<Meter>,
     oom_kills: u64,
     /// Lives in the cgroup and bears its processes there.
     pub(super) nursery: Nursery,
@@ -55,14 +89,13 @@ impl Pool {
     }
 
     /// A cgroup with these limits.
-    pub(super) fn take(&mut self, limits: Limits) -> io::Result<Slot> {
+    pub(super) fn take(&mut self, limits: &Limits) -> io::Result<Slot> {
         self.collect_dead();
-        let same = self.idle.iter().rposition(|slot| slot.limits == Some(limits));
-        let mut slot = match same.map(|index| self.idle.swap_remove(index)).or_else(|| self.idle.pop()) {
-            Some(slot) => slot,
-            None => return self.take_fresh(limits),
-        };
-        if slot.limits != Some(limits)
+        let same = self.idle.iter().rposition(|slot| slot.limits == *limits);
+        let similar = || self.idle.iter().rposition(|slot| slot.limits.needs_same_controllers(limits));
+        let Some(index) = same.or_else(similar) else { return self.take_fresh(limits) };
+        let mut slot = self.idle.remove(index);
+        if slot.limits != *limits
             && let Err(error) = self.limit(&mut slot, limits)
         {
             // What an earlier task left in memory may not fit into the new limit.
@@ -74,27 +107,32 @@ impl Pool {
     }
 
     /// A cgroup with these limits that nobody used before.
-    pub(super) fn take_fresh(&mut self, limits: Limits) -> io::Result<Slot> {
-        let mut slot = self.make()?;
+    pub(super) fn take_fresh(&mut self, limits: &Limits) -> io::Result<Slot> {
+        let mut slot = self.make(limits)?;
         self.limit(&mut slot, limits)?;
         Ok(slot)
     }
 
-    fn make(&mut self) -> io::Result<Slot> {
+    fn make(&mut self, limits: &Limits) -> io::Result<Slot> {
         self.made += 1;
         let name = self.home.join(self.made.to_string());
-        let mut doors = Vec::new();
-        for tree in self.hierarchy.trees() {
-            let directory = tree.join(&name);
-            match fs::create_dir(&directory) {
-                Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
-                _ => doors.push(OpenOptions::new().write(true).open(directory.join("cgroup.procs"))?),
-            }
-        }
-        Ok(Slot { name, limits: None, oom_kills: 0, nursery: Nursery::raise(&doors)? })
+        let mut directories: BTreeSet<_> = self.hierarchy.trees().iter().map(|tree| tree.join(&name)).collect();
+        directories.iter().try_for_each(fs::create_dir_all)?;
+        let available = |made: io::Result<PathBuf>| {
+            made.inspect_err(|error| tracing::debug!(%error, "cpuset or cpuacct is not available")).ok()
+        };
+        let is_pinned = !limits.cores.is_empty();
+        let cpuset =
+            is_pinned.then(|| optional::make_cpuset(&self.hierarchy, &name, &limits.cores)).and_then(available);
+        let account = limits.measured.then(|| optional::make_account(&self.hierarchy, &name)).and_then(available);
+        directories.extend(cpuset.iter().chain(&account).cloned());
+        let doors = directories.iter().map(|path| OpenOptions::new().write(true).open(path.join("cgroup.procs")));
+        let nursery = Nursery::raise(&doors.collect::<io::Result<Vec<_>>>()?)?;
+        let meter = limits.measured.then(|| Meter::new(&self.hierarchy, &name, account));
+        Ok(Slot { name, limits: limits.clone(), cpuset, meter, oom_kills: 0, nursery })
     }
 
-    fn limit(&self, slot: &mut Slot, limits: Limits) -> io::Result<()> {
+    fn limit(&self, slot: &mut Slot, limits: &Limits) -> io::Result<()> {
         let files = [
             Some(self.hierarchy.cpu_share(&slot.name, limits.cpus_milli)),
             Some(self.hierarchy.memory_limit(&slot.name, limits.memory_bytes)),
@@ -103,7 +141,10 @@ impl Pool {
         for (file, text) in files.into_iter().flatten() {
             fs::write(file, text)?;
         }
-        slot.limits = Some(limits);
+        if let Some(cpuset) = slot.cpuset.as_ref().filter(|_| slot.limits.cores != limits.cores) {
+            optional::set_cores(cpuset, &limits.cores)?;
+        }
+        slot.limits.clone_from(limits);
         Ok(())
     }
 
@@ -129,8 +170,12 @@ impl Pool {
     pub(super) fn give_back(&mut self, mut slot: Slot, empty: bool) {
         if !empty {
             self.dying.push(slot);
-        } else if self.idle.len() < IDLE_MAX && self.is_as_new(&mut slot) {
+        } else if self.is_as_new(&mut slot) {
             self.idle.push(slot);
+            if self.idle.len() > IDLE_MAX {
+                let oldest = self.idle.remove(0);
+                self.remove(oldest);
+            }
         } else {
             self.remove(slot);
         }
@@ -140,7 +185,9 @@ impl Pool {
     fn is_as_new(&self, slot: &mut Slot) -> bool {
         // What was killed in it so far is not the next one's.
         self.was_out_of_memory(slot);
-        slot.nursery.is_alive() && !leftovers::holds_files(&self.hierarchy, &slot.name)
+        slot.nursery.is_alive()
+            && !leftovers::holds_files(&self.hierarchy, &slot.name)
+            && slot.meter.as_mut().is_none_or(Meter::reset)
     }
 
     /// Whether this ended child was the nursery of a slot that no task has. An idle one is not used again.
@@ -150,7 +197,7 @@ impl Pool {
             return true;
         }
         let Some(index) = self.idle.iter().position(|slot| slot.nursery.is(pid)) else { return false };
-        let mut slot = self.idle.swap_remove(index);
+        let mut slot = self.idle.remove(index);
         slot.nursery.on_reaped();
         self.remove(slot);
         true
@@ -166,7 +213,7 @@ impl Pool {
     fn remove(&self, slot: Slot) {
         let Slot { name, nursery, .. } = slot;
         nursery.end();
-        remove(&self.hierarchy, &name);
+        remove_everywhere(&self.hierarchy, &name);
     }
 }
 
@@ -176,13 +223,6 @@ impl Drop for Pool {
         for slot in std::mem::take(&mut self.idle) {
             self.remove(slot);
         }
-        remove(&self.hierarchy, &self.home);
-    }
-}
-
-fn remove(hierarchy: &Hierarchy, name: &Path) {
-    for tree in hierarchy.trees() {
-        // One that still has processes stays; its own directory is of no harm to others.
-        let _ = fs::remove_dir(tree.join(name));
+        remove_everywhere(&self.hierarchy, &self.home);
     }
 }

@@ -40,9 +40,6 @@ const LONELY_INTERVAL_MS: u16 = 10_000;
 /// Between looks at processes that are nobody's children, and tries to write what could not be written.
 const LOOK_INTERVAL_MS: u16 = 250;
 
-/// The most processes and threads of a task whose executor is of an earlier version, which does not say.
-const EARLIER_PIDS_MAX: u32 = 4096;
-
 /// What happened while the launcher slept.
 struct News {
     /// An executor wants to speak to it.
@@ -223,15 +220,14 @@ impl Server {
     }
 
     fn ask_nursery(&mut self, spec: &ProcessSpec) -> Result<(), String> {
-        let pids_max = spec.pids_max.unwrap_or(EARLIER_PIDS_MAX);
-        let limits = Limits { cpus_milli: spec.cpus_milli, memory_bytes: spec.memory_bytes, pids_max };
+        let limits = Limits::of(spec);
         let Some(pool) = &mut self.pool else { return Ok(()) };
         let unmade = |error| format!("cannot make its cgroup: {error}");
-        let mut slot = pool.take(limits).map_err(unmade)?;
+        let mut slot = pool.take(&limits).map_err(unmade)?;
         if slot.nursery.ask(spec).is_err() {
             // It was killed while it had nothing to do, which is not this task's fault.
             pool.give_back(slot, true);
-            slot = pool.take_fresh(limits).map_err(unmade)?;
+            slot = pool.take_fresh(&limits).map_err(unmade)?;
             if let Err(error) = slot.nursery.ask(spec) {
                 pool.give_back(slot, true);
                 return Err(format!("cannot start it in its cgroup: {error}"));
@@ -387,6 +383,9 @@ impl Server {
     /// A task is over; whatever is left of it in its cgroup or with its guardian is killed.
     fn finish(&mut self, task: &str, mut ended: ProcessExited) {
         let Some(mut process) = self.processes.remove(task) else { return };
+        if let Some(meter) = process.slot.as_ref().and_then(|slot| slot.meter.as_ref()) {
+            meter.measure(&mut ended);
+        }
         if !children::is_success(&ended) {
             ended.out_of_memory = self.out_of_memory(&mut process);
         }

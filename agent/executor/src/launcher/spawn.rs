@@ -6,7 +6,12 @@ use crate::{
     kernel::{Stat, boot_ticks},
     sandbox::{self, Access},
 };
-use nix::{errno::Errno, libc, unistd::Pid};
+use nix::{
+    errno::Errno,
+    libc,
+    sched::{CpuSet, sched_setaffinity},
+    unistd::Pid,
+};
 use proffer_proto::storage::v1::{ProcessSpec, ProcessStarted};
 use std::{
     ffi::{CString, NulError},
@@ -44,6 +49,7 @@ struct Prepared {
     input: File,
     user: Option<(libc::uid_t, libc::gid_t, Vec<libc::gid_t>)>,
     rlimits: Vec<(u32, libc::rlimit)>,
+    affinity: Option<CpuSet>,
     // What the pointers above point into.
     _texts: Vec<CString>,
 }
@@ -155,8 +161,17 @@ fn prepare(spec: &ProcessSpec) -> Result<Prepared, String> {
             .iter()
             .map(|of| (of.resource, libc::rlimit { rlim_cur: limit(of.soft), rlim_max: limit(of.hard) }))
             .collect(),
+        affinity: affinity(&spec.cores),
         _texts: arguments.into_iter().chain(variables).collect(),
     })
+}
+
+fn affinity(cores: &[u32]) -> Option<CpuSet> {
+    let mut set = CpuSet::new();
+    for core in cores {
+        set.set(usize::try_from(*core).ok()?).ok()?;
+    }
+    (!cores.is_empty()).then_some(set)
 }
 
 /// Makes the sandbox, if it is not there, as its user's.
@@ -182,6 +197,10 @@ fn candidates(spec: &ProcessSpec) -> Result<Vec<CString>, String> {
 #[expect(unsafe_code, reason = "before exec only plain system calls are allowed")]
 fn become_program(prepared: &Prepared) -> (Stage, i32) {
     let failed = |stage: Stage| (stage, Errno::last_raw());
+    if let Some(affinity) = &prepared.affinity {
+        // Also needed in a cpuset, which the inherited affinity would narrow. If its cores are gone, the task runs on others.
+        let _ = sched_setaffinity(Pid::from_raw(0), affinity);
+    }
     // SAFETY: every pointer is into `prepared`, which lives until exec; every descriptor is open.
     unsafe {
         libc::setsid();

@@ -1,12 +1,12 @@
 //! Process tasks of an earlier executor.
 
-use super::client::{Client, container, exit};
+use super::client::{Client, container, exit, usage};
 use crate::{
     kernel::{boot_ticks, kill_all_with},
     launcher::{Contents, RECORDS, Recorded, read_records},
 };
 use executor_core::Adoption;
-use proto_types::executing::TaskLaunch;
+use proto_types::{executing::TaskLaunch, metering::Usage};
 use std::{
     fs,
     os::unix::fs::MetadataExt,
@@ -31,23 +31,24 @@ impl Reading {
     }
 }
 
-/// Finds out what became of a task that an earlier executor had.
-pub(crate) async fn adopt(client: &Client, launch: &TaskLaunch) -> Adoption {
+/// Finds out what became of a task that an earlier executor had, and its usage if it has ended.
+pub(crate) async fn adopt(client: &Client, launch: &TaskLaunch) -> (Adoption, Option<Usage>) {
     client.settled().await;
-    match client.reading.of(launch.task.id.as_str()) {
+    let adoption = match client.reading.of(launch.task.id.as_str()) {
         Some(Recorded::Started(started)) => {
             // Hundredths of a second.
             let ran = Duration::from_millis(10 * boot_ticks().saturating_sub(started.start_ticks));
             Adoption::Running { container: container(started.pid), ran }
         }
-        Some(Recorded::Exited(exited)) => Adoption::Exited(exit(&exited)),
+        Some(Recorded::Exited(exited)) => return (Adoption::Exited(exit(&exited)), usage(&exited)),
         Some(Recorded::Failed(failed)) => Adoption::Lost(failed.message),
         None => {
             let killed = kill_strays(&launch.sandbox);
             let strays = if killed > 0 { format!("; {killed} processes of it were ended") } else { String::new() };
             Adoption::Lost(format!("its executor ended before it was known to be started{strays}"))
         }
-    }
+    };
+    (adoption, None)
 }
 
 /// Ends processes of a sandbox of which nothing was written: what cannot be adopted must not run on.

@@ -12,7 +12,7 @@ use proffer_proto::storage::v1::{
     LauncherEnd, LauncherRecord, LauncherRequest, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSignal,
     ProcessSpec, ProcessStarted, launcher_record::Record, launcher_request::Request,
 };
-use proto_types::{TaskId, status::ContainerStatus};
+use proto_types::{TaskId, metering::Usage, status::ContainerStatus};
 use std::{
     collections::BTreeMap,
     os::unix::process::CommandExt,
@@ -295,6 +295,9 @@ async fn on_record(record: Record, events: &mpsc::Sender<Event>) {
             report(events, &failed.task_id, |task| Input::StartFailed { task, message }).await;
         }
         Record::Exited(exited) => {
+            if let Some(usage) = usage(&exited) {
+                report(events, &exited.task_id, |task| Input::Measured { task, usage }).await;
+            }
             let exit = exit(&exited);
             report(events, &exited.task_id, |task| Input::Exited { task, exit }).await;
         }
@@ -310,6 +313,15 @@ async fn report(events: &mpsc::Sender<Event>, task: &str, input: impl FnOnce(Tas
 
 pub(super) fn container(pid: i32) -> ContainerStatus {
     ContainerStatus { pid: u32::try_from(pid).unwrap_or(0), ..ContainerStatus::default() }
+}
+
+/// Returns none if no launcher saw the task end.
+pub(super) fn usage(exited: &ProcessExited) -> Option<Usage> {
+    exited.code.or(exited.signal).map(|_| Usage {
+        cpu_user_ms: exited.user_ms,
+        cpu_system_ms: exited.system_ms,
+        memory_peak_bytes: exited.resident_kib_max.saturating_mul(1024),
+    })
 }
 
 pub(super) fn exit(exited: &ProcessExited) -> Exit {

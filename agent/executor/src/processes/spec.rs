@@ -8,7 +8,12 @@ use crate::{
     users::{self, Account},
 };
 use proffer_proto::storage::v1::{ProcessRlimit, ProcessSpec, ProcessUser};
-use proto_types::{ResourceName, executing::TaskLaunch, task::Rlimit};
+use proto_types::{
+    ResourceName,
+    executing::TaskLaunch,
+    metering::{self, REPORT_USAGE},
+    task::Rlimit,
+};
 use std::path::Path;
 
 /// What the launcher needs to know, or why the task cannot be started.
@@ -39,6 +44,8 @@ pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entranc
         user: user.as_ref().map(to_process_user),
         rlimits: command.rlimits.iter().map(to_process_rlimit).collect::<Result<_, _>>()?,
         cpus_milli: task.resources.scalar(&ResourceName::Cpus).milli(),
+        cores: metering::cores(task),
+        measured: metering::requests(task, REPORT_USAGE),
         pids_max: Some(command.pids_max.unwrap_or(place.pids_max)),
         memory_bytes: task.resources.scalar(&ResourceName::Mem).milli() * (1024 * 1024 / 8) / 125,
     };

@@ -140,7 +140,10 @@ impl Works {
         self.rotations.add(launch.task.id.clone(), launch.sandbox.clone(), rotation);
         let (client, events) = (self.processes().clone(), self.events.clone());
         tokio::spawn(async move {
-            let adoption = processes::adopt(&client, &launch).await;
+            let (adoption, usage) = processes::adopt(&client, &launch).await;
+            if let Some(usage) = usage {
+                let _ = events.send(Event::Input(Input::Measured { task: launch.task.id.clone(), usage })).await;
+            }
             let _ = events.send(Event::Input(Input::Adopted { task: launch.task.id.clone(), adoption })).await;
         });
     }

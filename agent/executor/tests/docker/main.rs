@@ -18,6 +18,7 @@ use kit::shutdown::CancellationToken;
 use proto_types::{
     KillPolicy, Resource, ResourceName, Resources, Scalar, TaskInfo,
     container::{self, EngineOption, Mount, Network, PortMapping, Protocol},
+    metering::{CORES, EXCLUSIVE_CORES},
     task::{Command, Directory, DirectorySource},
 };
 use std::{
@@ -204,6 +205,17 @@ async fn output_is_complete_and_the_exit_code_told() {
     expected.extend(b"a\xffb\nno end");
     assert!(stdout == expected, "{} bytes instead of {}", stdout.len(), expected.len());
     assert_eq!(bench.file("stderr"), "oops\n");
+    bench.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_container_runs_on_its_exclusive_cores() {
+    let Some(bench) = Bench::new().await else { return };
+    let core = nix::sched::sched_getcpu().unwrap();
+    let mut spec = bench.spec("grep Cpus_allowed_list /proc/self/status");
+    let variables = [(EXCLUSIVE_CORES.to_owned(), "1".to_owned()), (CORES.to_owned(), core.to_string())];
+    Arc::make_mut(&mut spec.task).command.environment = variables.into();
+    assert_eq!(bench.run(&spec).await.1, format!("Cpus_allowed_list:\t{core}\n"));
     bench.end().await;
 }
 

@@ -1,6 +1,7 @@
 //! Process tasks of a real executor and a real launcher, which are this very program, started as their agent would.
 
 mod harness;
+mod metering;
 mod taking_over;
 mod tasks;
 #[path = "../support/wait.rs"]
@@ -24,7 +25,7 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
         ["mounted", ..] => {
             agent_executor::mounted(&arguments[1..])?;
         }
-        _ => return Ok(harness::run(&words, &[tasks::TESTS, taking_over::TESTS].concat())),
+        _ => return Ok(harness::run(&words, &[tasks::TESTS, taking_over::TESTS, metering::TESTS].concat())),
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -462,7 +462,7 @@ async fn many_large_tasks_come_as_one_message() {
     world.end().await;
 }
 
-fn has_cgroups() -> bool {
+pub(crate) fn has_cgroups() -> bool {
     let isolation = Isolation::detect(Choice::Auto).unwrap();
     let has = matches!(isolation, Isolation::Cgroups(_));
     if !has {

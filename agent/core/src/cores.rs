@@ -1,0 +1,62 @@
+//! Exclusive cores. The assignment is a variable of the task, so the journal and the executor receive it with the task.
+
+use crate::Agent;
+use proto_types::{
+    ResourceName, TaskInfo,
+    metering::{self, CORES, EXCLUSIVE_CORES},
+};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// The number of pinned tasks on each core that has any.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct CoreLoad(BTreeMap<u32, usize>);
+
+impl CoreLoad {
+    pub(crate) fn add(&mut self, task: &TaskInfo) {
+        for core in metering::cores(task) {
+            *self.0.entry(core).or_default() += 1;
+        }
+    }
+
+    pub(crate) fn remove(&mut self, task: &TaskInfo) {
+        for core in metering::cores(task) {
+            if let Some(tasks @ 2..) = self.0.remove(&core) {
+                self.0.insert(core, tasks - 1);
+            }
+        }
+    }
+
+    /// Up to `count` cores with the fewest tasks, in ascending order. Earlier candidates win a tie.
+    fn least_used(&self, candidates: &[u32], count: usize) -> Vec<u32> {
+        let mut cores = candidates.to_vec();
+        cores.sort_by_cached_key(|core| self.0.get(core));
+        cores.truncate(count);
+        cores.sort_unstable();
+        cores
+    }
+}
+
+impl Agent {
+    /// Assigns cores to the tasks that request them. Tasks share cores only if the agent offers more cpus than it has cores.
+    pub(crate) fn assign_cores(&self, tasks: &mut [Arc<TaskInfo>]) {
+        let mut load = None;
+        for task in tasks.iter_mut().filter(|task| metering::requests(task, EXCLUSIVE_CORES)) {
+            let load = load.get_or_insert_with(|| self.frameworks.cores.clone());
+            let cores = load.least_used(&self.config.cores, self.core_count(task));
+            let environment = &mut Arc::make_mut(task).command.environment;
+            if cores.is_empty() {
+                // A job may have inherited the variable from the job that submitted it.
+                environment.remove(CORES);
+            } else {
+                environment.insert(CORES.to_owned(), metering::core_list(&cores));
+            }
+            load.add(task);
+        }
+    }
+
+    fn core_count(&self, task: &TaskInfo) -> usize {
+        let cpus = task.resources.scalar(&ResourceName::Cpus);
+        let qualifies = cpus.milli().is_multiple_of(1000) || cpus == self.info.resources.scalar(&ResourceName::Cpus);
+        if qualifies { usize::try_from(cpus.milli() / 1000).unwrap_or(usize::MAX) } else { 0 }
+    }
+}

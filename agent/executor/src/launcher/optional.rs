@@ -1,0 +1,111 @@
+//! The controllers that only some tasks need: cpuset for exclusive cores, and cpuacct for usage reports.
+//!
+//! Other tasks stay out of their trees. A task also runs if a controller is missing.
+
+use crate::cgroup::Hierarchy;
+use proto_types::metering::core_list;
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+const CPUSET: &str = "cpuset";
+const CPUACCT: &str = "cpuacct";
+
+/// Removes a cgroup from all trees, unless it still has processes.
+pub(super) fn remove_everywhere(hierarchy: &Hierarchy, name: &Path) {
+    if let Hierarchy::V1 { cpu, .. } = hierarchy {
+        for controller in [CPUSET, CPUACCT] {
+            let _ = fs::remove_dir(beside(cpu, controller).join(name));
+        }
+    }
+    for tree in hierarchy.trees() {
+        let _ = fs::remove_dir(tree.join(name));
+    }
+}
+
+/// Gives the cgroup `name` a cpuset with these cores, and returns its directory.
+pub(super) fn make_cpuset(hierarchy: &Hierarchy, name: &Path, cores: &[u32]) -> io::Result<PathBuf> {
+    let directory = match hierarchy {
+        Hierarchy::V1 { cpu, .. } => beside(cpu, CPUSET).join(name),
+        Hierarchy::V2 { root } => root.join(name),
+    };
+    for (parent, child) in descent(&directory, name) {
+        match hierarchy {
+            Hierarchy::V1 { .. } => inherit(parent, child)?,
+            Hierarchy::V2 { .. } if child.join("cpuset.cpus").exists() => {}
+            Hierarchy::V2 { .. } => fs::write(parent.join("cgroup.subtree_control"), "+cpuset")?,
+        }
+    }
+    set_cores(&directory, cores)?;
+    Ok(directory)
+}
+
+/// Changes the cores of a cpuset.
+pub(super) fn set_cores(directory: &Path, cores: &[u32]) -> io::Result<()> {
+    fs::write(directory.join("cpuset.cpus"), core_list(cores))
+}
+
+/// Returns the directory that counts the CPU time of the cgroup `name`. Creates it if cpuacct has a tree of its own.
+pub(super) fn make_account(hierarchy: &Hierarchy, name: &Path) -> io::Result<PathBuf> {
+    match hierarchy {
+        Hierarchy::V2 { root } => Ok(root.join(name)),
+        Hierarchy::V1 { cpu, .. } if cpu.join("cpuacct.usage").exists() => Ok(cpu.join(name)),
+        Hierarchy::V1 { cpu, .. } => {
+            let home = beside(cpu, CPUACCT);
+            // Fails if the controller is not mounted.
+            fs::metadata(home.with_file_name("cpuacct.usage"))?;
+            fs::create_dir_all(home.join(name))?;
+            Ok(home.join(name))
+        }
+    }
+}
+
+/// Proffer's home in the version 1 tree of another controller.
+fn beside(home: &Path, controller: &str) -> PathBuf {
+    home.parent().unwrap_or(home).with_file_name(controller).join(home.file_name().unwrap_or_default())
+}
+
+/// Each directory from Proffer's home down to the cgroup `name`, after its parent.
+fn descent<'a>(directory: &'a Path, name: &Path) -> Vec<(&'a Path, &'a Path)> {
+    let steps = directory.ancestors().skip(1).zip(directory.ancestors());
+    let mut steps: Vec<_> = steps.take(name.components().count() + 1).collect();
+    steps.reverse();
+    steps
+}
+
+/// Creates a version 1 cpuset, which accepts no process until it has cores and memory nodes.
+fn inherit(parent: &Path, child: &Path) -> io::Result<()> {
+    for file in ["cpuset.cpus", "cpuset.mems"] {
+        let all = fs::read(parent.join(file))?;
+        fs::create_dir_all(child)?;
+        fs::write(child.join(file), all)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn version_2_enables_cpusets_on_every_level() {
+        let top = tempfile::tempdir().unwrap();
+        let (root, name) = (top.path().join("proffer"), Path::new("launcher/1"));
+        fs::create_dir_all(root.join(name)).unwrap();
+        let cpuset = make_cpuset(&Hierarchy::V2 { root }, name, &[2, 3]).unwrap();
+        assert_eq!(fs::read_to_string(cpuset.join("cpuset.cpus")).unwrap(), "2,3");
+        for level in ["", "proffer", "proffer/launcher"] {
+            assert_eq!(fs::read_to_string(top.path().join(level).join("cgroup.subtree_control")).unwrap(), "+cpuset");
+        }
+    }
+
+    #[test]
+    fn nothing_is_created_for_missing_controllers() {
+        let top = tempfile::tempdir().unwrap();
+        let [cpu, memory] = ["cpu/proffer", "memory/proffer"].map(|home| top.path().join(home));
+        let (hierarchy, name) = (Hierarchy::V1 { cpu, memory, pids: None }, Path::new("launcher/1"));
+        assert!(make_cpuset(&hierarchy, name, &[0]).is_err() && make_account(&hierarchy, name).is_err());
+        assert_eq!(fs::read_dir(top.path()).unwrap().count(), 0);
+    }
+}
