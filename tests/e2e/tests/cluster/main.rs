@@ -9,6 +9,7 @@ mod fetching;
 mod full_disk;
 mod gangs;
 mod gpus;
+mod metering;
 mod operating;
 mod primes;
 mod recovery;
