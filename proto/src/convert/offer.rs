@@ -10,7 +10,7 @@ use super::{
     text::{framework_id, id, millis, role, to_millis},
 };
 use crate::v1;
-use proto_types::{Filters, Offer, Resources, offer::REFUSE_MAX};
+use proto_types::{Filters, Offer, Resource, ResourceName, Resources, offer::REFUSE_MAX};
 use std::sync::Arc;
 
 readable! { v1::Offer => Offer: offer; }
@@ -42,13 +42,15 @@ impl From<Filters> for v1::Filters {
 
 impl From<&Offer> for v1::Offer {
     fn from(offer: &Offer) -> Self {
+        // These two tell a scheduler whether it is offered the whole agent. The other totals would be most of the bytes.
+        let total = |name: ResourceName| Resource::scalar(name.clone(), offer.agent_info.resources.scalar(&name));
+        let size: Resources = [ResourceName::Cpus, ResourceName::Mem].into_iter().map(total).collect();
         Self {
             id: offer.id.to_string(),
             framework_id: offer.framework.to_string(),
             role: offer.role.to_string(),
             agent_id: offer.agent.to_string(),
-            // What the agent has in total is nobody's business, and most of the bytes.
-            agent: Some(agent_info_to_wire(&offer.agent_info, &Resources::default())),
+            agent: Some(agent_info_to_wire(&offer.agent_info, &size)),
             resources: resources_to_wire(&offer.resources),
             unavailability: offer.unavailability.map(Into::into),
         }

@@ -63,8 +63,8 @@ impl Weigh for NumberedEvent {
 
 impl Weigh for Offer {
     fn weight(&self) -> usize {
-        // The resources of the whole agent are not in an offer.
-        3 * BASE + self.agent_info.weight() + self.resources.weight()
+        // Of the resources of the whole agent, an offer has only two numbers.
+        4 * BASE + self.agent_info.weight() + self.resources.weight()
     }
 }
 
