@@ -15,6 +15,9 @@ needed=(
     "haproxy:/usr/sbin/haproxy"
     "mpich:/usr/bin/mpirun.mpich"
     "openmpi-bin:/usr/bin/mpirun.openmpi"
+    "libmpich-dev:/usr/share/doc/libmpich-dev"
+    "libopenmpi-dev:/usr/share/doc/libopenmpi-dev"
+    "libpmi2-0-dev:/usr/include/slurm/pmi2.h"
     "python3-venv:/usr/share/doc/python3-venv"
     "bind9-dnsutils:/usr/bin/dig"
 )

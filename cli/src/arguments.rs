@@ -1,7 +1,8 @@
 //! What may stand on the command line.
 
 use crate::{
-    completions, demo, files, job, kill, lists, logs, maintenance, map, role, roles, run, services, teardown, up, why,
+    completions, demo, files, job, kill, lists, logs, maintenance, map, role, roles, run, services, slurm, teardown,
+    up, why,
 };
 use clap::{CommandFactory, Parser, Subcommand};
 
@@ -25,6 +26,9 @@ pub(crate) enum Command {
     Map(map::Options),
     /// Submit and manage batch jobs.
     Job(Box<job::Options>),
+    /// Set up Slurm's commands: sbatch, srun, squeue and others.
+    #[command(subcommand)]
+    Slurm(slurm::Action),
     /// Make running services match the files.
     Apply(services::apply::Options),
     /// Deploy and manage services.
@@ -78,6 +82,17 @@ pub(crate) enum Command {
     /// Start processes for an executor; executors start this.
     #[command(hide = true)]
     Launcher(roles::LauncherRole),
+    /// Run a job of sbatch, srun or salloc on one agent; agents start this.
+    #[command(hide = true)]
+    JobSupervisor,
+    /// Stand in for one rank of an Open MPI program; srun starts this.
+    #[command(hide = true)]
+    StepPlaceholder {
+        /// The step's number.
+        step: u32,
+        /// The position of each rank's agent in the job.
+        nodes: Vec<usize>,
+    },
     /// Start processes for the script of a job on another agent; jobs start this.
     #[command(hide = true)]
     StepServer,

@@ -35,13 +35,13 @@ pub(crate) struct Options {
 pub(crate) struct Output {
     /// Print new output until the task has ended.
     #[arg(short, long)]
-    follow: bool,
+    pub(crate) follow: bool,
     /// Print standard error instead of standard output.
     #[arg(long)]
-    stderr: bool,
+    pub(crate) stderr: bool,
     /// Start this many bytes before the end.
     #[arg(long, value_name = "BYTES")]
-    tail: Option<u32>,
+    pub(crate) tail: Option<u32>,
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {

@@ -18,7 +18,6 @@ mod logs;
 mod maintenance;
 mod map;
 mod master_option;
-mod moment;
 mod output;
 mod polling;
 mod reading;
@@ -26,8 +25,8 @@ mod reservation;
 mod role;
 mod roles;
 mod run;
-mod servers;
 mod services;
+mod slurm;
 mod subject;
 mod teardown;
 mod up;
@@ -45,6 +44,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
+    if let Some(code) = batch_commands::run_as_called(&arguments) {
+        return code;
+    }
     if arguments.get(1).is_some_and(|command| command == agent_executor::MOUNTED) {
         // It becomes a task's program, whose environment says nothing of this one's settings.
         return roles::mounted(&arguments[2..]);
@@ -105,8 +107,11 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Run(options) => run::run(options).await,
         Command::Map(options) => map::run(options).await,
         Command::Job(options) => job::run(*options).await,
+        Command::Slurm(action) => slurm::run(action),
+        Command::JobSupervisor => job::code(batch_steps::supervise().await),
+        Command::StepPlaceholder { step, nodes } => job::code(batch_steps::mpi::lend(step, &nodes).await),
         Command::StepServer => Ok(roles::step_server().await),
-        Command::StepShell(options) => job::code(batch::step::shell(&options.arguments).await),
+        Command::StepShell(options) => job::code(batch_steps::shell(&options.arguments).await),
         Command::Apply(options) => services::apply::run(options).await,
         Command::App(options) => services::app::run(*options).await,
         Command::Group(options) => services::group::run(*options).await,

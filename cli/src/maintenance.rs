@@ -3,13 +3,13 @@
 use crate::{
     lists::agents::{condition, unavailability},
     master_option::MasterOption,
-    moment,
     output::{Listed, Output},
     subject::{agent_ids, agent_name, agent_names, find_agents},
     usage,
 };
 use anyhow::Result;
 use clap::{Args, Subcommand};
+use kit::moment;
 use proffer_framework::operator::v1;
 use serde_json::{Value, json};
 use std::{

@@ -160,7 +160,7 @@ pub(crate) async fn batch(role: Box<BatchRole>) -> Result<ExitCode> {
 
 /// Waits on an agent for what the script of a job starts there.
 pub(crate) async fn step_server() -> ExitCode {
-    match batch::step::serve().await {
+    match batch_steps::serve().await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => kit::exit::failed(&error),
     }

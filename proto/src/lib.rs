@@ -16,6 +16,7 @@ pub mod v1 {
 /// What is stored: `proffer.storage.v1`.
 pub mod storage {
     /// Version 1 of it.
+    #[expect(clippy::large_enum_variant, reason = "generated")]
     pub mod v1 {
         tonic::include_proto!("proffer.storage.v1");
     }

@@ -1,11 +1,9 @@
 //! Changing jobs that were submitted.
 
-use super::{
-    client::BatchOption,
-    target::{Target, find_job},
-};
+use super::target::{Target, find_job};
 use crate::usage;
 use anyhow::Result;
+use batch_commands::BatchOption;
 use clap::Args;
 use reqwest::Method;
 use serde_json::Value;

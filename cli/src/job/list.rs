@@ -1,11 +1,11 @@
 //! `proffer job list`.
 
-use super::client::{BatchClient, BatchOption, Refusal};
 use crate::{
     output::{Listed, Output, ago},
     polling,
 };
 use anyhow::Result;
+use batch_commands::{BatchClient, BatchOption, Refusal};
 use batch_core::ShownJob;
 use clap::Args;
 use serde_json::Value;

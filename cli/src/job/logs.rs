@@ -1,14 +1,21 @@
 //! `proffer job logs`.
 
-use super::{
-    client::BatchOption,
-    target::{Target, find_job},
-};
+use super::target::{Target, find_job};
 use crate::{logs, master_option::MasterOption, usage};
 use anyhow::Result;
-use batch_core::{JobDetail, ShownRun};
+use batch_commands::{BatchClient, BatchOption};
+use batch_core::{JobDetail, JobId, Progress, ShownRun};
 use clap::Args;
-use std::process::ExitCode;
+use std::{
+    fs::File,
+    io::{self, Seek, SeekFrom},
+    path::Path,
+    process::ExitCode,
+    time::Duration,
+};
+
+/// Poll interval for a followed file.
+const LOOK: Duration = Duration::from_millis(200);
 
 /// What `job logs` takes.
 #[derive(Debug, Args)]
@@ -35,9 +42,49 @@ pub(super) async fn run(Options { batch, master, output, rank, job }: Options) -
     let Some(task) = run.tasks.get(rank) else {
         return Err(usage(format!("--rank: job {job} has {} tasks, counted from 0", run.tasks.len())));
     };
+    // Without the file, the sandbox says why the job could not create it.
+    if let Some(path) = run.error.as_ref().filter(|_| output.stderr).or(run.output.as_ref()).filter(|_| rank == 0) {
+        match print_file(&client, &detail, run, path, output).await {
+            Err(error)
+                if error.downcast_ref().is_some_and(|error: &io::Error| error.kind() != io::ErrorKind::BrokenPipe) =>
+            {
+                eprintln!("proffer: job {job} writes to {path} on {}, which cannot be read here: {error}", task.host);
+            }
+            printed => return printed.map(|()| ExitCode::SUCCESS),
+        }
+    }
     let task = (detail.framework.clone(), task.id.clone(), task.agent.clone());
     logs::print(&mut master.operator(), task, output).await?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Prints the output file of a job with Slurm's conventions.
+async fn print_file(
+    client: &BatchClient,
+    detail: &JobDetail,
+    run: &ShownRun,
+    path: &str,
+    output: logs::Output,
+) -> Result<()> {
+    let position = detail.spec.array.as_ref().and_then(|array| array.position(run.index));
+    let number = JobId(detail.job.id.0 + position.map_or(0, |position| u64::from(position) + 1));
+    let mut offset = None;
+    loop {
+        let is_last = !output.follow || matches!(client.progress(number, "now").await?, Progress::Over { .. });
+        if is_last || Path::new(path).exists() {
+            let mut file = File::open(path)?;
+            let length = file.metadata()?.len();
+            // A requeued job may have truncated the file.
+            let start = offset
+                .filter(|offset| *offset <= length)
+                .unwrap_or(output.tail.map_or(0, |tail| length.saturating_sub(tail.into())));
+            offset = Some(file.seek(SeekFrom::Start(start))? + io::copy(&mut file, &mut io::stdout())?);
+        }
+        if is_last {
+            return Ok(());
+        }
+        tokio::time::sleep(LOOK).await;
+    }
 }
 
 /// The mistake, if the job has no such part.

@@ -1,17 +1,14 @@
 //! Jobs: the commands that speak to the batch framework.
 
 mod change;
-mod client;
-mod directives;
 mod list;
 mod logs;
 mod show;
 mod submit;
 mod target;
-mod texts;
 mod wait;
 
-pub(crate) use client::Refusal;
+pub(crate) use batch_commands::Refusal;
 pub(crate) use show::describe_at as describe;
 
 use anyhow::Result;
@@ -72,15 +69,21 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         Action::Release(targets) => change::release(targets).await,
         Action::Requeue(targets) => change::requeue(targets).await,
         Action::Priority(options) => change::prioritise(options).await,
-        Action::Step(options) => code(batch::step::run_all(&options.command.join(" ")).await),
+        Action::Step(options) => code(batch_steps::run_all(&options.command.join(" ")).await),
+    }
+}
+
+impl crate::polling::Trouble for Refusal {
+    fn is_passing(&self) -> bool {
+        Self::is_passing(self)
     }
 }
 
 /// Ends as a step did.
-pub(crate) fn code(ended: Result<i32, batch::step::Error>) -> Result<ExitCode> {
+pub(crate) fn code(ended: Result<i32, batch_steps::Error>) -> Result<ExitCode> {
     match ended {
         Ok(code) => Ok(ExitCode::from(u8::try_from(code).unwrap_or(1))),
-        Err(error @ (batch::step::Error::Outside(_) | batch::step::Error::Usage(_))) => Ok(kit::exit::usage(&error)),
+        Err(error @ (batch_steps::Error::Outside(_) | batch_steps::Error::Usage(_))) => Ok(kit::exit::usage(&error)),
         Err(error) => Ok(kit::exit::failed(&error)),
     }
 }

@@ -1,16 +1,12 @@
 //! `proffer job show`.
 
-use super::{
-    client::{BatchClient, BatchOption},
-    target::find_job,
-};
-use crate::{
-    moment,
-    output::{self, Output, ago},
-};
+use super::target::find_job;
+use crate::output::{self, Output, ago};
 use anyhow::Result;
+use batch_commands::{BatchClient, BatchOption};
 use batch_core::{End, JobDetail, ShownRun};
 use clap::Args;
+use kit::moment;
 use std::{collections::BTreeSet, fmt::Write, process::ExitCode};
 
 /// So many runs of an array are shown one by one.

@@ -1,8 +1,8 @@
 //! Which job, or which part of one, somebody means.
 
-use super::client::BatchClient;
 use crate::usage;
 use anyhow::Result;
+use batch_commands::BatchClient;
 use batch_core::{JobId, ShownJob, spec::Array};
 use std::{fmt, str::FromStr};
 

@@ -1,17 +1,15 @@
 //! `proffer job wait`.
 
-use super::{
-    client::{BatchClient, BatchOption},
-    target::find_job,
-};
-use crate::{interrupts::Interrupts, polling::Trouble};
+use super::target::find_job;
+use crate::interrupts::Interrupts;
 use anyhow::Result;
+use batch_commands::{BatchClient, BatchOption};
 use batch_core::{End, JobDetail, JobId};
 use clap::Args;
 use std::{process::ExitCode, time::Duration};
 use tokio::time::sleep;
 
-/// How often it is looked whether it is over.
+/// Poll interval for a framework that is away, or too old to announce the end of a job.
 const LOOK: Duration = Duration::from_millis(300);
 
 /// What `job wait` takes.
@@ -46,8 +44,13 @@ pub(super) async fn until_over(client: &BatchClient, job: JobId) -> Result<ExitC
             }
             Err(error) => return Err(error.into()),
         }
+        let news = async {
+            if client.progress(job, "over").await.is_err() {
+                sleep(LOOK).await;
+            }
+        };
         tokio::select! {
-            () = sleep(LOOK) => {}
+            () = news => {}
             () = interrupts.next() => {
                 eprintln!("proffer: job {job} goes on; `proffer job cancel {job}` ends it");
                 return Ok(ExitCode::from(130));

@@ -1,9 +1,9 @@
 //! Speaks HTTP to marathon-lite.
 
 use super::refusal::Refusal;
-use crate::servers::Servers;
 use clap::Args;
 use kit::api_address::ApiAddress;
+use kit::servers::Servers;
 use reqwest::{Method, Url};
 use serde_json::Value;
 
@@ -107,10 +107,10 @@ impl Marathon {
     pub(crate) async fn ask(&self, request: Request) -> Result<Answer, Refusal> {
         let answer = self.0.ask(&request.method, |server| request.url(server), request.body.as_ref()).await?;
         if !answer.status.is_success() {
-            return Err(Refusal::of(answer.status.as_u16(), &answer.body));
+            return Err(Refusal::of(answer.status.as_u16(), &answer.json()));
         }
         let deployment = answer.headers.get(DEPLOYMENT_ID).and_then(|id| id.to_str().ok()).map(str::to_owned);
-        Ok(Answer { deployment, body: answer.body })
+        Ok(Answer { deployment, body: answer.json() })
     }
 }
 

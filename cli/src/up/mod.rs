@@ -124,6 +124,9 @@ fn welcome(layout: &Layout) -> String {
     );
     let jobs = if layout.has_usual_batch() { String::new() } else { format!("PROFFER_BATCH={} ", layout.batch) };
     let _ = writeln!(text, "and a job:              {jobs}proffer job submit --array 1-9 -- sleep 10");
+    let slurm = crate::slurm::link(&layout.directory.join("bin"));
+    let slurm = slurm.map_or_else(|error| format!("{error:#}"), |export| format!("{export} {jobs}"));
+    let _ = writeln!(text, "for sbatch and squeue:  {}", slurm.trim_end());
     text.push_str("Ctrl-C ends all of it, running tasks included.");
     text
 }

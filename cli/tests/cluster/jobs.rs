@@ -79,7 +79,7 @@ fn scripts_say_what_they_need() {
     );
     let path = script(directory.path(), &text);
     let assert = cluster.proffer(&["job", "submit", "--wait", &path, "you"]).success();
-    assert!(failure(&assert).contains("--partition in the script means nothing here"), "{}", failure(&assert));
+    assert!(failure(&assert).contains("no effect here: --partition"), "{}", failure(&assert));
     assert_eq!(fs::read_to_string(directory.path().join("out/greet-1")).unwrap(), "hello you 1\n");
     let wrong = script(directory.path(), "#!/bin/sh\n#PROFFER --tme 60s\n");
     let said = failure(&cluster.proffer(&["job", "submit", &wrong]).code(2));

@@ -3,6 +3,7 @@
 mod jobs;
 mod releases;
 mod services;
+mod slurm;
 
 use assert_cmd::Command;
 use nix::{

@@ -6,14 +6,15 @@
 //!                       └── keeper: stores before anything is shown or done
 //! ```
 
+mod agents;
 mod api;
 mod driver;
 mod metrics;
 mod office;
 mod options;
-pub mod step;
 mod term;
 
+pub use batch_steps as step;
 pub use options::Options;
 
 use api::Api;

@@ -1,11 +1,11 @@
 //! What this instance does when it is its turn to lead.
 
-use crate::{Options, driver::BatchDriver, metrics::Metrics, term::Term};
+use crate::{Options, agents::Agents, driver::BatchDriver, metrics::Metrics, term::Term};
 use batch_core::Batch;
 use coordination::Objects;
 use durable_core::Machine;
 use framework_durable::{Error, Inbox, Keeper, Office, Seat};
-use proffer_framework::Framework;
+use proffer_framework::{Framework, MasterAddress, operator::Operator};
 use std::sync::Arc;
 
 /// Where the framework's id is kept: in the directory, or below the path in ZooKeeper.
@@ -29,10 +29,11 @@ impl Office for BatchOffice {
         let framework = self.framework(objects.epoch().0)?;
         let stored: Vec<(String, Vec<u8>)> =
             objects.list("").map(|(key, object)| (key.to_owned(), object.value.to_vec())).collect();
-        let core = Batch::recover(self.options.core(), stored, framework_durable::now())
+        let core = Batch::recover(self.options.core(self.seat.address()), stored, framework_durable::now())
             .map_err(|error| Error::Stored(error.to_string()))?;
         let (inbox, messages) = Inbox::new(framework.handle());
-        let term = Arc::new(Term::new(core.view(), inbox.clone(), framework.handle()));
+        let agents = Agents::new(Operator::of(MasterAddress::list(&self.options.master).map_err(Error::Framework)?));
+        let term = Arc::new(Term::new(core.view(), inbox.clone(), framework.handle(), agents));
         let keeper = Keeper::new(core, objects, framework.handle());
         let driver = BatchDriver::new(keeper, Arc::clone(&term), messages);
         self.seat.take(term);

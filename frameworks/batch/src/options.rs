@@ -64,8 +64,14 @@ pub struct Options {
 
 impl Options {
     /// What the core is told.
-    pub(crate) fn core(&self) -> Config {
+    pub(crate) fn core(&self, address: &str) -> Config {
         let key = || format!("{:032x}", rand::random::<u128>());
-        Config { lost_after: self.lost_after, keep: self.keep, key: Arc::new(key), ..Config::default() }
+        Config {
+            lost_after: self.lost_after,
+            keep: self.keep,
+            key: Arc::new(key),
+            address: address.to_owned(),
+            ..Config::default()
+        }
     }
 }

@@ -1,37 +1,46 @@
 //! A term of leadership, as those see it who answer requests.
 
-use crate::{api::Failure, driver::Message};
-use arc_swap::ArcSwap;
+use crate::{agents::Agents, api::Failure, driver::Message};
 use batch_core::{Answer, Command, View};
 use framework_durable::Inbox;
 use proffer_framework::Handle;
 use std::{sync::Arc, time::Duration};
-use tokio::{sync::oneshot, time::timeout};
+use tokio::{
+    sync::{oneshot, watch},
+    time::timeout,
+};
 
 /// How long an answer may take, with its being stored.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// A term.
 pub(crate) struct Term {
-    view: ArcSwap<View>,
+    /// The cluster's agents.
+    pub(crate) agents: Agents,
+    view: watch::Sender<Arc<View>>,
     inbox: Inbox<Message>,
     framework: Handle,
 }
 
 impl Term {
     /// A term that begins with this view.
-    pub(crate) fn new(view: View, inbox: Inbox<Message>, framework: Handle) -> Self {
-        Self { view: ArcSwap::from_pointee(view), inbox, framework }
+    pub(crate) fn new(view: View, inbox: Inbox<Message>, framework: Handle, agents: Agents) -> Self {
+        Self { agents, view: watch::Sender::new(Arc::new(view)), inbox, framework }
     }
 
     /// What is, as stored.
     pub(crate) fn view(&self) -> Arc<View> {
-        self.view.load_full()
+        Arc::clone(&self.view.borrow())
+    }
+
+    /// Announces each new view.
+    pub(crate) fn views(&self) -> watch::Receiver<Arc<View>> {
+        self.view.subscribe()
     }
 
     /// Shows this from now on.
     pub(crate) fn publish(&self, view: Arc<View>) {
-        self.view.store(view);
+        self.view.send_replace(view);
     }
 
     /// The way to the master.

@@ -69,7 +69,8 @@ async fn a_stream_that_stops_in_the_middle_of_an_event_goes_on_where_it_ended() 
     let before = watched.knows(&[("/a", 1), ("/b", 0)]).await;
     stream.tell(Some("7-1"), &update("a.2", "TASK_RUNNING"));
     let after = watched.knows(&[("/a", 2), ("/b", 0)]).await;
-    let other = |snapshot: &Snapshot| Arc::clone(snapshot.apps.as_ref().expect("apps").values().last().expect("/b"));
+    let other =
+        |snapshot: &Snapshot| Arc::clone(snapshot.apps.as_ref().expect("apps").values().next_back().expect("/b"));
     assert!(Arc::ptr_eq(&other(&before), &other(&after)), "what did not change is the same");
     stream.send("id: 7-2\r\nevent: x\r\ndata: {\"eventType\": \"status_upd");
     drop(stream);

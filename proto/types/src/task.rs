@@ -6,6 +6,9 @@ use crate::{
 };
 use std::{collections::BTreeMap, fmt, time::Duration};
 
+/// The longest argument or `NAME=value` in bytes: Linux's `MAX_ARG_STRLEN` without the final NUL.
+pub const ARGUMENT_BYTES_MAX: usize = 128 * 1024 - 1;
+
 /// A task among all tasks: ids are unique within a framework.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskKey {

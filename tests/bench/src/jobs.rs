@@ -7,8 +7,8 @@ use crate::{
     ground,
 };
 use anyhow::{Context, Result};
-use e2e::{cluster::free_port, marathon::Api, process::Process, running::Running, wait::until};
-use serde_json::{Value, json};
+use e2e::{batch::Batch, marathon::Api};
+use serde_json::json;
 use std::time::Instant;
 
 /// Elements of the array.
@@ -22,38 +22,35 @@ const RUNS: usize = 3;
 
 pub(crate) async fn run(figures: &Figures) -> Result<()> {
     let (mut rates, mut floors, mut submissions) = (Vec::new(), Vec::new(), Vec::new());
+    let mut narrow = Vec::new();
     // Directories stay until the end: the deletions of one run would be paid for by the next.
     let mut directories = Vec::new();
     let cores = std::thread::available_parallelism().context("count the cores")?;
     for _ in 0..RUNS {
         floors.push(xargs::processes_per_second(ELEMENTS)?);
         let cluster = ground::plan(1, &format!("cpus:{cores};mem:4096")).start().await?;
-        let address = format!("127.0.0.1:{}", free_port()?);
-        let home = cluster.home().join("batch").display().to_string();
-        let arguments =
-            ["batch", "--master", &cluster.address, "--listen", &address, "--dir", &home].map(str::to_owned);
-        let process = Process::start("batch", cluster.home(), cluster.binary(), &arguments)?;
-        let api = Api::new(&address);
-        until("the batch framework answers", async || api.get("/v1/jobs").await.ok()).await?;
-        rates.push(elements_per_second(&api).await?);
-        submissions.push(submissions_per_second(&api).await?);
-        drop(process);
+        let batch = Batch::start(&cluster).await?;
+        rates.push(elements_per_second(&batch.api, 0.1).await?);
+        narrow.push(elements_per_second(&batch.api, 1.0).await?);
+        submissions.push(submissions_per_second(&batch.api).await?);
+        drop(batch);
         directories.push(cluster.end());
     }
     let (rate, floor) = (median(&mut rates), median(&mut floors));
     figures.print("elements_per_second", rate, "1/s");
     figures.print("floor_per_second", floor, "1/s");
     figures.print("ratio_to_floor", rate / floor, "1");
+    figures.print("ratio_to_floor_one_per_core", median(&mut narrow) / floor, "1");
     figures.print("submissions_per_second", median(&mut submissions), "1/s");
     Ok(())
 }
 
-async fn elements_per_second(api: &Api) -> Result<f64> {
-    let job = json!({"command": ["true"], "cpus": 0.1, "mem": 1, "array": format!("1-{ELEMENTS}")});
+async fn elements_per_second(api: &Api, cpus: f64) -> Result<f64> {
+    let job = json!({"command": ["true"], "cpus": cpus, "mem": 32, "array": format!("1-{ELEMENTS}")});
     let begun = Instant::now();
     let id = api.post("/v1/jobs", &job).await?["id"].as_u64().context("a job's number")?;
-    let is_over = |detail: &Value| detail["ended_ms"].is_u64().then_some(());
-    until("the job is over", async || is_over(&api.get(&format!("/v1/jobs/{id}?brief=true")).await.ok()?)).await?;
+    let path = format!("/v1/jobs/{id}/progress?until=over");
+    while api.get(&path).await?["progress"] != "over" {}
     Ok(ELEMENTS as f64 / begun.elapsed().as_secs_f64())
 }
 

@@ -19,6 +19,7 @@ mod launch_process;
 mod offers;
 mod registry;
 mod services;
+mod slurm;
 mod traffic;
 mod watcher;
 
@@ -50,6 +51,8 @@ enum Name {
     Registry,
     /// Elements of a job per second, against xargs, and jobs submitted per second.
     Jobs,
+    /// Time of one call of sbatch, srun and squeue, against that of `true`.
+    Slurm,
     /// Apps made, listed, scaled and replaced through marathon-lite's API.
     Services,
     /// Requests through HAProxy while services change.
@@ -98,6 +101,7 @@ async fn main() -> Result<()> {
             Name::Election => election::run(&figures("election")).await?,
             Name::Failover => failover::run(&figures("failover")).await?,
             Name::Registry => registry::run(&figures("registry")).await?,
+            Name::Slurm => slurm::run(&figures("slurm")).await?,
             Name::Jobs => jobs::run(&figures("jobs")).await?,
             Name::Services => services::run(&figures("services")).await?,
             Name::Traffic => traffic::run(&figures("traffic")).await?,

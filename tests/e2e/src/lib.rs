@@ -2,6 +2,7 @@
 //! free loopback ports in temporary directories, and leaves nothing behind.
 
 pub mod balancer;
+pub mod batch;
 pub mod binary;
 pub mod cluster;
 pub mod disk;

@@ -31,6 +31,8 @@ pub struct Config {
     pub reconcile_every: Duration,
     /// Draws a key by which the tasks of one attempt know each other.
     pub key: Arc<dyn Fn() -> String + Send + Sync>,
+    /// The address at which jobs reach the framework.
+    pub address: String,
 }
 
 /// When offers that are held are looked at again. New ones are at once; reports on tasks come by the thousand, and wait
@@ -94,6 +96,7 @@ impl Default for Config {
             keep_max: 200_000,
             reconcile_every: Duration::from_secs(600),
             key: Arc::new(String::new),
+            address: String::new(),
         }
     }
 }

@@ -53,17 +53,7 @@ impl Batch {
 
     /// An element that does not run is over.
     pub(crate) fn cancel_element(&mut self, id: ElementId, why: &str) {
-        let fresh = Element {
-            attempt: 0,
-            failures: 0,
-            phase: Phase::Over,
-            ranks: Vec::new(),
-            begun_ms: self.now.wall.0,
-            running_ms: None,
-            end: None,
-            previous_failure: None,
-        };
-        let before = self.element(id).cloned().unwrap_or(fresh);
+        let before = self.element(id).cloned().unwrap_or(Element::new(self.now.wall.0));
         let end = End {
             outcome: Outcome::Cancelled,
             at_ms: self.now.wall.0,

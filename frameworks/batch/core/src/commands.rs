@@ -2,7 +2,7 @@
 
 use crate::{
     Answer, Batch, Cancelled, Command, ElementId, Ending, Job, JobId, Phase, Refused, Spec,
-    spec::{Array, InvalidSpec},
+    spec::{Array, Dependency, InvalidSpec},
 };
 use std::sync::Arc;
 
@@ -23,24 +23,27 @@ impl Batch {
     pub(crate) fn command(&mut self, command: Command) -> Result<Answer, Refused> {
         match command {
             Command::Submit { user, spec } => self.submit(user, *spec),
-            Command::Cancel { job, elements } => match elements {
-                None => self.cancel_all(job),
-                Some(elements) => self.cancel_some(job, &elements),
+            Command::Cancel { job, elements } => match self.meant(job, elements) {
+                (job, None) => self.cancel_all(job),
+                (job, Some(elements)) => self.cancel_some(job, &elements),
             },
             Command::Hold(job) => self.set(job, |spec| spec.held = true),
             Command::Release(job) => self.set(job, |spec| spec.held = false),
             Command::Prioritise { job, priority } => self.set(job, |spec| spec.priority = priority),
-            Command::Requeue { job, elements } => self.requeue(job, elements.as_ref()),
+            Command::Requeue { job, elements } => {
+                let (job, elements) = self.meant(job, elements);
+                self.requeue(job, elements.as_ref())
+            }
         }
     }
 
-    fn submit(&mut self, user: String, spec: Spec) -> Result<Answer, Refused> {
+    fn submit(&mut self, user: String, mut spec: Spec) -> Result<Answer, Refused> {
         spec.check()?;
         if user.is_empty() || user.len() > USER_BYTES_MAX || user.contains(['/', '\0']) {
             return Err(invalid("user", "must have 1 to 128 bytes, and no slash"));
         }
-        if let Some(unknown) = spec.dependency.jobs.iter().find(|one| self.job(one.job).is_none()) {
-            return Err(invalid("dependency", format!("there is no job {}", unknown.job)));
+        for dependency in &mut spec.dependency.jobs {
+            *dependency = self.checked(*dependency).map_err(|why| invalid("dependency", why))?;
         }
         crate::tasks::check_size(&user, &spec)?;
         if spec.schedule.as_ref().is_some_and(|schedule| schedule.next(self.now.wall.0).is_none()) {
@@ -48,6 +51,29 @@ impl Batch {
         }
         let id = self.add_job(user, spec);
         Ok(Answer::Submitted(id))
+    }
+
+    /// A dependency with the number of an element replaced by its job and index.
+    fn checked(&self, dependency: Dependency) -> Result<Dependency, String> {
+        let target = || dependency.target();
+        if dependency.job > self.last {
+            return Err(format!(
+                "there is no job {} yet; jobs can only depend on earlier ones, which rules out cycles",
+                target()
+            ));
+        }
+        let found =
+            self.view.resolve(dependency.job).filter(|(job, _)| dependency.index.is_none_or(|index| job.has(index)));
+        let (job, index) = found.ok_or_else(|| format!("there is no job {}", target()))?;
+        Ok(Dependency { job: job.id, index: index.or(dependency.index), ..dependency })
+    }
+
+    /// The job and elements that a request means, whose number may be that of one element.
+    fn meant(&self, number: JobId, elements: Option<Array>) -> (JobId, Option<Array>) {
+        match self.view.resolve(number) {
+            Some((job, Some(index))) if elements.is_none() => (job.id, Some(index.into())),
+            _ => (number, elements),
+        }
     }
 
     fn known_job(&self, id: JobId) -> Result<Arc<Job>, Refused> {
@@ -124,7 +150,8 @@ impl Batch {
     fn end_attempt(&mut self, id: ElementId, ending: Ending) {
         let Some(element) = self.element(id).cloned() else { return };
         let phase = Phase::Active { ending: Some(ending) };
-        if element.phase != phase {
+        // A script that requeues itself on SIGTERM must not undo its cancellation.
+        if element.phase != phase && element.phase != (Phase::Active { ending: Some(Ending::Cancelled) }) {
             self.put_element(id, crate::Element { phase, ..element });
             self.kill(id);
         }
@@ -134,6 +161,9 @@ impl Batch {
         let job = self.known_job(id)?;
         if let Some(Cancelled { why, .. }) = &job.cancelled {
             return Err(Refused::Conflict(format!("job {id} is not run again: {why}; submit it anew")));
+        }
+        if job.spec.slurm.is_some() && job.spec.script.is_none() {
+            return Err(Refused::Conflict(format!("job {id} is interactive; only jobs with a script can be requeued")));
         }
         let chosen = match elements {
             Some(elements) => self.chosen(&job, elements)?,

@@ -1,5 +1,6 @@
 //! One run of a job, from waiting to its end.
 
+use crate::{Consumed, slurm::Capacity};
 use serde::{Deserialize, Serialize};
 
 /// One run of a job that was begun at least once, or is over.
@@ -26,6 +27,15 @@ pub struct Element {
     /// How the attempt before this one failed; none: it did not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous_failure: Option<End>,
+    /// How many attempts never reached an agent.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub unstarted: u32,
+    /// The key that admits a process to the agents of the last attempt. Empty if no task starts others.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub key: String,
+    /// What the last attempt has used. None until it has ended, and on agents without cgroups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consumed: Option<Consumed>,
 }
 
 /// Where an element stands.
@@ -69,6 +79,26 @@ pub struct Rank {
     /// How many tasks of the job it stands for: more than one if the first starts the others.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     pub slots: u32,
+    /// The port on which it accepts steps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub port: Option<u16>,
+    /// Its whole cpus. 0 in records of earlier releases.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub cpus: u32,
+    /// Its memory in MiB. 0 in records of earlier releases.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub mem: u32,
+    /// Its GPUs. 0 in records of earlier releases.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub gpus: u32,
+}
+
+impl Rank {
+    /// What steps can use there.
+    #[must_use]
+    pub fn capacity(&self) -> Capacity {
+        Capacity { tasks: self.slots, cpus: self.cpus.max(self.slots), gpus: self.gpus }
+    }
 }
 
 /// How an attempt ended.
@@ -120,6 +150,11 @@ impl End {
     }
 }
 
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
+pub(crate) const fn is_zero(count: &u32) -> bool {
+    *count == 0
+}
+
 const fn one() -> u32 {
     1
 }
@@ -149,6 +184,29 @@ impl Outcome {
 }
 
 impl Element {
+    /// An element without any attempt, at this time in milliseconds since 1970.
+    pub(crate) const fn new(now_ms: u64) -> Self {
+        Self {
+            attempt: 0,
+            failures: 0,
+            phase: Phase::Waiting { not_before_ms: now_ms },
+            ranks: Vec::new(),
+            begun_ms: now_ms,
+            running_ms: None,
+            end: None,
+            previous_failure: None,
+            unstarted: 0,
+            key: String::new(),
+            consumed: None,
+        }
+    }
+
+    /// How often it ran before its last attempt.
+    #[must_use]
+    pub const fn restarts(&self) -> u32 {
+        self.attempt.saturating_sub(self.unstarted + 1)
+    }
+
     /// With what it is over; none: it is not.
     #[must_use]
     pub fn outcome(&self) -> Option<Outcome> {

@@ -2,9 +2,10 @@
 
 use crate::{
     Job, JobId, Outcome, View,
+    placing::{Demand, Room},
     spec::{Condition, Dependency},
 };
-use proto_types::Now;
+use proto_types::{AgentInfo, Now, ResourceName};
 
 impl View {
     /// Why a job, or what is left of it, is not running, or was cancelled; none: there is nothing to say, or no such job.
@@ -47,16 +48,19 @@ impl View {
         }
     }
 
-    fn describe(&self, Dependency { condition, job }: Dependency) -> String {
-        let other = self.jobs.get(&job).map(|other| other.tally);
+    fn describe(&self, dependency: Dependency) -> String {
+        let other = self.jobs.get(&dependency.job).filter(|_| dependency.index.is_none()).map(|other| other.tally);
         let progress = other.map(|tally| format!(", {} of {} are over", tally.over(), tally.total)).unwrap_or_default();
-        let what = match condition {
+        let what = match dependency.condition {
+            Condition::Begun if dependency.delay_minutes > 0 => {
+                &format!("has run for {} min", dependency.delay_minutes)
+            }
             Condition::Begun => "has begun",
             Condition::Over => "is over",
             Condition::Succeeded | Condition::Corresponding => "has succeeded",
             Condition::Failed => "has failed",
         };
-        format!("it waits until job {job} {what}{progress}")
+        format!("it waits until job {} {what}{progress}", dependency.target())
     }
 }
 
@@ -69,16 +73,44 @@ fn cancelled(job: &Job) -> Option<String> {
     why.filter(|why| !why.is_empty())
 }
 
+impl Job {
+    /// Why the job would not fit on these agents even if they were empty, with numbers. None if it would.
+    #[must_use]
+    pub fn misfit<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
+        let demand = Demand::of(&self.spec);
+        let fit = |info: &AgentInfo| demand.fits(&Room { info, free: &info.resources.quantities(), is_whole: true });
+        let fits: Vec<(usize, u32)> = agents.clone().map(fit).enumerate().collect();
+        if fits.is_empty() || demand.spread(&fits).is_some() {
+            return None;
+        }
+        let most = |name| agents.clone().map(|info| info.resources.scalar(&name)).max().unwrap_or_default();
+        let [cpus, mem, gpus] = [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus].map(most);
+        let suitable = fits.iter().filter(|(_, count)| *count > 0).count();
+        let old = agents.clone().filter(|info| demand.needs_upgrade(info)).count();
+        let upgrade = if old > 0 { format!("{old} need an upgrade for Slurm's jobs, ") } else { String::new() };
+        Some(format!(
+            "{}: {suitable} of {} agents can run one of its tasks, {upgrade}and none has more than {cpus} cpus, {mem} MiB or \
+             {gpus} GPUs, so it will never start",
+            needs(self),
+            fits.len()
+        ))
+    }
+}
+
 /// What a job needs that is not free.
 fn needs(job: &Job) -> String {
     let (tasks, each) = (job.spec.tasks(), job.spec.resources());
     let exclusive = if job.spec.exclusive { ", and the agents for itself" } else { "" };
     let constraints: Vec<String> = job.spec.constraints.iter().map(ToString::to_string).collect();
     let like = if constraints.is_empty() { String::new() } else { format!(", where {}", constraints.join(" and ")) };
+    let per_node = job.spec.resources_per_node();
+    let more = if per_node.is_empty() { String::new() } else { format!(", with {per_node} per agent") };
     match (tasks, job.spec.nodes) {
-        (1, _) => format!("it waits for an agent with {each}{like}{exclusive}"),
-        (_, None) => format!("it waits for {tasks} times {each} at once{like}{exclusive}"),
-        (_, Some(nodes)) => format!("it waits for {tasks} times {each} at once, on {nodes} agents{like}{exclusive}"),
+        (1, _) => format!("it waits for an agent with {}{like}{exclusive}", job.spec.least_resources()),
+        (_, None) => format!("it waits for {tasks} times {each} at once{more}{like}{exclusive}"),
+        (_, Some(nodes)) => {
+            format!("it waits for {tasks} times {each} at once, on {nodes} agents{more}{like}{exclusive}")
+        }
     }
 }
 

@@ -1,13 +1,18 @@
 //! Beginning an element: its tasks take their seats, and what is stored says so before the master hears of it.
 
 use crate::{
-    Batch, Element, ElementId, Job, Phase, Rank, attempts,
+    Batch, Element, ElementId, Job, Phase, attempts,
+    nodes::Node,
     placing::Demand,
     round::Round,
-    shares,
     tasks::{Attempt, Seat},
 };
-use proto_types::{Resource, Resources, weight::Weigh};
+use framework_core::Packing;
+use proto_types::{
+    Resource, ResourceName, Resources,
+    resources::{Kind, Quantities, Ranges, Value},
+    weight::Weigh,
+};
 
 /// The nodes of an element whose tasks start together or not at all, by their numbers in the round.
 pub(crate) struct Gang(pub(crate) Vec<usize>);
@@ -23,20 +28,35 @@ impl Batch {
         places: &[(usize, u32)],
         ends_ms: u64,
     ) {
+        let key = if job.spec.is_led() { (self.config.key)() } else { String::new() };
         let mut seats = Vec::new();
         let mut at = Vec::new();
-        for (node, (index, tasks)) in (0_u32..).zip(places) {
-            let taken = take_seats(round, (*index, *tasks), node, job, demand);
-            at.extend(taken.iter().map(|_| *index));
-            seats.extend(taken);
+        for (number, (index, tasks)) in (0_u32..).zip(places) {
+            let node = &mut round.nodes[*index];
+            seats.extend(take_seats(node, number, *tasks, demand, &key));
+            at.resize(seats.len(), *index);
+            round.free[*index] = node.packing.left().quantities();
             if let Some(kept) = &mut round.reservation {
-                kept.use_up(&round.nodes[*index].agent, &demand.amounts_of(*tasks), ends_ms);
+                kept.use_up(&node.agent, &demand.amounts_on(&node.info, *tasks), ends_ms);
             }
         }
-        let before = self.element(id);
-        let (number, failures) = before.map_or((1, 0), |before| (before.attempt + 1, before.failures));
-        let key = if job.spec.is_led() { (self.config.key)() } else { String::new() };
-        let attempt = Attempt { job, element: id, number, seats: &seats, key: &key };
+        let first = Element::new(self.now.wall.0);
+        let before = self.element(id).unwrap_or(&first);
+        let element = Element {
+            attempt: before.attempt + 1,
+            failures: before.failures,
+            phase: Phase::Active { ending: None },
+            ranks: seats
+                .iter()
+                .zip(&at)
+                .map(|(seat, index)| seat.rank(round.nodes[*index].agent.to_string()))
+                .collect(),
+            previous_failure: before.end.clone().filter(|_| before.failures > 0),
+            unstarted: before.unstarted,
+            key,
+            ..Element::new(self.now.wall.0)
+        };
+        let attempt = Attempt { job, id, element: &element, seats: &seats, address: &self.config.address };
         for (task, index) in attempt.tasks().zip(&at) {
             round.nodes[*index].weight += task.weight();
             round.nodes[*index].launched.push(task);
@@ -45,24 +65,9 @@ impl Batch {
             places.iter().for_each(|(index, _)| round.nodes[*index].is_taken = true);
             round.gangs.push(Gang(places.iter().map(|(index, _)| *index).collect()));
         }
-        let ranks = seats.iter().zip(&at).map(|(seat, index)| Rank {
-            agent: round.nodes[*index].agent.to_string(),
-            host: seat.host.clone(),
-            slots: seat.slots,
-        });
-        let element = Element {
-            attempt: number,
-            failures,
-            phase: Phase::Active { ending: None },
-            ranks: ranks.collect(),
-            begun_ms: self.now.wall.0,
-            running_ms: None,
-            end: None,
-            previous_failure: before.filter(|before| before.failures > 0).and_then(|before| before.end.clone()),
-        };
-        let cost = shares::cost(&demand.each) * f64::from(demand.tasks);
-        self.shares.begin(&job.user, cost);
-        self.attempts.insert(id, attempts::Attempt::new(seats.len(), cost));
+        let attempt = attempts::Attempt::of(&element, &job.spec);
+        self.shares.begin(&job.user, attempt.cost);
+        self.attempts.insert(id, attempt);
         self.put_element(id, element);
         // The round goes on with the jobs that may begin now.
         self.file(id.job);
@@ -70,41 +75,42 @@ impl Batch {
 }
 
 /// Takes what tasks need out of what a node has: a seat for each, or one for all that are started by another task.
-fn take_seats(round: &mut Round, (index, tasks): (usize, u32), node: u32, job: &Job, demand: &Demand<'_>) -> Vec<Seat> {
-    let place = &mut round.nodes[index];
-    let mut seats: Vec<Seat> = Vec::new();
-    for _ in 0..tasks {
+fn take_seats(place: &mut Node, node: u32, tasks: u32, demand: &Demand<'_>, key: &str) -> Vec<Seat> {
+    let (count, slots) = if demand.needs_port { (1, tasks) } else { (tasks, 1) };
+    let needed = plain(&demand.amounts_on(&place.info, slots));
+    let seat = |_| {
         // It fits, as was found out just before.
-        let taken = place.packing.take(&demand.each).unwrap_or_else(|| demand.each.clone());
-        match seats.first_mut().filter(|_| job.spec.is_led()) {
-            Some(seat) => {
-                seat.slots += 1;
-                seat.resources.add(&taken);
-            }
-            None => {
-                let host = place.info.hostname.clone();
-                seats.push(Seat { node, host, slots: 1, resources: taken, port: None });
-            }
-        }
-    }
+        let resources = place.packing.take(&needed).unwrap_or_else(|| needed.clone());
+        Seat { node, host: place.info.hostname.clone(), slots, resources, port: None }
+    };
+    let mut seats: Vec<Seat> = (0..count).map(seat).collect();
     if let Some(first) = seats.first_mut() {
         if demand.needs_port
-            && let Some((port, taken)) = place.packing.take_port()
+            && let Some((port, taken)) = take_port(&mut place.packing, key, node)
         {
             first.port = Some(port);
             first.resources.add(&taken);
         }
         if demand.exclusive {
-            let rest = amounts(place.packing.left());
+            let rest = plain(&place.packing.left().quantities());
             first.resources.add(&place.packing.take(&rest).unwrap_or_default());
         }
     }
-    round.free[index] = place.packing.left().quantities();
     seats
 }
 
-/// All amounts among resources, of whatever reservation.
-fn amounts(resources: &Resources) -> Resources {
-    let quantities = resources.quantities();
-    quantities.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect()
+/// Takes a port that the attempt's random key selects, so that a port which a foreign program uses does not fail every job.
+fn take_port(packing: &mut Packing, key: &str, node: u32) -> Option<(u16, Resources)> {
+    /// Only so many of the lowest free ports are candidates.
+    const CHOICES: usize = 256;
+    let draw = key.bytes().fold(node as usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
+    let ports: Vec<u64> = packing.left().ports().numbers().take(CHOICES).collect();
+    let port = ports[draw.checked_rem(ports.len())?];
+    let one = Resource { kind: Kind::plain(ResourceName::Ports), value: Value::Ranges(Ranges::single(port)) };
+    Some((u16::try_from(port).ok()?, packing.take(&Resources::from_iter([one]))?))
+}
+
+/// Amounts as resources without a reservation.
+fn plain(amounts: &Quantities) -> Resources {
+    amounts.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect()
 }

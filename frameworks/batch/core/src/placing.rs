@@ -1,16 +1,26 @@
 //! Whether and where the tasks of one element fit.
 
-use crate::{Spec, spec::NodeConstraint};
-use proto_types::{AgentInfo, ResourceName, Resources, Scalar, resources::Quantities};
+use crate::{Spec, slurm::Memory, spec::NodeConstraint};
+use proto_types::{AgentInfo, ResourceName, Scalar, resources::Quantities};
 use std::cmp::Reverse;
+
+/// Agents of this version cannot supervise jobs that follow Slurm's conventions.
+const VERSION_WITHOUT_SUPERVISOR: &str = "0.1.0";
+
+/// MiB per cpu for [`Memory::Share`] and [`Memory::All`] while a master of an earlier release hides the agents' sizes.
+const MEM_PER_CPU_UNKNOWN: u64 = 512;
 
 /// What one element needs.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Demand<'a> {
     /// What each task needs.
-    pub(crate) each: Resources,
-    /// The same as amounts.
-    pub(crate) amounts: Quantities,
+    amounts: Quantities,
+    /// What it needs once on each agent.
+    fixed: Quantities,
+    /// How its memory is determined. None unless it follows Slurm's conventions.
+    memory: Option<Memory>,
+    /// The most agents, if `nodes` is only the least.
+    nodes_max: Option<u32>,
     /// How many tasks.
     pub(crate) tasks: u32,
     /// On how many agents; none: as few as will do.
@@ -31,6 +41,7 @@ pub(crate) struct Shape {
     layout: (u32, Option<u32>, Option<u32>, bool, bool),
     time_limit_seconds: Option<u64>,
     constraints: Vec<NodeConstraint>,
+    slurm: Option<(Memory, u32, Option<u32>)>,
 }
 
 impl Shape {
@@ -41,6 +52,7 @@ impl Shape {
             layout: (spec.tasks(), spec.nodes, spec.tasks_per_node, spec.exclusive, spec.is_led()),
             time_limit_seconds: spec.time_limit_seconds,
             constraints: spec.constraints.clone(),
+            slurm: spec.slurm.as_ref().map(|slurm| (slurm.memory, slurm.gpus_per_node, slurm.nodes_max)),
         }
     }
 }
@@ -63,10 +75,11 @@ pub(crate) fn is_whole(agent: &AgentInfo, free: &Quantities) -> bool {
 impl<'a> Demand<'a> {
     /// What an element of this job needs.
     pub(crate) fn of(spec: &'a Spec) -> Self {
-        let each = spec.resources();
         Self {
-            amounts: each.quantities(),
-            each,
+            amounts: spec.resources().quantities(),
+            fixed: spec.resources_per_node().quantities(),
+            memory: spec.slurm.as_ref().map(|slurm| slurm.memory),
+            nodes_max: spec.slurm.as_ref().and_then(|slurm| slurm.nodes_max),
             tasks: spec.tasks(),
             nodes: spec.nodes,
             per_node: spec.tasks_per_node.unwrap_or(u32::MAX),
@@ -79,27 +92,58 @@ impl<'a> Demand<'a> {
     /// How many of the tasks fit there.
     pub(crate) fn fits(&self, room: &Room<'_>) -> u32 {
         let is_admitted = self.constraints.iter().all(|constraint| constraint.admits(room.info));
-        if !is_admitted || (self.exclusive && !room.is_whole) {
+        let (each, fixed) = self.parts_on(room.info);
+        if !is_admitted
+            || self.needs_upgrade(room.info)
+            || (self.exclusive && !room.is_whole)
+            || !fixed.fits_in(room.free)
+        {
             return 0;
         }
-        let fit = self.amounts.iter().map(|(name, amount)| room.free.get(name).milli() / amount.milli().max(1)).min();
+        let left = room.free.minus(&fixed);
+        let fit = each.iter().map(|(name, amount)| left.get(name).milli() / amount.milli().max(1)).min();
         let most = self.tasks.min(self.per_node);
         u32::try_from(fit.unwrap_or_default()).unwrap_or(u32::MAX).min(most)
     }
 
-    /// What so many tasks need.
-    pub(crate) fn amounts_of(&self, tasks: u32) -> Quantities {
+    /// Whether the agent is too old for this job.
+    pub(crate) fn needs_upgrade(&self, agent: &AgentInfo) -> bool {
+        self.memory.is_some() && agent.version == VERSION_WITHOUT_SUPERVISOR
+    }
+
+    /// What each task needs on an agent, and what all of them need once.
+    fn parts_on(&self, agent: &AgentInfo) -> (Quantities, Quantities) {
+        let (mut each, mut fixed) = (self.amounts.clone(), self.fixed.clone());
+        let total = |name| agent.resources.scalar(&name);
+        match self.memory {
+            Some(Memory::All) if !agent.resources.is_empty() => fixed.set(&ResourceName::Mem, total(ResourceName::Mem)),
+            Some(Memory::Share | Memory::All) => {
+                let per_cpu = total(ResourceName::Mem).milli().checked_div(total(ResourceName::Cpus).milli());
+                let milli =
+                    per_cpu.unwrap_or(MEM_PER_CPU_UNKNOWN).saturating_mul(each.get(&ResourceName::Cpus).milli());
+                each.set(&ResourceName::Mem, Scalar::from_milli(milli));
+            }
+            Some(Memory::PerTask | Memory::PerNode(_)) | None => {}
+        }
+        (each, fixed)
+    }
+
+    /// What so many tasks need on an agent.
+    pub(crate) fn amounts_on(&self, agent: &AgentInfo, tasks: u32) -> Quantities {
+        let (each, mut all) = self.parts_on(agent);
         let times = |amount: Scalar| Scalar::from_milli(amount.milli().saturating_mul(u64::from(tasks)));
-        self.amounts.iter().map(|(name, amount)| (name.clone(), times(*amount))).collect()
+        all.join(&each.iter().map(|(name, amount)| (name.clone(), times(*amount))).collect());
+        all
     }
 
     /// On which agents how many tasks are put, given how many fit there; none: not all of them have a place. Of agents that
     /// would do alone, the first is taken.
     pub(crate) fn spread(&self, fits: &[(usize, u32)]) -> Option<Vec<(usize, u32)>> {
-        match self.nodes {
-            Some(nodes) => self.spread_over(nodes as usize, fits),
-            None => self.spread_least(fits),
-        }
+        let Some(nodes) = self.nodes else { return self.spread_least(fits) };
+        let wider = |most: u32| {
+            self.spread_least(fits).filter(|spread| (nodes as usize..=most as usize).contains(&spread.len()))
+        };
+        self.spread_over(nodes as usize, fits).or_else(|| wider(self.nodes_max?))
     }
 
     /// Evenly over so many agents, those with the most room.
@@ -148,6 +192,7 @@ impl<'a> Demand<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proto_types::Resources;
 
     fn spec(text: &str) -> Spec {
         serde_json::from_str(text).unwrap()

@@ -85,7 +85,7 @@ impl Batch {
         match element.phase {
             Phase::Waiting { not_before_ms } => self.queue.wake_at(not_before_ms, id),
             Phase::Active { ending } => {
-                let mut attempt = Attempt::recovered(&element, &job.spec.resources());
+                let mut attempt = Attempt::of(&element, &job.spec);
                 // Whoever was asked to end may not have heard it.
                 attempt.killed = ending.map(|_| self.now.monotonic);
                 self.shares.begin(&job.user, attempt.cost);

@@ -72,10 +72,11 @@ impl Batch {
     }
 
     fn release(&self, at_ms: u64, agent: AgentId, spec: &Spec, slots: u32) -> Release {
-        let amounts = match self.known.get(&agent).filter(|info| spec.exclusive && !info.resources.is_empty()) {
-            Some(whole) => whole.resources.quantities(),
-            None => Demand::of(spec).amounts_of(slots),
-        };
+        let info = self.known.get(&agent).cloned().unwrap_or_default();
+        let mut amounts = Demand::of(spec).amounts_on(&info, slots);
+        if spec.exclusive {
+            info.resources.quantities().iter().for_each(|(name, total)| amounts.set(name, *total));
+        }
         Release { at_ms, agent, amounts }
     }
 }

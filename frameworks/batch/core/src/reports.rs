@@ -183,6 +183,7 @@ impl Batch {
             Phase::Waiting { .. } | Phase::Over => None,
         };
         let verdict = attempt.cause.as_ref().map_or(Verdict::Succeeded, |cause| cause.verdict);
+        element.unstarted += u32::from(verdict == Verdict::NeverRan && element.running_ms.is_none());
         let (outcome, wait) = match (ending, verdict) {
             (Some(Ending::Cancelled), _) => (Outcome::Cancelled, None),
             (Some(Ending::Requeued), _) => (Outcome::Cancelled, Some(Duration::ZERO)),
@@ -200,6 +201,7 @@ impl Batch {
         let cause = attempt.cause.unwrap_or(Last { verdict, exit_code: Some(0), signal: None, message: String::new() });
         let (exit_code, signal, message) = (cause.exit_code, cause.signal, cause.message);
         element.end = Some(End { outcome, at_ms: now, exit_code, signal, message });
+        element.consumed = crate::Consumed::of(attempt.last_words.iter().map(|status| &status.labels));
         self.free(id, &job.spec, &element);
         let usage = self.shares.end(&job.user, attempt.cost, element.begun_ms, now);
         self.outbox.put(&Key::Usage(job.user.clone()), stored::usage(usage));
@@ -224,9 +226,10 @@ impl Batch {
 }
 
 impl Attempt {
-    /// What an element that was stored while it ran is now, until its tasks are heard of.
-    pub(crate) fn recovered(element: &Element, each: &proto_types::Resources) -> Self {
-        let slots: u32 = element.ranks.iter().map(|rank| rank.slots).sum();
-        Self::new(element.ranks.len(), shares::cost(each) * f64::from(slots))
+    /// The last attempt of an element, before any of its tasks has reported.
+    pub(crate) fn of(element: &Element, spec: &crate::Spec) -> Self {
+        let (each, per_node) = (shares::cost(&spec.resources()), shares::cost(&spec.resources_per_node()));
+        let cost = |rank: &crate::Rank| (each * f64::from(rank.slots)).max(per_node).max(rank.cpus.into());
+        Self::new(element.ranks.len(), element.ranks.iter().map(cost).sum())
     }
 }

@@ -163,7 +163,8 @@ fn place(demand: &Demand<'_>, agents: &BTreeMap<AgentId, Outlook>) -> Option<BTr
     let spread: BTreeMap<usize, u32> = demand.spread(&fits)?.into_iter().collect();
     let left = agents.iter().enumerate().filter_map(|(index, (agent, one))| {
         let count = *spread.get(&index)?;
-        let left = if demand.exclusive { Quantities::default() } else { one.free.minus(&demand.amounts_of(count)) };
+        let left =
+            if demand.exclusive { Quantities::default() } else { one.free.minus(&demand.amounts_on(&one.info, count)) };
         Some((agent.clone(), left))
     });
     Some(left.collect())

@@ -1,6 +1,6 @@
 //! Jobs as clients see them: what the server writes and the command line reads.
 
-use crate::{Element, ElementId, End, Job, JobId, Phase, RankId, Spec, Tally, View};
+use crate::{Element, ElementId, End, Job, JobId, Phase, RankId, Spec, Tally, View, element::is_zero, slurm::Slurm};
 use proto_types::Now;
 use serde::{Deserialize, Serialize};
 
@@ -48,6 +48,9 @@ pub struct JobDetail {
     pub framework: String,
     /// What it is.
     pub spec: Spec,
+    /// The `slurm` part of its description. It stands apart because earlier clients reject unknown fields in `spec`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slurm: Option<Box<Slurm>>,
     /// Those of its elements that were begun.
     pub runs: Vec<ShownRun>,
 }
@@ -68,6 +71,12 @@ pub struct ShownRun {
     /// How the last attempt ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<End>,
+    /// The file of its standard output, if it follows Slurm's conventions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub output: Option<String>,
+    /// The file of its standard error, if that is another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
 }
 
 /// A task of an attempt.
@@ -79,11 +88,6 @@ pub struct ShownTask {
     pub agent: String,
     /// Its agent's hostname.
     pub host: String,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
-const fn is_zero(count: &u32) -> bool {
-    *count == 0
 }
 
 impl ShownJob {
@@ -141,7 +145,8 @@ impl View {
         Some(JobDetail {
             job: self.show(job, now),
             framework: self.framework.as_ref().map(ToString::to_string).unwrap_or_default(),
-            spec: (*job.spec).clone(),
+            spec: Spec { slurm: None, ..(*job.spec).clone() },
+            slurm: job.spec.slurm.clone(),
             runs: Vec::new(),
         })
     }
@@ -161,6 +166,9 @@ fn run(job: &Job, index: u32, element: &Element) -> ShownRun {
         agent: place.agent.clone(),
         host: place.host.clone(),
     });
+    let file = |pattern: &Option<String>| {
+        job.spec.slurm.as_ref().and(pattern.as_ref()).map(|pattern| job.file(pattern, index, Some(element)))
+    };
     ShownRun {
         index,
         state: state.to_owned(),
@@ -168,5 +176,7 @@ fn run(job: &Job, index: u32, element: &Element) -> ShownRun {
         tasks: tasks.collect(),
         begun_ms: element.begun_ms,
         end: element.end.clone(),
+        output: file(&job.spec.output),
+        error: file(&job.spec.error),
     }
 }

@@ -24,15 +24,15 @@ impl Batch {
             self.set_ready(id, true);
         }
         self.submit_again(id.job);
-        self.waiting.touch(id.job);
+        self.waiting.touch_element(id);
     }
 
     /// A job is there from now on.
     pub(crate) fn add_job(&mut self, user: String, spec: Spec) -> JobId {
         let id = JobId(self.last.0 + 1);
         let job = Job::new(id, user, self.now.wall.0, spec);
-        self.last = id;
-        self.outbox.put(&Key::Last, id.to_string().into_bytes());
+        self.last = job.last_number();
+        self.outbox.put(&Key::Last, self.last.to_string().into_bytes());
         self.outbox.put(&Key::Job(id), crate::stored::job(&job));
         if let Some(begin) = job.spec.begin_ms {
             self.queue.wake_at(begin, ElementId { job: id, index: 0 });

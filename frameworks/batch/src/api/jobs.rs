@@ -1,6 +1,6 @@
 //! Jobs: listed, shown, submitted and changed.
 
-use super::Failure;
+use super::{Failure, progress::outlook};
 use crate::term::Term;
 use axum::{
     Extension, Json,
@@ -8,7 +8,7 @@ use axum::{
     extract::{Path, Query, rejection::BytesRejection},
     http::StatusCode,
 };
-use batch_core::{Answer, Command, Job, JobDetail, JobId, ShownJob, Spec, View, spec::Array};
+use batch_core::{Answer, Command, Job, JobDetail, JobId, ShownJob, Spec, Submitted, View, spec::Array};
 use framework_durable::now;
 use proffer_framework::Subject;
 use serde::Deserialize;
@@ -91,7 +91,12 @@ pub(crate) async fn list(Extension(term): Leading, Query(filter): Query<Filter>)
 async fn name_impossible(term: &Term, view: &View, jobs: &mut [ShownJob]) {
     let needs = |job: &ShownJob| {
         let waiting = view.jobs.get(&job.id).filter(|job| view.subscribed && job.may_start(now().wall.0))?;
-        Some(waiting.spec.resources().to_string())
+        let spec = &waiting.spec;
+        Some(format!(
+            "{} {:?}",
+            spec.least_resources(),
+            (spec.tasks(), spec.nodes, spec.tasks_per_node, &spec.constraints)
+        ))
     };
     let mut answers: BTreeMap<String, Option<String>> = BTreeMap::new();
     for job in jobs {
@@ -140,10 +145,17 @@ struct Numbers {
 /// What the master says of agents, if a job waits for room on one.
 async fn explain(term: &Term, view: &View, id: JobId) -> Option<Numbers> {
     let job = view.jobs.get(&id).filter(|job| view.subscribed && job.may_start(now().wall.0))?;
-    let subject = Subject::Shape { resources: job.spec.resources(), role: None };
+    let subject = Subject::Shape { resources: job.spec.least_resources(), role: None };
     let explanation = term.framework().explain(subject).await.ok()?;
     // The weightiest one; that the framework itself refused what does not do is none.
-    let reason = explanation.reasons.into_iter().next()?;
+    let reason = explanation.reasons.into_iter().next();
+    // The master only judges one task, without the job's constraints.
+    if reason.as_ref().is_none_or(|reason| reason.code != IMPOSSIBLE)
+        && let Some(warning) = outlook(term, job).await.warning
+    {
+        return Some(Numbers { text: warning.rsplit(": ").next()?.to_owned(), is_impossible: true });
+    }
+    let reason = reason?;
     if reason.code != IMPOSSIBLE {
         return Some(Numbers { text: reason.message, is_impossible: false });
     }
@@ -156,7 +168,7 @@ pub(crate) async fn submit(
     Extension(term): Leading,
     Query(Submitter { user }): Query<Submitter>,
     body: Result<Bytes, BytesRejection>,
-) -> Result<(StatusCode, Json<Value>), Failure> {
+) -> Result<(StatusCode, Json<Submitted>), Failure> {
     let body = body.map_err(|refusal| match refusal.status() {
         status @ StatusCode::PAYLOAD_TOO_LARGE => Failure::new(status, "the request is larger than the limit of 2 MiB"),
         status => Failure::new(status, refusal.body_text()),
@@ -164,7 +176,14 @@ pub(crate) async fn submit(
     let spec: Spec = serde_json::from_slice(&body)
         .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is no job: {error}")))?;
     match term.ask(Command::Submit { user, spec: Box::new(spec) }).await? {
-        Answer::Submitted(id) => Ok((StatusCode::CREATED, Json(json!({ "id": id })))),
+        Answer::Submitted(id) => {
+            let job = term.view().jobs.get(&id).cloned();
+            let answer = match job {
+                Some(job) => outlook(&term, &job).await,
+                None => Submitted { id, warning: None, hosts: Vec::new() },
+            };
+            Ok((StatusCode::CREATED, Json(answer)))
+        }
         Answer::Done(_) => Err(Failure::new(StatusCode::INTERNAL_SERVER_ERROR, "the answer is to another question")),
     }
 }

@@ -1,10 +1,12 @@
-//! The REST API: JSON below `/v1/jobs`.
+//! The REST API: JSON below `/v1/jobs` and at `/v1/nodes`.
 //!
 //! Reads are answered from the view that the driver published last. Everything else is put to the driver and answered once
 //! it is stored. A standby passes requests on to the leader.
 
 mod failure;
 mod jobs;
+mod listing;
+mod progress;
 
 pub(crate) use failure::Failure;
 
@@ -39,11 +41,14 @@ pub(crate) struct Api {
 pub(crate) fn router(api: Api) -> Router {
     let led = Router::new()
         .route("/v1/jobs", get(jobs::list).post(jobs::submit))
+        .route("/v1/jobs/listing", post(listing::jobs))
         .route("/v1/jobs/{id}", get(jobs::show).delete(jobs::cancel))
+        .route("/v1/jobs/{id}/progress", get(progress::wait))
         .route("/v1/jobs/{id}/hold", post(jobs::hold))
         .route("/v1/jobs/{id}/release", post(jobs::release))
         .route("/v1/jobs/{id}/requeue", post(jobs::requeue))
         .route("/v1/jobs/{id}/priority", post(jobs::prioritise))
+        .route("/v1/nodes", get(listing::nodes))
         .route_layer(middleware::from_fn_with_state(api.clone(), lead));
     Router::new()
         .merge(led)

@@ -8,13 +8,12 @@ use crate::{
     pods::PodDefinition,
     run_spec::RunSpec,
 };
-use proto_types::{TaskInfo, container::Container, health::Probe, scheduling::ACCEPT_BYTES_MAX};
+use proto_types::{
+    TaskInfo, container::Container, health::Probe, scheduling::ACCEPT_BYTES_MAX, task::ARGUMENT_BYTES_MAX,
+};
 
 /// The most instances of one app or pod.
 const INSTANCES_MAX: u32 = 100_000;
-
-/// The longest argument or `NAME=value`, in bytes. Linux allows 128 KiB including the final NUL.
-const ARGUMENT_BYTES_MAX: usize = 128 * 1024 - 1;
 
 /// The largest task that the master accepts, in bytes.
 const TASK_BYTES_MAX: usize = 512 * 1024;

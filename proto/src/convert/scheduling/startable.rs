@@ -14,12 +14,9 @@ use proto_types::{
     TaskInfo,
     container::Container,
     health::Probe,
-    task::{Command, ExecutorInfo},
+    task::{ARGUMENT_BYTES_MAX, Command, ExecutorInfo},
 };
 use std::{collections::BTreeMap, sync::Arc};
-
-/// The longest argument or `NAME=value` in bytes: Linux's `MAX_ARG_STRLEN` without the final NUL.
-const ARGUMENT_BYTES_MAX: usize = 128 * 1024 - 1;
 
 /// Reads a task of an Accept. A custom executor may use the command in any way, so its tasks have no such limit.
 pub(super) fn task(wire: v1::TaskInfo, own_executor: bool, at: &At<'_>) -> Result<Arc<TaskInfo>, Invalid> {

@@ -64,6 +64,19 @@ impl Array {
         Some(before + offset / part.step)
     }
 
+    /// The index at a position, counted from 0.
+    #[must_use]
+    pub fn at(&self, position: u32) -> Option<u32> {
+        let (part, before) = self.sorted[..self.sorted.partition_point(|(_, before)| *before <= position)].last()?;
+        (position < self.count()).then(|| part.first + (position - before) * part.step.get())
+    }
+
+    /// The distance between the indices if they form one range, and 1 otherwise.
+    #[must_use]
+    pub fn step(&self) -> u32 {
+        if let [part] = self.parts.as_slice() { part.step.get() } else { 1 }
+    }
+
     /// The lowest and the highest index.
     #[must_use]
     pub fn bounds(&self) -> (u32, u32) {
@@ -129,11 +142,19 @@ impl FromStr for Array {
             }
             None => (text, None),
         };
+        let indices = indices.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(indices);
         let parts = indices.split(',').map(str::parse).collect::<Result<Vec<Part>, _>>()?;
         if parts.iter().map(|part| part.count()).sum::<usize>() > ELEMENTS_MAX {
             return Err(InvalidArray::TooMany);
         }
         Ok(Self { sorted: sorted(&parts), parts, at_once })
+    }
+}
+
+impl From<u32> for Array {
+    fn from(index: u32) -> Self {
+        let part = Part { first: index, last: index, step: NonZeroU32::MIN };
+        Self { parts: vec![part], sorted: vec![(part, 0)], at_once: None }
     }
 }
 
@@ -179,6 +200,7 @@ mod tests {
             let array: Array = text.parse().unwrap();
             assert_eq!(array.indices().collect::<Vec<_>>(), indices, "{text}");
             assert_eq!(array.to_string(), text);
+            assert_eq!((0..9).filter_map(|position| array.at(position)).collect::<Vec<_>>(), indices, "{text}");
             assert!((0..20).all(|index| array.has(index) == indices.contains(&index)), "{text}");
             assert_eq!(array.bounds(), (indices[0], indices[indices.len() - 1]), "{text}");
         }

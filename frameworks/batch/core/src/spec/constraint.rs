@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
 
 /// What an agent must be like: `rack=r1`, `rack!=r1`, `ssd` (it has that attribute) or `!ssd`. The names `hostname`,
-/// `region` and `zone` mean the agent's own.
+/// `region` and `zone` mean the agent's own. `|` separates alternatives.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct NodeConstraint(Constraint);
+pub struct NodeConstraint(Vec<Constraint>);
 
 /// Why a text is no constraint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -22,7 +22,7 @@ impl NodeConstraint {
     /// Whether this agent is like that.
     #[must_use]
     pub fn admits(&self, agent: &AgentInfo) -> bool {
-        self.0.admits(agent)
+        self.0.iter().any(|alternative| alternative.admits(agent))
     }
 }
 
@@ -39,23 +39,31 @@ impl FromStr for NodeConstraint {
     type Err = InvalidConstraint;
 
     fn from_str(text: &str) -> Result<Self, InvalidConstraint> {
-        let text = text.trim();
-        let (name, predicate) = match text.split_once('=') {
-            Some((name, value)) => match name.strip_suffix('!') {
-                Some(name) => (name, Predicate::NotEquals(value.to_owned())),
-                None => (name, Predicate::Equals(value.to_owned())),
-            },
-            None => match text.strip_prefix('!') {
-                Some(name) => (name, Predicate::NotExists),
-                None => (text, Predicate::Exists),
-            },
-        };
-        let is_name = !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || "!&|,:;()*".contains(c));
-        if !is_name {
-            return Err(InvalidConstraint(text.to_owned()));
-        }
-        Ok(Self(Constraint { selector: selector(name), predicate }))
+        // In `name=a|b`, the bar has always been part of the value.
+        let is_one_value =
+            text.split_once('=').is_some_and(|(name, value)| !name.contains('|') && !value.contains('='));
+        let several = text.split('|').map(alternative).collect::<Result<_, _>>().ok().filter(|_| !is_one_value);
+        several.map_or_else(|| alternative(text).map(|one| vec![one]), Ok).map(Self)
     }
+}
+
+fn alternative(text: &str) -> Result<Constraint, InvalidConstraint> {
+    let text = text.trim();
+    let (name, predicate) = match text.split_once('=') {
+        Some((name, value)) => match name.strip_suffix('!') {
+            Some(name) => (name, Predicate::NotEquals(value.to_owned())),
+            None => (name, Predicate::Equals(value.to_owned())),
+        },
+        None => match text.strip_prefix('!') {
+            Some(name) => (name, Predicate::NotExists),
+            None => (text, Predicate::Exists),
+        },
+    };
+    let is_name = !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || "!&|,:;()*".contains(c));
+    if !is_name {
+        return Err(InvalidConstraint(text.to_owned()));
+    }
+    Ok(Constraint { selector: selector(name), predicate })
 }
 
 impl TryFrom<String> for NodeConstraint {
@@ -74,18 +82,21 @@ impl From<NodeConstraint> for String {
 
 impl fmt::Display for NodeConstraint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = match &self.0.selector {
-            Selector::Attribute(name) => name,
-            Selector::Hostname => "hostname",
-            Selector::Region => "region",
-            Selector::Zone => "zone",
-        };
-        match &self.0.predicate {
-            Predicate::Exists => f.write_str(name),
-            Predicate::NotExists => write!(f, "!{name}"),
-            Predicate::Equals(value) => write!(f, "{name}={value}"),
-            Predicate::NotEquals(value) => write!(f, "{name}!={value}"),
-        }
+        self.0.iter().enumerate().try_for_each(|(position, one)| {
+            f.write_str(if position == 0 { "" } else { "|" })?;
+            let name = match &one.selector {
+                Selector::Attribute(name) => name,
+                Selector::Hostname => "hostname",
+                Selector::Region => "region",
+                Selector::Zone => "zone",
+            };
+            match &one.predicate {
+                Predicate::Exists => f.write_str(name),
+                Predicate::NotExists => write!(f, "!{name}"),
+                Predicate::Equals(value) => write!(f, "{name}={value}"),
+                Predicate::NotEquals(value) => write!(f, "{name}!={value}"),
+            }
+        })
     }
 }
 
@@ -100,7 +111,16 @@ mod tests {
             attributes: proto_types::resources::parse_attributes("rack:r1;ssd:yes").unwrap(),
             ..AgentInfo::default()
         };
-        let cases = [("rack=r1", true), ("rack!=r1", false), ("ssd", true), ("!ssd", false), ("hostname=n2", false)];
+        let cases = [
+            ("rack=r1", true),
+            ("rack!=r1", false),
+            ("ssd", true),
+            ("!ssd", false),
+            ("hostname=n2", false),
+            ("gpu|ssd", true),
+            ("rack=r2|rack=r1", true),
+            ("rack=r1|ssd", false),
+        ];
         for (text, admits) in cases {
             let constraint: NodeConstraint = text.parse().unwrap();
             assert_eq!((constraint.admits(&agent), constraint.to_string().as_str()), (admits, text));

@@ -10,6 +10,7 @@ pub use constraint::{InvalidConstraint, NodeConstraint};
 pub use dependency::{Condition, Dependencies, Dependency, InvalidDependency};
 pub use schedule::{InvalidSchedule, Schedule};
 
+use crate::slurm::{Memory, Slurm};
 use proto_types::{Resource, ResourceName, Resources, Scalar, scheduling::ACCEPT_BYTES_MAX};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
@@ -19,6 +20,9 @@ pub const TASKS_MAX: u32 = 5000;
 
 /// The longest script, in bytes. It travels in a variable of the environment, and Linux takes no longer ones.
 pub const SCRIPT_BYTES_MAX: usize = 120 << 10;
+
+/// The size of a task without its command and environment, in bytes.
+const TASK_BYTES: usize = 1500;
 
 /// The most pairs of elements that a job may link with `aftercorr`.
 const COUNTERPARTS_MAX: usize = 10 * ELEMENTS_MAX;
@@ -107,6 +111,9 @@ pub struct Spec {
     /// is run itself, once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub schedule: Option<Schedule>,
+    /// Makes the job follow Slurm's conventions, with these further settings. Default: none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub slurm: Option<Box<Slurm>>,
 }
 
 /// Which tasks run the command.
@@ -162,6 +169,7 @@ impl Default for Spec {
             begin_ms: None,
             held: false,
             schedule: None,
+            slurm: None,
         }
     }
 }
@@ -174,7 +182,7 @@ impl Spec {
     pub fn check(&self) -> Result<(), InvalidSpec> {
         let wrong = |field, message: &str| Err(InvalidSpec { field, message: message.to_owned() });
         let has_program = self.command.first().is_some_and(|program| !program.is_empty());
-        if self.script.is_none() && !has_program && self.docker.is_none() {
+        if self.script.is_none() && !has_program && self.docker.is_none() && self.slurm.is_none() {
             return wrong("command", "is missing; give a program with its arguments, or a script");
         }
         if let Some(script) = &self.script {
@@ -191,6 +199,9 @@ impl Spec {
         let texts = self.command.iter().chain(&self.script).chain(self.environment.values()).chain(&self.directory);
         if texts.chain(&self.output).chain(&self.error).any(|text| text.contains('\0')) {
             return wrong("command", "no text may have a character 0 in it");
+        }
+        if self.dependency.any && (self.dependency.singleton || !self.dependency.counterparts().is_empty()) {
+            return wrong("dependency", "singleton and aftercorr cannot be combined with ?; use a comma");
         }
         let pairs = self.dependency.counterparts().len() * self.array.as_ref().map_or(1, Array::count) as usize;
         if pairs > COUNTERPARTS_MAX {
@@ -278,7 +289,31 @@ impl Spec {
 
     /// Whether the first task starts the others, be they on its own agent or elsewhere.
     pub(crate) fn is_led(&self) -> bool {
-        self.starts() == Starts::First && self.tasks() > 1
+        self.slurm.is_some() || (self.starts() == Starts::First && self.tasks() > 1)
+    }
+
+    /// A text of [`Slurm::labels`].
+    #[must_use]
+    pub fn label(&self, name: &str) -> Option<&str> {
+        self.slurm.as_ref()?.labels.get(name).map(String::as_str)
+    }
+
+    /// The fixed amounts that the job needs on each agent, in addition to those of its tasks.
+    #[must_use]
+    pub fn resources_per_node(&self) -> Resources {
+        let Some(slurm) = &self.slurm else { return Resources::default() };
+        let mem = if let Memory::PerNode(mem) = slurm.memory { mem } else { 0 };
+        let amounts = [(ResourceName::Mem, mem), (ResourceName::Gpus, slurm.gpus_per_node.into())];
+        let scalar = |amount: u64| Scalar::from_milli(amount.saturating_mul(1000)).min(Scalar::MAX);
+        amounts.into_iter().map(|(name, amount)| Resource::scalar(name, scalar(amount))).collect()
+    }
+
+    /// What an agent needs at least to take part in the job.
+    #[must_use]
+    pub fn least_resources(&self) -> Resources {
+        let mut least = self.resources();
+        least.add(&self.resources_per_node());
+        least
     }
 
     /// What one task gets.
@@ -298,13 +333,11 @@ impl Spec {
     /// About how many bytes describe one of its tasks.
     #[must_use]
     pub fn weight(&self) -> usize {
-        /// What every task has besides.
-        const REST: usize = 1500;
         let variables = self.environment.iter().map(|(name, value)| name.len() + value.len());
         let texts = [&self.script, &self.directory, &self.output, &self.error, &self.docker, &self.run_as];
         let words =
             self.command.iter().chain(texts.into_iter().flatten()).chain([&self.name]).map(|word| word.len() + 1);
-        REST + variables.chain(words).sum::<usize>()
+        TASK_BYTES + variables.chain(words).sum::<usize>()
     }
 
     /// The least number of bytes that describe all tasks of one element.
@@ -313,7 +346,8 @@ impl Spec {
             return self.tasks() as usize * self.weight();
         }
         let script = self.script.as_ref().map_or(0, String::len);
-        script + self.nodes.unwrap_or(1) as usize * (self.weight() - script)
+        let further = if self.slurm.is_some() { TASK_BYTES } else { self.weight() - script };
+        self.weight() + (self.nodes.unwrap_or(1) as usize - 1) * further
     }
 
     /// After how long it is ended.

@@ -1,6 +1,7 @@
 //! What a task finds in its environment, under names of Proffer's own and under Slurm's, which many programs look for.
 
 use super::Attempt;
+use crate::slurm::{SCRIPT, STEP_HOSTS, STEP_KEY};
 use std::collections::BTreeMap;
 
 /// The environment of one task.
@@ -23,19 +24,12 @@ pub(super) fn environment(attempt: &Attempt<'_>, rank: u32) -> BTreeMap<String, 
         ("PROCID", rank.to_string()),
         ("LOCALID", local.to_string()),
         ("NODEID", seat.node.to_string()),
-        ("RESTART_COUNT", (attempt.number - 1).to_string()),
+        ("RESTART_COUNT", attempt.element.restarts().to_string()),
     ];
     if spec.cpus >= 1.0 {
         facts.push(("CPUS_PER_TASK", spec.cpus.floor().to_string()));
     }
-    if let Some(array) = &spec.array {
-        let (lowest, highest) = array.bounds();
-        facts.push(("ARRAY_JOB_ID", job.id.to_string()));
-        facts.push(("ARRAY_TASK_ID", attempt.element.index.to_string()));
-        facts.push(("ARRAY_TASK_COUNT", job.tally.total.to_string()));
-        facts.push(("ARRAY_TASK_MIN", lowest.to_string()));
-        facts.push(("ARRAY_TASK_MAX", highest.to_string()));
-    }
+    facts.extend(job.array_facts(attempt.id.index));
     let named = facts
         .iter()
         .flat_map(|(name, value)| ["PROFFER_", "SLURM_"].map(|prefix| (format!("{prefix}{name}"), value.clone())));
@@ -45,13 +39,13 @@ pub(super) fn environment(attempt: &Attempt<'_>, rank: u32) -> BTreeMap<String, 
     if attempt.is_led() {
         let address = |seat: &super::Seat| format!("{}:{}:{}", seat.host, seat.port.unwrap_or_default(), seat.slots);
         let steps: Vec<String> = seats.iter().map(address).collect();
-        environment.insert("PROFFER_STEP_HOSTS".to_owned(), steps.join(","));
-        environment.insert("PROFFER_STEP_KEY".to_owned(), attempt.key.to_owned());
+        environment.insert(STEP_HOSTS.to_owned(), steps.join(","));
+        environment.insert(STEP_KEY.to_owned(), attempt.element.key.clone());
     }
     // What the user says wins, but a script is what the job is.
     environment.extend(spec.environment.clone());
     if let Some(script) = spec.script.as_ref().filter(|_| rank == 0 || !attempt.is_led()) {
-        environment.insert("PROFFER_SCRIPT".to_owned(), script.clone());
+        environment.insert(SCRIPT.to_owned(), script.clone());
     }
     environment
 }

@@ -114,7 +114,7 @@ fn expanded(pattern: &str, attempt: &Attempt<'_>, rank: u32) -> String {
         let _ = match characters.next() {
             Some('j') => write!(name, "{}", attempt.title()),
             Some('A') => write!(name, "{}", job.id),
-            Some('a') => write!(name, "{}", attempt.element.index),
+            Some('a') => write!(name, "{}", attempt.id.index),
             Some('x') => write!(name, "{}", job.spec.title()),
             Some('u') => write!(name, "{}", job.user),
             Some('t') => write!(name, "{rank}"),

@@ -3,13 +3,15 @@
 mod environment;
 mod line;
 mod size;
+mod supervised;
 
 pub(crate) use size::check_size;
 
-use crate::{ElementId, Job, RankId};
+use crate::{Element, ElementId, Job, Rank, RankId};
 use proto_types::{
-    KillPolicy, Resources, TaskInfo,
+    KillPolicy, ResourceName, Resources, TaskInfo,
     container::{Container, Docker},
+    metering,
     task::Command,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -29,14 +31,23 @@ pub(crate) struct Seat {
     pub(crate) port: Option<u16>,
 }
 
+impl Seat {
+    /// The stored record of this seat on an agent.
+    pub(crate) fn rank(&self, agent: String) -> Rank {
+        let whole = |name| u32::try_from(self.resources.scalar(&name).milli() / 1000).unwrap_or(u32::MAX);
+        let [cpus, mem, gpus] = [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus].map(whole);
+        Rank { agent, host: self.host.clone(), slots: self.slots, port: self.port, cpus, mem, gpus }
+    }
+}
+
 /// An attempt that is about to be made.
 pub(crate) struct Attempt<'a> {
     pub(crate) job: &'a Job,
-    pub(crate) element: ElementId,
-    pub(crate) number: u32,
+    pub(crate) id: ElementId,
+    pub(crate) element: &'a Element,
     pub(crate) seats: &'a [Seat],
-    /// What tasks show each other before one starts something at another.
-    pub(crate) key: &'a str,
+    /// The address at which jobs reach the framework.
+    pub(crate) address: &'a str,
 }
 
 impl Attempt<'_> {
@@ -47,9 +58,16 @@ impl Attempt<'_> {
 
     fn task(&self, rank: u32, seat: &Seat) -> TaskInfo {
         let spec = &self.job.spec;
-        let id = RankId { element: self.element, attempt: self.number, rank };
-        let mut command = line::command(self, rank);
-        command.environment = environment::environment(self, rank);
+        let id = RankId { element: self.id, attempt: self.element.attempt, rank };
+        let mut command = match &spec.slurm {
+            Some(slurm) => supervised::command(self, slurm, rank),
+            None => Command { environment: environment::environment(self, rank), ..line::command(self, rank) },
+        };
+        for wish in [metering::EXCLUSIVE_CORES, metering::REPORT_USAGE] {
+            command
+                .environment
+                .insert(wish.to_owned(), spec.environment.get(wish).map_or("1", String::as_str).to_owned());
+        }
         command.user.clone_from(&spec.run_as);
         let grace = spec.kill_grace_seconds.map(Duration::from_secs);
         TaskInfo {
@@ -69,8 +87,7 @@ impl Attempt<'_> {
 
     /// What people call its element: `12`, or `12_3` with an array.
     fn title(&self) -> String {
-        let index = self.job.spec.array.as_ref().map(|_| format!("_{}", self.element.index));
-        format!("{}{}", self.job.id, index.unwrap_or_default())
+        self.job.title(self.id.index)
     }
 
     /// Whether the first task starts the others.

@@ -14,9 +14,8 @@ fn tasks(spec: &str, seats: &[(u32, &str, u32)]) -> Vec<Arc<TaskInfo>> {
         port: Some(9),
     };
     let seats: Vec<Seat> = seats.iter().map(seat).collect();
-    Attempt { job: &job, element: ElementId { job: job.id, index }, number: 1, seats: &seats, key: "k" }
-        .tasks()
-        .collect()
+    let element = &Element { attempt: 1, key: "k".to_owned(), ..Element::new(0) };
+    Attempt { job: &job, id: ElementId { job: job.id, index }, element, seats: &seats, address: "" }.tasks().collect()
 }
 
 fn shown(tasks: &[Arc<TaskInfo>], names: &[&str]) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! Dependencies between jobs. Each one is evaluated once per change, however many jobs share it.
 
 use crate::{
-    Batch, Job, JobId, Outcome,
+    Batch, ElementId, Job, JobId, Outcome,
     spec::{Condition, Dependency},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,9 +30,9 @@ struct Watch {
 }
 
 impl Dependents {
-    /// The distinct dependencies on a job.
-    pub(super) fn on(&self, job: JobId) -> impl Iterator<Item = Dependency> {
-        let from = self.0.range(Dependency { job, condition: Condition::Begun }..);
+    /// The distinct dependencies on a job and its elements, from this element on. Those on the whole job come first.
+    pub(super) fn on(&self, job: JobId, index: Option<u32>) -> impl Iterator<Item = Dependency> {
+        let from = self.0.range(Dependency { index, ..Dependency::on(job, Condition::Begun) }..);
         from.map(|(dependency, _)| *dependency).take_while(move |dependency| dependency.job == job)
     }
 
@@ -51,9 +51,10 @@ impl Dependents {
 impl Job {
     /// The dependency that keeps the job from starting. Dependencies don't count once it has started.
     pub(crate) fn obstacle(&self) -> Option<(Standing, Dependency)> {
-        let worst = self.dependencies.get_min().copied().filter(|(standing, _)| *standing != Standing::Met);
-        let namesake = self.predecessor.map(|job| (Standing::Open, Dependency { job, condition: Condition::Over }));
-        worst.or(namesake).filter(|_| self.begun_ms.is_none())
+        let decisive = if self.spec.dependency.any { self.dependencies.get_max() } else { self.dependencies.get_min() };
+        let unmet = decisive.copied().filter(|(standing, _)| *standing != Standing::Met);
+        let namesake = self.predecessor.map(|job| (Standing::Open, Dependency::on(job, Condition::Over)));
+        unmet.or(namesake).filter(|_| self.begun_ms.is_none())
     }
 }
 
@@ -75,9 +76,12 @@ impl Batch {
         }
     }
 
-    /// Evaluates the dependencies on a job that has changed.
-    pub(super) fn tell_dependents(&mut self, id: JobId) {
-        for dependency in self.waiting.dependents.on(id).collect::<Vec<_>>() {
+    /// Evaluates the dependencies on a job or an element that has changed.
+    pub(super) fn tell_dependents(&mut self, id: JobId, index: Option<u32>) {
+        // Elements that never started end with their job, without a change of their own.
+        let concerns_all = index.is_none() && self.job(id).is_some_and(|job| job.is_over());
+        let concerned = self.waiting.dependents.on(id, index).take_while(|one| concerns_all || one.index == index);
+        for dependency in concerned.collect::<Vec<_>>() {
             self.evaluate(dependency);
         }
     }
@@ -97,31 +101,45 @@ impl Batch {
         }
     }
 
-    /// The state of a dependency. A forgotten job has ended long ago.
-    fn standing(&self, dependency: Dependency) -> Standing {
-        let other = self.job(dependency.job);
-        let is_over = other.is_none_or(|other| other.is_over());
-        let succeeded = other.is_some_and(|other| other.outcome() == Some(Outcome::Completed));
-        let when_over = |is_so: bool| match (is_over, is_so) {
-            (false, _) => Standing::Open,
-            (true, true) => Standing::Met,
-            (true, false) => Standing::Never,
+    /// The state of a dependency. Sets a timer if it only waits for a delay.
+    fn standing(&mut self, dependency: Dependency) -> Standing {
+        let (started_ms, outcome) = self.progress(dependency);
+        let when_over = |is_so: bool| match (outcome, is_so) {
+            (None, _) => Standing::Open,
+            (Some(_), true) => Standing::Met,
+            (Some(_), false) => Standing::Never,
         };
-        match dependency.condition {
-            Condition::Begun if other.is_none_or(|other| other.is_begun()) => Standing::Met,
-            Condition::Begun => Standing::Open,
-            Condition::Over => when_over(true),
-            Condition::Succeeded => when_over(succeeded),
-            Condition::Failed => when_over(!succeeded),
-            // This one holds back single elements, not the job.
-            Condition::Corresponding => Standing::Met,
+        let delay_ms = u64::from(dependency.delay_minutes) * 60_000;
+        match (dependency.condition, started_ms) {
+            (Condition::Begun, None) => Standing::Open,
+            (Condition::Begun, Some(at)) if delay_ms > 0 && at + delay_ms > self.now.wall.0 => {
+                self.queue
+                    .wake_at(at + delay_ms, ElementId { job: dependency.job, index: dependency.index.unwrap_or(0) });
+                Standing::Open
+            }
+            // `aftercorr` holds back single elements, not the job.
+            (Condition::Begun | Condition::Corresponding, _) => Standing::Met,
+            (Condition::Over, _) => when_over(true),
+            (Condition::Succeeded, _) => when_over(outcome == Some(Outcome::Completed)),
+            (Condition::Failed, _) => when_over(outcome != Some(Outcome::Completed)),
+        }
+    }
+
+    /// When the target of a dependency started or was cancelled, and how it ended. A forgotten job counts as cancelled.
+    fn progress(&self, dependency: Dependency) -> (Option<u64>, Option<Outcome>) {
+        let Some(job) = self.job(dependency.job) else { return (Some(0), Some(Outcome::Cancelled)) };
+        let cancelled_ms = job.cancelled.as_ref().map(|cancelled| cancelled.at_ms);
+        match dependency.index.map(|index| job.elements.get(&index)) {
+            None => (job.is_begun().then(|| job.begun_ms.or(cancelled_ms).unwrap_or(job.submitted_ms)), job.outcome()),
+            Some(Some(element)) => (Some(element.begun_ms), element.outcome()),
+            Some(None) => (cancelled_ms, cancelled_ms.map(|_| Outcome::Cancelled)),
         }
     }
 
     /// The reason for cancelling a job with this dependency.
-    pub(super) fn never_met(&self, Dependency { condition, job }: Dependency) -> String {
-        let outcome = self.job(job).and_then(|other| other.outcome());
+    pub(super) fn never_met(&self, dependency: Dependency) -> String {
+        let outcome = self.job(dependency.job).and(self.progress(dependency).1);
         let how = outcome.map_or_else(|| "is forgotten".to_owned(), |outcome| format!("ended as {}", outcome.name()));
-        format!("{}:{job} can never be met, because job {job} {how}", condition.name())
+        format!("{dependency} can never be met, because job {} {how}", dependency.target())
     }
 }

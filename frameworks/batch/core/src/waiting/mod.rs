@@ -30,7 +30,7 @@ pub(crate) struct Waiting {
 impl Waiting {
     /// Whether a job that has not ended depends on this one.
     pub(crate) fn is_awaited(&self, job: JobId) -> bool {
-        self.dependents.on(job).next().is_some()
+        self.dependents.on(job, None).next().is_some()
     }
 
     /// Marks a job as changed.
@@ -53,10 +53,11 @@ impl Batch {
         loop {
             if let Some(element) = self.waiting.touched_elements.pop_first() {
                 self.tell_counterparts(element);
+                self.tell_dependents(element.job, Some(element.index));
             } else if let Some(id) = self.waiting.touched.pop_first() {
                 self.index(id);
                 self.file(id);
-                self.tell_dependents(id);
+                self.tell_dependents(id, None);
             } else {
                 return;
             }

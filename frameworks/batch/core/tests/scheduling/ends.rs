@@ -143,7 +143,7 @@ fn those_that_serve_a_script_end_with_it() {
     let mut world = World::new(&[("a", "cpus:2;mem:4000;ports:[1-9]"), ("b", "cpus:2;mem:4000;ports:[1-9]")]);
     let id = world.submit("ann", r##"{"script": "#!/bin/sh", "tasks": 4}"##);
     assert_eq!(world.running(), ["1.1.0", "1.1.1"], "one task for each agent");
-    assert_eq!(world.tasks["1.1.1"].info.resources.to_string(), "cpus:2;mem:1024;ports:[1-1]");
+    assert_eq!(world.tasks["1.1.1"].info.resources.to_string(), "cpus:2;mem:1024;ports:[2-2]");
     world.end("1.1.0", TaskState::Finished, None);
     world.settle();
     assert_eq!((world.running().len(), world.outcome(id)), (0, "COMPLETED"));

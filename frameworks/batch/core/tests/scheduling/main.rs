@@ -4,4 +4,5 @@ mod begins;
 mod crashes;
 mod ends;
 mod limits;
+mod slurm;
 mod world;

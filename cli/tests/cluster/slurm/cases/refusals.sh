@@ -1,0 +1,14 @@
+# refused TEXT COMMAND...: prints the exit code, and TEXT if standard error contains it.
+refused() { "${@:2}" 2>error </dev/null; echo "$? $(grep -o -m 1 -- "$1" error)"; }
+printf '#!/bin/sh\ntrue\n' >good.sh; printf '#!/bin/sh\r\ntrue\r\n' >dos.sh; echo true >plain.sh
+printf '#!/bin/sh\n#SBATCH --nonsense\n' >wrong.sh
+refused "unrecognized option '--nonsense'" sbatch --nonsense good.sh
+refused "unrecognized option '--nonsense'" sbatch wrong.sh
+refused "error: Unable to open file nofile" sbatch nofile
+refused "Batch script contains DOS line breaks" sbatch dos.sh
+refused "This does not look like a batch script" sbatch plain.sh
+refused "Batch script is empty" sbatch
+refused "Invalid --time specification" sbatch -t soon good.sh
+refused "Invalid --mem specification" sbatch --mem=much good.sh
+refused "not permitted with --wrap" sbatch --wrap true good.sh
+refused "No command given" srun -n 1

@@ -1,0 +1,57 @@
+//! Slurm's commands on a cluster of three agents.
+
+mod reports;
+mod scripts;
+
+use assert_cmd::{Command, assert::Assert};
+use e2e::{
+    batch::Batch,
+    cluster::{Cluster, Plan},
+};
+use std::{path::Path, time::Duration};
+use tempfile::TempDir;
+use tokio::runtime::Runtime;
+
+/// The longest time for one shell line. A whole workflow is one line.
+const PATIENCE: Duration = Duration::from_secs(400);
+
+/// The agents 127.0.0.1 to 127.0.0.3 with 8 cpus and 16000 MiB each. The last one also has two GPUs.
+struct Site {
+    batch: Batch,
+    cluster: Cluster,
+    /// The working directory of commands.
+    directory: TempDir,
+    _runtime: Runtime,
+}
+
+impl Site {
+    fn start() -> Self {
+        let mut plan = Plan::agents(3, "cpus:8;mem:16000;ports:[29000-29999]");
+        plan.binary = Some(env!("CARGO_BIN_EXE_proffer").into());
+        for (number, flags) in (1..).zip(&mut plan.agents) {
+            flags.push(format!("--hostname=127.0.0.{number}"));
+            flags.push(format!("--gpu-devices={}", if number == 3 { "GPU-a,GPU-b" } else { "none" }));
+        }
+        let runtime = Runtime::new().unwrap();
+        let cluster = runtime.block_on(plan.start()).unwrap();
+        let batch = runtime.block_on(Batch::start(&cluster)).unwrap();
+        Self { batch, cluster, directory: tempfile::tempdir().unwrap(), _runtime: runtime }
+    }
+
+    /// Runs a line of bash, with Slurm's commands and `proffer` in its `PATH`.
+    fn run(&self, line: &str) -> Assert {
+        let programs = self.cluster.binary().parent().unwrap_or(Path::new("."));
+        let path = format!("{}:{}:{}", self.batch.links.display(), programs.display(), std::env::var("PATH").unwrap());
+        let mut command = Command::new("bash");
+        command
+            .env("PATH", path)
+            .env("PROFFER_BATCH", &self.batch.api.address)
+            .env("PROFFER_MASTER", &self.cluster.address);
+        command.env("LC_ALL", "C.UTF-8").current_dir(&self.directory).args(["-c", line]).timeout(PATIENCE).assert()
+    }
+
+    /// The standard output of a line that must succeed.
+    fn output(&self, line: &str) -> String {
+        String::from_utf8_lossy(&self.run(line).success().get_output().stdout).into_owned()
+    }
+}

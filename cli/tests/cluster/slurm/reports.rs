@@ -1,0 +1,166 @@
+//! The commands that list and control jobs.
+
+use super::Site;
+
+/// Runs a script after defining `await TEXT COMMAND…`, which waits until the command prints the text.
+fn check(script: &str, wanted: &str) {
+    let prelude = r#"await() { until [[ $("${@:2}" 2>&1) == "$1" ]]; do ((SECONDS < 90)) || { echo "no $*"; exit 1; }; sleep 0.05; done; }"#;
+    let output = Site::start().output(&format!("{prelude}\n{script}"));
+    let lines = |text: &str| text.trim().lines().map(|line| line.trim().to_owned()).collect::<Vec<_>>();
+    assert_eq!(lines(&output), lines(wanted));
+}
+
+#[test]
+fn the_pending_rest_of_an_array_is_one_line() {
+    check(
+        "sbatch -Q -J many -p short -w 127.0.0.1 -a 0-5%1 --wrap 'sleep 300'
+        await R squeue -h -j 1_0 -o %t
+        squeue -o '%i %A %P %t %R'
+        scancel '1_[2,4]'
+        squeue --me -o %i -h -r -S i | xargs
+        squeue -h -p main
+        sacct -o JobID,JobIDRaw,State,NodeList --parsable2 -j 1 -j 1_0
+        scancel --state PENDING --name many
+        squeue --noheader --format='%i %t' --job 1,99
+        scancel 2
+        await '' squeue -h",
+        "JOBID JOBID PARTITION ST NODELIST(REASON)
+        1_[1-5%1] 1 short PD (JobArrayTaskLimit)
+        1_0 2 short R 127.0.0.1
+        1_0 1_1 1_3 1_5
+        JobID|JobIDRaw|State|NodeList
+        1_0|2|RUNNING|127.0.0.1
+        1_0.batch|2.batch|RUNNING|127.0.0.1
+        1_2|4|CANCELLED|None assigned
+        1_4|6|CANCELLED|None assigned
+        1_[1,3,5%1]|1|PENDING|None assigned
+        1_0 R",
+    );
+}
+
+#[test]
+fn ended_jobs_are_reported_as_workflow_engines_expect() {
+    check(
+        "sbatch -Q -W -J flow --mem 2G --comment rule --wrap 'exit 3'
+        proffer job submit -W -- true >/dev/null
+        squeue -h
+        squeue '--format=%i|%T' --states=all --noheader --name flow
+        squeue -O JobArrayID,StateCompact,Reason -t all | tr -s ' '
+        sacct -X --parsable2 --clusters all --noheader --format=JobIdRaw,State --starttime 2020-01-01T04:00 --endtime now --name flow
+        sacct -j 1 -Pn --units M -o jobname,comment,reqmem,exit
+        sacct -j 1.0 --format=Reason --noheader
+        sacct -nb -S now-1hour -E now -s CD
+        sacct -n -S 2020-01-01 -E 2020-01-02
+        seff 1 | grep State
+        squeue --json -j 1 | grep exit_code | tr -d ,
+        sacct --json -X -j 1 | grep return_code | tr -d ,",
+        r#"1|FAILED
+        JOBID ST REASON
+        2 CD None
+        1 F NonZeroExitCode
+        1|FAILED
+        flow|rule|2048M|3:0
+        batch|||3:0
+        NonZeroExitCode
+        2             COMPLETED      0:0
+        State: FAILED (exit code 3)
+        "exit_code": 768
+        "return_code": 3"#,
+    );
+}
+
+#[test]
+fn scontrol_explains_and_changes_waiting_jobs() {
+    check(
+        "sbatch -Q -H --wrap 'sleep 300'
+        sbatch -Q -d afterok:1 --wrap true
+        sbatch -Q -b now+1hour --wrap true
+        sbatch -Q -c 9999 --wrap true
+        scontrol update JobId=3 Nice=5
+        squeue -h -o '%i %r %E %y'
+        scontrol -o show job 4 | grep -c 'SystemComment=.*9999.*will never start'
+        scontrol write batch_script 1 - | tail -1
+        scontrol release 1
+        await 1.batch sstat -Pn -o jobid -j 1
+        scontrol requeuehold 1
+        await 'JobHeldUser 1' squeue -h -j 1 -O 'Reason: ,RestartCnt:'",
+        "2 Dependency afterok:1(unfulfilled) 0
+        4 PartitionConfig (null) 0
+        3 BeginTime (null) 5
+        1 JobHeldUser (null) 0
+        1
+        sleep 300",
+    );
+}
+
+#[test]
+fn signals_reach_the_script_or_one_step() {
+    check(
+        r#"sbatch -Q -n2 --wrap 'trap "echo caught >seen" USR1; srun sleep 300 & while :; do sleep 0.1; done'
+        await '1.0|2' sstat -Pn -o jobid,ntasks -j 1
+        scancel -b --signal USR1 1
+        await caught cat seen
+        sstat -aPn -o jobid 1
+        scancel 1.0
+        await 1.batch sstat -aPn -o jobid 1
+        squeue -h -o %T
+        scancel -Q 1 --clusters=all
+        sacct -XPn -o state -j 1"#,
+        "1.batch
+        1.0
+        RUNNING
+        CANCELLED",
+    );
+}
+
+#[test]
+fn sinfo_groups_agents_that_look_the_same() {
+    check(
+        "sbatch -Q -c2 -w 127.0.0.1 --wrap 'sleep 300'
+        await 2/22/0/24 sinfo -h -o %C
+        sinfo
+        sinfo -o %P
+        sinfo -Nh -t idle -o '%N %m %G'
+        scontrol show node 127.0.0.1 | grep -o 'State=[A-Z]*'
+        scontrol show config | grep MinJobAge
+        SLURM_JOB_NODELIST='n[1-2],x07' scontrol show hostnames | xargs",
+        "PARTITION AVAIL  TIMELIMIT  NODES  STATE NODELIST
+        main*        up   infinite      1    mix 127.0.0.1
+        main*        up   infinite      2   idle 127.0.0.[2-3]
+        PARTITION
+        main*
+        127.0.0.2 16000 (null)
+        127.0.0.3 16000 gpu:2
+        State=MIXED
+        MinJobAge               = 300 sec
+        n1 n2 x07",
+    );
+}
+
+#[test]
+fn mistakes_have_slurms_exit_codes_and_change_nothing() {
+    check(
+        r#"sbatch -Q -H --wrap true
+        try() { error=$("$@" 2>&1 >/dev/null); echo "$? ${error%%;*}"; }
+        try squeue -h -j 999999
+        try scancel 999999
+        try scancel
+        try scancel --me ''
+        try scancel --name ''
+        try scontrol update JobId=1 Priority=5 TimeLimit=10
+        try scontrol suspend 1
+        try sacct -o nonsense
+        try seff 9
+        squeue -h -o %r"#,
+        r#"1 slurm_load_jobs error: Invalid job id specified
+        0
+        1 scancel: error: No job identification provided
+        1 scancel: error: No job identification provided
+        0
+        1 scontrol: error: Update of TimeLimit is not supported
+        1 invalid keyword: suspend
+        1 sacct: error: Invalid field requested: "nonsense"
+        2 Job not found.
+        JobHeldUser"#,
+    );
+}

@@ -1,0 +1,81 @@
+//! Sessions of users and their tools.
+//!
+//! Each `cases/NAME.sh` must print `cases/NAME.out`. Unless its head says otherwise, a real Slurm 22.05 with three nodes of
+//! eight cpus prints the same: run it there in an empty directory.
+
+use super::Site;
+use std::path::{Path, PathBuf};
+
+fn file(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/slurm").join(name)
+}
+
+fn check(name: &str) {
+    let wanted = std::fs::read_to_string(file(&format!("cases/{name}.out"))).unwrap();
+    Site::start().run(&format!("bash '{}'", file(&format!("cases/{name}.sh")).display())).stdout(wanted);
+}
+
+/// The output of a line that finds the tools from PyPI in `PATH`, and the files of `tools/` in its directory.
+fn with_tools(line: &str) -> String {
+    let python =
+        e2e::python::interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &file("tools/requirements.txt")).unwrap();
+    let (programs, tools) = (python.parent().unwrap().display(), file("tools"));
+    Site::start().output(&format!("export PATH='{programs}':$PATH HOME=$PWD && cp '{}'/* . && {line}", tools.display()))
+}
+
+#[test]
+fn a_job_has_the_environment_that_slurm_gives_it() {
+    check("environment");
+}
+
+#[test]
+fn wrong_scripts_and_options_are_rejected_at_submission() {
+    check("refusals");
+}
+
+#[test]
+fn scripts_submit_each_other() {
+    check("chain");
+}
+
+#[test]
+fn a_job_checkpoints_on_a_signal_requeues_itself_and_appends_its_output() {
+    check("checkpoint");
+}
+
+#[test]
+fn steps_have_their_own_tasks_streams_and_exit_codes() {
+    check("steps");
+}
+
+#[test]
+fn srun_and_salloc_allocate_jobs_and_give_terminals() {
+    check("interactive");
+}
+
+#[test]
+fn an_allreduce_works_with_srun_and_mpirun_of_both_families() {
+    check("mpi");
+}
+
+#[test]
+fn gpus_cores_and_exclusive_agents_belong_to_one_job() {
+    check("devices");
+}
+
+#[test]
+fn snakemake_runs_a_workflow() {
+    let options =
+        "--executor slurm --jobs 3 --slurm-init-seconds-before-status-checks 1 --seconds-between-status-checks 1";
+    assert_eq!(with_tools(&format!("snakemake {options} >&2 && cat all.txt")), "a has 2 cpus\nb has 2 cpus\n");
+}
+
+#[test]
+fn submitit_runs_a_job_and_an_array() {
+    assert_eq!(with_tools("python use_submitit.py"), "[(0, 2), (1, 2)] [1, 4, 9] COMPLETED\n");
+}
+
+#[test]
+fn dask_computes_on_workers_that_it_submits() {
+    assert_eq!(with_tools("python use_dask.py"), "285 on 2 jobs\n");
+}

@@ -1,0 +1,181 @@
+//! Speaks HTTP to the batch framework.
+
+use batch_core::{JobId, Progress, listing::Node};
+use clap::Args;
+use kit::{
+    api_address::ApiAddress,
+    servers::{Servers, Unanswered},
+};
+use reqwest::Method;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::time::Duration;
+
+/// The framework's address unless `PROFFER_BATCH` names another.
+const USUAL_ADDRESS: &str = "127.0.0.1:8081";
+
+/// Pause between attempts to reach a framework that has gone away.
+const RETRY: Duration = Duration::from_millis(300);
+
+/// Which batch framework a command speaks to.
+#[derive(Debug, Clone, Args)]
+pub struct BatchOption {
+    /// Address of the batch framework. Any instance works, also several separated by commas.
+    #[arg(
+        long = "batch",
+        value_name = "HOST:PORT",
+        env = "PROFFER_BATCH",
+        hide_env_values = true,
+        default_value = USUAL_ADDRESS,
+        value_delimiter = ','
+    )]
+    addresses: Vec<ApiAddress>,
+}
+
+/// A client of the batch framework.
+#[derive(Debug, Clone)]
+pub struct BatchClient(Servers);
+
+/// Why something was not done.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// Nobody accepts a connection.
+    #[error(
+        "no batch framework answers at {addresses} ({why}); `proffer up` runs one with a cluster, `proffer batch` beside \
+         one, --batch or PROFFER_BATCH names another"
+    )]
+    Unreachable {
+        /// Where it was looked for.
+        addresses: String,
+        /// Why.
+        why: String,
+    },
+    /// The connection broke in the middle.
+    #[error("the connection to the batch framework broke ({0}); whether something was changed is not known")]
+    Broken(String),
+    /// It says why.
+    #[error("{message}")]
+    Refused {
+        /// The status of the answer.
+        status: u16,
+        /// What it says.
+        message: String,
+    },
+}
+
+impl From<Unanswered> for Refusal {
+    fn from(unanswered: Unanswered) -> Self {
+        match unanswered {
+            Unanswered::Unreachable { addresses, why } => Self::Unreachable { addresses, why },
+            Unanswered::Broken(why) => Self::Broken(why),
+        }
+    }
+}
+
+impl Refusal {
+    /// Whether it was asked for wrongly.
+    pub const fn is_misuse(&self) -> bool {
+        matches!(self, Self::Unreachable { .. } | Self::Refused { status: 400, .. })
+    }
+
+    /// Whether it may be otherwise in a moment.
+    pub const fn is_passing(&self) -> bool {
+        matches!(self, Self::Unreachable { .. } | Self::Broken(_) | Self::Refused { status: 502..=504, .. })
+    }
+}
+
+impl BatchOption {
+    /// A client of whichever instance answers.
+    pub fn client(&self) -> Result<BatchClient, Refusal> {
+        Ok(BatchClient(Servers::at(self.addresses.clone())?))
+    }
+}
+
+impl BatchClient {
+    /// A client of the framework that `PROFFER_BATCH` names.
+    pub(crate) fn from_environment() -> Result<Self, crate::Failure> {
+        let named = std::env::var("PROFFER_BATCH").ok().filter(|text| !text.is_empty());
+        let addresses = named.as_deref().unwrap_or(USUAL_ADDRESS).split(',').map(str::parse).collect::<Result<_, _>>();
+        Ok(BatchOption { addresses: addresses.map_err(|why| crate::Failure::Other(format!("PROFFER_BATCH: {why}")))? }
+            .client()?)
+    }
+
+    /// A client of the one at this address.
+    pub fn at(address: ApiAddress) -> Result<Self, Refusal> {
+        Ok(Self(Servers::at(vec![address])?))
+    }
+
+    /// Asks for something below `/v1/jobs`.
+    pub async fn ask<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &[&str],
+        query: &[(&str, String)],
+        body: Option<&Value>,
+    ) -> Result<T, Refusal> {
+        self.ask_below("jobs", method, path, query, body).await
+    }
+
+    /// The cluster's agents.
+    pub(crate) async fn nodes(&self) -> Result<Vec<Node>, Refusal> {
+        self.ask_below("nodes", Method::GET, &[], &[], None).await
+    }
+
+    async fn ask_below<T: DeserializeOwned>(
+        &self,
+        collection: &str,
+        method: Method,
+        path: &[&str],
+        query: &[(&str, String)],
+        body: Option<&Value>,
+    ) -> Result<T, Refusal> {
+        let url = |server: &ApiAddress| {
+            let mut url = server.url().clone();
+            if let Ok(mut segments) = url.path_segments_mut() {
+                segments.pop_if_empty().extend(["v1", collection]).extend(path);
+            }
+            if !query.is_empty() {
+                url.query_pairs_mut().extend_pairs(query);
+            }
+            url
+        };
+        let answer = self.0.ask(&method, url, body).await?;
+        let status = answer.status.as_u16();
+        if !answer.status.is_success() {
+            // A missing job is named; marathon-lite and other servers only say that they know no such address.
+            let said = answer.json()["message"].as_str().filter(|said| *said != "URI not found").map(str::to_owned);
+            let message = said.unwrap_or_else(|| {
+                format!(
+                    "the server at this address is not a batch framework (status {status}); name another with --batch"
+                )
+            });
+            return Err(Refusal::Refused { status, message });
+        }
+        let unknown =
+            |error| Refusal::Refused { status: 500, message: format!("its answer is of another kind: {error}") };
+        serde_json::from_slice(&answer.body).map_err(unknown)
+    }
+
+    /// The job's progress as soon as it is `running` or `over`, or after about 20 seconds. `now` does not wait.
+    pub async fn progress(&self, job: JobId, until: &str) -> Result<Progress, Refusal> {
+        self.get(&[&job.to_string(), "progress"], &[("until", until.to_owned())]).await
+    }
+
+    /// Waits until a job is `running` or `over`, also across restarts of the framework.
+    pub(crate) async fn wait(&self, job: JobId, until: &str) -> Result<Progress, Refusal> {
+        loop {
+            match self.progress(job, until).await {
+                Ok(progress @ Progress::Over { .. }) => return Ok(progress),
+                Ok(progress @ Progress::Running { .. }) if until == "running" => return Ok(progress),
+                Ok(_) => {}
+                Err(refusal) if refusal.is_passing() => tokio::time::sleep(RETRY).await,
+                Err(refusal) => return Err(refusal),
+            }
+        }
+    }
+
+    /// Asks for something that is there.
+    pub async fn get<T: DeserializeOwned>(&self, path: &[&str], query: &[(&str, String)]) -> Result<T, Refusal> {
+        self.ask(Method::GET, path, query, None).await
+    }
+}

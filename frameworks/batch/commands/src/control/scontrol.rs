@@ -1,0 +1,94 @@
+//! `scontrol`.
+
+use super::{
+    change::{self, Change},
+    show::{self, Form},
+};
+use crate::{
+    BatchClient, Failure, SLURM_VERSION,
+    failure::print,
+    report::{
+        arguments::{self, plain_failure},
+        entry::{self, INVALID_JOB},
+    },
+};
+use batch_core::{JobDetail, listing::Target};
+use clap::Parser;
+
+const COMMANDS: [&str; 10] =
+    ["show", "ping", "hold", "uhold", "release", "requeue", "requeuehold", "update", "write", "version"];
+
+const HELP: &str = "Commands:
+  show job|node|partition [NAME]
+  show config
+  show hostnames|hostlist|hostlistsorted [HOSTS]
+  ping
+  hold|release|requeue|requeuehold JOBS
+  update JobId=JOB Priority=NUMBER|Nice=NUMBER
+  write batch_script JOB [FILE|-]";
+
+/// Show jobs, agents and settings, and change jobs
+#[derive(Debug, Parser)]
+#[command(after_help = HELP)]
+struct Options {
+    /// A command and its arguments
+    #[arg(required = true)]
+    command: Vec<String>,
+    /// Print each record on one line
+    #[arg(short, long)]
+    oneliner: bool,
+    /// Print jobs, agents or the partition as JSON
+    #[arg(long)]
+    json: bool,
+    #[arg(short = 'M', long = "clusters", hide = true)]
+    _clusters: Option<String>,
+    #[arg(short = 'a', long = "all", hide = true, short_aliases = ['d', 'Q', 'v'])]
+    #[arg(aliases = ["details", "quiet", "verbose", "hide", "local", "federation"])]
+    _without_effect: bool,
+}
+
+/// The first keyword that starts with this word, in any case.
+pub(super) fn keyword(word: &str, keywords: &[&'static str]) -> Option<&'static str> {
+    let word = word.to_ascii_lowercase();
+    // Two letters would not tell `release` from `requeue`.
+    keywords.iter().copied().find(|keyword| word.len() > 2 && keyword.starts_with(&word))
+}
+
+/// Runs one command, and returns the exit code.
+pub(crate) async fn scontrol(arguments: &[String]) -> Result<i32, Failure> {
+    let Options { command, oneliner, json, .. } = arguments::parse("scontrol", arguments)?;
+    let (client, name, words) = (BatchClient::from_environment()?, &command[0], &command[1..]);
+    match keyword(name, &COMMANDS) {
+        Some("ping") => show::ping(&client).await,
+        Some("version") => print(&format!("slurm {SLURM_VERSION}\n")).map(|()| 0),
+        Some(name) if words.is_empty() => Err(plain_failure(format!("too few arguments for keyword:{name}"))),
+        Some("show") => show::show(&client, &words[0], &words[1..], Form { oneliner, json }).await.map(|()| 0),
+        Some("hold" | "uhold") => change::apply(&client, words, Change::Hold).await,
+        Some("release") => change::apply(&client, words, Change::Release).await,
+        Some("requeue") => change::apply(&client, words, Change::Requeue).await,
+        Some("requeuehold") => change::apply(&client, words, Change::RequeueHold).await,
+        Some("update") => change::update(&client, words).await,
+        Some("write") => write_script(&client, words).await.map(|()| 0),
+        _ => Err(plain_failure(format!("invalid keyword: {name}; Proffer supports {}", COMMANDS.join(", ")))),
+    }
+}
+
+async fn write_script(client: &BatchClient, words: &[String]) -> Result<(), Failure> {
+    let Some(id) = keyword(&words[0], &["batch_script"]).and(words.get(1)) else {
+        return Err(Failure::Other(format!(
+            "`write {}` is not supported; use `write batch_script JOB [FILE]`",
+            words[0]
+        )));
+    };
+    let failed = |why| plain_failure(format!("job script retrieval failed: {why}"));
+    let target: Target = id.parse().map_err(|_| failed(INVALID_JOB))?;
+    let job = entry::find(client, &target).await?.pop().ok_or_else(|| failed(INVALID_JOB))?.row.job;
+    let detail: JobDetail = client.get(&[&job.to_string()], &[("brief", "true".to_owned())]).await?;
+    let script = detail.spec.script.ok_or_else(|| failed("the job has no script"))?;
+    let file = words.get(2).cloned().unwrap_or_else(|| format!("slurm-{}.sh", target.number));
+    if file == "-" {
+        return print(&script);
+    }
+    std::fs::write(&file, script).map_err(|error| Failure::Other(format!("cannot write {file}: {error}")))?;
+    print(&format!("batch script for job {} written to {file}\n", target.number))
+}

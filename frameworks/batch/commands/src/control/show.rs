@@ -1,0 +1,169 @@
+//! `scontrol show` and `scontrol ping`.
+
+use super::{records, scontrol::keyword};
+use crate::{
+    BatchClient, Failure, SLURM_VERSION,
+    failure::print,
+    report::{
+        arguments::{self, plain_failure, variable},
+        entry::{self, INVALID_JOB},
+        json, nodes, notation,
+    },
+};
+use batch_core::{
+    JobId,
+    listing::{Period, RECENT_SECONDS, Selection, Target},
+    slurm::{CLUSTER, PARTITION, hostlist},
+    spec::ELEMENTS_MAX,
+};
+
+const ENTITIES: [&str; 8] =
+    ["jobs", "jobid", "nodes", "partitions", "configuration", "hostnames", "hostlist", "hostlistsorted"];
+
+/// How records are printed.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Form {
+    pub(super) oneliner: bool,
+    pub(super) json: bool,
+}
+
+impl Form {
+    fn print(self, records: impl IntoIterator<Item = Vec<String>>) -> Result<(), Failure> {
+        let (separator, end) = if self.oneliner { (" ", "\n") } else { ("\n   ", "\n\n") };
+        print(&records.into_iter().map(|lines| lines.join(separator) + end).collect::<String>())
+    }
+}
+
+/// Shows `ENTITY [NAME]` or `ENTITY=NAME`.
+pub(super) async fn show(client: &BatchClient, entity: &str, words: &[String], form: Form) -> Result<(), Failure> {
+    if words.len() > 1 {
+        return Err(plain_failure("too many arguments for keyword:show"));
+    }
+    let (entity, name) = entity
+        .split_once('=')
+        .map_or((entity, words.first().map(String::as_str)), |(entity, name)| (entity, Some(name)));
+    match keyword(entity, &ENTITIES) {
+        Some("jobs" | "jobid") => jobs(client, name, form).await,
+        Some("nodes") => agents(client, name, form).await,
+        Some("partitions") => partition(client, name, form).await,
+        Some(entity) if form.json => Err(Failure::Other(format!("--json is not supported for `show {entity}`"))),
+        Some("configuration") => configuration(client).await,
+        Some(entity) => hosts(entity, name),
+        None => Err(plain_failure(format!(
+            "invalid entity:{entity} for keyword:show; Proffer supports {}",
+            ENTITIES.join(", ")
+        ))),
+    }
+}
+
+async fn jobs(client: &BatchClient, id: Option<&str>, form: Form) -> Result<(), Failure> {
+    let unknown = || plain_failure(format!("slurm_load_jobs error: {INVALID_JOB}"));
+    let jobs = id.into_iter().map(str::parse).collect::<Result<_, _>>().map_err(|_| unknown())?;
+    let period = if id.is_some() { Period::Any } else { Period::Recent };
+    let jobs = entry::fetch(client, &Selection { jobs, period, details: true, ..Selection::default() }).await?;
+    match jobs.as_slice() {
+        [] if id.is_some() => Err(unknown()),
+        _ if form.json => json::print("jobs", jobs.iter().map(json::job)),
+        [] => print("No jobs in the system\n"),
+        // Slurm starts an array with its pending rest.
+        _ => form.print(
+            jobs.chunk_by(|one, next| one.row.job == next.row.job)
+                .flat_map(|parts| parts.iter().rev())
+                .map(records::job),
+        ),
+    }
+}
+
+async fn agents(client: &BatchClient, list: Option<&str>, form: Form) -> Result<(), Failure> {
+    let (mut wanted, mut nodes) = (arguments::hosts(list)?, nodes::fetch(client).await?);
+    nodes.retain(|node| list.is_none() || wanted.contains(&node.name));
+    for node in &nodes {
+        wanted.remove(&node.name);
+    }
+    match wanted.first() {
+        Some(missing) => not_found("Node", missing),
+        None if form.json => json::print("nodes", nodes.iter().map(json::node)),
+        None => form.print(nodes.iter().map(records::node)),
+    }
+}
+
+async fn partition(client: &BatchClient, name: Option<&str>, form: Form) -> Result<(), Failure> {
+    if let Some(other) = name.filter(|name| *name != PARTITION) {
+        return not_found("Partition", other);
+    }
+    let nodes = nodes::fetch(client).await?;
+    if !form.json {
+        return form.print([records::partition(&nodes)]);
+    }
+    let partition = serde_json::json!({
+        "name": PARTITION, "flags": ["default"], "state": "UP", "nodes": nodes::host_list(&nodes),
+        "total_nodes": nodes.len(), "total_cpus": nodes.iter().map(|node| node.total.cpus).sum::<u64>(),
+    });
+    json::print("partitions", [partition])
+}
+
+/// Slurm prints this error on standard output.
+fn not_found(kind: &str, name: &str) -> Result<(), Failure> {
+    print(&format!("{kind} {name} not found\n")).and(Err(Failure::Exit(1)))
+}
+
+fn hosts(entity: &str, list: Option<&str>) -> Result<(), Failure> {
+    let list = match list {
+        Some(path) if path.starts_with('/') => {
+            std::fs::read_to_string(path).map_err(|error| Failure::Other(format!("cannot read {path}: {error}")))?
+        }
+        Some(list) => list.to_owned(),
+        None => variable("SLURM_JOB_NODELIST").or_else(|| variable("SLURM_NODELIST")).unwrap_or_default(),
+    };
+    let mut hosts = hostlist::expand(&list).map_err(|why| Failure::Other(why.to_string()))?;
+    if hosts.is_empty() {
+        // Slurm exits with 0 here.
+        eprintln!("scontrol: error: host list is empty");
+        return Ok(());
+    }
+    if entity == "hostlistsorted" {
+        hosts.sort_by_cached_key(|host| nodes::order(host));
+    }
+    print(&(if entity == "hostnames" { hosts.join("\n") } else { hostlist::compress(&hosts) } + "\n"))
+}
+
+/// Prints the settings that a Slurm with the same behaviour would have.
+async fn configuration(client: &BatchClient) -> Result<(), Failure> {
+    reach(client).await?;
+    let settings: [(&str, &str); 16] = [
+        ("AccountingStorageEnforce", "none"),
+        ("AccountingStorageType", "accounting_storage/slurmdbd"),
+        ("ClusterName", CLUSTER),
+        ("DependencyParameters", "kill_invalid_depend"),
+        ("GresTypes", "gpu"),
+        ("JobAcctGatherType", "jobacct_gather/cgroup"),
+        ("JobRequeue", "1"),
+        ("KillWait", "30 sec"),
+        ("MaxArraySize", &ELEMENTS_MAX.to_string()),
+        ("MaxMemPerNode", "UNLIMITED"),
+        ("MinJobAge", &format!("{RECENT_SECONDS} sec")),
+        ("PreemptMode", "OFF"),
+        ("SchedulerType", "sched/backfill"),
+        ("SelectType", "select/cons_tres"),
+        ("SelectTypeParameters", "CR_CPU_MEMORY"),
+        ("SLURM_VERSION", SLURM_VERSION),
+    ];
+    let lines = settings.map(|(name, value)| format!("{name:23} = {value}\n")).concat();
+    print(&format!("Configuration data as of {}\n{lines}\n{}", notation::now("%FT%T"), status_line("UP")))
+}
+
+/// Prints whether the framework answers, and returns the exit code.
+pub(super) async fn ping(client: &BatchClient) -> Result<i32, Failure> {
+    let reached = reach(client).await;
+    print(&status_line(if reached.is_ok() { "UP" } else { "DOWN" }))?;
+    reached.map(|()| 0)
+}
+
+fn status_line(state: &str) -> String {
+    format!("Slurmctld(primary) at {CLUSTER} is {state}\n")
+}
+
+/// Looks up a number that no job has. Unlike `/health`, this needs a leader.
+async fn reach(client: &BatchClient) -> Result<(), Failure> {
+    entry::find(client, &Target { number: JobId(0), elements: None }).await.map(drop)
+}

@@ -1,0 +1,91 @@
+//! Jobs that last as long as the `srun` or `salloc` that has asked for them.
+
+use crate::{BatchClient, Failure, JobOptions, Submission, options::Tool};
+use batch_core::{JobId, Progress, slurm::Variables};
+use batch_steps::{Allocation, control::Hold, inherited};
+use reqwest::Method;
+use serde_json::Value;
+use std::{pin::pin, time::Duration};
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    time::timeout,
+};
+
+/// The user is told that the job waits if it has not started after this time.
+const PROMPT: Duration = Duration::from_secs(1);
+
+/// A running job that this process holds.
+pub(super) struct Held {
+    pub(super) id: JobId,
+    /// The job's variables.
+    pub(super) variables: Variables,
+    pub(super) hold: Hold,
+}
+
+/// Submits a job without a script, and waits until it runs. A signal or any failure cancels it.
+pub(super) async fn allocate(tool: Tool, options: JobOptions, words: &[String]) -> Result<Held, Failure> {
+    let command = if tool == Tool::Srun { "srun" } else { "salloc" };
+    let patience = match options.text("immediate") {
+        Some("") => PROMPT,
+        _ => options.get("immediate")?.map_or(Duration::MAX, Duration::from_secs).max(PROMPT),
+    };
+    let job = Submission::new(tool, options, words.to_vec(), None, &inherited::variables())?;
+    let (client, interrupted) = (BatchClient::from_environment()?, interruption()?);
+    let failed = |why: String| Failure::Other(format!("Unable to allocate resources: {why}"));
+    let id = job.submit(&client, None, command).await.map_err(|refusal| failed(refusal.to_string()))?;
+    let say = |text: &str| {
+        if !job.options.has("quiet") {
+            eprintln!("{command}: job {id} {text}");
+        }
+    };
+    let held = tokio::select! {
+        held = timeout(patience, take(&client, id, say)) => held.unwrap_or_else(|_| Err(failed("Requested nodes are busy".to_owned()))),
+        () = interrupted => Err(Failure::Other(format!("Job allocation {id} has been revoked"))),
+    };
+    if held.is_err() {
+        // If this fails too, the job ends by itself because nobody holds it.
+        let _ = client.ask::<Value>(Method::DELETE, &[&id.to_string()], &[], None).await;
+    }
+    held
+}
+
+async fn take(client: &BatchClient, id: JobId, say: impl Fn(&str)) -> Result<Held, Failure> {
+    let mut started = pin!(async {
+        match client.wait(id, "running").await? {
+            Progress::Running { variables } => Ok(variables),
+            Progress::Over { why, .. } => Err(Failure::Other(format!("Job allocation {id} has been revoked: {why}"))),
+            Progress::Waiting => unreachable!("the client waits until it is not"),
+        }
+    });
+    let variables = match timeout(PROMPT, &mut started).await {
+        Ok(variables) => variables?,
+        Err(_) => {
+            say("queued and waiting for resources");
+            started.await.inspect(|_| say("has been allocated resources"))?
+        }
+    };
+    Ok(Held { id, hold: Allocation::of(&variables)?.hold().await?, variables })
+}
+
+/// Installs handlers for the signals that ask a command to end. The future waits for the first of them.
+fn interruption() -> Result<impl Future<Output = ()>, Failure> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let termination = termination()?;
+    Ok(async move {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            () = termination => {}
+        }
+    })
+}
+
+/// The same without Ctrl-C.
+pub(super) fn termination() -> Result<impl Future<Output = ()>, Failure> {
+    let (mut terminate, mut hangup) = (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
+    Ok(async move {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = hangup.recv() => {}
+        }
+    })
+}

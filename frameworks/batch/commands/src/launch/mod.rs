@@ -1,0 +1,12 @@
+//! The commands that start work.
+
+mod allocation;
+mod multi_prog;
+mod salloc;
+mod sbatch;
+mod srun;
+mod wish;
+
+pub(crate) use salloc::salloc;
+pub(crate) use sbatch::sbatch;
+pub(crate) use srun::srun;

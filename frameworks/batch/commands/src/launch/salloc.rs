@@ -1,0 +1,46 @@
+//! `salloc`.
+
+use super::allocation::{Held, allocate, termination};
+use crate::{Failure, options::Tool, submission};
+use batch_steps::{Allocation, inherited, links, mpi::Launchers};
+use nix::{
+    sys::signal::{Signal, kill},
+    unistd::Pid,
+};
+use tokio::process::Command;
+
+/// Runs a command on this machine while it holds a job, and returns the command's exit code.
+pub(crate) async fn salloc(arguments: &[String]) -> Result<i32, Failure> {
+    let (options, mut words) = Tool::Salloc.parse(arguments)?;
+    let (directory, is_quiet) = (submission::directory(&options)?, options.has("quiet"));
+    let say = |text: String| {
+        if !is_quiet {
+            eprintln!("salloc: {text}");
+        }
+    };
+    let name = words.first().map_or("interactive", String::as_str).to_owned();
+    let Held { id, variables: of_job, mut hold } = allocate(Tool::Salloc, options, &[name]).await?;
+    say(format!("Granted job allocation {id}"));
+    let mut variables = inherited::variables();
+    submission::enter_job(&mut variables, of_job);
+    let temporary = tempfile::tempdir()?;
+    let tools = links::create_for_job(temporary.path(), &std::env::current_exe()?)?;
+    Launchers::write(&tools, &Allocation::of(&variables)?.hosts)?.apply(&mut variables);
+    words.extend(words.is_empty().then(|| variables.get("SHELL").map_or("/bin/sh", String::as_str).to_owned()));
+    let terminated = termination()?;
+    let child = Command::new(&words[0]).args(&words[1..]).envs(variables).current_dir(directory).spawn();
+    let mut child =
+        child.map_err(|error| Failure::Other(format!("Unable to exec command \"{}\": {error}", words[0])))?;
+    tokio::select! {
+        _ = child.wait() => say(format!("Relinquishing job allocation {id}")),
+        () = hold.revoked() => say(format!("Job allocation {id} has been revoked.")),
+        () = terminated => {}
+    }
+    if let Some(running) = child.id() {
+        // Interactive shells ignore SIGTERM.
+        let _ = kill(Pid::from_raw(running.cast_signed()), Signal::SIGHUP);
+    }
+    let code = batch_steps::exit_code(child.wait().await?);
+    hold.release(code).await;
+    Ok(code)
+}

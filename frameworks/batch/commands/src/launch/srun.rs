@@ -1,0 +1,124 @@
+//! `srun`.
+
+use super::{allocation::allocate, multi_prog, wish};
+use crate::{
+    BatchClient, Failure, JobOptions,
+    failure::print,
+    options::{Tool, texts::OpenMode},
+    submission::{self, GpuRequest},
+};
+use batch_core::{
+    JobId, Progress,
+    slurm::{STEP_KEY, Variables},
+};
+use batch_steps::{
+    Allocation, inherited,
+    orders::Mpi,
+    step::{GpuBinding, Step},
+};
+use std::time::Duration;
+
+/// Runs a step, in a new job if there is none, and returns its exit code.
+pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
+    let mut variables = inherited::variables();
+    let (line, words) = Tool::Srun.parse(arguments)?;
+    let options = JobOptions::of_variables(Tool::Srun, &variables).overridden_by(line);
+    options.check()?;
+    if options.text("mpi") == Some("list") {
+        return print("MPI plugin types are...\n\tnone\n\tpmi2\n\tpmix\n").map(|()| 0);
+    }
+    if words.is_empty() {
+        return Err(Failure::Other("No command given to execute.".to_owned()));
+    }
+    if words.iter().any(|word| word == ":") {
+        return Err(Failure::Usage("heterogeneous steps with ':' are not supported; use --multi-prog".to_owned()));
+    }
+    let step = settings(&options, words)?;
+    let current = variables.get("SLURM_JOB_ID").and_then(|id| id.parse::<JobId>().ok());
+    let Some(id) = options.get("jobid")?.or(current) else {
+        let held = allocate(Tool::Srun, options.clone(), &step.command).await?;
+        submission::enter_job(&mut variables, held.variables);
+        // The job enforces the time limit, and the tasks may use all that it has.
+        let bind = step.bind.filter(|_| !options.has("exclusive"));
+        let code = run(Step { time_limit: None, bind, ..step }, &options, variables, true).await?;
+        held.hold.release(code).await;
+        return Ok(code);
+    };
+    if Some(id) != current || !variables.contains_key(STEP_KEY) {
+        let Progress::Running { variables: of_job } = BatchClient::from_environment()?.progress(id, "now").await?
+        else {
+            return Err(Failure::Other(format!("Unable to create step for job {id}: it is not running")));
+        };
+        submission::enter_job(&mut variables, of_job);
+    }
+    run(step, &options, variables, false).await
+}
+
+/// Completes a step with all that depends on its job, and runs it. `is_own_job` says that the options made the job.
+async fn run(mut step: Step, options: &JobOptions, variables: Variables, is_own_job: bool) -> Result<i32, Failure> {
+    let job = Allocation::of(&variables).ok().filter(|job| job.is_supervised);
+    let job = job.ok_or_else(|| {
+        Failure::Other("steps need a job of sbatch or salloc; in other jobs, use `proffer job step`".to_owned())
+    })?;
+    step.wish =
+        if is_own_job { wish::of_whole_job(options, &variables, &job)? } else { wish::of(options, &variables, &job)? };
+    if options.has("multi-prog") {
+        step.commands = multi_prog::read(&step.command, step.wish.tasks)?;
+    }
+    let is_always_passed = |name: &str| name.starts_with("SLURM_") || name.starts_with("PROFFER_");
+    step.variables = submission::exported("ALL", &variables, is_always_passed);
+    step.variables.extend(submission::exported(options.text("export").unwrap_or("ALL"), &variables, |_| true));
+    if options.text("cpus-per-task").is_some() {
+        step.variables.insert("SLURM_CPUS_PER_TASK".to_owned(), step.wish.cpus_per_task.max(1).to_string());
+    }
+    if !step.wish.overlap {
+        step.variables.insert(wish::IN_RESERVING_STEP.to_owned(), "1".to_owned());
+    }
+    Ok(step.run(job).await?)
+}
+
+/// The part of a step that only depends on the options.
+fn settings(options: &JobOptions, command: Vec<String>) -> Result<Step, Failure> {
+    let gpus = GpuRequest::of(options)?;
+    Ok(Step {
+        command,
+        directory: submission::directory(options)?,
+        input: options.get("input")?,
+        output: options.get("output")?,
+        error: options.get("error")?,
+        append: options.get("open-mode")? == Some(OpenMode(true)),
+        label: options.has("label"),
+        unbuffered: options.has("unbuffered"),
+        terminal: options.has("pty"),
+        kill_on_bad_exit: options.has("kill-on-bad-exit"),
+        wait: options.get("wait")?.map(Duration::from_secs).filter(|wait| !wait.is_zero()),
+        time_limit: submission::time_limit(options)?.map(Duration::from_secs),
+        cyclic: submission::is_cyclic(options)?,
+        bind: binding(options),
+        hide_gpus: gpus.per_node.or(gpus.total) == Some(0),
+        gpu_binding: options.get("gpu-bind")?.or(options.count("ntasks-per-gpu")?.map(GpuBinding::Single)),
+        mpi: mpi(options)?,
+        ..Step::default()
+    })
+}
+
+fn binding(options: &JobOptions) -> Option<bool> {
+    let mut words = options.text("cpu-bind").into_iter().flat_map(|list| list.split(','));
+    let named = words.find_map(|word| match word {
+        "no" | "none" | "sockets" | "ldoms" => Some(false),
+        "core" | "cores" | "thread" | "threads" | "rank" => Some(true),
+        _ => None,
+    });
+    let is_exact = ["exact", "exclusive", "cpus-per-task"].iter().any(|name| options.has(name));
+    named.or((is_exact && !options.has("overlap") && !options.has("whole")).then_some(true))
+}
+
+fn mpi(options: &JobOptions) -> Result<Option<Mpi>, Failure> {
+    let Some(given) = options.last_of(&["mpi"]) else { return Ok(None) };
+    match given.value.split('_').next() {
+        Some("none") => Ok(Some(Mpi::None)),
+        Some("pmi2" | "pmi1") => Ok(Some(Mpi::Pmi)),
+        Some("pmix" | "openmpi") => Ok(Some(Mpi::Pmix)),
+        _ => Err(given.invalid("write none, pmi2 or pmix")),
+    }
+}

@@ -1,0 +1,132 @@
+//! The options of a job or step, from the command line, from variables and from lines in a script.
+
+pub(crate) mod begin;
+pub(crate) mod directives;
+mod parser;
+mod table;
+pub(crate) mod texts;
+
+pub(crate) use parser::Tool;
+
+use crate::Failure;
+use batch_core::slurm::{CLUSTER, PARTITION, Variables};
+use parser::name_of;
+use std::{fmt::Display, num::NonZeroU32, str::FromStr};
+
+/// Options in the order of their precedence: the last one counts.
+#[derive(Debug, Clone, Default)]
+pub struct JobOptions(Vec<Given>);
+
+/// One option.
+#[derive(Debug, Clone)]
+pub(crate) struct Given {
+    pub(crate) name: &'static str,
+    /// Empty for a flag.
+    pub(crate) value: String,
+    pub(crate) origin: Origin,
+}
+
+/// Where an option was written. `--mem`, `--gpus` and `--gres` mean other things to Slurm than to `proffer job submit`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// One of Slurm's commands, a variable of theirs, or an `#SBATCH` line.
+    Slurm,
+    /// `proffer job submit`.
+    ProfferCommand,
+    /// A `#PROFFER` line.
+    ProfferLine,
+}
+
+impl Given {
+    /// The value.
+    pub(crate) fn parse<T: FromStr<Err: Display>>(&self) -> Result<T, Failure> {
+        self.value.parse().map_err(|why| self.invalid(why))
+    }
+
+    /// The error for a wrong value.
+    pub(crate) fn invalid(&self, why: impl Display) -> Failure {
+        Failure::Usage(format!("Invalid --{} specification '{:.100}': {why}", self.name, self.value))
+    }
+}
+
+impl JobOptions {
+    /// The options that a tool takes from variables.
+    pub(crate) fn of_variables(tool: Tool, variables: &Variables) -> Self {
+        let (prefix, names) = match tool {
+            Tool::Sbatch | Tool::Submit => ("SBATCH_", table::JOB_VARIABLES),
+            Tool::Salloc => ("SALLOC_", table::JOB_VARIABLES),
+            Tool::Srun => ("", table::STEP_VARIABLES),
+        };
+        let given = names.iter().filter_map(|(variable, name)| {
+            let value = variables.get(&format!("{prefix}{variable}")).filter(|value| !value.is_empty())?;
+            Some(Given { name, value: value.clone(), origin: Origin::Slurm })
+        });
+        Self(given.collect())
+    }
+
+    /// These options, overridden by others.
+    pub(crate) fn overridden_by(mut self, others: Self) -> Self {
+        self.0.extend(others.0);
+        self
+    }
+
+    /// These options with `--sandbox`.
+    #[must_use]
+    pub fn in_sandbox(mut self) -> Self {
+        self.0.push(Given { name: "sandbox", value: String::new(), origin: Origin::ProfferCommand });
+        self
+    }
+
+    /// All occurrences of an option.
+    pub(crate) fn all(&self, name: &str) -> impl Iterator<Item = &Given> {
+        self.0.iter().filter(move |given| given.name == name)
+    }
+
+    /// The last of several options that replace each other.
+    pub(crate) fn last_of(&self, names: &[&str]) -> Option<&Given> {
+        self.0.iter().rfind(|given| names.contains(&given.name))
+    }
+
+    /// The value of an option as text.
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+        self.last_of(&[name]).map(|given| given.value.as_str())
+    }
+
+    /// Whether a flag is set. Variables turn one off with `0` or `no`.
+    #[must_use]
+    pub fn has(&self, name: &str) -> bool {
+        self.text(name).is_some_and(|value| value != "0" && !value.eq_ignore_ascii_case("no"))
+    }
+
+    /// The value of an option.
+    pub(crate) fn get<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>, Failure> {
+        self.last_of(&[name]).map(Given::parse).transpose()
+    }
+
+    /// The value of an option that counts something.
+    pub(crate) fn count(&self, name: &str) -> Result<Option<u32>, Failure> {
+        let count = |given: &Given| {
+            given.value.parse().map(NonZeroU32::get).map_err(|_| given.invalid("write a whole number from 1"))
+        };
+        self.last_of(&[name]).map(count).transpose()
+    }
+
+    /// Rejects options that Proffer cannot honour and that would change the result.
+    pub(crate) fn check(&self) -> Result<(), Failure> {
+        let mut rejected = table::REJECTED.iter().map(|(syntax, remedy)| (name_of(syntax), remedy));
+        let found = rejected.find(|(name, _)| self.text(name).is_some());
+        found.map_or(Ok(()), |(name, remedy)| Err(Failure::Usage(format!("--{name} is not supported; {remedy}"))))
+    }
+
+    /// The names of the options that have no effect.
+    pub(crate) fn ignored(&self) -> impl Iterator<Item = &'static str> {
+        let is_true_anyway = |option| {
+            [("partition", PARTITION), ("clusters", CLUSTER), ("clusters", "all"), ("kill-on-invalid-dep", "yes")]
+                .contains(&option)
+        };
+        table::IGNORED
+            .iter()
+            .map(|syntax| name_of(syntax))
+            .filter(move |name| self.text(name).is_some_and(|value| !is_true_anyway((name, value))))
+    }
+}

@@ -1,0 +1,256 @@
+//! Fetches rows, and derives the values that several commands show.
+
+use super::{
+    notation::Units,
+    users::{self, Identity},
+};
+use crate::{BatchClient, Failure, Refusal};
+use batch_core::{
+    Consumed, JobId, Outcome, Progress,
+    listing::{Amounts, Details, Listing, Part, Reason, Request, Row, Selection, State, Target},
+    slurm::{PARTITION, hostlist},
+};
+use batch_steps::Allocation;
+use reqwest::Method;
+use std::{rc::Rc, sync::LazyLock};
+
+/// Slurm's error for an unknown job, which tools look for.
+pub(crate) const INVALID_JOB: &str = "Invalid job id specified";
+
+/// The signal number by which Slurm reports a lack of memory.
+const OUT_OF_MEMORY: i32 = 125;
+
+/// A row with its request.
+#[derive(Debug, Clone)]
+pub(crate) struct Entry {
+    pub(crate) row: Row,
+    pub(crate) request: Rc<Request>,
+    pub(super) units: Units,
+    now_ms: u64,
+}
+
+/// Asks the framework for a listing.
+pub(super) async fn listing(client: &BatchClient, selection: &Selection) -> Result<Listing, Failure> {
+    let body = serde_json::to_value(selection).unwrap_or_default();
+    client.ask(Method::POST, &["listing"], &[], Some(&body)).await.map_err(outdated)
+}
+
+/// Explains a missing route.
+pub(super) fn outdated(refusal: Refusal) -> Failure {
+    match refusal {
+        Refusal::Refused { status: 404 | 405, .. } => Failure::Other(
+            "the server does not support Slurm's commands; upgrade the batch framework, or check PROFFER_BATCH"
+                .to_owned(),
+        ),
+        refusal => refusal.into(),
+    }
+}
+
+/// The entries of a listing.
+pub(super) fn entries(Listing { now_ms, requests, rows, .. }: Listing, units: Units) -> Vec<Entry> {
+    let requests: Vec<Rc<Request>> = requests.into_iter().map(Rc::new).collect();
+    let entry =
+        |row: Row| Entry { request: requests.get(row.request).cloned().unwrap_or_default(), row, units, now_ms };
+    rows.into_iter().map(entry).collect()
+}
+
+/// The selected entries.
+pub(crate) async fn fetch(client: &BatchClient, selection: &Selection) -> Result<Vec<Entry>, Failure> {
+    Ok(entries(listing(client, selection).await?, Units::Exact))
+}
+
+/// All entries of one job id.
+pub(crate) async fn find(client: &BatchClient, target: &Target) -> Result<Vec<Entry>, Failure> {
+    fetch(client, &Selection { jobs: vec![target.clone()], ..Selection::default() }).await
+}
+
+impl Entry {
+    /// `12`, `12_3` or `12_[4-9%2]`.
+    pub(crate) fn id(&self) -> String {
+        match &self.row.part {
+            Part::Whole => self.row.job.to_string(),
+            Part::Element { index, .. } => format!("{}_{index}", self.row.job),
+            Part::Rest(_) => format!("{}_[{}]", self.row.job, self.indices().unwrap_or_default()),
+        }
+    }
+
+    /// `3` or `4-9%2`. None without an array.
+    pub(crate) fn indices(&self) -> Option<String> {
+        match (&self.row.part, self.request.at_once) {
+            (Part::Whole, _) => None,
+            (Part::Element { index, .. }, _) => Some(index.to_string()),
+            (Part::Rest(rest), None) => Some(rest.clone()),
+            (Part::Rest(rest), Some(at_once)) => Some(format!("{rest}%{at_once}")),
+        }
+    }
+
+    /// The index, if this is one element.
+    pub(crate) const fn index(&self) -> Option<u32> {
+        if let Part::Element { index, .. } = self.row.part { Some(index) } else { None }
+    }
+
+    /// Its `SLURM_JOB_ID`.
+    pub(crate) const fn number(&self) -> u64 {
+        if let Part::Element { number, .. } = self.row.part { number } else { self.row.job.0 }
+    }
+
+    /// A label, or an empty text.
+    pub(crate) fn label(&self, name: &str) -> &str {
+        self.request.labels.get(name).map_or("", String::as_str)
+    }
+
+    pub(crate) fn partition(&self) -> &str {
+        self.request.labels.get("partition").map_or(PARTITION, String::as_str)
+    }
+
+    /// The details, which are empty unless the selection asked for them.
+    pub(crate) fn details(&self) -> &Details {
+        static EMPTY: LazyLock<Details> = LazyLock::new(Details::default);
+        self.row.details.as_deref().unwrap_or(&EMPTY)
+    }
+
+    pub(crate) fn owner(&self) -> Identity {
+        users::identity(&self.request.user)
+    }
+
+    pub(crate) fn reason(&self) -> String {
+        format!("{:?}", self.row.reason)
+    }
+
+    /// In Slurm, priorities are positive, and 0 means held.
+    pub(crate) fn priority(&self) -> i32 {
+        if self.row.reason == Reason::JobHeldUser { 0 } else { self.request.priority.max(1) }
+    }
+
+    pub(crate) fn nice(&self) -> u32 {
+        self.request.priority.min(0).unsigned_abs()
+    }
+
+    /// Its agents, with its resources on each.
+    pub(crate) fn hosts(&self) -> &[(String, Amounts)] {
+        self.row.run.as_ref().map_or(&[], |run| &run.hosts)
+    }
+
+    pub(crate) fn first_host(&self) -> Option<&str> {
+        self.hosts().first().map(|(host, _)| host.as_str())
+    }
+
+    pub(crate) fn host_list(&self) -> String {
+        hostlist::compress(&self.hosts().iter().map(|(host, _)| host).collect::<Vec<_>>())
+    }
+
+    /// The number of agents that it has or asks for.
+    pub(crate) fn nodes(&self) -> u64 {
+        if self.hosts().is_empty() { self.request.nodes.max(1).into() } else { self.hosts().len() as u64 }
+    }
+
+    /// The resources that it has or asks for.
+    pub(crate) fn amounts(&self) -> Amounts {
+        if self.hosts().is_empty() { self.request.total } else { self.hosts().iter().map(|(_, held)| *held).sum() }
+    }
+
+    /// The requested resources. Memory that depends on the agents is known once it has started.
+    pub(super) fn requested(&self) -> Amounts {
+        let total = self.request.total;
+        Amounts { mem: if total.mem == 0 { self.amounts().mem } else { total.mem }, ..total }
+    }
+
+    pub(crate) fn tres(&self) -> String {
+        self.units.tres(self.amounts(), self.nodes(), true).join(",")
+    }
+
+    pub(crate) fn cpus_per_task(&self) -> u64 {
+        self.request.total.cpus.div_ceil(self.request.tasks.max(1).into())
+    }
+
+    /// The requested MiB per cpu or per agent.
+    pub(crate) fn least_memory(&self) -> u64 {
+        let request = &self.request;
+        request.total.mem / if request.mem_per_cpu { request.total.cpus } else { request.nodes.into() }.max(1)
+    }
+
+    /// The GPUs per agent, such as `gres:gpu:2`.
+    pub(crate) fn gres(&self) -> Option<String> {
+        let gpus = self.amounts().gpus.div_ceil(self.nodes());
+        (gpus > 0).then(|| format!("gres:gpu:{gpus}"))
+    }
+
+    pub(crate) fn over_subscribe(&self) -> &'static str {
+        if self.request.exclusive { "NO" } else { "OK" }
+    }
+
+    /// The real start, as opposed to an expected one.
+    pub(super) fn started_ms(&self) -> Option<u64> {
+        self.row.start_ms.filter(|_| self.row.state != State::Pending)
+    }
+
+    /// The real end, or else the end by the time limit.
+    pub(crate) fn expected_end_ms(&self) -> Option<u64> {
+        self.row.end_ms.or_else(|| self.row.start_ms?.checked_add(self.request.time_limit_seconds?.checked_mul(1000)?))
+    }
+
+    /// Since when it may start. The end of a hold or dependency is not recorded, so this is the submission afterwards.
+    pub(crate) const fn eligible_ms(&self) -> Option<u64> {
+        match self.row.reason {
+            Reason::JobHeldUser | Reason::Dependency | Reason::DependencyNeverSatisfied => None,
+            Reason::BeginTime => self.row.start_ms,
+            _ => Some(self.row.submitted_ms),
+        }
+    }
+
+    /// The seconds that it has run: the difference of the start and end as they are printed.
+    pub(crate) fn elapsed(&self) -> u64 {
+        self.started_ms()
+            .map_or(0, |start| (self.row.end_ms.unwrap_or(self.now_ms) / 1000).saturating_sub(start / 1000))
+    }
+
+    /// The seconds that it has waited.
+    pub(super) fn waited(&self) -> u64 {
+        self.started_ms().or(self.row.end_ms).unwrap_or(self.now_ms).saturating_sub(self.row.submitted_ms) / 1000
+    }
+
+    /// The seconds until its time limit.
+    pub(super) fn time_left(&self) -> Option<u64> {
+        self.request.time_limit_seconds.map(|limit| limit.saturating_sub(self.elapsed()))
+    }
+
+    /// The exit code and the signal.
+    pub(crate) fn exit(&self) -> (i32, i32) {
+        match self.row.state {
+            State::Ended(Outcome::OutOfMemory) => (0, OUT_OF_MEMORY),
+            _ => self.row.run.as_ref().map_or((0, 0), |run| (run.exit_code, run.signal)),
+        }
+    }
+
+    /// The exit code and the signal as `wait` combines them.
+    pub(super) fn wait_status(&self) -> i32 {
+        let (code, signal) = self.exit();
+        (code << 8) | signal
+    }
+
+    pub(super) fn consumed(&self) -> Option<Consumed> {
+        self.row.run.as_ref()?.consumed
+    }
+
+    /// The way to its processes. None unless it runs.
+    pub(crate) async fn allocation(&self, client: &BatchClient) -> Result<Option<Allocation>, Failure> {
+        if !matches!(self.row.state, State::Running | State::Completing) {
+            return Ok(None);
+        }
+        let unsupervised = || {
+            Failure::Other(format!(
+                "job {} has no steps to signal or measure; submit it with sbatch, srun or salloc",
+                self.id()
+            ))
+        };
+        if self.index().is_some() && self.number() == self.row.job.0 {
+            return Err(unsupervised());
+        }
+        // A job counts as running while its tasks are still being launched.
+        match client.progress(JobId(self.number()), "running").await? {
+            Progress::Running { variables } if variables.is_empty() => Err(unsupervised()),
+            Progress::Running { variables } => Ok(Some(Allocation::of(&variables)?)),
+            Progress::Waiting | Progress::Over { .. } => Ok(None),
+        }
+    }
+}

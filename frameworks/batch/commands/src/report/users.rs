@@ -1,0 +1,41 @@
+//! Users and groups as this machine knows them. Jobs only record their owner's name.
+
+use super::arguments::items;
+use crate::submission::whoami;
+use nix::unistd::{Gid, Group, Uid, User};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+};
+
+/// The id of `nobody`, which stands for unknown users and groups.
+const NOBODY: u32 = 65534;
+
+/// A user's id and primary group.
+#[derive(Debug, Clone)]
+pub(crate) struct Identity {
+    pub(crate) uid: u32,
+    pub(crate) gid: u32,
+    pub(crate) group: String,
+}
+
+/// Looks up a user, once per name, because the lookup may ask a directory server.
+pub(super) fn identity(name: &str) -> Identity {
+    thread_local!(static KNOWN: RefCell<BTreeMap<String, Identity>> = RefCell::default());
+    let look_up = || {
+        let user = User::from_name(name).ok().flatten();
+        let (uid, gid) = user.map_or((NOBODY, NOBODY), |user| (user.uid.as_raw(), user.gid.as_raw()));
+        let group = Group::from_gid(Gid::from_raw(gid)).ok().flatten().map_or_else(|| gid.to_string(), |one| one.name);
+        Identity { uid, gid, group }
+    };
+    KNOWN.with_borrow_mut(|known| known.entry(name.to_owned()).or_insert_with(look_up).clone())
+}
+
+/// The names in lists of names and uids, or with `me` only the caller's.
+pub(crate) fn selected(lists: &[String], me: bool) -> BTreeSet<String> {
+    if me {
+        return [whoami().unwrap_or_else(|| "anonymous".to_owned())].into();
+    }
+    let by_uid = |word: &str| User::from_uid(Uid::from_raw(word.parse().ok()?)).ok().flatten();
+    items(lists).into_iter().map(|word| by_uid(&word).map_or(word, |user| user.name)).collect()
+}

@@ -1,0 +1,124 @@
+//! The options that count tasks, agents, cpus, memory and GPUs.
+
+use super::hosts;
+use crate::{
+    Failure, JobOptions,
+    options::{
+        Origin,
+        texts::{Gpus, Gres, Mebibytes, NodeCount},
+    },
+};
+use batch_core::{Spec, slurm::Memory};
+
+/// The GPUs that the options ask for.
+#[derive(Debug, Default)]
+pub(crate) struct GpuRequest {
+    pub(crate) per_task: Option<u32>,
+    pub(crate) per_node: Option<u32>,
+    pub(crate) total: Option<u32>,
+    pub(crate) model: Option<String>,
+}
+
+impl GpuRequest {
+    /// Reads all options about GPUs.
+    pub(crate) fn of(options: &JobOptions) -> Result<Self, Failure> {
+        let mut request = Self::default();
+        if let Some(given) = options.last_of(&["gpus", "gres"]).filter(|given| given.origin != Origin::Slurm) {
+            let gpus = if given.name == "gres" { given.parse::<Gres>()?.0 } else { given.parse()? };
+            return Ok(Self { per_task: Some(gpus.count), model: gpus.model, ..request });
+        }
+        let mut count = |gpus: Option<Gpus>| {
+            let Gpus { count, model } = gpus?;
+            request.model = model.or(request.model.take());
+            Some(count)
+        };
+        let per_node = count(options.get("gpus-per-node")?.or(options.get("gres")?.map(|Gres(gpus)| gpus)));
+        let (per_task, total) = (count(options.get("gpus-per-task")?), count(options.get("gpus")?));
+        Ok(Self { per_task, per_node, total, ..request })
+    }
+}
+
+/// Sets the job's resources.
+pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<(), Failure> {
+    let gpus = GpuRequest::of(options)?;
+    let nodes_max = add_layout(spec, options, &gpus)?;
+    let (gpus_per_task, gpus_per_node) = divide_gpus(spec, &gpus);
+    let sharing = f64::from(spec.tasks_per_node.unwrap_or(spec.tasks().div_ceil(spec.nodes.unwrap_or(1))).max(1));
+    let gpus_each = f64::from(gpus_per_task) + f64::from(gpus_per_node) / sharing;
+    let by_gpus = options.count("cpus-per-gpu")?.map(|cpus| (f64::from(cpus) * gpus_each).ceil().max(1.0));
+    spec.cpus = options.get("cpus-per-task")?.or(by_gpus).unwrap_or(spec.cpus);
+    if let Some(given) = options.last_of(&["cpus-per-task"]).filter(|_| !spec.cpus.is_finite()) {
+        return Err(given.invalid("write a number"));
+    }
+    let (memory, mem) = memory(options, spec.cpus, gpus_each)?;
+    match (&mut spec.slurm, memory) {
+        (Some(slurm), _) => {
+            (slurm.memory, slurm.gpus_per_node, slurm.nodes_max) = (memory, gpus_per_node, nodes_max);
+            (spec.mem, spec.gpus) = (mem, gpus_per_task.into());
+        }
+        (None, Memory::Share) => spec.gpus = gpus_each.ceil(),
+        (None, Memory::PerNode(all)) => (spec.mem, spec.gpus) = (all as f64 / sharing, gpus_each.ceil()),
+        (None, Memory::PerTask | Memory::All) => (spec.mem, spec.gpus) = (mem, gpus_each.ceil()),
+    }
+    Ok(())
+}
+
+/// Sets the numbers of tasks and agents. Returns the most agents if a range is given.
+fn add_layout(spec: &mut Spec, options: &JobOptions, gpus: &GpuRequest) -> Result<Option<u32>, Failure> {
+    let range: Option<NodeCount> = options.get("nodes")?;
+    let listed = u32::try_from(hosts(options, "nodelist")?.len()).ok().filter(|count| *count > 0);
+    if range.zip(listed).is_some_and(|(NodeCount(least, _), listed)| least > listed) {
+        return Err(Failure::Usage(
+            "--nodelist with fewer hosts than --nodes is not supported; list all hosts".to_owned(),
+        ));
+    }
+    let by_gpus =
+        gpus.total.zip(gpus.per_node).and_then(|(total, each)| total.checked_div(each)).filter(|nodes| *nodes > 0);
+    spec.nodes = range.map(|NodeCount(least, _)| least).or(listed).or(by_gpus);
+    spec.tasks_per_node = options.count("ntasks-per-node")?;
+    let all_gpus = gpus.total.or(gpus.per_node.map(|each| each.saturating_mul(spec.nodes.unwrap_or(1))));
+    let by_gpus = match options.count("ntasks-per-gpu")? {
+        Some(each) => Some(each.saturating_mul(
+            all_gpus.ok_or_else(|| Failure::Usage("--ntasks-per-gpu needs --gpus or --gres".to_owned()))?,
+        )),
+        None => all_gpus
+            .zip(gpus.per_task)
+            .and_then(|(all, each)| all.checked_div(each))
+            .filter(|_| spec.tasks_per_node.is_none()),
+    };
+    spec.tasks = options.count("ntasks")?.or(by_gpus.filter(|tasks| *tasks > 0));
+    if spec.slurm.is_some() || range.is_none() {
+        spec.nodes = spec.nodes.map(|nodes| nodes.min(spec.tasks.unwrap_or(nodes)));
+    }
+    if let (Some(each), Some(_)) = (spec.tasks_per_node, &spec.slurm) {
+        let needed = spec.tasks.map_or(1, |tasks| tasks.div_ceil(each));
+        spec.nodes = spec.nodes.max(Some(needed.min(range.map_or(needed, |NodeCount(_, most)| most))));
+    }
+    Ok(range.filter(|NodeCount(least, most)| most > least).map(|NodeCount(_, most)| most))
+}
+
+/// The GPUs per task and per agent. A total that the tasks cannot share evenly is divided among the agents.
+fn divide_gpus(spec: &mut Spec, gpus: &GpuRequest) -> (u32, u32) {
+    let tasks = spec.tasks().max(1);
+    match (gpus.per_task, gpus.per_node, gpus.total) {
+        (Some(each @ 1..), ..) => (each, 0),
+        (_, Some(each @ 1..), _) => (0, each),
+        (.., Some(total)) if total % tasks == 0 => (total / tasks, 0),
+        (.., Some(total)) => (0, total.div_ceil(*spec.nodes.get_or_insert(1))),
+        (.., None) => (0, 0),
+    }
+}
+
+/// How the memory is determined, and the MiB per task.
+fn memory(options: &JobOptions, cpus: f64, gpus: f64) -> Result<(Memory, f64), Failure> {
+    let Some(given) = options.last_of(&["mem", "mem-per-cpu", "mem-per-gpu"]) else { return Ok((Memory::Share, 0.0)) };
+    let Mebibytes(amount) = given.parse()?;
+    Ok(match (given.name, given.origin) {
+        (_, Origin::Slurm) if amount == 0.0 => (Memory::All, 0.0),
+        ("mem", Origin::Slurm) => (Memory::PerNode(amount.ceil() as u64), 0.0),
+        ("mem", _) => (Memory::PerTask, amount),
+        ("mem-per-cpu", _) => (Memory::PerTask, amount * cpus),
+        _ if gpus == 0.0 => (Memory::Share, 0.0),
+        _ => (Memory::PerTask, amount * gpus),
+    })
+}

@@ -1,0 +1,151 @@
+//! Turns options and a script into a job, and submits it.
+
+mod agents;
+mod amounts;
+mod environment;
+mod files;
+mod settings;
+
+pub(crate) use agents::hosts;
+pub(crate) use amounts::GpuRequest;
+pub(crate) use environment::{enter_job, exported};
+pub(crate) use settings::{directory, is_cyclic, time_limit};
+
+use crate::{
+    BatchClient, Failure, JobOptions, Refusal,
+    options::{Origin, Tool, directives},
+};
+use batch_core::{JobId, Spec, Starts, Submitted, slurm::Variables};
+use batch_steps::inherited;
+use nix::unistd::{Uid, User};
+use reqwest::Method;
+use std::path::Path;
+
+/// Options that only jobs with Slurm's conventions can honour.
+const ONLY_FOR_SLURM: [&str; 3] = ["signal", "input", "open-mode"];
+
+/// A job that is ready to be submitted.
+#[derive(Debug)]
+pub struct Submission {
+    /// All its options, with those of its script.
+    pub options: JobOptions,
+    pub(crate) spec: Spec,
+    /// Things that the user should know.
+    notes: Vec<String>,
+}
+
+/// The name of the user who runs this.
+pub(crate) fn whoami() -> Option<String> {
+    User::from_uid(Uid::current()).ok().flatten().map(|user| user.name)
+}
+
+impl Submission {
+    /// The job of `proffer job submit`. `words` are a program or the path of `script`, and arguments.
+    ///
+    /// # Errors
+    /// An option is wrong.
+    pub fn of_proffer(options: JobOptions, words: Vec<String>, script: Option<String>) -> Result<Self, Failure> {
+        Self::new(Tool::Submit, options, words, script, &inherited::variables())
+    }
+
+    /// The job of any tool, for a submitter with these variables.
+    pub(crate) fn new(
+        tool: Tool,
+        line: JobOptions,
+        words: Vec<String>,
+        script: Option<String>,
+        own: &Variables,
+    ) -> Result<Self, Failure> {
+        let (words, script) = match line.text("wrap") {
+            Some(_) if !words.is_empty() => {
+                return Err(Failure::Other("Script arguments not permitted with --wrap option".to_owned()));
+            }
+            Some(command) => (vec!["wrap".to_owned()], Some(format!("#!/bin/sh\n{command}\n"))),
+            None => (words, script),
+        };
+        let head = script.as_deref().map(directives::read).transpose()?.unwrap_or_default();
+        let is_for_slurm = tool != Tool::Submit || head.is_for_slurm;
+        let of_variables = if is_for_slurm { JobOptions::of_variables(tool, own) } else { JobOptions::default() };
+        let options = head.options.overridden_by(of_variables).overridden_by(line);
+        options.check()?;
+        let mut spec = Spec { script, ..settings::general(&options)? };
+        // A container has neither the submitter's files nor a supervisor.
+        if is_for_slurm && spec.docker.is_none() && !options.has("sandbox") {
+            settings::add_slurm(&mut spec, &options, words.first())?;
+        }
+        amounts::add(&mut spec, &options)?;
+        spec.environment = environment::of_job(&spec, &options, own)?;
+        if spec.slurm.is_some() && options.has("overcommit") {
+            // The job has the cpus of one task per agent. Its variables keep the number of tasks for `srun`.
+            (spec.tasks, spec.tasks_per_node) = (None, None);
+        }
+        add_command(&mut spec, words);
+        let mut notes = ignored(&spec, &options)?.into_iter().collect::<Vec<_>>();
+        notes.extend(
+            head.foreign.iter().map(|mark| format!("{mark} lines are ignored; write their options in #SBATCH lines")),
+        );
+        Ok(Self { options, spec, notes })
+    }
+
+    /// Checks the job without submitting it, and prints the notes as `command`.
+    ///
+    /// # Errors
+    /// The framework would reject it.
+    pub fn test(&self, command: &str) -> Result<(), Failure> {
+        self.spec.check().map_err(|invalid| Failure::Other(invalid.to_string()))?;
+        self.print_notes(command, ["the job is valid, and was not submitted".to_owned()]);
+        Ok(())
+    }
+
+    /// Submits the job for a user, by default the current one, and prints the notes as `command`.
+    ///
+    /// # Errors
+    /// The framework cannot be reached, or rejects the job.
+    pub async fn submit(&self, client: &BatchClient, user: Option<String>, command: &str) -> Result<JobId, Refusal> {
+        let user = user.or_else(whoami).unwrap_or_else(|| "anonymous".to_owned());
+        let body = serde_json::to_value(&self.spec).unwrap_or_default();
+        let Submitted { id, warning, hosts } = client.ask(Method::POST, &[], &[("user", user)], Some(&body)).await?;
+        let directory = self.spec.directory.as_deref().filter(|_| self.spec.slurm.is_some());
+        let unshared = directory.and_then(|directory| files::warning(Path::new(directory), &hosts));
+        self.print_notes(command, warning.into_iter().chain(unshared));
+        Ok(id)
+    }
+
+    fn print_notes(&self, command: &str, more: impl IntoIterator<Item = String>) {
+        if !self.options.has("quiet") {
+            self.notes.iter().cloned().chain(more).for_each(|note| eprintln!("{command}: {note}"));
+        }
+    }
+}
+
+fn add_command(spec: &mut Spec, words: Vec<String>) {
+    if spec.script.is_none() && spec.slurm.is_none() {
+        spec.command = words;
+        return;
+    }
+    let mut words = words.into_iter();
+    if let Some(path) = words.next().filter(|_| spec.name.is_empty()) {
+        path.rsplit('/').next().unwrap_or_default().clone_into(&mut spec.name);
+    }
+    if spec.script.is_some() {
+        spec.command = words.collect();
+        // A script in a container cannot start tasks on other agents, so each task runs it.
+        spec.starts = spec.docker.as_ref().map(|_| Starts::All);
+    }
+}
+
+/// The note about options without an effect.
+fn ignored(spec: &Spec, options: &JobOptions) -> Result<Option<String>, Failure> {
+    let mut names: Vec<&str> = options.ignored().collect();
+    for given in ONLY_FOR_SLURM.iter().filter_map(|name| options.last_of(&[name])).filter(|_| spec.slurm.is_none()) {
+        // Scripts with these options have always been accepted.
+        if given.origin == Origin::ProfferCommand {
+            return Err(Failure::Usage(format!("--{} needs sbatch, or a script with #SBATCH lines", given.name)));
+        }
+        names.push(given.name);
+    }
+    Ok((!names.is_empty()).then(|| format!("these options have no effect here: --{}", names.join(", --"))))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,128 @@
+//! The options that describe a job, apart from its resources and environment.
+
+use super::{agents, whoami};
+use crate::{
+    Failure, JobOptions,
+    options::{
+        Origin,
+        begin::Begin,
+        texts::{EarlySignal, Mebibytes, OpenMode, TimeLimit},
+    },
+};
+use batch_core::{Spec, slurm::Slurm, spec::Schedule};
+use batch_steps::inherited;
+
+/// Seconds between SIGTERM and SIGKILL in Slurm.
+const KILL_WAIT_SECONDS: u64 = 30;
+
+/// What `--nice` means without a number.
+const NICE: i32 = 100;
+
+/// The settings that all jobs have.
+pub(super) fn general(options: &JobOptions) -> Result<Spec, Failure> {
+    let defaults = Spec::default();
+    let seconds = |name| options.get::<humantime::Duration>(name).map(|time| time.map(|time| time.as_secs()));
+    Ok(Spec {
+        name: options.get("job-name")?.unwrap_or_default(),
+        directory: options.get("chdir")?,
+        output: options.get("output")?,
+        error: options.get("error")?,
+        docker: options.get("docker")?,
+        run_as: options.get("run-as")?,
+        disk: options.get("disk")?.map_or(defaults.disk, |Mebibytes(disk)| disk),
+        exclusive: options.has("exclusive"),
+        array: options.get("array")?,
+        dependency: options.get("dependency")?.unwrap_or_default(),
+        constraints: agents::constraints(options)?,
+        priority: priority(options)?,
+        time_limit_seconds: time_limit(options)?,
+        kill_grace_seconds: seconds("kill-grace")?,
+        retries: options.get("retries")?.unwrap_or(defaults.retries),
+        retry_delay_seconds: seconds("retry-delay")?.unwrap_or(defaults.retry_delay_seconds),
+        requeue: options.last_of(&["requeue", "no-requeue"]).is_none_or(|given| given.name == "requeue"),
+        begin_ms: options.get("begin")?.map(|Begin(at)| at),
+        held: options.has("hold"),
+        schedule: schedule(options)?,
+        ..defaults
+    })
+}
+
+/// Adds Slurm's conventions. `program` is the script or command as the user named it.
+pub(super) fn add_slurm(spec: &mut Spec, options: &JobOptions, program: Option<&String>) -> Result<(), Failure> {
+    let labels =
+        ["partition", "account", "qos", "comment", "wckey"].map(|name| (name, options.text(name).map(str::to_owned)));
+    let path = program.and_then(|program| std::path::absolute(program).ok()).filter(|path| path.is_file());
+    let command = path.map(|path| path.display().to_string()).or(program.filter(|_| spec.script.is_none()).cloned());
+    let labels =
+        labels.into_iter().chain([("command", command)]).filter_map(|(name, text)| Some((name.to_owned(), text?)));
+    let file = |name| {
+        options.text(name).map(|path| if path.eq_ignore_ascii_case("none") { "/dev/null" } else { path }.to_owned())
+    };
+    spec.slurm = Some(Box::new(Slurm {
+        labels: labels.collect(),
+        input: file("input"),
+        append: options.get("open-mode")? == Some(OpenMode(true)),
+        warning: options.get("signal")?.map(|EarlySignal(warning)| warning),
+        inherited: inherited::own(),
+        ..Slurm::default()
+    }));
+    // Only the steps use these, but a mistake should not wait in the queue.
+    is_cyclic(options)?;
+    options.get::<batch_steps::step::GpuBinding>("gpu-bind")?;
+    spec.directory = Some(directory(options)?);
+    spec.run_as = spec.run_as.take().or_else(whoami);
+    spec.kill_grace_seconds.get_or_insert(KILL_WAIT_SECONDS);
+    if spec.script.is_some() {
+        let usual = if spec.array.is_some() { "slurm-%A_%a.out" } else { "slurm-%j.out" };
+        (spec.output, spec.error) = (file("output").or(Some(usual.to_owned())), file("error"));
+    } else {
+        (spec.output, spec.error, spec.requeue) = (None, None, false);
+    }
+    Ok(())
+}
+
+/// The absolute path of the working directory.
+pub(crate) fn directory(options: &JobOptions) -> Result<String, Failure> {
+    let path = std::path::absolute(options.text("chdir").unwrap_or("."));
+    let path = path.map_err(|error| Failure::Other(format!("cannot find the working directory: {error}")))?;
+    path.into_os_string()
+        .into_string()
+        .map_err(|path| Failure::Other(format!("the working directory {path:?} is not valid UTF-8")))
+}
+
+/// The time limit in seconds. Slurm's own notations are rounded up to whole minutes, as Slurm does.
+pub(crate) fn time_limit(options: &JobOptions) -> Result<Option<u64>, Failure> {
+    let Some(given) = options.last_of(&["time"]) else { return Ok(None) };
+    let TimeLimit(limit) = given.parse()?;
+    let unit = if given.origin == Origin::Slurm && given.value.contains(':') { 60 } else { 1 };
+    Ok((!limit.is_zero()).then(|| limit.as_secs().max(1).next_multiple_of(unit)))
+}
+
+/// Whether consecutive ranks go to different agents.
+pub(crate) fn is_cyclic(options: &JobOptions) -> Result<bool, Failure> {
+    let Some(given) = options.last_of(&["distribution"]) else { return Ok(false) };
+    match given.value.to_ascii_lowercase().split([':', ',']).next() {
+        Some("cyclic") => Ok(true),
+        Some("block" | "*" | "" | "pack" | "nopack") => Ok(false),
+        _ => Err(given.invalid("only block and cyclic are supported")),
+    }
+}
+
+fn priority(options: &JobOptions) -> Result<i32, Failure> {
+    let Some(given) = options.last_of(&["priority", "nice"]) else { return Ok(0) };
+    match (given.name, given.value.as_str()) {
+        ("nice", "") => Ok(-NICE),
+        ("nice", _) => given.parse().map(i32::saturating_neg),
+        (_, "TOP") => Ok(i32::MAX),
+        _ => given.parse(),
+    }
+}
+
+fn schedule(options: &JobOptions) -> Result<Option<Schedule>, Failure> {
+    let wrong = |why: String| Failure::Usage(format!("--timezone: {why}"));
+    match (options.get::<Schedule>("schedule")?, options.text("timezone")) {
+        (Some(schedule), Some(zone)) => schedule.in_zone(zone).map(Some).map_err(|error| wrong(error.to_string())),
+        (None, Some(_)) => Err(wrong("it belongs to --schedule, which is missing".to_owned())),
+        (schedule, None) => Ok(schedule),
+    }
+}

@@ -1,0 +1,101 @@
+use super::*;
+use batch_core::slurm::Memory;
+use proptest::test_runner::{Config, RngSeed};
+
+fn sbatch(line: &str, head: &str, variables: &[(&str, &str)]) -> Result<Submission, Failure> {
+    let (options, words) = Tool::Sbatch.parse(&shlex::split(&format!("{line} job.sh")).unwrap())?;
+    let own = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+    Submission::new(Tool::Sbatch, options, words, Some(format!("#!/bin/sh\n{head}\n")), &own)
+}
+
+fn spec(line: &str) -> Spec {
+    sbatch(line, "", &[]).unwrap().spec
+}
+
+#[test]
+fn the_command_line_overrides_variables_which_override_the_script() {
+    let variables = [("SBATCH_JOB_NAME", "variable"), ("SBATCH_TIMELIMIT", "1:01")];
+    let spec = sbatch("-J line --mem-per-cpu=10", "#SBATCH -J script -t 9 -c 3 --mem=1G", &variables).unwrap().spec;
+    assert_eq!((spec.name.as_str(), spec.time_limit_seconds, spec.mem), ("line", Some(120), 30.0));
+}
+
+#[test]
+fn amounts_mean_what_they_mean_to_slurm() {
+    let cases = [
+        ("--ntasks-per-node=4", (4, Some(1), 1.0, 0.0, 0)),
+        ("-n 8 --tasks-per-node 4 --gres=gpu:2,tmp:10", (8, Some(2), 1.0, 0.0, 2)),
+        ("-n 2 --gpus=a100:4 --cpus-per-gpu=3", (2, None, 6.0, 2.0, 0)),
+        ("--gpus=2 --ntasks-per-gpu=2", (4, Some(1), 1.0, 0.0, 2)),
+        ("-N 4 -n 2 --gpus-per-task=1", (2, Some(2), 1.0, 1.0, 0)),
+        ("-w n[1-3]", (3, Some(3), 1.0, 0.0, 0)),
+    ];
+    for (line, wanted) in cases {
+        let spec = spec(line);
+        assert_eq!(
+            (spec.tasks(), spec.nodes, spec.cpus, spec.gpus, spec.slurm.unwrap().gpus_per_node),
+            wanted,
+            "{line}"
+        );
+    }
+    let memories = ["", "--mem=0", "-n 4 --mem=4GB"].map(|line| spec(line).slurm.unwrap().memory);
+    assert_eq!(memories, [Memory::Share, Memory::All, Memory::PerNode(4096)]);
+    assert_eq!(["-t 0", "-t UNLIMITED"].map(|line| spec(line).time_limit_seconds), [None; 2]);
+}
+
+#[test]
+fn scripts_without_sbatch_lines_keep_proffers_meanings() {
+    let script = "#!/bin/sh\n#PROFFER -n 4 --mem=4G --gpus 1 -t 0:10 --nice 5".to_owned();
+    let spec = Submission::of_proffer(JobOptions::default(), vec!["a/b.sh".to_owned()], Some(script)).unwrap().spec;
+    assert_eq!(
+        (spec.name.as_str(), spec.mem, spec.gpus, spec.time_limit_seconds, spec.priority),
+        ("b.sh", 4096.0, 1.0, Some(10), -5)
+    );
+    assert_eq!((spec.slurm, spec.directory, spec.output, spec.run_as), (None, None, None, None));
+}
+
+#[test]
+fn features_are_read_from_left_to_right() {
+    let conditions = |line| spec(line).constraints.iter().map(ToString::to_string).collect::<Vec<_>>();
+    assert_eq!(conditions("-C x -C a&b|c"), ["a|c", "b|c"]);
+    assert_eq!(conditions("-C a&(b|c) -x n1"), ["a", "b|c", "hostname!=n1"]);
+}
+
+#[test]
+fn a_job_that_submits_another_passes_on_only_the_users_variables() {
+    let own = [("A", "1"), ("OMPI_MCA_btl", "x"), ("SLURM_NTASKS", "9"), ("PROFFER_STEP_KEY", "k")];
+    let names = |line| {
+        let mut variables = sbatch(line, "", &own).unwrap().spec.environment;
+        variables.retain(|name, _| !name.contains("_SUBMIT_"));
+        variables.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>()
+    };
+    assert_eq!(names(""), ["A=1", "OMPI_MCA_btl=x"]);
+    assert_eq!(names("--export=\"A,'B=2,3',C\""), ["A=1", "B=2,3", "SLURM_GET_USER_ENV=1"]);
+    assert_eq!(names("--export=NIL -c 2"), ["SLURM_CPUS_PER_TASK=2"]);
+}
+
+#[test]
+fn options_are_honoured_noted_or_rejected() {
+    let notes = sbatch("-p main --mail-type=END", "#PBS -l nodes=2", &[]).unwrap().notes;
+    assert!(notes[0].ends_with("here: --mail-type") && notes[1].starts_with("#PBS"), "{notes:?}");
+    for (line, name) in [
+        ("--deadline=noon", "--deadline"),
+        ("--gres=fpga:1", "--gres"),
+        ("-n 0", "--ntasks"),
+        ("-a 0-100000", "100000"),
+    ] {
+        assert!(sbatch(line, "", &[]).unwrap_err().to_string().contains(name), "{line}");
+    }
+}
+
+proptest::proptest! {
+    #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), cases: 500, ..Config::default() })]
+    #[test]
+    fn any_options_give_a_job_that_can_be_stored_or_an_error(
+        head in "#SBATCH( (-[nNcGtadbCwx] |--(mem|gres|signal|export|ntasks-per-node|gpus-per-task|ntasks-per-gpu)=)(0|1|7|4294967295|gpu|now|[-:,@%|&é+G]){1,3}){1,3}"
+    ) {
+        if let Ok(Submission { spec, .. }) = sbatch("", &head, &[]) {
+            let stored: Spec = serde_json::from_value(serde_json::to_value(&spec).unwrap()).unwrap();
+            assert_eq!((stored.check(), &stored.constraints), (spec.check(), &spec.constraints));
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Makes the parts of a row from a job.
+
+use super::{Amounts, Details, Request, Run};
+use crate::{
+    Element, Job, Outcome, Phase, Rank, Spec,
+    slurm::{Memory, hostlist},
+    waiting::Standing,
+};
+use std::collections::BTreeMap;
+
+/// Slurm names the files of an array's pending rest with this index.
+const NO_INDEX: u32 = 0xffff_fffe;
+
+/// The resources of a number of tasks, rounded up.
+fn amounts(spec: &Spec, tasks: u32) -> Amounts {
+    let [cpus, mem, gpus] = [spec.cpus, spec.mem, spec.gpus].map(|each| (each * f64::from(tasks)).ceil() as u64);
+    Amounts { cpus, mem, gpus }
+}
+
+pub(super) fn request(job: &Job) -> Request {
+    let (spec, tasks) = (&job.spec, job.spec.tasks());
+    let nodes = spec.nodes.unwrap_or_else(|| tasks.div_ceil(spec.tasks_per_node.unwrap_or(tasks).max(1)));
+    let (mut total, memory) = (amounts(spec, tasks), spec.slurm.as_ref().map(|slurm| slurm.memory));
+    total.gpus += spec.slurm.as_ref().map_or(0, |slurm| u64::from(slurm.gpus_per_node) * u64::from(nodes));
+    if let Some(Memory::PerNode(each)) = memory {
+        total.mem = each.saturating_mul(nodes.into());
+    }
+    let label = |name: &str| spec.label(name).map(|text| (name.to_owned(), text.to_owned()));
+    Request {
+        user: job.user.clone(),
+        labels: ["partition", "account", "qos", "wckey"].into_iter().filter_map(label).collect(),
+        priority: spec.priority,
+        time_limit_seconds: spec.time_limit_seconds,
+        nodes,
+        tasks,
+        total,
+        mem_per_cpu: memory == Some(Memory::PerTask),
+        exclusive: spec.exclusive,
+        script: spec.script.is_some(),
+        requeue: spec.requeue,
+        at_once: spec.array.as_ref().and_then(|array| array.at_once).map(u32::from),
+    }
+}
+
+pub(super) fn run(job: &Job, element: &Element) -> Run {
+    // Records of earlier releases have no amounts, and a fraction of a cpu is stored as 0.
+    let held = |rank: &Rank| {
+        let asked = amounts(&job.spec, rank.slots);
+        Amounts {
+            cpus: asked.cpus.max(rank.cpus.into()),
+            mem: asked.mem.max(rank.mem.into()),
+            gpus: asked.gpus.max(rank.gpus.into()),
+        }
+    };
+    let (mut hosts, mut positions) = (Vec::<(String, Amounts)>::with_capacity(1), BTreeMap::new());
+    for rank in &element.ranks {
+        let position = *positions.entry(&rank.agent).or_insert(hosts.len());
+        match hosts.get_mut(position) {
+            Some((_, sum)) => *sum = [*sum, held(rank)].into_iter().sum(),
+            None => hosts.push((rank.host.clone(), held(rank))),
+        }
+    }
+    let end = element.outcome().and(element.end.as_ref());
+    let exited = end.filter(|end| end.signal.is_none());
+    Run {
+        hosts,
+        ending: if let Phase::Active { ending } = element.phase { ending } else { None },
+        exit_code: exited.map_or(0, |end| end.exit_code.unwrap_or((end.outcome == Outcome::Failed).into())),
+        signal: end.and_then(|end| end.signal).unwrap_or(0),
+        consumed: end.and(element.consumed),
+    }
+}
+
+/// The details of an element, or without an index those of an array's rest.
+pub(super) fn details(job: &Job, index: Option<u32>, element: Option<&Element>, explanation: String) -> Details {
+    let spec = &job.spec;
+    let file = |pattern: &String| match (&spec.slurm, index) {
+        // Without Slurm's conventions, an element has no number of its own.
+        (None, Some(index)) => job.file(&pattern.replace("%j", &job.title(index)), index, element),
+        _ => job.file(pattern, index.unwrap_or(NO_INDEX), element),
+    };
+    let (mut features, mut required, mut excluded) = (Vec::new(), Vec::new(), Vec::new());
+    for text in spec.constraints.iter().map(ToString::to_string) {
+        let hosts: Option<Vec<&str>> = text.split('|').map(|one| one.strip_prefix("hostname=")).collect();
+        match (hosts, text.strip_prefix("hostname!=").filter(|host| !host.contains('|'))) {
+            (Some(hosts), _) => required.push(hostlist::compress(&hosts)),
+            (None, Some(host)) => excluded.push(host.to_owned()),
+            (None, None) => features.push(text.clone()),
+        }
+    }
+    let words = spec.label("command").into_iter().chain(spec.command.iter().map(String::as_str));
+    Details {
+        command: words.collect::<Vec<_>>().join(" "),
+        comment: spec.label("comment").unwrap_or_default().to_owned(),
+        directory: spec.directory.clone().unwrap_or_default(),
+        input: spec.slurm.as_ref().and_then(|slurm| slurm.input.as_ref()).map_or_else(|| "/dev/null".to_owned(), file),
+        output: spec.output.as_ref().map(file).unwrap_or_default(),
+        error: spec.error.as_ref().or(spec.output.as_ref()).map(file).unwrap_or_default(),
+        dependency: job.obstacle().map(|_| unmet_dependencies(job)).unwrap_or_default(),
+        features: features.join("&"),
+        required: required.join(","),
+        excluded: hostlist::compress(&excluded),
+        explanation,
+    }
+}
+
+fn unmet_dependencies(job: &Job) -> String {
+    let unmet = job.dependencies.iter().filter_map(|(standing, dependency)| match standing {
+        Standing::Never => Some(format!("{dependency}(failed)")),
+        Standing::Open => Some(format!("{dependency}(unfulfilled)")),
+        Standing::Met => None,
+    });
+    let all: Vec<String> = unmet.chain(job.predecessor.map(|_| "singleton(unfulfilled)".to_owned())).collect();
+    all.join(if job.spec.dependency.any { "?" } else { "," })
+}

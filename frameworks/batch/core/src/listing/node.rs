@@ -1,0 +1,66 @@
+//! An agent as `sinfo` shows it.
+
+use super::Amounts;
+use serde::{Deserialize, Serialize};
+
+/// An agent.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Node {
+    /// Its hostname.
+    pub name: String,
+    /// Its state.
+    pub state: NodeState,
+    /// All its resources.
+    pub total: Amounts,
+    /// The resources that tasks of any framework use.
+    pub used: Amounts,
+    /// Its disk in MiB.
+    pub disk: u64,
+    /// Its attributes as `NAME=VALUE`, which is how `--constraint` takes them.
+    pub features: Vec<String>,
+    /// When it connected or was lost, in milliseconds since 1970.
+    pub since_ms: u64,
+}
+
+/// The state of an agent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NodeState {
+    /// It is not connected to the master.
+    Down,
+    /// It is out of service and still has tasks.
+    Draining,
+    /// It is out of service and has no tasks.
+    Drained,
+    /// Some of its cpus are in use.
+    Mixed,
+    /// All its cpus are in use.
+    Allocated,
+    /// None of its cpus are in use.
+    Idle,
+}
+
+impl NodeState {
+    /// Slurm's long and short name.
+    #[must_use]
+    pub const fn names(self) -> [&'static str; 2] {
+        match self {
+            Self::Down => ["down", "down"],
+            Self::Draining => ["draining", "drng"],
+            Self::Drained => ["drained", "drain"],
+            Self::Mixed => ["mixed", "mix"],
+            Self::Allocated => ["allocated", "alloc"],
+            Self::Idle => ["idle", "idle"],
+        }
+    }
+
+    /// Why the agent takes no jobs. None if it does.
+    #[must_use]
+    pub const fn reason(self) -> Option<&'static str> {
+        match self {
+            Self::Down => Some("Not responding"),
+            Self::Draining | Self::Drained => Some("Out of service"),
+            Self::Mixed | Self::Allocated | Self::Idle => None,
+        }
+    }
+}

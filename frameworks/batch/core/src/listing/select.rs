@@ -1,0 +1,177 @@
+//! Finds the rows of a selection.
+
+use super::{Listing, Part, Reason, Row, Selection, State, describe, ranges, selection::times, state::retry_ms};
+use crate::{Element, Job, JobId, View, placing::Shape};
+use proto_types::{AgentInfo, Now};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most rows in one listing, and the most indices in one selection.
+const ROWS_MAX: usize = 1_000_000;
+
+/// The most comparisons of a job's shape with an agent in one listing. Further shapes are assumed to fit.
+const COMPARISONS_MAX: usize = 50_000;
+
+/// A selection is too large.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("more than {ROWS_MAX} jobs and array elements are selected; select fewer by id, user, state or time")]
+pub struct TooManyRows;
+
+/// The selected indices of a job. None means all.
+type Indices = Option<BTreeSet<u32>>;
+
+struct Lister<'a> {
+    view: &'a View,
+    selection: &'a Selection,
+    agents: &'a [&'a AgentInfo],
+    now: Now,
+    misfits: BTreeMap<&'a Shape, bool>,
+    /// Why the current job waits. Finding that out may read all its elements, so its rows share the text.
+    explanation: Option<String>,
+    listing: Listing,
+}
+
+impl View {
+    /// Lists the selected jobs. `agents` tell which jobs can never start, and may be empty.
+    ///
+    /// # Errors
+    /// The selection is too large.
+    pub fn list(&self, selection: &Selection, agents: &[&AgentInfo], now: Now) -> Result<Listing, TooManyRows> {
+        let listing = Listing { now_ms: now.wall.0, ..Listing::default() };
+        let mut lister =
+            Lister { view: self, selection, agents, now, misfits: BTreeMap::new(), explanation: None, listing };
+        if selection.jobs.is_empty() {
+            self.jobs.values().try_for_each(|job| lister.add_job(job, None))?;
+        }
+        for (id, indices) in lister.named()? {
+            lister.add_job(&self.jobs[&id], indices)?;
+        }
+        Ok(lister.listing)
+    }
+}
+
+impl<'a> Lister<'a> {
+    /// Looks up the jobs that the selection names, and notes the unknown numbers.
+    fn named(&mut self) -> Result<BTreeMap<JobId, Indices>, TooManyRows> {
+        let arrays = self.selection.jobs.iter().flat_map(|target| &target.elements);
+        if arrays.map(|array| array.count() as usize).sum::<usize>() > ROWS_MAX {
+            return Err(TooManyRows);
+        }
+        let mut named = BTreeMap::new();
+        for target in &self.selection.jobs {
+            let Some((job, index)) = self.view.resolve(target.number) else {
+                self.listing.unknown.push(target.number);
+                continue;
+            };
+            match (named.entry(job.id).or_insert(Some(BTreeSet::new())), index, &target.elements) {
+                (indices, None, None) => *indices = None,
+                (Some(indices), Some(index), None) => indices.extend([index]),
+                (Some(indices), None, Some(elements)) if job.spec.array.is_some() => {
+                    indices.extend(elements.indices().filter(|index| job.has(*index)));
+                }
+                _ => {}
+            }
+        }
+        Ok(named)
+    }
+
+    fn add_job(&mut self, job: &'a Job, indices: Indices) -> Result<(), TooManyRows> {
+        let (selection, now_ms) = (self.selection, self.now.wall.0);
+        if !selection.admits_job(job, now_ms) {
+            return Ok(());
+        }
+        self.explanation = None;
+        let named = indices.iter().flatten().filter_map(|index| job.elements.get_key_value(index));
+        let all = indices.is_none().then_some(&job.elements).filter(|all| !all.is_empty());
+        for (index, element) in named.chain(all.into_iter().flatten()) {
+            if selection.admits(job, Some(element), now_ms) {
+                self.add_row(job, &[*index], Some(element));
+            }
+        }
+        if job.elements.len() < job.tally.total as usize && selection.admits(job, None, now_ms) {
+            let rest = rest(job, indices);
+            for indices in rest.chunks(if selection.expand { 1 } else { usize::MAX }) {
+                self.add_row(job, indices, None);
+            }
+        }
+        if self.listing.rows.len() > ROWS_MAX { Err(TooManyRows) } else { Ok(()) }
+    }
+
+    fn add_row(&mut self, job: &'a Job, indices: &[u32], element: Option<&Element>) {
+        if self.listing.rows.last().is_none_or(|row| row.job != job.id) {
+            let request = describe::request(job);
+            if self.listing.requests.last() != Some(&request) {
+                self.listing.requests.push(request);
+            }
+        }
+        let (state, (start_ms, end_ms)) = (State::of(job, element), times(job, element));
+        let index = if let [index] = indices { Some(*index) } else { None };
+        let (reason, is_pending) = (self.reason(job, element, state), state == State::Pending);
+        let explanation = self.selection.details.then(|| self.explain(job, element, state));
+        let row = Row {
+            job: job.id,
+            part: match index {
+                _ if job.spec.array.is_none() => Part::Whole,
+                Some(index) => Part::Element { index, number: job.number(index) },
+                None => Part::Rest(ranges(indices)),
+            },
+            name: job.spec.title().to_owned(),
+            request: self.listing.requests.len() - 1,
+            state,
+            reason,
+            submitted_ms: job.submitted_ms,
+            start_ms: match reason {
+                Reason::BeginTime => job.next_ms.max(job.spec.begin_ms).max(element.and_then(retry_ms)),
+                Reason::Resources => self.view.expected.map(|(_, at)| at),
+                _ => start_ms,
+            },
+            end_ms,
+            restarts: element.map_or(0, |one| one.restarts() + u32::from(is_pending && one.attempt > one.unstarted)),
+            run: start_ms.and(element).map(|element| Box::new(describe::run(job, element))),
+            details: explanation.map(|text| Box::new(describe::details(job, index, element, text))),
+        };
+        self.listing.rows.push(row);
+    }
+
+    fn reason(&mut self, job: &'a Job, element: Option<&Element>, state: State) -> Reason {
+        if state != State::Pending {
+            return element.and_then(|one| one.outcome().and(one.end.as_ref())).map_or(Reason::None, Reason::of_end);
+        }
+        match Reason::of_waiting(job, element, self.now.wall.0) {
+            Some(reason) => reason,
+            None if self.is_misfit(job) => Reason::PartitionConfig,
+            None if self.view.expected.is_some_and(|(first, _)| first != job.id) => Reason::Priority,
+            None => Reason::Resources,
+        }
+    }
+
+    fn is_misfit(&mut self, job: &'a Job) -> bool {
+        let may_compare = self.misfits.len() * self.agents.len() < COMPARISONS_MAX;
+        *self
+            .misfits
+            .entry(&*job.shape)
+            .or_insert_with(|| may_compare && job.misfit(self.agents.iter().copied()).is_some())
+    }
+
+    fn explain(&mut self, job: &'a Job, element: Option<&Element>, state: State) -> String {
+        if state == State::Pending && self.explanation.is_none() {
+            let misfit = self.is_misfit(job).then(|| job.misfit(self.agents.iter().copied())).flatten();
+            self.explanation = misfit.or_else(|| self.view.why(job.id, self.now));
+        }
+        let text = match (state, element) {
+            (State::Pending, _) => self.explanation.as_ref(),
+            (State::Running | State::Completing, _) => None,
+            (State::Ended(_), Some(element)) => element.end.as_ref().map(|end| &end.message),
+            (State::Ended(_), None) => job.cancelled.as_ref().map(|cancelled| &cancelled.why),
+        };
+        text.cloned().unwrap_or_default()
+    }
+}
+
+/// The selected indices that never started, in ascending order.
+fn rest(job: &Job, indices: Indices) -> Vec<u32> {
+    if let Some(indices) = indices {
+        return indices.into_iter().filter(|index| !job.elements.contains_key(index)).collect();
+    }
+    let mut started = job.elements.keys().copied().peekable();
+    job.indices().filter(|index| started.next_if_eq(index).is_none()).collect()
+}

@@ -1,0 +1,132 @@
+//! States of jobs and the reasons for them, in Slurm's words.
+
+use crate::{Element, End, Job, Outcome, Phase, waiting::Standing};
+use serde::{Deserialize, Serialize};
+
+/// The state of a row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    /// It waits.
+    Pending,
+    /// It has its agents.
+    Running,
+    /// Its tasks are being stopped.
+    Completing,
+    /// It has ended.
+    Ended(Outcome),
+}
+
+impl State {
+    /// The states of jobs that have not ended.
+    pub const LIVE: [Self; 3] = [Self::Pending, Self::Running, Self::Completing];
+
+    /// All states.
+    pub fn all() -> impl Iterator<Item = Self> {
+        Self::LIVE.into_iter().chain(Outcome::ALL.map(Self::Ended))
+    }
+
+    /// The state of an element, or of those that never started.
+    pub(super) fn of(job: &Job, element: Option<&Element>) -> Self {
+        match element.map(|element| (element.phase, element.outcome())) {
+            None if job.cancelled.is_some() => Self::Ended(Outcome::Cancelled),
+            None | Some((Phase::Waiting { .. }, _)) => Self::Pending,
+            Some((Phase::Active { ending: None }, _)) => Self::Running,
+            Some((Phase::Active { .. }, _)) => Self::Completing,
+            Some((Phase::Over, outcome)) => Self::Ended(outcome.unwrap_or(Outcome::Failed)),
+        }
+    }
+
+    /// The long name, such as `PENDING`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Pending => "PENDING",
+            Self::Running => "RUNNING",
+            Self::Completing => "COMPLETING",
+            Self::Ended(outcome) => outcome.name(),
+        }
+    }
+
+    /// The short name, such as `PD`.
+    #[must_use]
+    pub const fn code(self) -> &'static str {
+        match self {
+            Self::Pending => "PD",
+            Self::Running => "R",
+            Self::Completing => "CG",
+            Self::Ended(Outcome::Completed) => "CD",
+            Self::Ended(Outcome::Cancelled) => "CA",
+            Self::Ended(Outcome::NodeFail) => "NF",
+            Self::Ended(Outcome::Timeout) => "TO",
+            Self::Ended(Outcome::OutOfMemory) => "OOM",
+            Self::Ended(Outcome::Failed) => "F",
+        }
+    }
+}
+
+/// Why a job waits or has failed. The names of the variants are Slurm's, and the commands print them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reason {
+    /// It is held.
+    JobHeldUser,
+    /// It waits for another job.
+    Dependency,
+    /// A dependency can no longer be met.
+    DependencyNeverSatisfied,
+    /// It waits for its start time, its schedule or a retry.
+    BeginTime,
+    /// Its array runs as many elements as it may.
+    JobArrayTaskLimit,
+    /// It would not fit even if all agents were empty.
+    PartitionConfig,
+    /// Another job has the reservation.
+    Priority,
+    /// It waits for free resources.
+    Resources,
+    /// It exited with an error.
+    NonZeroExitCode,
+    /// It failed without an exit code.
+    JobLaunchFailure,
+    /// It reached its time limit.
+    TimeLimit,
+    /// It exceeded its memory.
+    OutOfMemory,
+    /// Its agent was lost.
+    NodeDown,
+    /// There is no reason, or one that only a later release knows.
+    #[serde(other)]
+    None,
+}
+
+impl Reason {
+    /// Why a waiting element may not start. None if it only lacks resources.
+    pub(super) fn of_waiting(job: &Job, element: Option<&Element>, now_ms: u64) -> Option<Self> {
+        let retry_ms = element.and_then(retry_ms);
+        Some(match job.obstacle() {
+            _ if job.spec.held => Self::JobHeldUser,
+            Some((Standing::Never, _)) => Self::DependencyNeverSatisfied,
+            Some(_) => Self::Dependency,
+            None if job.next_ms.is_some() || job.spec.begin_ms.max(retry_ms) > Some(now_ms) => Self::BeginTime,
+            None if job.room() == 0 => Self::JobArrayTaskLimit,
+            None if job.ready.is_empty() && element.is_none() => Self::Dependency,
+            None => return None,
+        })
+    }
+
+    pub(super) const fn of_end(end: &End) -> Self {
+        match end.outcome {
+            Outcome::Completed | Outcome::Cancelled => Self::None,
+            Outcome::NodeFail => Self::NodeDown,
+            Outcome::Timeout => Self::TimeLimit,
+            Outcome::OutOfMemory => Self::OutOfMemory,
+            Outcome::Failed if end.exit_code.is_some() => Self::NonZeroExitCode,
+            Outcome::Failed => Self::JobLaunchFailure,
+        }
+    }
+}
+
+/// The earliest time of a waiting element's next attempt.
+pub(super) const fn retry_ms(element: &Element) -> Option<u64> {
+    if let Phase::Waiting { not_before_ms } = element.phase { Some(not_before_ms) } else { None }
+}

@@ -1,0 +1,65 @@
+//! Answers for clients that submit a job and wait for it.
+
+use crate::{End, Job, JobId, Outcome, slurm::Variables};
+use serde::{Deserialize, Serialize};
+
+/// The answer to a submission.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Submitted {
+    /// The job's number.
+    pub id: JobId,
+    /// Why it will never start on the present agents.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+    /// For a job with Slurm's conventions: some of the agents on which it may run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<String>,
+}
+
+/// How far a job or one of its elements has come.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", tag = "progress")]
+pub enum Progress {
+    /// It does not run yet, or it is a whole array that has not ended.
+    Waiting,
+    /// All its tasks run.
+    Running {
+        /// The variables that let a process start steps in it. Empty without Slurm's conventions.
+        variables: Variables,
+    },
+    /// It has ended.
+    Over {
+        /// The highest exit code. A failure without one counts as 1.
+        exit_code: i32,
+        /// How it ended, for people.
+        why: String,
+    },
+}
+
+impl Job {
+    /// The progress of the job, or of one element.
+    #[must_use]
+    pub fn progress(&self, index: Option<u32>) -> Progress {
+        let index = index.or(self.spec.array.is_none().then_some(0));
+        let element = index.and_then(|index| self.elements.get(&index));
+        match index.zip(element) {
+            Some((_, element)) if element.outcome().is_some() => self.over(element.outcome(), element.end.iter()),
+            Some((index, element)) if element.is_active() && element.running_ms.is_some() => {
+                let options = self.spec.environment.iter().filter(|(name, _)| name.starts_with("SLURM_"));
+                let all =
+                    options.map(|(name, value)| (name.clone(), value.clone())).chain(self.variables(index, element));
+                Progress::Running { variables: all.filter(|_| self.spec.slurm.is_some()).collect() }
+            }
+            _ if self.is_over() => self.over(self.outcome(), self.elements.values().flat_map(|element| &element.end)),
+            _ => Progress::Waiting,
+        }
+    }
+
+    fn over<'a>(&self, outcome: Option<Outcome>, ends: impl Iterator<Item = &'a End>) -> Progress {
+        let worst = ends.max_by_key(|end| end.exit_code);
+        let exit_code =
+            worst.and_then(|end| end.exit_code).unwrap_or(0).max((outcome != Some(Outcome::Completed)).into());
+        let why = self.cancelled.as_ref().map(|cancelled| cancelled.why.clone()).or(worst.map(End::describe));
+        Progress::Over { exit_code, why: why.unwrap_or_default() }
+    }
+}

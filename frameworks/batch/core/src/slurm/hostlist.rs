@@ -1,0 +1,110 @@
+//! Lists of hosts, such as `n[1-3,07],x`.
+
+/// The most hosts in one list.
+const HOSTS_MAX: usize = 100_000;
+
+/// The longest host name, in bytes.
+const NAME_BYTES_MAX: usize = 255;
+
+/// A text that is no list of hosts.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("Invalid hostlist: {0:.100}; write a list such as n[1-3],x07 with at most {HOSTS_MAX} hosts")]
+pub struct InvalidHostlist(String);
+
+/// The hosts of a list, in its order. Commas and white space separate entries.
+///
+/// # Errors
+/// The list is malformed or too long.
+pub fn expand(list: &str) -> Result<Vec<String>, InvalidHostlist> {
+    let mut is_inside = false;
+    let entries = list.split(|c: char| {
+        is_inside = c == '[' || (is_inside && c != ']');
+        !is_inside && (c == ',' || c.is_whitespace())
+    });
+    let mut hosts = Vec::new();
+    for entry in entries.filter(|entry| !entry.is_empty()) {
+        hosts.extend(expand_entry(entry, HOSTS_MAX - hosts.len()).ok_or_else(|| InvalidHostlist(list.to_owned()))?);
+    }
+    Ok(hosts)
+}
+
+fn expand_entry(entry: &str, most: usize) -> Option<Vec<String>> {
+    let (mut names, mut rest) = (vec![String::new()], entry);
+    while let Some((text, inside)) = rest.split_once('[') {
+        let (ranges, after) = inside.split_once(']').filter(|_| names[0].len() + text.len() <= NAME_BYTES_MAX)?;
+        let numbers = numbers(ranges, most / names.len())?;
+        names =
+            names.iter().flat_map(|name| numbers.iter().map(move |number| format!("{name}{text}{number}"))).collect();
+        rest = after;
+    }
+    let is_valid = !rest.contains(']') && rest.len() <= NAME_BYTES_MAX && names.len() <= most;
+    is_valid.then(|| names.into_iter().map(|name| name + rest).collect())
+}
+
+fn numbers(ranges: &str, most: usize) -> Option<Vec<String>> {
+    let mut numbers = Vec::new();
+    for range in ranges.split(',') {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        let (width, first, last) = (first.len(), first.parse::<u32>().ok()?, last.parse::<u32>().ok()?);
+        if numbers.len() + last.checked_sub(first)? as usize >= most || width > NAME_BYTES_MAX {
+            return None;
+        }
+        numbers.extend((first..=last).map(|number| format!("{number:0width$}")));
+    }
+    Some(numbers)
+}
+
+/// The short form of a list, in the same order.
+#[must_use]
+pub fn compress(hosts: &[impl AsRef<str>]) -> String {
+    let parts: Vec<(&str, &str)> = hosts.iter().map(|host| split_number(host.as_ref())).collect();
+    let groups = parts.chunk_by(|one, next| one.0 == next.0 && !one.1.is_empty() && !next.1.is_empty());
+    let entries = groups.map(|group| match group {
+        [(prefix, digits)] => format!("{prefix}{digits}"),
+        _ => {
+            let ranges = group.chunk_by(|one, next| follows(one.1, next.1)).map(|range| match range {
+                [(_, first), .., (_, last)] => format!("{first}-{last}"),
+                _ => range[0].1.to_owned(),
+            });
+            format!("{}[{}]", group[0].0, ranges.collect::<Vec<_>>().join(","))
+        }
+    });
+    entries.collect::<Vec<_>>().join(",")
+}
+
+fn split_number(host: &str) -> (&str, &str) {
+    let (prefix, digits) = host.split_at(host.trim_end_matches(|c: char| c.is_ascii_digit()).len());
+    if digits.parse::<u32>().is_ok() { (prefix, digits) } else { (host, "") }
+}
+
+fn follows(one: &str, next: &str) -> bool {
+    one.parse::<u64>().is_ok_and(|number| format!("{:01$}", number + 1, one.len()) == next)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_are_read_and_written_as_in_slurm() {
+        assert_eq!(expand("n[1-3],x07").unwrap(), ["n1", "n2", "n3", "x07"]);
+        assert_eq!(expand("r[1,2]n[09-10]x\r\n").unwrap(), ["r1n09x", "r1n10x", "r2n09x", "r2n10x"]);
+        assert_eq!(compress(&["n1", "n2", "n3", "n07", "x", "y1"]), "n[1-3,07],x,y1");
+        for wrong in ["n[", "n]", "n[3-1]", "n[]", "n[a]", "n[0-999][0-999]"] {
+            assert!(expand(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    proptest::proptest! {
+        #![proptest_config(proptest::test_runner::Config { rng_seed: proptest::test_runner::RngSeed::Fixed(1), cases: 2000, ..Default::default() })]
+        #[test]
+        fn the_short_form_names_the_same_hosts(hosts in proptest::collection::vec("[ab][0189]{0,3}", 0..12)) {
+            assert_eq!(expand(&compress(&hosts)).unwrap(), hosts);
+        }
+
+        #[test]
+        fn any_text_is_read_or_rejected(text in r"[\[\]é,\-019 ]{0,14}") {
+            assert!(expand(&text).unwrap_or_default().iter().all(|host| !host.is_empty()));
+        }
+    }
+}

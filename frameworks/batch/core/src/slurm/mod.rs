@@ -1,0 +1,12 @@
+//! What jobs that follow Slurm's conventions have in addition: their settings, variables, file names and host lists.
+
+mod briefing;
+pub mod hostlist;
+mod pattern;
+mod settings;
+mod variables;
+
+pub use briefing::{BRIEFING, Briefing, Capacity, EXPORTED, SCRIPT, Script};
+pub use pattern::Particulars;
+pub use settings::{CLUSTER, Inherited, Memory, PARTITION, Slurm, Warning};
+pub use variables::{STEP_GRACE, STEP_HOSTS, STEP_KEY, SUPERVISED, Variables, repeated};

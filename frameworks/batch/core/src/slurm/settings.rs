@@ -1,0 +1,70 @@
+//! The part of a job's description that only `sbatch`, `srun` and `salloc` write.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The name under which Slurm's commands show the cluster.
+pub const CLUSTER: &str = "proffer";
+
+/// The name of the only partition, which contains all agents.
+pub const PARTITION: &str = "main";
+
+/// The settings of a job that follows Slurm's conventions. Without a script, the job is an allocation that lasts while
+/// `srun` or `salloc` holds it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Slurm {
+    /// Texts that are only shown, by option name: `partition`, `account`, `qos`, `comment`, `wckey`, and `command` for the
+    /// path of the script.
+    pub labels: BTreeMap<String, String>,
+    /// How its memory is determined.
+    pub memory: Memory,
+    /// GPUs on each agent, in addition to those of the tasks.
+    pub gpus_per_node: u32,
+    /// The most agents. The job's `nodes` is then the least. Default: exactly `nodes`.
+    pub nodes_max: Option<u32>,
+    /// Pattern of the file for the script's standard input. Default: `/dev/null`.
+    pub input: Option<String>,
+    /// Whether output files keep their contents.
+    pub append: bool,
+    /// A signal before the time limit.
+    pub warning: Option<Warning>,
+    /// The submitter's umask and limits.
+    pub inherited: Inherited,
+}
+
+/// How a job's memory is determined.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Memory {
+    /// Each task has the job's `mem`.
+    #[default]
+    PerTask,
+    /// MiB on each agent.
+    PerNode(u64),
+    /// The same part of an agent's memory as of its cpus.
+    Share,
+    /// All memory of each agent.
+    All,
+}
+
+/// A signal before the time limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Warning {
+    /// The signal's number.
+    pub signal: i32,
+    /// Seconds before the limit.
+    pub seconds: u64,
+    /// Whether the script gets it instead of the steps.
+    pub to_script: bool,
+}
+
+/// Settings that a process passes on to the processes that it starts on agents.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Inherited {
+    /// The umask. Default: 022.
+    pub umask: Option<u32>,
+    /// Soft limits by name, such as `STACK`, in the kernel's units.
+    pub limits: BTreeMap<String, u64>,
+}

@@ -1,0 +1,52 @@
+//! The tasks of jobs that follow Slurm's conventions: one supervisor on each agent.
+
+use super::Attempt;
+use crate::{
+    Rank,
+    slurm::{BRIEFING, Briefing, EXPORTED, SCRIPT, STEP_KEY, Script, Slurm, Variables},
+};
+use proto_types::task::Command;
+
+/// The command of the supervisor on one agent. The other agents get the job's environment with each step.
+pub(super) fn command(attempt: &Attempt<'_>, slurm: &Slurm, node: u32) -> Command {
+    let (spec, element) = (&attempt.job.spec, attempt.element);
+    let mut briefing =
+        Briefing { node, time_limit_seconds: spec.time_limit_seconds, warning: slurm.warning, ..Briefing::default() };
+    let mut environment = Variables::new();
+    if node == 0 {
+        briefing.capacities = element.ranks.iter().map(Rank::capacity).collect();
+        briefing.script = spec.script.as_ref().map(|_| script(attempt, slurm));
+        environment = attempt.job.variables(attempt.id.index, element);
+        let exported = spec.environment.iter().enumerate();
+        environment.extend(exported.map(|(at, (name, value))| (format!("{EXPORTED}{at}"), format!("{name}={value}"))));
+        environment.extend(spec.script.clone().map(|text| (SCRIPT.to_owned(), text)));
+    }
+    let own = [
+        (BRIEFING, serde_json::to_string(&briefing).unwrap_or_else(|_| unreachable!("it only has texts and integers"))),
+        (STEP_KEY, element.key.clone()),
+        ("PROFFER_BATCH", attempt.address.to_owned()),
+        ("SLURM_CPUS_ON_NODE", element.ranks[node as usize].capacity().cpus.to_string()),
+    ];
+    environment.extend(own.map(|(name, value)| (name.to_owned(), value)));
+    Command {
+        value: "exec \"$PROFFER_PROGRAM\" job-supervisor".to_owned(),
+        shell: true,
+        environment,
+        ..Command::default()
+    }
+}
+
+fn script(attempt: &Attempt<'_>, slurm: &Slurm) -> Script {
+    let spec = &attempt.job.spec;
+    let file =
+        |pattern: &Option<String>| Some(attempt.job.file(pattern.as_ref()?, attempt.id.index, Some(attempt.element)));
+    Script {
+        arguments: spec.command.clone(),
+        directory: spec.directory.clone(),
+        input: file(&slurm.input),
+        output: file(&spec.output),
+        error: file(&spec.error),
+        append: slurm.append,
+        inherited: slurm.inherited.clone(),
+    }
+}

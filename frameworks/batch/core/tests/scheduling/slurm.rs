@@ -1,0 +1,64 @@
+//! Jobs that follow Slurm's conventions.
+
+use crate::world::World;
+use batch_core::{Command, JobId};
+use proto_types::TaskState;
+use serde_json::{Value, json};
+
+const AGENT: &str = "cpus:4;mem:4000;gpus:2;ports:[1-9]";
+
+fn sbatch(world: &mut World, mut spec: Value, slurm: Value) -> JobId {
+    (spec["script"], spec["mem"], spec["slurm"]) = ("#!/bin/sh".into(), 0.into(), slurm);
+    world.submit("ann", &spec.to_string())
+}
+
+/// The cpus, memory and GPUs that a job gets on each of two empty agents.
+fn placed(spec: Value, slurm: Value) -> Vec<[u32; 3]> {
+    let mut world = World::new(&[("a", AGENT), ("b", AGENT)]);
+    let id = sbatch(&mut world, spec, slurm);
+    let job = world.job(id);
+    job.elements.values().flat_map(|element| &element.ranks).map(|rank| [rank.cpus, rank.mem, rank.gpus]).collect()
+}
+
+#[test]
+fn amounts_per_agent_do_not_depend_on_the_number_of_tasks() {
+    let per_node = json!({"memory": {"per_node": 3000}, "gpus_per_node": 1});
+    assert_eq!(placed(json!({"tasks": 5}), per_node), [[4, 3000, 1], [1, 3000, 1]]);
+    assert_eq!(placed(json!({"tasks": 3}), json!({"memory": "share"})), [[3, 3000, 0]]);
+    assert_eq!(placed(json!({}), json!({"memory": "all"})), [[1, 4000, 0]]);
+    assert!(placed(json!({}), json!({"gpus_per_node": 3})).is_empty());
+}
+
+#[test]
+fn a_range_of_agents_is_used_as_far_as_needed() {
+    let count = |tasks, most| placed(json!({"tasks": tasks, "nodes": 1}), json!({"nodes_max": most})).len();
+    assert_eq!([count(4, 2), count(5, 2), count(5, 1)], [1, 2, 0]);
+}
+
+#[test]
+fn each_element_has_a_number_that_commands_and_dependencies_accept() {
+    let mut world = World::new(&[("a", AGENT)]);
+    sbatch(&mut world, json!({"array": "10-30:10"}), json!({}));
+    assert_eq!(world.tasks["1_20.1.0"].info.command.environment["SLURM_JOB_ID"], "3");
+    world.crash_after = Some(0);
+    assert_eq!(sbatch(&mut world, json!({"dependency": "afterany:3"}), json!({})), JobId(5));
+    world.ask(Command::Requeue { job: JobId(2), elements: None }).unwrap();
+    assert_eq!(world.tasks["1_10.2.0"].info.command.environment["SLURM_RESTART_COUNT"], "1");
+    assert_eq!(world.running(), ["1_10.2.0", "1_20.1.0", "1_30.1.0"]);
+    world.ask(Command::Cancel { job: JobId(3), elements: None }).unwrap();
+    assert_eq!(world.running(), ["1_10.2.0", "1_30.1.0", "5.1.0"]);
+}
+
+#[test]
+fn dependencies_have_alternatives_and_delays() {
+    let mut world = World::new(&[("a", AGENT)]);
+    for dependency in ["", "", "afterok:1?afterok:2", "after:1+2"] {
+        sbatch(&mut world, json!({"dependency": dependency}), json!({}));
+    }
+    world.end("1.1.0", TaskState::Failed, None);
+    world.pass(119);
+    assert_eq!(world.running(), ["2.1.0"]);
+    world.finish_all();
+    world.pass(1);
+    assert_eq!(world.running(), ["3.1.0", "4.1.0"]);
+}

@@ -1,0 +1,44 @@
+//! The cluster's agents as the master lists them. Offers only show those that have something free.
+
+use proffer_framework::operator::{Operator, OperatorError};
+use proffer_proto::v1::{AgentRecord, AgentState};
+use proto_types::AgentInfo;
+use std::{sync::Arc, time::Duration};
+use tokio::{sync::Mutex, time::Instant};
+
+/// Asks the master, and remembers the last answer.
+pub(crate) struct Agents(Mutex<Source>);
+
+struct Source {
+    operator: Operator,
+    last: Arc<[Agent]>,
+    /// When the master was last asked, with or without success.
+    asked: Option<Instant>,
+}
+
+/// An agent that is not gone.
+pub(crate) struct Agent {
+    pub(crate) info: AgentInfo,
+    /// Its record, without `info`.
+    pub(crate) record: AgentRecord,
+}
+
+impl Agents {
+    pub(crate) fn new(operator: Operator) -> Self {
+        Self(Mutex::new(Source { operator, last: Arc::default(), asked: None }))
+    }
+
+    /// The agents. The master is not asked again until `pause` has passed.
+    pub(crate) async fn list(&self, pause: Duration) -> Result<Arc<[Agent]>, OperatorError> {
+        let mut source = self.0.lock().await;
+        if source.asked.is_none_or(|asked| asked.elapsed() >= pause) {
+            source.asked = Some(Instant::now());
+            let records =
+                source.operator.agents().await?.into_iter().filter(|record| record.state() != AgentState::Gone);
+            source.last = records
+                .filter_map(|mut record| Some(Agent { info: record.info.take()?.try_into().ok()?, record }))
+                .collect();
+        }
+        Ok(Arc::clone(&source.last))
+    }
+}

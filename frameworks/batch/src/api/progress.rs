@@ -1,0 +1,85 @@
+//! Tells clients early that a job cannot start, and at once when it starts or ends.
+
+use super::Failure;
+use crate::term::Term;
+use axum::{
+    Extension, Json,
+    extract::{Path, Query},
+};
+use batch_core::{Job, JobId, Progress, Refused, Submitted};
+use serde::Deserialize;
+use std::{sync::Arc, time::Duration};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+/// The longest wait, which is shorter than the timeouts of clients and standbys.
+const WAIT_MAX: Duration = Duration::from_secs(20);
+
+/// A request that has waited for a while pauses for this fraction of that time, so that thousands of them cost little.
+const PAUSE_DIVISOR: u32 = 50;
+
+/// The greatest age of the list of agents for a job that fits, and for a warning.
+const AGES: [Duration; 2] = [Duration::from_secs(30), Duration::from_millis(200)];
+
+/// The longest time that a submission waits for the master.
+const MASTER_PATIENCE: Duration = Duration::from_millis(500);
+
+/// The number of hostnames in the answer to a submission.
+const HOSTS_MAX: usize = 4;
+
+/// What a client waits for.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Awaited {
+    until: Until,
+}
+
+#[derive(Debug, Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Until {
+    #[default]
+    Now,
+    Running,
+    Over,
+}
+
+pub(crate) async fn wait(
+    Extension(term): Extension<Arc<Term>>,
+    Path(id): Path<JobId>,
+    Query(Awaited { until }): Query<Awaited>,
+) -> Result<Json<Progress>, Failure> {
+    let (mut views, start) = (term.views(), Instant::now());
+    // The wait ends with the term, which this request must not keep alive.
+    drop(term);
+    loop {
+        let view = Arc::clone(&views.borrow_and_update());
+        let progress = view.resolve(id).map(|(job, index)| job.progress(index)).ok_or(Refused::NotFound(id))?;
+        let is_reached = matches!(
+            (until, &progress),
+            (Until::Now, _) | (_, Progress::Over { .. }) | (Until::Running, Progress::Running { .. })
+        );
+        if is_reached || start.elapsed() >= WAIT_MAX {
+            return Ok(Json(progress));
+        }
+        sleep(start.elapsed() / PAUSE_DIVISOR).await;
+        if !matches!(timeout_at(start + WAIT_MAX, views.changed()).await, Ok(Ok(()))) {
+            return Ok(Json(progress));
+        }
+    }
+}
+
+/// The outlook of a waiting job. It stays empty while no master answers.
+pub(super) async fn outlook(term: &Term, job: &Job) -> Submitted {
+    let mut outlook = Submitted { id: job.id, warning: None, hosts: Vec::new() };
+    for age in AGES {
+        let Ok(Ok(agents)) = timeout(MASTER_PATIENCE, term.agents.list(age)).await else { break };
+        let agents = agents.iter().map(|agent| &agent.info);
+        outlook.warning = job.misfit(agents.clone());
+        let admitted = agents.filter(|agent| job.spec.constraints.iter().all(|constraint| constraint.admits(agent)));
+        let wanted = if job.spec.slurm.is_some() { HOSTS_MAX } else { 0 };
+        outlook.hosts = admitted.take(wanted).map(|agent| agent.hostname.clone()).collect();
+        if outlook.warning.is_none() {
+            break;
+        }
+    }
+    outlook
+}

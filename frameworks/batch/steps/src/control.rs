@@ -1,0 +1,62 @@
+//! Orders for a running job as a whole.
+
+use crate::{
+    Allocation, Error,
+    link::{self, Link},
+    orders::{Order, Reach, Usage},
+    wire::{self, Kind},
+};
+use batch_core::slurm::Variables;
+
+/// Keeps an allocation alive. The job fails if this is dropped without [`Hold::release`].
+#[derive(Debug)]
+pub struct Hold(Link);
+
+impl Hold {
+    /// Waits until the job ends for another reason, such as its time limit.
+    pub async fn revoked(&mut self) {
+        link::closed(&mut self.0).await;
+    }
+
+    /// Ends the job with this exit code.
+    pub async fn release(mut self, code: i32) {
+        // A job that has ended already needs no exit code.
+        let _ = wire::write_json(&mut self.0, Kind::End, &code).await;
+    }
+}
+
+impl Allocation {
+    /// Takes possession of a job without a script.
+    ///
+    /// # Errors
+    /// Its first agent cannot be reached.
+    pub async fn hold(&self) -> Result<Hold, Error> {
+        self.order(0, Order::Hold, Variables::new()).await.map(Hold)
+    }
+
+    /// Sends a signal to processes of the job.
+    ///
+    /// # Errors
+    /// An agent cannot be reached.
+    pub async fn signal(&self, signal: i32, reach: Reach) -> Result<(), Error> {
+        let nodes = if matches!(reach, Reach::Script | Reach::All) { 1 } else { self.hosts.len() };
+        for node in 0..nodes {
+            link::closed(&mut self.order(node, Order::Signal(signal, reach), Variables::new()).await?).await;
+        }
+        Ok(())
+    }
+
+    /// The usage of all running tasks, with their hosts.
+    ///
+    /// # Errors
+    /// An agent cannot be reached.
+    pub async fn usage(&self) -> Result<Vec<(String, Usage)>, Error> {
+        let mut all = Vec::new();
+        for (node, host) in self.hosts.iter().enumerate() {
+            let mut link = self.order(node, Order::Measure, Variables::new()).await?;
+            let tasks: Vec<Usage> = wire::read_json(&mut link).await.map_err(self.broken(node))?;
+            all.extend(tasks.into_iter().map(|usage| (host.name.clone(), usage)));
+        }
+        Ok(all)
+    }
+}

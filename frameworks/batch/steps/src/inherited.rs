@@ -1,0 +1,47 @@
+//! What a process passes on to the processes that it starts on agents: variables, umask and limits.
+
+use batch_core::slurm::{Inherited, Variables};
+use nix::sys::{
+    resource::{Resource, getrlimit, setrlimit},
+    stat::{Mode, umask},
+};
+
+/// The limits that scripts usually raise. Those of cpu time and memory belong to the login machine and stay there.
+const LIMITS: [(&str, Resource); 4] = [
+    ("CORE", Resource::RLIMIT_CORE),
+    ("MEMLOCK", Resource::RLIMIT_MEMLOCK),
+    ("NOFILE", Resource::RLIMIT_NOFILE),
+    ("STACK", Resource::RLIMIT_STACK),
+];
+
+/// The variables of this process that are valid UTF-8.
+#[must_use]
+pub fn variables() -> Variables {
+    std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .collect()
+}
+
+/// The umask and limits of this process.
+#[must_use]
+pub fn own() -> Inherited {
+    // The only way to read it is to set it.
+    let mask = umask(Mode::from_bits_truncate(0o077));
+    umask(mask);
+    let limits = LIMITS.iter().filter_map(|(name, resource)| Some(((*name).to_owned(), getrlimit(*resource).ok()?.0)));
+    Inherited { umask: Some(mask.bits()), limits: limits.collect() }
+}
+
+/// Applies the settings to this process, as far as its hard limits allow. Safe between fork and exec.
+pub(crate) fn apply(inherited: &Inherited) {
+    if let Some(mask) = inherited.umask {
+        umask(Mode::from_bits_truncate(mask));
+    }
+    for (name, resource) in LIMITS {
+        if let (Some(wanted), Ok((soft, hard))) = (inherited.limits.get(name), getrlimit(resource)) {
+            // Fast networks need the agent's large amount of locked memory.
+            let least = if resource == Resource::RLIMIT_MEMLOCK { soft } else { 0 };
+            let _ = setrlimit(resource, (*wanted).clamp(least, hard), hard);
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Runs the processes of a job on its agents.
+//!
+//! ```text
+//!   srun (step/) ──────────┐                      ┌─ the script, on the first agent
+//!   mpirun ─► shell ───────┼─ link, wire ─► supervisor/ ─ the tasks of steps
+//!   scancel, sstat, salloc ┘                      └─ slots: which step has which cpus and GPUs
+//! ```
+//!
+//! A job has one supervisor on each agent. Whoever has the job's key can ask it to start a task. Each task has its own
+//! connection, and is killed when that connection breaks. Steps need neither the batch framework nor a master.
+
+pub mod control;
+mod gpus;
+mod hosts;
+pub mod inherited;
+mod link;
+pub mod links;
+pub mod mpi;
+pub mod orders;
+mod shell;
+pub mod step;
+mod supervisor;
+mod wire;
+
+pub use hosts::{Allocation, Host};
+pub use shell::{run_all, shell};
+pub use supervisor::{serve, supervise};
+
+/// Why a step cannot be run.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The process is no task of a job of several agents.
+    #[error("{0} is not set; this runs only within a job whose script starts tasks on several agents")]
+    Outside(&'static str),
+    /// What is asked for makes no sense.
+    #[error("{0}")]
+    Usage(String),
+    /// The other side cannot be reached, or broke off.
+    #[error("{host}")]
+    Connection {
+        /// Where.
+        host: String,
+        /// Why.
+        #[source]
+        source: std::io::Error,
+    },
+    /// Nothing can be started or listened to here.
+    #[error("{what}")]
+    Here {
+        /// What was tried.
+        what: &'static str,
+        /// Why not.
+        #[source]
+        source: std::io::Error,
+    },
+}
+
+impl Error {
+    /// Wraps the failure of something that was tried on this machine.
+    fn here(what: &'static str) -> impl FnOnce(std::io::Error) -> Self {
+        move |source| Self::Here { what, source }
+    }
+}
+
+/// The exit code of a process as a shell reports it: 128 plus the number of a signal that ended it.
+#[must_use]
+pub fn exit_code(status: std::process::ExitStatus) -> i32 {
+    use std::os::unix::process::ExitStatusExt;
+    status.code().or_else(|| status.signal().map(|signal| 128 + signal)).unwrap_or(1)
+}

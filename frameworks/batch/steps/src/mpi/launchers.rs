@@ -1,0 +1,96 @@
+//! Makes `mpirun` of each family start exactly the job's ranks on the job's agents.
+
+use crate::{
+    Host,
+    links::{JOB_DIRECTORY, REMOTE_SHELL},
+};
+use batch_core::slurm::Variables;
+use std::{fs, io, net::IpAddr, path::Path};
+
+/// The variables that name the replacement for `ssh`: for MPICH, Intel MPI, Open MPI 4 and Open MPI 5.
+const SHELLS: [&str; 4] =
+    ["HYDRA_LAUNCHER_EXEC", "I_MPI_HYDRA_BOOTSTRAP_EXEC", "OMPI_MCA_plm_rsh_agent", "PRTE_MCA_plm_ssh_agent"];
+
+/// All launchers would otherwise take the job's variables for a real Slurm, and Open MPI would bind each job to core 0.
+const ALWAYS: [(&str, &str); 12] = [
+    ("HYDRA_LAUNCHER", "ssh"),
+    ("HYDRA_RMK", "user"),
+    ("I_MPI_HYDRA_BOOTSTRAP", "ssh"),
+    ("I_MPI_HYDRA_RMK", "user"),
+    ("OMPI_MCA_plm", "^slurm"),
+    ("OMPI_MCA_ras", "^slurm"),
+    ("OMPI_MCA_plm_rsh_no_tree_spawn", "1"),
+    ("OMPI_MCA_hwloc_base_binding_policy", "none"),
+    ("PRTE_MCA_plm", "^slurm"),
+    ("PRTE_MCA_ras", "^slurm"),
+    ("PRTE_MCA_plm_ssh_no_tree_spawn", "1"),
+    ("PRTE_MCA_hwloc_default_binding_policy", "none"),
+];
+
+/// Hydra must go through the supervisors, and must not overwrite their variables, such as the GPUs, with those of the first
+/// agent. The remote shell passes the script's environment on.
+const SEVERAL_AGENTS: [(&str, &str); 2] = [("HYDRA_LAUNCHER_AUTOFORK", "0"), ("HYDRA_ENV", "none")];
+
+/// Open MPI's shared memory crashes if agents with different names share a machine, and TCP ignores loopback unless told.
+const ONE_MACHINE: [(&str, &str); 2] = [("OMPI_MCA_btl", "tcp,self"), ("OMPI_MCA_btl_tcp_if_include", "lo")];
+
+/// The variables by which a job finds Slurm's commands and `mpirun` finds the job's agents.
+#[derive(Debug)]
+pub struct Launchers {
+    tools: String,
+    variables: Vec<(&'static str, String)>,
+}
+
+impl Launchers {
+    /// Writes the host files into a directory of [`crate::links::create_for_job`].
+    ///
+    /// # Errors
+    /// They cannot be written.
+    pub fn write(tools: &Path, hosts: &[Host]) -> io::Result<Self> {
+        let file = |path: &Path, lines: fn(&Host) -> String| {
+            fs::write(path, hosts.iter().map(lines).collect::<String>()).map(|()| path.display().to_string())
+        };
+        let hydra = file(&tools.join("hosts.hydra"), |host| format!("{}:{}\n", host.name, host.slots))?;
+        let open_mpi = file(&tools.join("hosts.open-mpi"), |host| format!("{} slots={}\n", host.name, host.slots))?;
+        // Scripts of earlier releases read this one.
+        file(&tools.with_file_name("hostfile"), |host| format!("{}\n", host.name).repeat(host.slots as usize))?;
+        let mut fixed = ALWAYS.to_vec();
+        if hosts.len() > 1 {
+            fixed.extend(SEVERAL_AGENTS);
+            fixed.extend(
+                hosts.iter().all(|host| is_this_machine(&host.name)).then_some(ONE_MACHINE).into_iter().flatten(),
+            );
+        }
+        let mut variables: Vec<_> = fixed.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
+        variables.extend(SHELLS.map(|name| (name, tools.join(REMOTE_SHELL).display().to_string())));
+        variables.extend(["HYDRA_HOST_FILE", "I_MPI_HYDRA_HOST_FILE"].map(|name| (name, hydra.clone())));
+        variables.extend(
+            ["OMPI_MCA_orte_default_hostfile", "PRTE_MCA_prte_default_hostfile"].map(|name| (name, open_mpi.clone())),
+        );
+        Ok(Self { tools: tools.display().to_string(), variables })
+    }
+
+    /// Adds the variables. The user's own settings stay, and paths of other jobs or agents are replaced.
+    pub fn apply(&self, environment: &mut Variables) {
+        for (name, value) in &self.variables {
+            // Open MPI rejects a list of included interfaces beside one of excluded interfaces.
+            let is_opposed =
+                name.strip_suffix("include").is_some_and(|stem| environment.contains_key(&format!("{stem}exclude")));
+            if !is_opposed && environment.get(*name).is_none_or(|present| present.contains(JOB_DIRECTORY)) {
+                environment.insert((*name).to_owned(), value.clone());
+            }
+        }
+        let others = environment.get("PATH").into_iter().flat_map(|path| path.split(':'));
+        let path: Vec<&str> =
+            [self.tools.as_str()].into_iter().chain(others.filter(|one| !one.ends_with(JOB_DIRECTORY))).collect();
+        environment.insert("PATH".to_owned(), path.join(":"));
+    }
+}
+
+/// Whether a hostname means this machine. A name that cannot be resolved does not.
+#[must_use]
+pub fn is_this_machine(host: &str) -> bool {
+    use std::net::ToSocketAddrs;
+    let is_own_name = || host.parse::<IpAddr>().is_err() && nix::unistd::gethostname().is_ok_and(|own| own == host);
+    is_own_name() || (host, 0).to_socket_addrs().is_ok_and(|mut all| all.any(|one| kit::listen::is_here(one.ip())))
+}

@@ -1,0 +1,9 @@
+//! What MPI programs need to start with the right ranks.
+
+mod launchers;
+pub(crate) mod open_mpi;
+pub(crate) mod pmi;
+mod pmi_message;
+
+pub use launchers::{Launchers, is_this_machine};
+pub use open_mpi::lend;

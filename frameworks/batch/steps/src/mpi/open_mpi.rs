@@ -1,0 +1,142 @@
+//! Starts Open MPI programs with `srun`.
+//!
+//! They need PMIx servers, which only their own `mpirun` provides in a matching version. So `srun` lets `mpirun` start one
+//! placeholder per rank. Each placeholder lends its PMIx variables to the real task and lives as long as that task. The tasks
+//! themselves start like all others, with their own streams, cores, GPUs and exit codes.
+
+use crate::{
+    Allocation, Error, inherited, link,
+    links::find_program,
+    orders::{Grant, Order, Stream, Task},
+    shell,
+};
+use batch_core::slurm::Variables;
+use std::{
+    fs::File,
+    io::Read,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+/// The prefixes of the variables that connect a rank to its PMIx server.
+const LENT: [&str; 5] = ["OMPI_", "OPAL_", "ORTE_", "PMIX_", "PRTE_"];
+
+/// The library of Open MPI 3 to 5.
+const LIBRARY: &str = "libmpi.so.40";
+
+/// Only so many words of a command line are examined, and so many bytes of each file.
+const WORDS_MAX: usize = 8;
+const SCRIPT_BYTES_MAX: u64 = 256 << 10;
+
+/// Prints the libraries that mpi4py loads, without starting MPI.
+const MPI4PY_PROBE: &str =
+    "import mpi4py; mpi4py.rc.initialize = False; import mpi4py.MPI; print(open('/proc/self/maps').read())";
+
+/// A command line whose programs are examined.
+pub(crate) struct Search<'a> {
+    pub(crate) command: &'a [String],
+    pub(crate) variables: &'a Variables,
+    pub(crate) directory: &'a Path,
+}
+
+impl Search<'_> {
+    /// The library of Open MPI that the command uses. Arguments count too, because of wrappers such as `time ./program`.
+    pub(crate) fn library(&self) -> Option<PathBuf> {
+        let words = &self.command[..self.command.len().min(WORDS_MAX)];
+        if words.iter().filter_map(|word| Path::new(word).file_stem()).any(|name| name == "mpirun" || name == "mpiexec")
+        {
+            return None;
+        }
+        let mut programs =
+            words.iter().filter_map(|word| self.program(word)).filter(|path| head(path, 4) == b"\x7fELF");
+        programs
+            .find_map(|program| self.library_in(Command::new("ldd").arg(program)))
+            .or_else(|| self.library_of_mpi4py(words))
+    }
+
+    fn library_of_mpi4py(&self, words: &[String]) -> Option<PathBuf> {
+        let texts: Vec<Vec<u8>> = words.iter().map(|word| head(&self.directory.join(word), SCRIPT_BYTES_MAX)).collect();
+        let mut all = texts.iter().map(Vec::as_slice).chain(words.iter().map(String::as_bytes));
+        all.find(|text| text.windows(6).any(|part| part == b"mpi4py"))?;
+        let named = words.iter().find(|word| word.rsplit('/').next().is_some_and(|name| name.starts_with("python")));
+        let python = self.program(named.map_or("python3", String::as_str))?;
+        self.library_in(Command::new(python).args(["-c", MPI4PY_PROBE]))
+    }
+
+    fn library_in(&self, listing: &mut Command) -> Option<PathBuf> {
+        let output = listing.envs(self.variables).stdin(Stdio::null()).output().ok()?.stdout;
+        let text = String::from_utf8_lossy(&output);
+        text.split_whitespace().find(|word| word.starts_with('/') && word.contains(LIBRARY)).map(PathBuf::from)
+    }
+
+    /// The `mpirun` that was installed with a library, or else the one of Open MPI in `PATH`.
+    pub(crate) fn launcher(&self, library: Option<&Path>) -> Option<PathBuf> {
+        let beside = library
+            .into_iter()
+            .flat_map(|library| library.ancestors().skip(2).take(2))
+            .filter_map(|prefix| prefix.join("bin").canonicalize().ok());
+        let listed = self.program("ompi_info").and_then(|program| program.parent()?.canonicalize().ok());
+        beside
+            .chain(listed)
+            .flat_map(|place| ["mpirun.openmpi", "mpirun"].map(|name| place.join(name)))
+            .find(|path| path.exists())
+    }
+
+    fn program(&self, name: &str) -> Option<PathBuf> {
+        find_program(name, self.variables.get("PATH").map_or("", String::as_str), self.directory)
+    }
+}
+
+/// The first bytes of a regular file. Empty for anything else.
+fn head(path: &Path, bytes: u64) -> Vec<u8> {
+    let mut head = Vec::new();
+    if path.is_file() {
+        let _ = File::open(path).and_then(|file| file.take(bytes).read_to_end(&mut head));
+    }
+    head
+}
+
+/// Runs `mpirun` with placeholders on the step's first agent, and returns its exit code. `nodes` has the agent of each rank.
+pub(crate) async fn serve(
+    job: &Allocation,
+    launcher: &Path,
+    grant: &Grant,
+    nodes: &[usize],
+    mut variables: Variables,
+) -> Result<i32, Error> {
+    let slots = |node: usize, count: usize| format!("{}:{count}", job.hosts[node].name);
+    // Open MPI 5 cannot connect nodes that have the same addresses, so agents on one machine form one node.
+    let hosts: Vec<String> = if grant.shares.iter().all(|share| super::is_this_machine(&job.hosts[share.node].name)) {
+        vec![slots(nodes[0], nodes.len())]
+    } else {
+        grant.shares.iter().map(|share| slots(share.node, share.tasks as usize)).collect()
+    };
+    let mapping = if nodes.is_sorted() { "slot:OVERSUBSCRIBE" } else { "node:OVERSUBSCRIBE" };
+    let places: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+    let placeholder = format!("exec \"$PROFFER_PROGRAM\" step-placeholder {} {}", grant.step, places.join(" "));
+    let (launcher, count, hosts) = (launcher.display().to_string(), nodes.len().to_string(), hosts.join(","));
+    let options = ["--allow-run-as-root", "--bind-to", "none", "--map-by", mapping, "-n", &count, "--host", &hosts];
+    let command = [&[launcher.as_str()], &options[..], &["/bin/sh", "-c", &placeholder]].concat();
+    // The job's own host file has other numbers of slots.
+    for name in ["OMPI_MCA_orte_default_hostfile", "PRTE_MCA_prte_default_hostfile"] {
+        variables.insert(name.to_owned(), "none".to_owned());
+    }
+    let task = Task { input: Stream::Null, ..Task::new(command.into_iter().map(str::to_owned).collect()) };
+    let link = job.order(nodes[0], Order::Run(Box::new(task)), variables).await?;
+    shell::relay(link).await.map_err(job.broken(nodes[0]))
+}
+
+/// Acts as the placeholder of one rank of a step. `nodes` has the position of each rank's agent in the job.
+///
+/// # Errors
+/// `mpirun` did not start this process, or the supervisor cannot be reached.
+pub async fn lend(step: u32, nodes: &[usize]) -> Result<i32, Error> {
+    const RANK: &str = "PMIX_RANK";
+    let mut variables = inherited::variables();
+    let job = Allocation::of(&variables)?;
+    let rank: u32 = variables.get(RANK).and_then(|rank| rank.parse().ok()).ok_or(Error::Outside(RANK))?;
+    let node = nodes.get(rank as usize).filter(|node| **node < job.hosts.len()).ok_or(Error::Outside(RANK))?;
+    variables.retain(|name, _| LENT.iter().any(|prefix| name.starts_with(prefix)));
+    link::closed(&mut job.order(*node, Order::Lend(step, rank), variables).await?).await;
+    Ok(0)
+}

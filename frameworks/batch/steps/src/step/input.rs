@@ -1,0 +1,99 @@
+//! Gives each task a copy of the step's standard input, at the task's own pace.
+
+use super::events::Event;
+use nix::sys::signal::{SigSet, Signal};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    io::{ErrorKind, Read},
+    sync::mpsc::{SyncSender, sync_channel},
+};
+use tokio::sync::mpsc;
+
+/// Bytes of input in one piece.
+const PIECE_BYTES: usize = 64 << 10;
+
+/// The fastest task may be so many bytes ahead of the slowest. In most MPI programs, only rank 0 reads at all.
+const AHEAD_BYTES_MAX: usize = 256 << 20;
+
+/// The input that some task has not received yet.
+pub(super) struct Input {
+    /// Asks the reading thread for one more piece.
+    requests: SyncSender<()>,
+    is_requested: bool,
+    /// The pieces, each with the number of tasks that still need it.
+    pieces: VecDeque<(Vec<u8>, usize)>,
+    /// The number of the first of them.
+    first: usize,
+    bytes: usize,
+    /// The number of each rank's next piece.
+    next: BTreeMap<usize, usize>,
+    /// The ranks that wait for a piece which has not been read yet.
+    hungry: BTreeSet<usize>,
+}
+
+impl Input {
+    /// Starts a thread that reads the source on demand.
+    pub(super) fn start(mut source: Box<dyn Read + Send>, ranks: Vec<usize>, events: mpsc::Sender<Event>) -> Self {
+        let (requests, requested) = sync_channel(1);
+        std::thread::spawn(move || {
+            // In the background of a terminal, reading then fails instead of stopping the process.
+            let _ = SigSet::from(Signal::SIGTTIN).thread_block();
+            let mut buffer = vec![0; PIECE_BYTES];
+            for () in requested {
+                let mut reads = std::iter::repeat_with(|| source.read(&mut buffer));
+                let read = reads.find(|read| !read.as_ref().is_err_and(|error| error.kind() == ErrorKind::Interrupted));
+                let count = read.and_then(Result::ok).unwrap_or(0);
+                let _ = events.blocking_send(Event::Input(buffer[..count].to_vec()));
+            }
+        });
+        let next = ranks.into_iter().map(|rank| (rank, 0)).collect();
+        Self {
+            requests,
+            is_requested: false,
+            pieces: VecDeque::new(),
+            first: 0,
+            bytes: 0,
+            next,
+            hungry: BTreeSet::new(),
+        }
+    }
+
+    /// Adds a piece from the thread. Returns the ranks that wait for it.
+    pub(super) fn push(&mut self, piece: Vec<u8>) -> BTreeSet<usize> {
+        self.is_requested = false;
+        self.bytes += piece.len();
+        self.pieces.push_back((piece, self.next.len()));
+        std::mem::take(&mut self.hungry)
+    }
+
+    /// The next piece for a rank. If there is none yet, a later [`Self::push`] returns the rank.
+    pub(super) fn take(&mut self, rank: usize) -> Option<Vec<u8>> {
+        let next = self.next.get_mut(&rank)?;
+        let piece = self.pieces.get_mut(*next - self.first).map(|(piece, readers)| {
+            (*next, *readers) = (*next + 1, *readers - 1);
+            piece.clone()
+        });
+        self.hungry.extend(piece.is_none().then_some(rank));
+        self.advance();
+        piece
+    }
+
+    /// Removes a rank that has exited.
+    pub(super) fn remove(&mut self, rank: usize) {
+        if let Some(next) = self.next.remove(&rank) {
+            self.pieces.range_mut(next - self.first..).for_each(|(_, readers)| *readers -= 1);
+            self.hungry.remove(&rank);
+            self.advance();
+        }
+    }
+
+    fn advance(&mut self) {
+        while let Some((piece, _)) = self.pieces.pop_front_if(|(_, readers)| *readers == 0) {
+            self.first += 1;
+            self.bytes -= piece.len();
+        }
+        if !self.is_requested && !self.hungry.is_empty() && self.bytes < AHEAD_BYTES_MAX {
+            self.is_requested = self.requests.try_send(()).is_ok();
+        }
+    }
+}

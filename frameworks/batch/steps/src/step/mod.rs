@@ -1,0 +1,121 @@
+//! A step: the tasks that one `srun` starts in a job.
+
+mod events;
+mod gpu_binding;
+mod input;
+mod layout;
+mod output;
+mod running;
+pub(crate) mod terminal;
+
+pub use gpu_binding::GpuBinding;
+
+use crate::{
+    Allocation, Error,
+    mpi::open_mpi::{self, Search},
+    orders::{Grant, Mpi, Order, Wish},
+    wire,
+};
+use batch_core::slurm::Variables;
+use layout::Layout;
+use running::Running;
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+/// The description of a step.
+#[derive(Debug, Clone, Default)]
+pub struct Step {
+    /// Its tasks, agents, cpus and GPUs.
+    pub wish: Wish,
+    /// The program and its arguments.
+    pub command: Vec<String>,
+    /// Commands of single ranks, which replace `command`. Empty, or one per task.
+    pub commands: Vec<Vec<String>>,
+    /// The tasks' environment, with the job's variables.
+    pub variables: Variables,
+    /// The absolute path of the working directory.
+    pub directory: String,
+    /// Standard input: a file name pattern, `none`, a rank, or `all`, which is the default.
+    pub input: Option<String>,
+    /// The same for standard output.
+    pub output: Option<String>,
+    /// The same for standard error. Default: as `output`.
+    pub error: Option<String>,
+    /// Whether output files keep their contents.
+    pub append: bool,
+    /// Whether each line of output starts with its rank.
+    pub label: bool,
+    /// Whether incomplete lines are passed on at once.
+    pub unbuffered: bool,
+    /// Whether rank 0 runs in a terminal.
+    pub terminal: bool,
+    /// Whether the failure of one task ends the others.
+    pub kill_on_bad_exit: bool,
+    /// Time that the others have after the first task has exited. Default: unlimited.
+    pub wait: Option<Duration>,
+    /// The step's own time limit. Default: that of the job.
+    pub time_limit: Option<Duration>,
+    /// Whether consecutive ranks go to different agents.
+    pub cyclic: bool,
+    /// Whether each task is bound to its own cores. Default: if the step uses all cores of the job.
+    pub bind: Option<bool>,
+    /// Whether the tasks see no GPU, instead of all if `wish` names none.
+    pub hide_gpus: bool,
+    /// Which GPUs each task sees. Default: its own if `wish` has GPUs per task, and otherwise all.
+    pub gpu_binding: Option<GpuBinding>,
+    /// How the tasks find each other. Default: by the libraries of the program.
+    pub mpi: Option<Mpi>,
+}
+
+impl Step {
+    /// Waits for free cpus in the job, runs the tasks, and returns their highest exit code.
+    ///
+    /// # Errors
+    /// The step can never fit into the job, a file cannot be opened, or the job's first agent cannot be reached.
+    pub async fn run(&self, job: Allocation) -> Result<i32, Error> {
+        let (mpi, launcher) = self.choose_mpi()?;
+        let mut reservation = job.order(0, Order::Reserve(self.wish.clone()), Variables::new()).await?;
+        let grant: Result<Grant, String> = wire::read_json(&mut reservation).await.map_err(job.broken(0))?;
+        let refused =
+            |why| Error::Usage(format!("Unable to create step for job {}: {why}", self.variable("SLURM_JOB_ID")));
+        let (grant, job) = (grant.map_err(refused)?, Arc::new(job));
+        let layout = Layout::new(self, &job, &grant, mpi);
+        // Each task needs a connection. The layout has already noted the limit that the tasks inherit.
+        kit::limits::raise_open_files();
+        let running = Running::start(&layout)?;
+        let nodes: Vec<usize> = (0..layout.size()).map(|rank| layout.node(rank)).collect();
+        let server = launcher.as_ref().map(|path| open_mpi::serve(&job, path, &grant, &nodes, self.variables.clone()));
+        running.finish(server).await
+    }
+
+    /// The protocol, and the `mpirun` that serves PMIx.
+    fn choose_mpi(&self) -> Result<(Mpi, Option<PathBuf>), Error> {
+        if self.mpi == Some(Mpi::None) {
+            return Ok((Mpi::None, None));
+        }
+        let command = self.commands.first().unwrap_or(&self.command);
+        let search = Search { command, variables: &self.variables, directory: Path::new(&self.directory) };
+        let library = search.library();
+        let launcher = (library.is_some() || self.mpi == Some(Mpi::Pmix)).then(|| search.launcher(library.as_deref()));
+        match (launcher.flatten(), library) {
+            (Some(launcher), _) => Ok((Mpi::Pmix, Some(launcher))),
+            // The children of a single task, such as a shell or a workflow engine, are no ranks.
+            (None, None) if self.mpi.is_none() && (self.terminal || self.wish.tasks == 1) => Ok((Mpi::None, None)),
+            (None, None) if self.mpi == Some(Mpi::Pmix) && self.wish.tasks > 1 => {
+                Err(Error::Usage("--mpi=pmix needs Open MPI's mpirun in PATH; for MPICH, use --mpi=pmi2".to_owned()))
+            }
+            (None, None) => Ok((Mpi::Pmi, None)),
+            (None, Some(library)) => Err(Error::Usage(format!(
+                "the program uses {}, but Open MPI's mpirun is not in PATH",
+                library.display()
+            ))),
+        }
+    }
+
+    fn variable(&self, name: &str) -> &str {
+        self.variables.get(name).map_or("", String::as_str)
+    }
+}

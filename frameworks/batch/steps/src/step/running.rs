@@ -1,0 +1,251 @@
+//! Follows the tasks of a step until all have ended.
+
+use super::{
+    events::{self, Connection, Event},
+    input::Input,
+    layout::{Layout, Route},
+    output::{Files, Output},
+    terminal::{self, Raw},
+};
+use crate::{
+    Error,
+    mpi::pmi::{Abort, Pmi},
+    orders::Stream,
+    wire::{Kind, Piece},
+};
+use batch_core::slurm::STEP_GRACE;
+use nix::libc;
+use std::{
+    collections::BTreeMap,
+    ffi::CStr,
+    fs::File,
+    future::pending,
+    io::{self, Read, Write},
+    pin::pin,
+    sync::Arc,
+    time::Duration,
+};
+use tokio::{
+    sync::mpsc,
+    task::JoinSet,
+    time::{Instant, sleep_until, timeout},
+};
+
+/// Time between the polite signal and SIGKILL. Slurm's default.
+const KILL_WAIT: Duration = Duration::from_secs(30);
+
+/// Time that `mpirun` has to clean up after the last task.
+const CLEANUP_WAIT: Duration = Duration::from_secs(5);
+
+/// The capacity of each channel. Input and PMI have at most one piece under way per task.
+const QUEUED_MAX: usize = 64;
+
+/// A running step.
+pub(super) struct Running<'a> {
+    layout: &'a Layout<'a>,
+    /// The tasks that have not ended, by rank.
+    tasks: BTreeMap<usize, Task>,
+    events: mpsc::Receiver<Event>,
+    /// Connections and signal handlers.
+    _sources: JoinSet<()>,
+    input: Input,
+    pmi: Pmi,
+    raw: Option<Raw>,
+    /// When to end the tasks, or to kill them if they are ending already.
+    deadline: Option<Instant>,
+    is_ending: bool,
+    /// The highest exit code so far.
+    worst: i32,
+    /// The exit code of the failure that ended the step. It says more than those of the tasks that were killed for it.
+    cause: Option<i32>,
+}
+
+struct Task {
+    pieces: mpsc::Sender<Piece>,
+    output: Output,
+    errors: Output,
+}
+
+impl<'a> Running<'a> {
+    /// Opens the files and starts the tasks.
+    pub(super) fn start(layout: &'a Layout<'a>) -> Result<Self, Error> {
+        let ((sender, events), mut sources) = (mpsc::channel(QUEUED_MAX), JoinSet::new());
+        for number in events::SIGNALS {
+            sources.spawn(events::watch(number, sender.clone()).map_err(Error::here("cannot listen for signals"))?);
+        }
+        let source: Box<dyn Read + Send> = match &layout.routes(0)[0] {
+            Route::Local(path) => Box::new(File::open(path).map_err(Error::here("Could not open stdin file"))?),
+            _ => Box::new(io::stdin()),
+        };
+        let mut files = Files::new().map_err(Error::here("cannot use the standard streams"))?;
+        let (mut tasks, mut readers) = (BTreeMap::new(), Vec::new());
+        for rank in 0..layout.size() {
+            let [input, output, errors] = layout.routes(rank);
+            let (first, output) =
+                files.connect(layout, rank, output, false).map_err(Error::here("Could not open stdout file"))?;
+            let (second, errors) =
+                files.connect(layout, rank, errors, true).map_err(Error::here("Could not open stderr file"))?;
+            let input = match input {
+                Route::Nowhere => Stream::Null,
+                Route::Own | Route::Local(_) => Stream::Relay,
+                Route::Remote(name) => Stream::File(name),
+            };
+            readers.extend((input == Stream::Relay).then_some(rank));
+            let (pieces, unsent) = mpsc::channel(QUEUED_MAX);
+            let connection =
+                Connection { job: Arc::clone(layout.job), node: layout.node(rank), rank, events: sender.clone() };
+            sources.spawn(connection.run(layout.task(rank, [input, first, second]), layout.variables(rank), unsent));
+            tasks.insert(rank, Task { pieces, output, errors });
+        }
+        Ok(Self {
+            layout,
+            tasks,
+            events,
+            _sources: sources,
+            input: Input::start(source, readers, sender),
+            pmi: Pmi::new(layout.name(), layout.places.iter().map(|(node, _)| *node).collect()),
+            raw: layout.step.terminal.then(Raw::enter).flatten(),
+            deadline: layout.step.time_limit.and_then(|limit| Instant::now().checked_add(limit)),
+            is_ending: false,
+            worst: 0,
+            cause: None,
+        })
+    }
+
+    /// Waits for the tasks, and returns the step's exit code. `server` is the `mpirun` that they depend on.
+    pub(super) async fn finish(
+        mut self,
+        server: Option<impl Future<Output = Result<i32, Error>>>,
+    ) -> Result<i32, Error> {
+        let mut is_served = server.is_some();
+        let mut server = pin!(async { if let Some(server) = server { server.await } else { pending().await } });
+        while !self.tasks.is_empty() {
+            tokio::select! {
+                Some(event) = self.events.recv() => self.handle(event).map_err(Error::here("cannot write the tasks' output"))?,
+                () = sleep_until(self.deadline.unwrap_or_else(Instant::now)), if self.deadline.is_some() => {
+                    if self.is_ending {
+                        return Ok(self.cause.unwrap_or(128 + libc::SIGKILL));
+                    }
+                    self.abort(Abort { why: "its time is up".to_owned(), code: None });
+                }
+                code = &mut server, if is_served => {
+                    is_served = false;
+                    if let code @ 1.. = code? {
+                        self.abort(Abort { why: format!("Open MPI failed with exit code {code}"), code: Some(code) });
+                    }
+                }
+            }
+        }
+        if is_served {
+            let _ = timeout(CLEANUP_WAIT, server).await;
+        }
+        Ok(self.cause.unwrap_or(self.worst))
+    }
+
+    fn handle(&mut self, event: Event) -> io::Result<()> {
+        match event {
+            Event::Piece(rank, (kind, bytes)) => match (kind, self.tasks.get_mut(&rank)) {
+                (Kind::Output, Some(task)) => task.output.write(&bytes)?,
+                (Kind::Error, Some(task)) => task.errors.write(&bytes)?,
+                (Kind::Input, _) => self.feed(rank),
+                (Kind::Pmi, _) => self.on_pmi(rank, &bytes),
+                (Kind::End, _) => self.on_exit(rank, serde_json::from_slice(&bytes).unwrap_or(1))?,
+                _ => {}
+            },
+            Event::Broken(rank, error) if self.tasks.contains_key(&rank) => {
+                self.abort(Abort { why: format!("lost the connection to {}", kit::exit::chain(&error)), code: None });
+                self.on_exit(rank, -libc::SIGKILL)?;
+            }
+            Event::Broken(..) => {}
+            Event::Input(piece) => self.input.push(piece).into_iter().for_each(|rank| self.feed(rank)),
+            Event::Signal(libc::SIGWINCH) if self.raw.is_some() => {
+                self.send(0, Kind::Resize, serde_json::to_vec(&terminal::size())?)
+            }
+            Event::Signal(libc::SIGWINCH) => {}
+            Event::Signal(libc::SIGINT) if self.is_ending => self.deadline = Some(Instant::now()),
+            Event::Signal(signal @ (libc::SIGINT | libc::SIGTERM | libc::SIGHUP | libc::SIGQUIT)) => {
+                self.end_all(signal)
+            }
+            Event::Signal(signal) => self.signal_all(signal),
+        }
+        Ok(())
+    }
+
+    fn feed(&mut self, rank: usize) {
+        if let Some(piece) = self.input.take(rank) {
+            self.send(rank, Kind::Input, piece);
+        }
+    }
+
+    fn on_pmi(&mut self, rank: usize, bytes: &[u8]) {
+        if let Err(abort) = self.pmi.receive(rank, bytes) {
+            self.abort(abort);
+        }
+        for (rank, answer) in std::mem::take(&mut self.pmi.answers) {
+            self.send(rank, Kind::Pmi, answer);
+        }
+    }
+
+    /// A task has ended with an exit code, or with a signal if `status` is negative.
+    fn on_exit(&mut self, rank: usize, status: i32) -> io::Result<()> {
+        let Some(mut task) = self.tasks.remove(&rank) else { return Ok(()) };
+        task.output.close()?;
+        task.errors.close()?;
+        self.input.remove(rank);
+        self.raw.take_if(|_| rank == 0);
+        let code = if status < 0 { 128 - status } else { status };
+        self.worst = self.worst.max(code);
+        if code != 0 {
+            complain(&format!("{}: task {rank}: {}", self.layout.host(rank), describe(status)));
+        }
+        if code != 0 && (self.layout.ends_on_failure() || self.pmi.is_active(rank)) {
+            self.abort(Abort { why: format!("task {rank} has failed"), code: Some(code) });
+        } else if let Err(abort) = self.pmi.exit(rank) {
+            self.abort(abort);
+        }
+        let waited =
+            self.layout.step.wait.filter(|_| !self.is_ending).and_then(|wait| Instant::now().checked_add(wait));
+        self.deadline = self.deadline.into_iter().chain(waited).min();
+        Ok(())
+    }
+
+    fn abort(&mut self, Abort { why, code }: Abort) {
+        if !self.is_ending && !self.tasks.is_empty() {
+            complain(&format!("Terminating StepId={}: {why}", self.layout.name()));
+            self.cause = code;
+            self.end_all(libc::SIGTERM);
+        }
+    }
+
+    fn end_all(&mut self, signal: i32) {
+        self.signal_all(signal);
+        if !std::mem::replace(&mut self.is_ending, true) {
+            let grace = self.layout.step.variable(STEP_GRACE).parse().map_or(KILL_WAIT, Duration::from_secs);
+            self.deadline = Instant::now().checked_add(grace);
+        }
+    }
+
+    fn signal_all(&self, signal: i32) {
+        self.tasks.keys().for_each(|rank| self.send(*rank, Kind::Signal, signal.to_string().into_bytes()));
+    }
+
+    fn send(&self, rank: usize, kind: Kind, bytes: Vec<u8>) {
+        if let Some(task) = self.tasks.get(&rank) {
+            // Only a flood of signals fills the channel.
+            let _ = task.pieces.try_send((kind, bytes));
+        }
+    }
+}
+
+/// Writes a line with one call, because several steps may share the file.
+fn complain(message: &str) {
+    let _ = io::stderr().write_all(format!("srun: error: {message}\n").as_bytes());
+}
+
+fn describe(status: i32) -> String {
+    if status >= 0 {
+        return format!("Exited with exit code {status}");
+    }
+    // SAFETY: the result is a text that stays valid until this thread's next call.
+    unsafe { CStr::from_ptr(libc::strsignal(-status)) }.to_string_lossy().into_owned()
+}

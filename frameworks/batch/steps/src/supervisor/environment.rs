@@ -1,0 +1,161 @@
+//! The environment of scripts and tasks: that of their submitter, corrected for this agent.
+
+use crate::{Allocation, Error, gpus, links, mpi::Launchers};
+use batch_core::slurm::{BRIEFING, EXPORTED, SCRIPT, Variables};
+use nix::unistd::{Gid, Uid, User};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    sync::OnceLock,
+};
+
+/// Variables of the supervisor that differ from agent to agent.
+const LOCAL: [&str; 15] = [
+    "CUDA_DEVICE_ORDER",
+    "CUDA_VISIBLE_DEVICES",
+    "MESOS_SANDBOX",
+    "NVIDIA_VISIBLE_DEVICES",
+    "PROFFER_AGENT_ID",
+    "PROFFER_CORES",
+    "PROFFER_CPUS",
+    "PROFFER_DISK",
+    "PROFFER_GPUS",
+    "PROFFER_HOSTNAME",
+    "PROFFER_MEM",
+    "PROFFER_PROGRAM",
+    "PROFFER_SANDBOX",
+    "PROFFER_TASK_ID",
+    "SLURM_CPUS_ON_NODE",
+];
+
+/// Variables of the supervisor that apply unless the submitter has them.
+const DEFAULTS: [&str; 4] = ["LANG", "PATH", "PROFFER_BATCH", "TZ"];
+
+/// Time that the user's login shell has to print its variables.
+const LOGIN_PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
+
+/// The job's place on this agent.
+#[derive(Debug, Default)]
+pub(super) struct Site {
+    /// The supervisor's own variables.
+    pub(super) own: Variables,
+    /// The directory with Slurm's commands.
+    tools: PathBuf,
+    overrides: Variables,
+    defaults: Variables,
+    /// Written when the first task needs them, because only tasks bring the list of hosts to the other agents.
+    launchers: OnceLock<Launchers>,
+}
+
+impl Site {
+    /// The place of a job without Slurm's conventions.
+    pub(super) fn bare(own: Variables) -> Self {
+        Self { own, ..Self::default() }
+    }
+
+    /// Prepares the sandbox of the agent at this position in the job.
+    pub(super) fn with_tools(own: Variables, node: u32) -> Result<Self, Error> {
+        kit::limits::raise_open_files();
+        let mut site = Self::bare(own);
+        let tools = links::create_for_job(site.sandbox(), Path::new(site.variable("PROFFER_PROGRAM")));
+        site.tools = tools.map_err(Error::here("cannot link Slurm's commands into the sandbox"))?;
+        let copied = |name: &&'static str| Some((*name, site.own.get(*name)?.clone()));
+        let mut overrides: Vec<(&str, String)> = LOCAL.iter().filter_map(copied).collect();
+        overrides.extend([
+            ("SLURMD_NODENAME", site.host().to_owned()),
+            ("SLURM_JOB_UID", Uid::current().to_string()),
+            ("SLURM_JOB_GID", Gid::current().to_string()),
+        ]);
+        if let Some(count) = site.own.get("PROFFER_GPUS") {
+            overrides.extend([("SLURM_GPUS_ON_NODE", count.clone()), ("SLURM_JOB_GPUS", site.gpus().join(","))]);
+        }
+        let mut defaults: Vec<(&str, String)> = DEFAULTS.iter().filter_map(copied).collect();
+        defaults.push(("SLURM_NODEID", node.to_string()));
+        if let Ok(Some(User { name, dir, shell, .. })) = User::from_uid(Uid::current()) {
+            let [home, shell] = [dir, shell].map(|path| path.display().to_string());
+            defaults.extend([("HOME", home), ("SHELL", shell), ("LOGNAME", name.clone()), ("USER", name)]);
+        }
+        let owned =
+            |list: Vec<(&str, String)>| list.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+        Ok(Self { overrides: owned(overrides), defaults: owned(defaults), ..site })
+    }
+
+    /// One of the supervisor's variables, or an empty text.
+    pub(super) fn variable(&self, name: &str) -> &str {
+        self.own.get(name).map_or("", String::as_str)
+    }
+
+    /// The agent's hostname.
+    pub(super) fn host(&self) -> &str {
+        self.variable("PROFFER_HOSTNAME")
+    }
+
+    /// The job's sandbox on this agent.
+    pub(super) fn sandbox(&self) -> &Path {
+        Path::new(self.variable("PROFFER_SANDBOX"))
+    }
+
+    fn gpus(&self) -> Vec<&str> {
+        self.variable(gpus::VARIABLES[0]).split_terminator(',').collect()
+    }
+
+    /// The environment of the job's script.
+    pub(super) async fn of_script(&self) -> io::Result<Variables> {
+        let (exported, own): (Vec<_>, Vec<_>) = self.own.iter().partition(|(name, _)| name.starts_with(EXPORTED));
+        let exported = exported.into_iter().filter_map(|(_, pair)| pair.split_once('='));
+        let describes_job = |name: &str| {
+            let is_internal = [BRIEFING, SCRIPT].contains(&name) || DEFAULTS.contains(&name);
+            (name.starts_with("SLURM_") || name.starts_with("PROFFER_")) && !is_internal
+        };
+        let own = own
+            .into_iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()))
+            .filter(|(name, _)| describes_job(name));
+        let ranks =
+            ["SLURM_PROCID", "SLURM_LOCALID", "SLURM_GTIDS", "PROFFER_PROCID", "PROFFER_LOCALID", "PROFFER_NODEID"];
+        let all = exported.chain(own).chain(ranks.map(|name| (name, "0")));
+        let all = all.chain([("ENVIRONMENT", "BATCH"), ("HOSTNAME", self.host())]);
+        let all: Variables = all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let login = if all.contains_key("SLURM_GET_USER_ENV") { self.of_login().await } else { None };
+        self.localised(login.into_iter().flatten().chain(all).collect())
+    }
+
+    /// The variables that the user has after logging in, such as `module`. None if the login shell fails or hangs.
+    async fn of_login(&self) -> Option<Variables> {
+        let mut shell = tokio::process::Command::new(self.defaults.get("SHELL")?);
+        // The first NUL ends whatever the profile prints.
+        shell.args(["-lc", "printf '\\0'; env -0"]).env_clear().envs(&self.defaults).kill_on_drop(true);
+        let output = tokio::time::timeout(LOGIN_PATIENCE, shell.output()).await.ok()?.ok()?.stdout;
+        let text = String::from_utf8_lossy(&output);
+        let pairs = text.split('\0').skip(1).filter_map(|pair| pair.split_once('='));
+        Some(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+    }
+
+    /// An environment from elsewhere in the job, corrected for this agent.
+    pub(super) fn localised(&self, foreign: Variables) -> io::Result<Variables> {
+        let mut variables = self.defaults.clone();
+        variables.extend(foreign);
+        variables.extend(self.overrides.clone());
+        if variables.get("TMPDIR").is_none_or(|path| std::fs::create_dir_all(path).is_err()) {
+            variables.insert("TMPDIR".to_owned(), "/tmp".to_owned());
+        }
+        if self.launchers.get().is_none() {
+            let job = Allocation::of(&variables).map_err(io::Error::other)?;
+            let _ = self.launchers.set(Launchers::write(&self.tools, &job.hosts)?);
+        }
+        self.launchers.get().into_iter().for_each(|launchers| launchers.apply(&mut variables));
+        Ok(variables)
+    }
+
+    /// Limits an environment to the GPUs at these positions. Without positions, `proffer job step` divides them evenly.
+    pub(super) fn choose_gpus(&self, variables: &mut Variables, positions: Option<&[u32]>) {
+        variables.extend(gpus::own(variables, |name| self.own.get(name).cloned()));
+        let all = self.gpus();
+        let Some(positions) = positions.filter(|_| !all.is_empty()) else { return };
+        let chosen: Vec<&str> = positions.iter().map(|position| all[*position as usize % all.len()]).collect();
+        variables.insert("SLURM_GPUS_ON_NODE".to_owned(), chosen.len().to_string());
+        for name in gpus::VARIABLES.into_iter().chain(["SLURM_STEP_GPUS"]) {
+            variables.insert(name.to_owned(), chosen.join(","));
+        }
+    }
+}

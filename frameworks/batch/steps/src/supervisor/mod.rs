@@ -1,0 +1,215 @@
+//! The process that runs a job on one agent.
+
+mod environment;
+mod process;
+mod script;
+mod server;
+mod slots;
+mod streams;
+mod task;
+mod usage;
+
+pub(crate) use process::open_output;
+
+use crate::{Error, hosts, inherited, link, link::Link, orders::Reach};
+use batch_core::slurm::{BRIEFING, Briefing, Variables};
+use environment::Site;
+use nix::{
+    libc,
+    sys::signal::{SigHandler, Signal},
+};
+use slots::Slots;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::pending,
+    os::unix::process::ExitStatusExt,
+    process::ExitStatus,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    sync::Notify,
+    time::{sleep, timeout},
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+/// Time that the processes of a job without Slurm's conventions have between SIGTERM and SIGKILL.
+const END_PATIENCE: Duration = Duration::from_secs(3);
+
+/// The agent signals a job's processes one by one, so the script may end this long before the supervisor's SIGTERM arrives.
+const SIGNAL_SPREAD: Duration = Duration::from_millis(100);
+
+/// The supervisor.
+struct Supervisor {
+    key: String,
+    site: Site,
+    state: Mutex<State>,
+    /// Notified when slots are released, and when a loan or an exit code arrives.
+    changed: Notify,
+    /// Cancelled by SIGTERM, which the agent sends to all processes of the job.
+    ending: CancellationToken,
+    connections: TaskTracker,
+}
+
+#[derive(Default)]
+struct State {
+    /// The process of the script, while it runs.
+    script: Option<i32>,
+    /// The running tasks with their step and rank. Each leads a session.
+    tasks: BTreeMap<i32, Option<(u32, u32)>>,
+    slots: Slots,
+    /// Variables for tasks by step and rank, with the connection of their lender.
+    loans: BTreeMap<(u32, u32), (Variables, Link)>,
+    /// The output files that a step has opened. Only its first task may truncate one.
+    opened: BTreeSet<(u32, String)>,
+    is_held: bool,
+    /// The exit code with which the holder has released the allocation.
+    released: Option<i32>,
+}
+
+/// Runs a job that follows Slurm's conventions on this agent, and returns its exit code. If a signal ends the script, the
+/// same signal ends this process.
+///
+/// # Errors
+/// The process is no task of such a job, or the job's files cannot be opened.
+pub async fn supervise() -> Result<i32, Error> {
+    let (own, started) = (inherited::variables(), Instant::now());
+    let briefing = own.get(BRIEFING).and_then(|text| serde_json::from_str::<Briefing>(text).ok());
+    let briefing = briefing.ok_or(Error::Outside(BRIEFING))?;
+    let supervisor = Supervisor::start(Site::with_tools(own, briefing.node)?)?;
+    supervisor.state().slots = Slots::new(briefing.capacities.clone());
+    server::listen_locally(&supervisor, briefing.node as usize).map_err(Error::here("cannot listen"))?;
+    // A framework on loopback has no users on other machines.
+    let is_alone = briefing.capacities.len() == 1 && supervisor.site.variable("PROFFER_BATCH").starts_with("127.");
+    tokio::spawn(server::listen_on_port(Arc::clone(&supervisor), is_alone));
+    let limit = briefing.time_limit_seconds.map(Duration::from_secs);
+    let work = async {
+        match &briefing.script {
+            Some(script) => script::run(&supervisor, script, limit.and_then(|limit| started.checked_add(limit))).await,
+            None => Ok(ExitStatus::from_raw(supervisor.stand_by(briefing.node == 0).await << 8)),
+        }
+    };
+    let status = tokio::select! {
+        status = work => status?,
+        never = supervisor.warn(&briefing) => match never {},
+    };
+    supervisor.connections.close();
+    if !supervisor.connections.is_empty() && supervisor.is_ending().await {
+        // Steps may use the grace period to write a checkpoint. The agent kills what is left after it.
+        supervisor.connections.wait().await;
+    }
+    Ok(end_like(status))
+}
+
+/// Runs shell lines for a job without Slurm's conventions until SIGTERM, and then ends them.
+///
+/// # Errors
+/// The process is no task of such a job.
+pub async fn serve() -> Result<(), Error> {
+    let supervisor = Supervisor::start(Site::bare(inherited::variables()))?;
+    tokio::spawn(server::listen_on_port(Arc::clone(&supervisor), false));
+    supervisor.ending.cancelled().await;
+    supervisor.connections.close();
+    // Agents of earlier releases only reach other sessions where they have cgroups.
+    let signal_all = |signal| supervisor.state().tasks.keys().for_each(|group| process::signal(-group, signal));
+    signal_all(libc::SIGTERM);
+    let _ = timeout(END_PATIENCE, supervisor.connections.wait()).await;
+    signal_all(libc::SIGKILL);
+    Ok(())
+}
+
+impl Supervisor {
+    fn start(site: Site) -> Result<Arc<Self>, Error> {
+        let mut terminate = signal(SignalKind::terminate()).map_err(Error::here("cannot listen for signals"))?;
+        let (key, ending) = (hosts::key(&site.own)?, CancellationToken::new());
+        let cancel = ending.clone();
+        tokio::spawn(async move { terminate.recv().await.map(|()| cancel.cancel()) });
+        Ok(Arc::new(Self {
+            key,
+            site,
+            state: Mutex::default(),
+            changed: Notify::new(),
+            ending,
+            connections: TaskTracker::new(),
+        }))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Changes the state and wakes all that wait for it.
+    fn change(&self, change: impl FnOnce(&mut State)) {
+        change(&mut self.state());
+        self.changed.notify_waiters();
+    }
+
+    /// Waits until `take` finds something.
+    async fn until<T>(&self, mut take: impl FnMut(&mut State) -> Option<T>) -> T {
+        loop {
+            let changed = self.changed.notified();
+            if let Some(found) = take(&mut self.state()) {
+                return found;
+            }
+            changed.await;
+        }
+    }
+
+    /// Whether the whole job is ending, or starts to end within a moment. Its tasks then have their SIGTERM from the agent,
+    /// and a second one would interrupt their handlers.
+    async fn is_ending(&self) -> bool {
+        timeout(SIGNAL_SPREAD, self.ending.cancelled()).await.is_ok()
+    }
+
+    /// Serves steps until the job ends, and returns the exit code.
+    async fn stand_by(&self, needs_holder: bool) -> i32 {
+        let abandoned = async {
+            sleep(link::CONNECT_PATIENCE).await;
+            if !needs_holder || self.state().is_held {
+                pending::<()>().await;
+            }
+            eprintln!("the srun or salloc that asked for this job did not connect to it");
+        };
+        tokio::select! {
+            code = self.until(|state| state.released) => code,
+            () = self.ending.cancelled() => 128 + libc::SIGTERM,
+            () = abandoned => 1,
+        }
+    }
+
+    /// Sends the signal that announces the time limit.
+    async fn warn(&self, briefing: &Briefing) -> std::convert::Infallible {
+        if let (Some(warning), Some(limit)) = (briefing.warning, briefing.time_limit_seconds) {
+            // A signal at the very start would kill the job before it has installed its handler.
+            let seconds = if warning.seconds < limit { limit - warning.seconds } else { (limit / 2).min(30) };
+            sleep(Duration::from_secs(seconds)).await;
+            self.signal(warning.signal, if warning.to_script { Reach::Script } else { Reach::Steps });
+        }
+        pending().await
+    }
+
+    fn signal(&self, signal: i32, reach: Reach) {
+        let state = self.state();
+        match (reach, state.script) {
+            (Reach::Script, script) => script.into_iter().for_each(|pid| process::signal(pid, signal)),
+            (Reach::All, Some(script)) => process::signal(-script, signal),
+            (Reach::All | Reach::Steps | Reach::Step(_), _) => {
+                let is_meant = |step| !matches!(reach, Reach::Step(meant) if meant != step);
+                let tasks = state.tasks.iter().filter(|(_, place)| place.is_some_and(|(step, _)| is_meant(step)));
+                tasks.for_each(|(group, _)| process::signal(-group, signal));
+            }
+        }
+    }
+}
+
+/// Ends this process by the signal in `status`, so that the agent reports it. Returns the exit code otherwise.
+fn end_like(status: ExitStatus) -> i32 {
+    if let Some(signal) = status.signal().and_then(|number| Signal::try_from(number).ok()) {
+        let _ = nix::sys::prctl::set_dumpable(false);
+        // SAFETY: the default action runs no code of this program.
+        let _ = unsafe { nix::sys::signal::signal(signal, SigHandler::SigDfl) };
+        let _ = nix::sys::signal::raise(signal);
+    }
+    crate::exit_code(status)
+}

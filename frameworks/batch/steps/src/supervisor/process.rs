@@ -1,0 +1,78 @@
+//! Prepares the processes of scripts and tasks.
+
+use crate::{inherited, links, orders::Task};
+use batch_core::slurm::Variables;
+use nix::{
+    libc,
+    sched::{CpuSet, sched_getaffinity, sched_setaffinity},
+    unistd::{Pid, setsid},
+};
+use std::{
+    fs::{self, File},
+    io,
+    os::fd::RawFd,
+    path::Path,
+};
+use tokio::process::Command;
+
+/// A command for a task in a session of its own. `job_cpus` is the number of the job's cpus on this agent, and `kept` a
+/// descriptor that the program inherits.
+pub(super) fn command(task: &Task, variables: &Variables, job_cpus: usize, kept: Option<RawFd>) -> Command {
+    let (name, arguments) = task.command.split_first().map_or(("", &[][..]), |(name, rest)| (name.as_str(), rest));
+    let directory = Path::new(task.directory.as_deref().unwrap_or("."));
+    let found = links::find_program(name, variables.get("PATH").map_or("", String::as_str), directory);
+    let mut command =
+        Command::new(found.map_or_else(|| name.into(), |path| path.components().collect::<std::path::PathBuf>()));
+    command.args(arguments).env_clear().envs(variables).current_dir(directory);
+    let (inherited, cores, has_terminal) =
+        (task.inherited.clone(), cores(&task.cpus, job_cpus), task.terminal.is_some());
+    // SAFETY: between fork and exec, this only makes system calls.
+    unsafe {
+        command.pre_exec(move || {
+            setsid()?;
+            inherited::apply(&inherited);
+            if let Some(cores) = &cores {
+                sched_setaffinity(Pid::from_raw(0), cores)?;
+            }
+            let failed = (has_terminal && libc::ioctl(0, libc::TIOCSCTTY, 0) < 0)
+                || kept.is_some_and(|descriptor| libc::fcntl(descriptor, libc::F_SETFD, 0) < 0);
+            if failed { Err(io::Error::last_os_error()) } else { kit::signals::reset() }
+        });
+    }
+    command
+}
+
+/// The cores at these positions. None unless the job has cores of its own: otherwise all jobs would meet on the first ones.
+fn cores(positions: &[u32], job_cpus: usize) -> Option<CpuSet> {
+    let allowed = sched_getaffinity(Pid::from_raw(0)).ok().filter(|_| !positions.is_empty())?;
+    let allowed: Vec<usize> = (0..CpuSet::count()).filter(|core| allowed.is_set(*core) == Ok(true)).collect();
+    let mut cores = CpuSet::new();
+    for position in positions {
+        cores.set(*allowed.get(*position as usize)?).ok()?;
+    }
+    (allowed.len() == job_cpus).then_some(cores)
+}
+
+/// Opens an output file, with missing directories. All writers append, so that they don't overwrite each other.
+pub(crate) fn open_output(path: &Path, truncate: bool) -> io::Result<File> {
+    let open = || {
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        let file = File::options().create(true).append(true).open(path)?;
+        if truncate && file.metadata()?.is_file() {
+            file.set_len(0)?;
+        }
+        Ok(file)
+    };
+    open().map_err(|error| about(path, &error))
+}
+
+/// An error that names its file.
+pub(super) fn about(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+/// Signals a process, or a process group by its negative number. It may have ended already.
+pub(super) fn signal(target: i32, signal: i32) {
+    // SAFETY: a system call without pointers. The safe form has no real-time signals.
+    unsafe { libc::kill(target, signal) };
+}

@@ -1,0 +1,77 @@
+//! Runs the script of a job.
+
+use super::{
+    Supervisor,
+    process::{self, about, open_output},
+};
+use crate::{Error, orders::Task};
+use batch_core::slurm::{SCRIPT, Script};
+use nix::sys::stat::{Mode, umask};
+use std::{
+    fs::{self, File},
+    io::{self, Write},
+    os::{
+        fd::AsFd,
+        unix::{fs::OpenOptionsExt, process::ExitStatusExt},
+    },
+    path::Path,
+    process::ExitStatus,
+    time::{Duration, Instant, SystemTime},
+};
+use tokio::process::Child;
+
+/// The agent's clock for the time limit starts at most this much earlier than the supervisor's.
+const START_DELAY: Duration = Duration::from_secs(1);
+
+/// Runs the script to its end. `limit` is when the agent will end the job.
+pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<Instant>) -> Result<ExitStatus, Error> {
+    if let Some(directory) = script.directory.as_deref().map(Path::new) {
+        let what = "cannot enter the working directory; all agents must share the submitter's files";
+        std::env::set_current_dir(directory).map_err(|error| about(directory, &error)).map_err(Error::here(what))?;
+    }
+    if let Some(mask) = script.inherited.umask {
+        umask(Mode::from_bits_truncate(mask));
+    }
+    let (output, mut errors) = outputs(script).map_err(Error::here("cannot open the job's output"))?;
+    let mut child = start(supervisor, script, output, &errors).await.map_err(|error| {
+        let _ = writeln!(errors, "slurmstepd: error: cannot start the script: {error}");
+        Error::Here { what: "cannot start the script", source: error }
+    })?;
+    supervisor.state().script = child.id().map(u32::cast_signed);
+    if let Some(Ok(status)) = supervisor.ending.run_until_cancelled(child.wait()).await
+        && status.signal().is_some()
+    {
+        supervisor.is_ending().await;
+    }
+    if supervisor.ending.is_cancelled() {
+        let (job, host) = (supervisor.site.variable("SLURM_JOB_ID"), supervisor.site.host());
+        let why =
+            if limit.is_some_and(|limit| Instant::now() + START_DELAY >= limit) { " DUE TO TIME LIMIT" } else { "" };
+        let now = kit::moment::show(SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as u64));
+        let line = format!("slurmstepd: error: *** JOB {job} ON {host} CANCELLED AT {now:.19}{why} ***\n");
+        let _ = errors.write_all(line.as_bytes());
+    }
+    let status = child.wait().await.map_err(Error::here("cannot wait for the script"));
+    supervisor.state().script = None;
+    status
+}
+
+fn outputs(script: &Script) -> io::Result<(File, File)> {
+    let open = |path: &String| open_output(Path::new(path), !script.append);
+    let output =
+        script.output.as_ref().map_or_else(|| io::stdout().as_fd().try_clone_to_owned().map(File::from), open)?;
+    let errors = script.error.as_ref().map_or_else(|| output.try_clone(), open)?;
+    Ok((output, errors))
+}
+
+async fn start(supervisor: &Supervisor, script: &Script, output: File, errors: &File) -> io::Result<Child> {
+    let (path, text) = (supervisor.site.sandbox().join("slurm_script"), supervisor.site.variable(SCRIPT));
+    fs::OpenOptions::new().write(true).create_new(true).mode(0o700).open(&path)?.write_all(text.as_bytes())?;
+    let input = Path::new(script.input.as_deref().unwrap_or("/dev/null"));
+    let command = [&[path.display().to_string()], script.arguments.as_slice()].concat();
+    let task = Task { command, inherited: script.inherited.clone(), ..Task::default() };
+    let mut command = process::command(&task, &supervisor.site.of_script().await?, 0, None);
+    command.stdin(File::open(input).map_err(|error| about(input, &error))?).stdout(output).stderr(errors.try_clone()?);
+    // The script exists, so a failure concerns its interpreter.
+    command.spawn().map_err(|error| about(Path::new(text.lines().next().unwrap_or_default()), &error))
+}

@@ -1,0 +1,141 @@
+//! Accepts connections, checks the job's key, and carries out orders.
+
+use super::{Supervisor, task, usage};
+use crate::{
+    link::{self, Link},
+    orders::{Order, Stream, Task, Wish},
+    wire::{self, Kind, Request},
+};
+use std::{
+    io,
+    net::{IpAddr, Ipv4Addr},
+    sync::Arc,
+    time::Duration,
+};
+use tokio::{
+    net::{TcpListener, UnixListener},
+    time::{sleep, timeout},
+};
+
+/// Time that a client has to send its request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Pause after a failure that may pass, such as a taken port or too many open files.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Serves processes of this machine.
+pub(super) fn listen_locally(supervisor: &Arc<Supervisor>, node: usize) -> io::Result<()> {
+    let (listener, supervisor) =
+        (UnixListener::bind(link::socket_name(&supervisor.key, node))?, Arc::clone(supervisor));
+    tokio::spawn(async move {
+        loop {
+            admit(&supervisor, listener.accept().await.map(|(stream, _)| Link::Left(stream))).await;
+        }
+    });
+    Ok(())
+}
+
+/// Serves other machines. A job runs on while its port is taken, because most jobs never need it.
+pub(super) async fn listen_on_port(supervisor: Arc<Supervisor>, is_alone: bool) {
+    let Ok(port) = supervisor.site.variable("PORT0").parse() else { return };
+    let mut bound = bind(supervisor.site.host(), port, is_alone).await;
+    if let Err(error) = &bound {
+        eprintln!("cannot listen on the job's port {port}, and will keep trying: {error}");
+    }
+    loop {
+        if let Ok(listener) = &bound {
+            admit(&supervisor, listener.accept().await.and_then(|(stream, _)| link::over_tcp(stream))).await;
+        } else {
+            sleep(PAUSE).await;
+            bound = bind(supervisor.site.host(), port, is_alone).await;
+        }
+    }
+}
+
+/// Listens on the address by which others know this agent. If they could not connect to that, it listens on all addresses,
+/// unless no other machine takes part.
+async fn bind(host: &str, port: u16, is_alone: bool) -> io::Result<TcpListener> {
+    // Debian maps a machine's own name to 127.0.1.1.
+    let is_meant_as_loopback = host == "localhost" || host.parse::<IpAddr>().is_ok();
+    match TcpListener::bind((host, port)).await {
+        Ok(listener) if is_alone || is_meant_as_loopback || !listener.local_addr()?.ip().is_loopback() => Ok(listener),
+        Err(error) if error.kind() == io::ErrorKind::AddrInUse => Err(error),
+        useless => {
+            drop(useless);
+            TcpListener::bind((if is_alone { Ipv4Addr::LOCALHOST } else { Ipv4Addr::UNSPECIFIED }, port)).await
+        }
+    }
+}
+
+async fn admit(supervisor: &Arc<Supervisor>, accepted: io::Result<Link>) {
+    let own = Arc::clone(supervisor);
+    match accepted {
+        Ok(link) => drop(supervisor.connections.spawn(async move {
+            if let Err(error) = answer(&own, link).await {
+                eprintln!("a step broke off: {error}");
+            }
+        })),
+        Err(error) => {
+            eprintln!("cannot accept: {error}");
+            sleep(PAUSE).await;
+        }
+    }
+}
+
+async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
+    let Request { key, line, environment, order } = timeout(REQUEST_TIMEOUT, wire::read_json(&mut link)).await??;
+    if !is_equal(key.as_bytes(), supervisor.key.as_bytes()) {
+        return Err(io::Error::other("the client does not have the job's key"));
+    }
+    let Some(order) = order else {
+        let task =
+            Task { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], input: Stream::Null, ..Task::default() };
+        return task::run(
+            supervisor,
+            link,
+            &task,
+            supervisor.site.own.clone().into_iter().chain(environment).collect(),
+        )
+        .await;
+    };
+    wire::write(&mut link, Kind::Answer, &[]).await?;
+    match order {
+        Order::Run(task) => task::run(supervisor, link, &task, supervisor.site.localised(environment)?).await?,
+        Order::Reserve(wish) => reserve(supervisor, link, &wish).await?,
+        Order::Hold => {
+            supervisor.state().is_held = true;
+            let released = supervisor.ending.run_until_cancelled(wire::read_json(&mut link)).await;
+            supervisor.change(|state| state.released = released.map(|code| code.unwrap_or(1)));
+        }
+        Order::Signal(signal, reach) => supervisor.signal(signal, reach),
+        Order::Measure => {
+            let usage = usage::measure(&supervisor.state());
+            wire::write_json(&mut link, Kind::Answer, &usage).await?;
+        }
+        Order::Lend(step, rank) => {
+            supervisor.change(|state| drop(state.loans.insert((step, rank), (environment, link))))
+        }
+    }
+    Ok(())
+}
+
+/// Waits for free slots, and keeps them until the client closes the connection.
+async fn reserve(supervisor: &Supervisor, mut link: Link, wish: &Wish) -> io::Result<()> {
+    let answer = tokio::select! {
+        biased;
+        () = supervisor.ending.cancelled() => Err("Job/step already completing or completed".to_owned()),
+        () = link::closed(&mut link) => return Ok(()),
+        answer = supervisor.until(|state| state.slots.take(wish).transpose()) => answer,
+    };
+    let written = wire::write_json(&mut link, Kind::Answer, &answer).await;
+    link::closed(&mut link).await;
+    if let Some(grant) = answer.ok().filter(|_| !wish.overlap) {
+        supervisor.change(|state| state.slots.give_back(&grant));
+    }
+    written
+}
+
+/// Takes the same time wherever the first difference is.
+fn is_equal(one: &[u8], other: &[u8]) -> bool {
+    one.len() == other.len() && one.iter().zip(other).fold(0, |all, (one, other)| all | (one ^ other)) == 0
+}

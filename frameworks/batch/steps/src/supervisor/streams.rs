@@ -1,0 +1,101 @@
+//! Starts a task with its pipes, files or terminal.
+
+use super::{
+    Supervisor,
+    process::{self, about, open_output},
+};
+use crate::{
+    orders::{Mpi, Stream, Task},
+    step::terminal,
+    wire::Kind,
+};
+use batch_core::slurm::Variables;
+use nix::{
+    fcntl::{FcntlArg, OFlag, fcntl},
+    pty::openpty,
+};
+use std::{
+    fs::File,
+    io,
+    os::{
+        fd::{AsRawFd, OwnedFd},
+        unix::net::UnixStream,
+    },
+    path::Path,
+    process::Stdio,
+};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::unix::pipe,
+    process::{Child, Command},
+};
+
+pub(super) type Reader = Box<dyn AsyncRead + Send + Unpin>;
+pub(super) type Writer = Box<dyn AsyncWrite + Send + Unpin>;
+
+/// A running task with the supervisor's ends of its streams.
+pub(super) struct Started {
+    pub(super) child: Child,
+    pub(super) outputs: Vec<(Kind, Reader)>,
+    pub(super) input: Option<Writer>,
+    pub(super) pmi: Option<Writer>,
+    pub(super) terminal: Option<OwnedFd>,
+}
+
+impl Started {
+    /// Starts a task. An error with a code of the system concerns the program itself.
+    pub(super) fn start(supervisor: &Supervisor, task: &Task, mut variables: Variables) -> io::Result<Self> {
+        let directory = Path::new(task.directory.as_deref().unwrap_or("."));
+        let sockets = (task.mpi != Mpi::None).then(UnixStream::pair).transpose()?;
+        let kept = sockets.as_ref().map(|(_, theirs)| theirs.as_raw_fd());
+        variables.extend(kept.map(|descriptor| ("PMI_FD".to_owned(), descriptor.to_string())));
+        let job_cpus = supervisor.site.variable("SLURM_CPUS_ON_NODE").parse().unwrap_or(0);
+        let command = process::command(task, &variables, job_cpus, kept);
+        let mut started = match task.terminal {
+            Some(size) => Self::in_terminal(command, size)?,
+            None => Self::with_streams(command, supervisor, task, directory)?,
+        };
+        if let Some((ours, _)) = sockets {
+            ours.set_nonblocking(true)?;
+            let (reader, writer) = tokio::net::UnixStream::from_std(ours)?.into_split();
+            started.outputs.push((Kind::Pmi, Box::new(reader)));
+            started.pmi = Some(Box::new(writer));
+        }
+        Ok(started)
+    }
+
+    fn with_streams(mut command: Command, supervisor: &Supervisor, task: &Task, directory: &Path) -> io::Result<Self> {
+        let read = |name: &str| File::open(directory.join(name)).map_err(|error| about(Path::new(name), &error));
+        let write = |name: &str| {
+            let is_first = || supervisor.state().opened.insert((task.place.unwrap_or_default().0, name.to_owned()));
+            open_output(&directory.join(name), !task.append && is_first())
+        };
+        command.stdin(stdio(&task.input, read)?).stdout(stdio(&task.output, write)?).stderr(stdio(&task.error, write)?);
+        let mut child = command.spawn()?;
+        let output = child.stdout.take().map(|pipe| (Kind::Output, Box::new(pipe) as Reader));
+        let errors = child.stderr.take().map(|pipe| (Kind::Error, Box::new(pipe) as Reader));
+        let input = child.stdin.take().map(|pipe| Box::new(pipe) as Writer);
+        Ok(Self { child, outputs: output.into_iter().chain(errors).collect(), input, pmi: None, terminal: None })
+    }
+
+    fn in_terminal(mut command: Command, size: (u16, u16)) -> io::Result<Self> {
+        let opened = openpty(None, None)?;
+        // Unlike the originals, the copies are not inherited by other programs.
+        let (ours, theirs) = (opened.master.try_clone()?, opened.slave.try_clone()?);
+        drop(opened);
+        terminal::resize(&ours, size);
+        fcntl(&ours, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+        let reader: Reader = Box::new(pipe::Receiver::from_owned_fd_unchecked(ours.try_clone()?)?);
+        let writer: Writer = Box::new(pipe::Sender::from_owned_fd_unchecked(ours.try_clone()?)?);
+        let child = command.stdin(theirs.try_clone()?).stdout(theirs.try_clone()?).stderr(theirs).spawn()?;
+        Ok(Self { child, outputs: vec![(Kind::Output, reader)], input: Some(writer), pmi: None, terminal: Some(ours) })
+    }
+}
+
+fn stdio(stream: &Stream, open: impl Fn(&str) -> io::Result<File>) -> io::Result<Stdio> {
+    match stream {
+        Stream::Relay => Ok(Stdio::piped()),
+        Stream::Null => Ok(Stdio::null()),
+        Stream::File(name) => open(name).map(Stdio::from),
+    }
+}

@@ -1,0 +1,193 @@
+//! Runs one task, and connects its streams to the client.
+
+use super::{
+    Supervisor, process,
+    streams::{Reader, Started, Writer},
+};
+use crate::{
+    link::{self, Link},
+    orders::{Mpi, Task},
+    step::terminal,
+    wire::{self, Kind, Piece},
+};
+use batch_core::slurm::Variables;
+use nix::{libc, sys::signal::killpg, unistd::Pid};
+use std::{
+    io,
+    os::{fd::OwnedFd, unix::process::ExitStatusExt},
+    process::ExitStatus,
+    time::Duration,
+};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt, ReadHalf},
+    process::Child,
+    sync::mpsc,
+    task::JoinSet,
+    time::sleep,
+};
+use tokio_util::sync::CancellationToken;
+
+/// Bytes of output in one piece.
+const OUTPUT_BYTES: usize = 64 << 10;
+
+/// Children of a task may keep its pipes open. After its exit, they are read for this long and then until they are empty.
+const LINGER: Duration = Duration::from_millis(100);
+
+/// The most bytes that are read after that. No pipe holds more.
+const LATE_BYTES_MAX: usize = 1 << 20;
+
+/// Runs a task until it has ended and the client has closed the connection. Kills it if the connection breaks before.
+pub(super) async fn run(
+    supervisor: &Supervisor,
+    mut link: Link,
+    task: &Task,
+    mut variables: Variables,
+) -> io::Result<()> {
+    let mut lender = None;
+    if let Some(place) = task.place.filter(|_| task.mpi == Mpi::Pmix) {
+        let (lent, from) = tokio::select! {
+            loan = supervisor.until(|state| state.loans.remove(&place)) => loan,
+            // The client only sends signals at this stage.
+            _ = link.read_u8() => return wire::write_json(&mut link, Kind::End, &-libc::SIGKILL).await,
+        };
+        variables.extend(lent);
+        lender = Some(from);
+    }
+    supervisor.site.choose_gpus(&mut variables, task.gpus.as_deref());
+    let mut task = task.clone();
+    if let Some(missing) = task.directory.take_if(|path| !std::path::Path::new(path).is_dir()) {
+        let message = format!("slurmstepd: error: couldn't chdir to `{missing}': going to /tmp instead\n");
+        wire::write(&mut link, Kind::Error, message.as_bytes()).await?;
+        task.directory = Some("/tmp".to_owned());
+    }
+    match Started::start(supervisor, &task, variables) {
+        Ok(started) => attend(supervisor, link, &task, started, lender).await,
+        Err(error) => {
+            let program = task.command.first().map_or("", String::as_str);
+            let message = format!("slurmstepd: error: execve(): {program}: {error}\n");
+            wire::write(&mut link, Kind::Error, message.as_bytes()).await?;
+            wire::write_json(&mut link, Kind::End, &error.raw_os_error().unwrap_or(1)).await
+        }
+    }
+}
+
+async fn attend(
+    supervisor: &Supervisor,
+    link: Link,
+    task: &Task,
+    started: Started,
+    lender: Option<Link>,
+) -> io::Result<()> {
+    let Started { mut child, outputs, input, pmi, terminal } = started;
+    let group = child.id().map(u32::cast_signed).ok_or_else(|| io::Error::other("it ended at once"))?;
+    supervisor.state().tasks.insert(group, task.place);
+    let (from, mut to) = tokio::io::split(link);
+    let ((pieces, mut said), (inputs, unread)) = (mpsc::channel(4), mpsc::channel(1));
+    let (late, mut pumps) = (CancellationToken::new(), JoinSet::new());
+    for (kind, reader) in outputs {
+        pumps.spawn(pump(reader, kind, pieces.clone(), late.clone()));
+    }
+    let mut feeder = JoinSet::new();
+    feeder.extend(input.map(|writer| feed(writer, unread, pieces.clone())));
+    let finish = async {
+        let status = wait(supervisor, &mut child, group, lender).await?;
+        // The number of an empty group can be given to another process.
+        if task.place.is_none() || killpg(Pid::from_raw(group), None).is_err() {
+            supervisor.state().tasks.remove(&group);
+        }
+        // The daemons of `mpirun` detach themselves, and their output still counts.
+        if task.place.is_some() {
+            feeder.spawn(async move {
+                sleep(LINGER).await;
+                late.cancel();
+            });
+        }
+        pumps.join_all().await;
+        let code = task.place.and(status.signal()).map_or_else(|| crate::exit_code(status), |signal| -signal);
+        let _ = pieces.send((Kind::End, code.to_string().into_bytes())).await;
+        io::Result::Ok(())
+    };
+    let talk = async {
+        while let Some((kind, bytes)) = said.recv().await {
+            wire::write(&mut to, kind, &bytes).await?;
+        }
+        Ok(())
+    };
+    let ended = tokio::select! {
+        Err(error) = finish => Err(error),
+        talked = talk => talked,
+        () = obey(supervisor, from, group, inputs, pmi, terminal) => Ok(()),
+    };
+    if supervisor.state().tasks.remove(&group).is_some() {
+        process::signal(-group, libc::SIGKILL);
+    }
+    ended
+}
+
+/// Waits for the task's exit. If its lender goes first, Open MPI has aborted the step.
+async fn wait(supervisor: &Supervisor, child: &mut Child, group: i32, lender: Option<Link>) -> io::Result<ExitStatus> {
+    if let Some(mut lender) = lender {
+        tokio::select! {
+            _ = child.wait() => {}
+            () = link::closed(&mut lender) => {
+                if !supervisor.is_ending().await {
+                    process::signal(-group, libc::SIGTERM);
+                }
+            }
+        }
+    }
+    child.wait().await
+}
+
+/// Handles the client's pieces until it closes the connection.
+async fn obey(
+    supervisor: &Supervisor,
+    mut from: ReadHalf<Link>,
+    group: i32,
+    inputs: mpsc::Sender<Vec<u8>>,
+    mut pmi: Option<Writer>,
+    terminal: Option<OwnedFd>,
+) {
+    while let Ok((kind, bytes)) = wire::read(&mut from).await {
+        match (kind, &mut pmi, &terminal) {
+            (Kind::Input, ..) => drop(inputs.try_send(bytes)),
+            (Kind::Pmi, Some(pmi), _) => drop(pmi.write_all(&bytes).await),
+            (Kind::Resize, _, Some(terminal)) => {
+                terminal::resize(terminal, serde_json::from_slice(&bytes).unwrap_or_default())
+            }
+            (Kind::Signal, ..) => {
+                let signal = serde_json::from_slice(&bytes).unwrap_or(0);
+                let is_repeated = signal == libc::SIGTERM && supervisor.is_ending().await;
+                if !is_repeated && supervisor.state().tasks.contains_key(&group) {
+                    process::signal(-group, signal);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+async fn pump(mut from: Reader, kind: Kind, to: mpsc::Sender<Piece>, late: CancellationToken) {
+    let (mut buffer, mut late_bytes) = (Vec::with_capacity(OUTPUT_BYTES), 0);
+    while late_bytes <= LATE_BYTES_MAX {
+        let count = tokio::select! {
+            biased;
+            read = tokio::task::unconstrained(from.read_buf(&mut buffer)) => read.unwrap_or(0),
+            () = late.cancelled() => 0,
+        };
+        if count == 0 || to.send((kind, buffer.clone())).await.is_err() {
+            return;
+        }
+        buffer.clear();
+        late_bytes += if late.is_cancelled() { count } else { 0 };
+    }
+}
+
+/// Asks for input and writes it to the task, piece by piece. Input for a task that has closed its end is dropped.
+async fn feed(mut to: Writer, mut unread: mpsc::Receiver<Vec<u8>>, client: mpsc::Sender<Piece>) {
+    while client.send((Kind::Input, Vec::new())).await.is_ok()
+        && let Some(bytes) = unread.recv().await.filter(|bytes| !bytes.is_empty())
+    {
+        let _ = to.write_all(&bytes).await;
+    }
+}

@@ -1,0 +1,45 @@
+//! Measures running tasks for `sstat`. The job's cgroup cannot tell its steps apart, so this reads `/proc`.
+
+use super::State;
+use crate::orders::Usage;
+use std::{collections::BTreeMap, fs};
+
+/// The unit of cpu times in `/proc` on all of Linux's usual architectures.
+const TICK_MS: u64 = 10;
+
+/// The longest chain of parents that is followed. The list of processes is no snapshot, so it might contain a loop.
+const DEPTH_MAX: usize = 256;
+
+/// The usage of the script and of each task, with their descendants.
+pub(super) fn measure(state: &State) -> Vec<Usage> {
+    let roots = state.script.map(|pid| (pid, None)).into_iter().chain(state.tasks.clone());
+    let empty = |(pid, place): (i32, Option<(u32, u32)>)| {
+        (pid, Usage { step: place.map(|(step, _)| step), rank: place.unwrap_or_default().1, pid, ..Usage::default() })
+    };
+    let mut tasks: BTreeMap<i32, Usage> = roots.map(empty).collect();
+    let pids =
+        fs::read_dir("/proc").into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+    let processes: BTreeMap<i32, (i32, u64)> = pids.filter_map(|pid| Some((pid, parent_and_ticks(pid)?))).collect();
+    for (pid, (_, ticks)) in &processes {
+        let mut line =
+            std::iter::successors(Some(*pid), |pid| processes.get(pid).map(|(parent, _)| *parent)).take(DEPTH_MAX);
+        let Some(task) = line.find(|pid| tasks.contains_key(pid)).and_then(|root| tasks.get_mut(&root)) else {
+            continue;
+        };
+        let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+        let kib = |name| {
+            status.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse::<u64>().ok())
+        };
+        task.cpu_ms += ticks * TICK_MS;
+        task.resident_kib += kib("VmHWM:").unwrap_or(0);
+        task.virtual_kib += kib("VmPeak:").unwrap_or(0);
+    }
+    tasks.into_values().collect()
+}
+
+/// A process's parent, and the cpu time of the process and of its children that have ended.
+fn parent_and_ticks(pid: i32) -> Option<(i32, u64)> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
+    Some((fields.get(1)?.parse().ok()?, fields.get(11..15)?.iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum()))
+}

@@ -1,0 +1,103 @@
+//! Speaks HTTP to the instances of a framework, any of which will do.
+
+use crate::api_address::ApiAddress;
+use reqwest::{Method, StatusCode, Url, header::HeaderMap};
+use serde_json::Value;
+use std::time::Duration;
+
+/// How long an instance may take to accept a connection before another one is tried.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long an answer may take: longer than the server waits for its store, or for a leader.
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Instances of a framework.
+#[derive(Debug, Clone)]
+pub struct Servers {
+    client: reqwest::Client,
+    addresses: Vec<ApiAddress>,
+}
+
+/// An answer.
+#[derive(Debug, Clone)]
+pub struct Answer {
+    /// Its status.
+    pub status: StatusCode,
+    /// Its headers.
+    pub headers: HeaderMap,
+    /// Its body.
+    pub body: bytes::Bytes,
+}
+
+impl Answer {
+    /// The body as JSON, or null if it is none.
+    pub fn json(&self) -> Value {
+        serde_json::from_slice(&self.body).unwrap_or(Value::Null)
+    }
+}
+
+/// Why there is none.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Unanswered {
+    /// Nobody accepts a connection.
+    #[error("nobody answers at {addresses} ({why})")]
+    Unreachable {
+        /// Where it was tried.
+        addresses: String,
+        /// Why.
+        why: String,
+    },
+    /// The connection broke in the middle.
+    #[error("the connection broke ({0})")]
+    Broken(String),
+}
+
+impl Servers {
+    /// Those at these addresses.
+    pub fn at(addresses: Vec<ApiAddress>) -> Result<Self, Unanswered> {
+        // That there is one already is no harm.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let builder = reqwest::Client::builder().no_proxy().connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT);
+        // Reading the system's certificates takes longer than all the rest of a short command.
+        let is_plain = |address: &ApiAddress| address.url().scheme() == "http" && address.url().port().is_some();
+        let builder = if addresses.iter().all(is_plain) { builder.tls_certs_only([]) } else { builder };
+        let client = builder.build().map_err(|error| Unanswered::Broken(crate::exit::chain(&error)))?;
+        Ok(Self { client, addresses })
+    }
+
+    /// Asks the first that accepts a connection. `url` is what is asked of each.
+    pub async fn ask(
+        &self,
+        method: &Method,
+        url: impl Fn(&ApiAddress) -> Url,
+        body: Option<&Value>,
+    ) -> Result<Answer, Unanswered> {
+        let mut why = String::new();
+        for server in &self.addresses {
+            let mut asked = self.client.request(method.clone(), url(server));
+            if let Some(body) = body {
+                asked = asked.header("content-type", "application/json").body(body.to_string());
+            }
+            match asked.send().await {
+                Ok(response) => {
+                    let (status, headers) = (response.status(), response.headers().clone());
+                    let body = response.bytes().await.map_err(|error| Unanswered::Broken(last_cause(&error)))?;
+                    return Ok(Answer { status, headers, body });
+                }
+                // Nothing was sent yet, so another one may be asked.
+                Err(error) if error.is_connect() => why = last_cause(&error),
+                Err(error) => return Err(Unanswered::Broken(last_cause(&error))),
+            }
+        }
+        let addresses = self.addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+        Err(Unanswered::Unreachable { addresses, why })
+    }
+}
+
+/// What an error of the HTTP client comes from, which is the only part of it that tells something.
+fn last_cause(error: &reqwest::Error) -> String {
+    if error.is_timeout() {
+        return "no answer in time".to_owned();
+    }
+    let causes = std::iter::successors(Some(error as &dyn std::error::Error), |cause| cause.source());
+    causes.last().map(ToString::to_string).unwrap_or_default()
+}
