@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     app::PathId,
-    homes::{Claim, Home},
+    homes::{Claim, Home, port_ranges},
     instances::Instance,
     run_spec::RunSpec,
 };
@@ -109,13 +109,20 @@ impl Resident<'_> {
                 break;
             }
             if let Some(index) = batch.lot_of(&home.id)
-                && let Some(home) = batch.lots()[index].with_ports(home, &self.demand.needs)
+                && let Some(home) = self.with_ports(home, &batch.lots()[index])
             {
                 let claim = self.claim(&home);
                 let is_other = batch.lots()[index].home(&home.id) != Some(&claim.reservation.makes());
                 changing += u32::from(is_other && batch.change(index, |lot| lot.set_aside(claim)));
             }
         }
+    }
+
+    /// The home with the ports that it needs now. A pod frees its home container by container, so ports that are not offered
+    /// yet are still its own.
+    fn with_ports(&self, home: &Home, lot: &Lot) -> Option<Home> {
+        let is_partial = lot.home(&home.id)?.ports().count() < port_ranges(&home.place.host_ports).count();
+        if is_partial && self.spec.is_pod() { Some(home.clone()) } else { lot.with_ports(home, &self.demand.needs) }
     }
 
     /// Claims a new home in a lot. Returns none if there is no room for it.

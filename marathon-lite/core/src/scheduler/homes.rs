@@ -17,6 +17,8 @@ use std::time::Duration;
 pub(super) const ASKED_EVERY: Duration = Duration::from_secs(60);
 /// What no home could be made of is offered again after this.
 const REFUSED_FOR: Duration = Duration::from_secs(5);
+/// The master rescinds no offer for a claim that changes nothing. They come again after this, with the rest of the home.
+const UNCHANGED_FOR: Duration = Duration::from_millis(100);
 
 impl Marathon {
     /// Has the master make or change a home. It is stored before, so that no leader after this one makes another. Others
@@ -35,8 +37,8 @@ impl Marathon {
     /// The master's answers may come in another order than they were asked for, and to a question that was asked twice.
     pub(super) fn on_home(&mut self, agent: AgentId, id: ReservationId, word: Word) {
         let offers = self.homes.release(&id);
-        if word != Word::Made && !offers.is_empty() {
-            self.outbox.push(Body::Decline(offers, REFUSED_FOR));
+        if !offers.is_empty() {
+            self.outbox.push(Body::Decline(offers, if word == Word::Made { UNCHANGED_FOR } else { REFUSED_FOR }));
         }
         let home = self.homes.get(&id).cloned();
         match (word, home) {

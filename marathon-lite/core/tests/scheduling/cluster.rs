@@ -68,6 +68,8 @@ pub(crate) struct Cluster {
     pub(crate) suppressed: bool,
     /// Whether another framework takes everything as soon as it is free.
     pub(crate) takes_what_is_free: bool,
+    /// The next offer that could contain these resources lacks them, as if they were still in an earlier one.
+    pub(crate) withheld: Option<Resources>,
     /// Whether kills come through to no agent.
     pub(crate) kills_are_lost: bool,
     /// How new tasks end, by a part of their command; the others run until they are killed.
@@ -114,13 +116,14 @@ impl Cluster {
         let roles = if self.roles.is_empty() { vec![Role::any()] } else { self.roles.clone() };
         for (id, agent) in &self.agents {
             let outstanding = self.outstanding.values().any(|(agent, _)| agent == id);
-            let free = self.free(id);
+            let mut free = self.free(id);
             let is_filtered = |role: &&Role| {
                 let filter = self.filters.get(&(id.clone(), Role::clone(role)));
                 filter.is_some_and(|(until, refused)| now < *until && refused.contains(&free))
             };
             let role = roles.iter().find(|role| !is_filtered(role));
             let Some(role) = role.filter(|_| !outstanding && !free.is_empty() && agent.reachable) else { continue };
+            self.withheld.take_if(|part| free.subtract(part).is_ok());
             self.offers_made += 1;
             let offer = OfferId::new(format!("o{}", self.offers_made)).expect("an id");
             self.offered_for.insert(offer.clone(), role.clone());
@@ -202,6 +205,9 @@ impl Cluster {
             return self.told.push(Told::Home(id.clone(), home, Word::Gone));
         };
         let before = agent.reservations.insert(home.clone(), reservation.clone());
+        if agent.reachable && before.as_ref() == Some(reservation) {
+            return self.told.push(Told::Home(id.clone(), home, Word::Made));
+        }
         let mut left = ReservationInfo::apply(&agent.info.resources, agent.reservations.values());
         let whole = agent.reservations.values().all(|reservation| left.contains(&reservation.makes()));
         let mut used = self.tasks.values().filter(|task| task.agent == *id && !task.state.is_terminal());

@@ -120,3 +120,14 @@ fn settings_that_do_not_go_with_persistent_volumes_are_refused() {
     let mut without_role = World::new(&AGENTS);
     assert_eq!(refused_at(&mut without_role, Edit::CreatePod(pod())), "/volumes(0)/persistent");
 }
+
+#[test]
+fn a_pod_returns_with_its_ports_although_its_home_is_offered_in_parts() {
+    let mut world = running();
+    let ports = world.instances()[0].host_ports.clone();
+    let second = world.cluster.alive().last().map(|(_, task)| task.resources.clone());
+    world.cluster.withheld = second;
+    kill(&mut world, false);
+    assert_eq!((&world.cluster.withheld, world.cluster.ever_launched.len()), (&None, 4));
+    assert_eq!(world.instances()[0].host_ports, ports);
+}
