@@ -119,7 +119,12 @@ pub fn mounted(arguments: &[String]) -> io::Result<std::convert::Infallible> {
         // The user may open its output again, for example as /dev/stderr.
         fchown(io::stdout(), Some(account.user), Some(account.group))?;
         fchown(io::stderr(), Some(account.user), Some(account.group))?;
+        let directory = std::env::current_dir()?;
         account.assume()?;
+        // Root has entered the working directory, which must not open one that is closed to the user.
+        if directory.metadata().is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied) {
+            return Err(io::Error::other(format!("the task's user may not enter {}", directory.display())));
+        }
     }
     let arguments = arguments.iter().map(|argument| CString::new(argument.as_str())).collect::<Result<Vec<_>, _>>()?;
     // Programs written in Rust, such as this one, ignore SIGPIPE.
