@@ -43,9 +43,10 @@ async fn examine(server: String) -> String {
 
 /// A server's answer. It is empty if the server closed the connection first.
 async fn ask(server: &str) -> io::Result<String> {
-    let mut stream = TcpStream::connect(server).await?;
     let mut answer = Vec::new();
     let asked = async {
+        // The server may close the connection before `connect` has returned.
+        let mut stream = TcpStream::connect(server).await?;
         stream.write_all(COMMAND).await?;
         stream.take(ANSWER_MAX).read_to_end(&mut answer).await
     };
