@@ -27,8 +27,8 @@ service agent agent --dir /tmp/agent --hostname localhost --isolation cgroups --
 check "systemd delegates a scope" sh -c 'systemctl show proffer-tasks.scope | grep -x Delegate=yes'
 
 service sleeper run --name sleeper --cpus 0.1 --mem 64 -- sleep 9999
-check "a task starts" pgrep -f '^sleep 9999'
-task=$(pgrep -f '^sleep 9999')
+check "a task starts" pidof sleep
+task=$(pidof sleep)
 group=/sys/fs/cgroup$(cut -d : -f 3 "/proc/$task/cgroup")
 check "the task is in the scope" test "${group#"$scope"/}" != "$group"
 check "nothing is at the top of the tree" test ! -e /sys/fs/cgroup/proffer -a ! -e /sys/fs/cgroup/proffer-executors
@@ -39,6 +39,12 @@ check "a task that needs too much memory fails" sh -c 'proffer run --mem 32 -- d
 check "the first task outlives all of this" kill -0 "$task"
 check "its memory limit holds" grep -x 67108864 "$group/memory.max"
 check "its cpu share holds" grep -x 10 "$group/cpu.weight"
+
+service batch batch --dir /tmp/batch
+proffer slurm link /tmp/bin >/dev/null
+check "a job runs" /tmp/bin/sbatch -W -J measured -o /tmp/job.log --wrap 'taskset 3 nproc; dd if=/dev/zero of=/dev/null bs=50M count=1'
+check "it cannot leave its core" grep -x 1 /tmp/job.log
+check "its peak memory is known" sh -c '/tmp/bin/sacct -n -P --units=M -o MaxRSS | grep "^[5-9][0-9][.M]"'
 
 systemctl stop agent proffer-tasks.scope
 check "stopping the scope ends the task" test ! -e "/proc/$task" -a ! -e "$scope"

@@ -59,7 +59,7 @@ fn the_same_seed_gives_the_same_bytes_and_another_seed_others() {
 
 #[test]
 fn a_record_is_run_again_line_by_line() {
-    let record = record_of(3);
+    let record = record_of(6);
     let lines = record.iter().filter(|byte| **byte == b'\n').count() as u64;
     let replayed = replay(Cursor::new(record.clone()), None).expect("the record reads");
     assert_eq!(replayed.difference, None);
@@ -76,7 +76,7 @@ fn a_record_is_run_again_line_by_line() {
 
 #[test]
 fn a_record_that_ends_too_soon_or_too_late_is_noticed() {
-    let record = record_of(3);
+    let record = record_of(6);
     let (cut, longer) = (record[..record.len() / 2].to_vec(), [&record[..], b"1.0 1 more\n"].concat());
     let difference = |record: Vec<u8>| replay(Cursor::new(record), None).expect("the record reads").difference;
     assert!(difference(cut).is_some());

@@ -88,9 +88,10 @@ async fn a_master_whose_clock_jumps_removes_nothing() -> Result<()> {
     world.ends(&ids).await
 }
 
-/// Waits until the agent has removed what it finds to be old, and so has looked at every sandbox.
+/// Waits until the agent has removed what it finds to be old, and so has looked at the sandboxes that are due. Those of executors
+/// come last.
 async fn looks_at_its_disk(world: &World) -> Result<()> {
-    let old = world.cluster.sandbox(0, "nobody", "old");
+    let old = world.cluster.agent_directory(0).join("executors/nobody/old");
     std::fs::create_dir_all(&old)?;
     std::fs::File::open(&old)?.set_modified(std::time::UNIX_EPOCH)?;
     until("the agent has looked at its disk", || async { (!old.exists()).then_some(()) }).await
