@@ -23,7 +23,7 @@ check() {
 
 ip link set lo up
 service master master --dir /tmp/master
-service agent agent --dir /tmp/agent --hostname localhost --isolation cgroups --resources 'cpus:2;mem:1024;disk:100'
+service agent agent --dir /tmp/agent --hostname localhost --isolation cgroups --resources mem:1024
 check "systemd delegates a scope" sh -c 'systemctl show proffer-tasks.scope | grep -x Delegate=yes'
 
 service sleeper run --name sleeper --cpus 0.1 --mem 64 -- sleep 9999

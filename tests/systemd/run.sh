@@ -14,7 +14,7 @@ dpkg-deb --fsys-tarfile linux-image*.deb | tar -x ./boot
 mkdir -p root/{bin,dev,proc,run,sys,tmp,etc/systemd/system}
 programs=(/lib/systemd/systemd /usr/bin/systemctl /usr/bin/systemd-run)
 mapfile -t libraries < <(ldd "${programs[@]}" "$proffer" | grep -o '/[^ ]* (' | cut -d ' ' -f 1 | sort -u)
-cp --parents --dereference "${programs[@]}" "${libraries[@]}" /bin/busybox /etc/os-release root
+cp --parents --dereference "${programs[@]}" "${libraries[@]}" /bin/busybox /etc/os-release /etc/ssl/certs/ca-certificates.crt root
 for name in $(busybox --list | grep -vx busybox); do ln -s busybox "root/bin/$name"; done
 strip -o root/bin/proffer "$proffer"
 cp "$here/guest.sh" root/
