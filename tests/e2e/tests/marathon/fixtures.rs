@@ -94,10 +94,19 @@ async fn outcome(api: &Api) -> Result<String> {
     .await
 }
 
+/// An example as it is sent. The pod with a volume has no health check, so without DC/OS's Python, its deployment would race
+/// with its failure.
+fn runnable(name: &str, text: &[u8]) -> Vec<u8> {
+    if !name.ends_with("/persistent-volume-pod.json") {
+        return text.to_vec();
+    }
+    String::from_utf8_lossy(text).replace("/opt/mesosphere/bin/python", "python").into_bytes()
+}
+
 async fn send(api: &Api, name: &str, text: &[u8]) -> Result<Option<String>> {
     let body = serde_json::from_slice(text).unwrap_or_default();
     let Some((method, path)) = request(name, &body) else { return Ok(None) };
-    let (status, answer) = api.send(method, path, Some(text.to_vec())).await?;
+    let (status, answer) = api.send(method, path, Some(runnable(name, text))).await?;
     if !status.is_success() {
         return Ok(Some(refused(status, &answer)));
     }
