@@ -73,7 +73,10 @@ fn services(marathon: &str, state: &Path) {
     let pod = shows(marathon, "/v2/pods/pod::status", |pod| pod["status"] == "STABLE");
     let containers = pod["spec"]["containers"].as_array().unwrap().iter().map(|container| &container["name"]);
     assert_eq!(containers.collect::<Vec<_>>(), ["a", "b"]);
-    let logs = files(&state.join("agent2/volume-files"), "log");
+    let logs = || files(&state.join("agent2/volume-files"), "log");
+    // A task is running before it has written its line.
+    shows(marathon, "/v2/apps/db", |_| logs().concat().lines().count() > 2);
+    let logs = logs();
     assert_eq!(logs.iter().map(|log| log.lines().count()).collect::<Vec<_>>(), [3], "a line for each start: {logs:?}");
 }
 
