@@ -4,6 +4,7 @@ use proto_types::{AgentId, FrameworkId, ResourceName, executing::TaskLaunch};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    sync::LazyLock,
 };
 
 /// Where tasks are, and what they get there.
@@ -61,7 +62,8 @@ pub(crate) fn with_machine(mut environment: BTreeMap<String, String>, sandbox: &
             environment.entry(name.to_owned()).or_insert(value);
         }
     }
-    if let Some(program) = program() {
+    static PROGRAM: LazyLock<Option<PathBuf>> = LazyLock::new(program);
+    if let Some(program) = &*PROGRAM {
         environment.entry("PROFFER_PROGRAM".to_owned()).or_insert_with(|| program.display().to_string());
     }
     environment.entry("HOME".to_owned()).or_insert_with(|| sandbox.display().to_string());

@@ -17,6 +17,8 @@ pub(super) struct Meter {
     account: Option<PathBuf>,
     /// The CPU time of earlier tasks.
     before: CpuTime,
+    /// The CPU time at the last measurement, until the reset after it.
+    measured: Option<CpuTime>,
     /// Stays open, because version 2 resets the peak per descriptor. Version 2 has none before Linux 5.19.
     peak: Option<File>,
 }
@@ -37,22 +39,33 @@ impl Meter {
             Hierarchy::V2 { root } => (true, root.join(name).join("memory.peak")),
         };
         let peak = File::options().read(true).write(true).open(&peak).or_else(|_| File::open(&peak)).ok();
-        Self { is_unified, account, before: CpuTime::default(), peak }
+        Self { is_unified, account, before: CpuTime::default(), measured: None, peak }
     }
 
     /// Prepares for the next task. Returns false if earlier tasks would distort its peak: they left cached files, or the
     /// kernel cannot reset the peak (version 2 before Linux 6.12).
     pub(super) fn reset(&mut self) -> bool {
-        self.before = self.cpu_time().unwrap_or_default();
+        self.before = self.measured.take().or_else(|| self.cpu_time()).unwrap_or_default();
         if let Some(peak) = &self.peak {
             let _ = peak.write_at(b"0", 0);
         }
         self.peak_bytes().is_none_or(|bytes| bytes <= USUAL_BYTES)
     }
 
+    /// Whether the kernel tells the peak memory.
+    pub(super) const fn has_peak(&self) -> bool {
+        self.peak.is_some()
+    }
+
+    /// Processes are left in the cgroup, so its CPU time will still grow.
+    pub(super) const fn on_leftovers(&mut self) {
+        self.measured = None;
+    }
+
     /// Replaces the figures of `wait4` with those that the cgroup has.
-    pub(super) fn measure(&self, ended: &mut ProcessExited) {
-        if let Some(now) = self.cpu_time() {
+    pub(super) fn measure(&mut self, ended: &mut ProcessExited) {
+        self.measured = self.cpu_time();
+        if let Some(now) = &self.measured {
             (ended.user_ms, ended.system_ms) = now.millis_since(&self.before);
         }
         if let Some(bytes) = self.peak_bytes() {

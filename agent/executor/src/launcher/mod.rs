@@ -13,6 +13,7 @@ mod meter;
 mod nursery;
 mod optional;
 mod orphans;
+mod pace;
 mod pool;
 mod process;
 mod records;
@@ -72,6 +73,7 @@ pub fn launcher(directory: &Path, choice: Choice) -> Result<(), Error> {
     // The executor started it by a path that says nothing to people who list processes.
     let _ = nix::sys::prctl::set_name(c"proffer");
     umask::set_usual();
+    spawn::prepare_signals();
     let wrong = |source| Error::Directory { path: directory.to_owned(), source };
     std::env::set_current_dir(directory).map_err(wrong)?;
     // What a task's first process leaves behind becomes this one's child, so that its end is noticed.

@@ -169,6 +169,7 @@ impl Pool {
     /// Takes a slot back: one that is empty at once, another when its last process is gone.
     pub(super) fn give_back(&mut self, mut slot: Slot, empty: bool) {
         if !empty {
+            slot.meter.iter_mut().for_each(Meter::on_leftovers);
             self.dying.push(slot);
         } else if self.is_as_new(&mut slot) {
             self.idle.push(slot);
@@ -185,9 +186,12 @@ impl Pool {
     fn is_as_new(&self, slot: &mut Slot) -> bool {
         // What was killed in it so far is not the next one's.
         self.was_out_of_memory(slot);
-        slot.nursery.is_alive()
-            && !leftovers::holds_files(&self.hierarchy, &slot.name)
-            && slot.meter.as_mut().is_none_or(Meter::reset)
+        // A peak can only be reset if little memory is in use, and then files need not be asked for.
+        let is_clean = match &mut slot.meter {
+            Some(meter) if meter.has_peak() => meter.reset(),
+            meter => !leftovers::holds_files(&self.hierarchy, &slot.name) && meter.as_mut().is_none_or(Meter::reset),
+        };
+        slot.nursery.is_alive() && is_clean
     }
 
     /// Whether this ended child was the nursery of a slot that no task has. An idle one is not used again.

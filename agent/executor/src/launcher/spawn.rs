@@ -10,6 +10,7 @@ use nix::{
     errno::Errno,
     libc,
     sched::{CpuSet, sched_setaffinity},
+    sys::signal::SigSet,
     unistd::Pid,
 };
 use proffer_proto::storage::v1::{ProcessSpec, ProcessStarted};
@@ -65,6 +66,16 @@ const TICKS_APART: u64 = 2;
 
 /// The stack of a child until its program runs: a few frames of system calls need far less.
 const STACK_BYTES: usize = 64 * 1024;
+
+/// Gives every signal but SIGPIPE its default effect, once for all processes that this one starts. It takes 64 system calls.
+pub(super) fn prepare_signals() {
+    let _ = kit::signals::reset();
+    // SAFETY: no handler is installed.
+    #[expect(unsafe_code, reason = "ignoring a signal has no safe form")]
+    unsafe {
+        libc::signal(libc::SIGPIPE, libc::SIG_IGN);
+    }
+}
 
 /// Starts a process for the description; it runs its program when this returns.
 pub(super) fn start(spec: &ProcessSpec, parent: Parent) -> Result<ProcessStarted, String> {
@@ -212,7 +223,9 @@ fn become_program(prepared: &Prepared) -> (Stage, i32) {
         libc::dup2(prepared.input.as_raw_fd(), 0);
         libc::dup2(prepared.output.as_raw_fd(), 1);
         libc::dup2(prepared.errors.as_raw_fd(), 2);
-        let _ = kit::signals::reset();
+        // The rest is done by `prepare_signals`.
+        libc::signal(libc::SIGPIPE, libc::SIG_DFL);
+        let _ = SigSet::empty().thread_set_mask();
         if let Some((uid, gid, groups)) = &prepared.user {
             // The kernel's own calls: those of the C library speak to the threads of the process whose memory this is.
             let switched = libc::syscall(libc::SYS_setgroups, groups.len(), groups.as_ptr()) == 0

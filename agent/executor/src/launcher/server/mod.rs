@@ -1,18 +1,19 @@
 //! The launcher's loop: requests in, records out, children waited for.
 
+mod waiting;
+
 use super::{
     Error, SOCKET, children,
     connection::Connection,
     guardian::Guardian,
     orphans::{Orphans, send, signal_others},
+    pace::Pace,
     pool::{Limits, Pool, Slot},
     process::Process,
     records::Records,
 };
 use crate::kernel::Parents;
 use nix::{
-    errno::Errno,
-    poll::{PollFd, PollFlags, PollTimeout, poll},
     sys::{
         signal::{Signal, kill, killpg},
         signalfd::SignalFd,
@@ -27,30 +28,12 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     io::ErrorKind,
-    os::{fd::AsFd, unix::net::UnixListener},
+    os::unix::net::UnixListener,
     time::{Duration, Instant},
 };
 
 /// How long a launcher without tasks and without an executor stays: an executor that is replaced comes back sooner.
 const LONELY_MAX: Duration = Duration::from_secs(60);
-
-/// Between looks at whether it is needed.
-const LONELY_INTERVAL_MS: u16 = 10_000;
-
-/// Between looks at processes that are nobody's children, and tries to write what could not be written.
-const LOOK_INTERVAL_MS: u16 = 250;
-
-/// What happened while the launcher slept.
-struct News {
-    /// An executor wants to speak to it.
-    executor: bool,
-    /// The present one said something, or can be told something.
-    requests: bool,
-    /// A child ended.
-    children: bool,
-    /// Tasks of which a nursery or a guardian has something to say.
-    answers: Vec<String>,
-}
 
 pub(super) struct Server {
     listener: UnixListener,
@@ -68,6 +51,7 @@ pub(super) struct Server {
     /// Guardians that have not been waited for.
     guardians: BTreeSet<Pid>,
     fresh: Vec<LauncherRecord>,
+    pace: Pace,
     lonely_since: Option<Instant>,
     ending: bool,
 }
@@ -93,6 +77,7 @@ impl Server {
             unnamed: BTreeMap::new(),
             guardians: BTreeSet::new(),
             fresh: Vec::new(),
+            pace: Pace::default(),
             lonely_since: Some(Instant::now()),
             ending: false,
         })
@@ -130,40 +115,6 @@ impl Server {
             return false;
         };
         self.ending || since.elapsed() > LONELY_MAX
-    }
-
-    /// Sleeps until there is something to do.
-    fn wait(&self) -> Result<News, Error> {
-        let (mut watched, mut tasks) = (Vec::new(), Vec::new());
-        for (task, process) in &self.processes {
-            if let Some(news) = process.news() {
-                watched.push(PollFd::new(news, PollFlags::POLLIN));
-                tasks.push(task);
-            }
-        }
-        watched.push(PollFd::new(self.listener.as_fd(), PollFlags::POLLIN));
-        watched.push(PollFd::new(self.children.as_fd(), PollFlags::POLLIN));
-        if let Some(connection) = &self.connection {
-            let mut interest = PollFlags::POLLIN;
-            interest.set(PollFlags::POLLOUT, connection.has_backlog());
-            watched.push(PollFd::new(connection.fd(), interest));
-        }
-        let timeout = if !self.orphans.is_empty() || self.records.is_behind() {
-            PollTimeout::from(LOOK_INTERVAL_MS)
-        } else if self.lonely_since.is_some() {
-            PollTimeout::from(LONELY_INTERVAL_MS)
-        } else {
-            PollTimeout::NONE
-        };
-        match poll(&mut watched, timeout) {
-            Ok(_) | Err(Errno::EINTR) => {}
-            Err(error) => return Err(Error::Wait(error.into())),
-        }
-        let mut happened = watched.iter().map(|watched| watched.any().unwrap_or(false));
-        let answered = happened.by_ref().take(tasks.len()).collect::<Vec<_>>().into_iter().zip(tasks);
-        let answers = answered.filter(|(answered, _)| *answered).map(|(_, task)| task.clone()).collect();
-        let mut next = || happened.next().unwrap_or(false);
-        Ok(News { answers, executor: next(), children: next(), requests: next() })
     }
 
     /// Takes the newest executor; an older one is gone or should be. It hears first of all that is not done with: what
@@ -383,7 +334,7 @@ impl Server {
     /// A task is over; whatever is left of it in its cgroup or with its guardian is killed.
     fn finish(&mut self, task: &str, mut ended: ProcessExited) {
         let Some(mut process) = self.processes.remove(task) else { return };
-        if let Some(meter) = process.slot.as_ref().and_then(|slot| slot.meter.as_ref()) {
+        if let Some(meter) = process.slot.as_mut().and_then(|slot| slot.meter.as_mut()) {
             meter.measure(&mut ended);
         }
         if !children::is_success(&ended) {
@@ -434,9 +385,10 @@ impl Server {
         {
             tracing::error!(%error, "cannot write down what happens to processes; none is started until it can be");
         }
+        let is_due = self.pace.is_due(&fresh, Instant::now());
         let Some(connection) = &mut self.connection else { return };
         fresh.iter().for_each(|record| connection.tell(record));
-        if connection.write().is_err() {
+        if is_due && connection.write().is_err() {
             // An executor that has ended may have said before that the launcher should end too.
             self.listen();
             self.connection = None;
