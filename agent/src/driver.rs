@@ -117,7 +117,10 @@ impl Driver {
         loop {
             tokio::select! {
                 biased;
-                _ = tick.tick() => self.agent.handle(self.clock.now(), Input::Tick, &mut effects),
+                _ = tick.tick() => {
+                    self.agent.handle(self.clock.now(), Input::Tick, &mut effects);
+                    self.sync_aside();
+                }
                 synced = finished(&mut self.sync) => self.on_synced(synced)?,
                 taken = events.recv_many(&mut batch, BATCH) => if taken == 0 { return Ok(()) },
             }
@@ -231,6 +234,9 @@ impl Driver {
             self.send_to_executor(connection, queue.messages);
         }
         self.tell_master();
+        if !self.held.is_empty() {
+            self.sync_aside();
+        }
         if !retired.is_empty() {
             // A sandbox that is not marked is kept from when it was last written, which is a little early at worst.
             let _ = self.retired.try_send(retired);
@@ -257,7 +263,6 @@ impl Driver {
         if self.journal.is_large() && self.journal.compact(&self.agent.image())? {
             self.durability.synced_all();
         }
-        self.sync_aside();
         Ok(())
     }
 
@@ -327,7 +332,8 @@ impl Driver {
         Ok(())
     }
 
-    /// Starts to sync what a master waits for, unless a sync is under way: all that comes meanwhile shares the next.
+    /// Starts a sync, unless one is under way: all that comes meanwhile shares the next. It is due when a message to the
+    /// master waits for it, and at each tick.
     fn sync_aside(&mut self) {
         if self.durability.begin_sync() {
             self.sync = Some(self.start_sync());
@@ -342,7 +348,6 @@ impl Driver {
     fn on_synced(&mut self, synced: io::Result<()>) -> Result<(), JournalError> {
         synced.map_err(|error| self.journal.unsynced(error))?;
         self.durability.end_sync();
-        self.sync_aside();
         Ok(())
     }
 }

@@ -12,6 +12,9 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
+/// The message of a task that no executor has seen.
+const KILLED_EARLY: &str = "killed before it was started";
+
 impl Agent {
     pub(crate) fn on_kill(
         &mut self,
@@ -86,7 +89,9 @@ impl Agent {
     /// Notes the kill. Says on which connection the task's executor is to hear of it now.
     pub(crate) fn kill(&mut self, key: &TaskKey, policy: KillPolicy, reason: Reason) -> Option<ConnectionId> {
         let Some(task) = self.frameworks.task(key) else {
-            self.report_missing(key);
+            if !self.end_successor(key, TaskState::Killed, reason, KILLED_EARLY) {
+                self.report_missing(key);
+            }
             return None;
         };
         if task.is_over() {
@@ -111,7 +116,7 @@ impl Agent {
         let group = self.frameworks.task(key).and_then(|task| task.group);
         let members = group.and_then(|group| self.frameworks.members.get(&group).cloned());
         for key in members.unwrap_or_else(|| [key.clone()].into()) {
-            self.make_update(&key, TaskState::Killed, reason, "killed before it was started");
+            self.make_update(&key, TaskState::Killed, reason, KILLED_EARLY);
         }
     }
 

@@ -27,7 +27,7 @@ struct Refusal {
 }
 
 impl Agent {
-    pub(crate) fn on_launch(&mut self, launch: AgentLaunch) {
+    pub(crate) fn launch(&mut self, launch: AgentLaunch) {
         let AgentLaunch { framework, user, role, launch } = launch;
         let executor = launch.executor.unwrap_or_else(built_in);
         let total = launch.tasks.len();

@@ -42,6 +42,7 @@ mod recover;
 pub mod sabotage;
 mod session;
 mod shutdown;
+mod succession;
 mod tail;
 mod tasks;
 mod timers;
@@ -69,6 +70,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
+use succession::Lines;
 use timers::{Timer, Timers};
 
 /// An agent, from the start of its process to its end.
@@ -84,6 +86,7 @@ pub struct Agent {
     frameworks: Frameworks,
     connections: BTreeMap<ConnectionId, (FrameworkId, ExecutorId)>,
     forgotten: Forgotten,
+    lines: Lines,
     /// Volumes whose data is being removed.
     wiping: BTreeSet<VolumeId>,
     timers: Timers,
@@ -123,6 +126,7 @@ impl Agent {
             Input::Disk { full } => self.on_disk(full),
             Input::EndAll => self.on_end_all(),
         }
+        self.advance_lines();
         self.ask_for_admission();
         self.publish();
         effects.append(&mut self.out.effects);
@@ -151,12 +155,14 @@ impl Agent {
     }
 
     fn on_tick(&mut self) {
+        self.send_gathered();
         while let Some(timer) = self.timers.pop(self.now.monotonic) {
             match timer {
                 Timer::Silence => self.on_silence(),
                 Timer::Retry(key) => self.on_retry(&key),
                 Timer::Executor(framework, executor) => self.on_executor_timer(&framework, &executor),
                 Timer::KillLimit(key) => self.on_kill_limit(&key),
+                Timer::Line(first) => self.on_line_expired(&first),
                 Timer::Wipe(volume) => self.wipe(volume),
             }
         }

@@ -7,6 +7,7 @@ use crate::{
     forgotten::Forgotten,
     frameworks::{Frameworks, Standing},
     output::Output,
+    succession::Lines,
     tasks::{Delivery, Task},
     timers::Timers,
 };
@@ -51,6 +52,7 @@ impl Agent {
             frameworks: Frameworks::default(),
             connections: BTreeMap::new(),
             forgotten: Forgotten::default(),
+            lines: Lines::default(),
             wiping: BTreeSet::new(),
             timers: Timers::default(),
             out: Output::default(),

@@ -37,9 +37,8 @@ pub(crate) struct Link {
 
 impl Agent {
     pub(crate) fn on_link_opened(&mut self, link: LinkId) {
-        if let Some(old) = self.link.take() {
-            self.timers.cancel(old.timer);
-            self.close_link(old.id, Closed::Replaced);
+        if let Some(old) = self.drop_link() {
+            self.close_link(old, Closed::Replaced);
         }
         let silence = self.config.silence;
         self.link = Some(Link { id: link, admission: Admission::Unasked, silence, timer: None });
@@ -263,6 +262,7 @@ impl Agent {
     fn drop_link(&mut self) -> Option<LinkId> {
         let link = self.link.take()?;
         self.timers.cancel(link.timer);
+        self.forget_lines();
         self.touched = true;
         Some(link.id)
     }

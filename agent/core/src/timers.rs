@@ -14,6 +14,8 @@ pub(crate) enum Timer {
     Executor(FrameworkId, ExecutorId),
     /// A custom executor did not end a task by the limit of its kill.
     KillLimit(TaskKey),
+    /// The successors in the line of this task have waited for too long.
+    Line(TaskKey),
     /// The data of a volume could not be removed before.
     Wipe(VolumeId),
 }

@@ -33,17 +33,26 @@ impl Agent {
         let mut safe: BTreeMap<TaskId, u64> = BTreeMap::new();
         let mut news = Vec::new();
         let mut over = Vec::new();
+        let mut can_wait = true;
         for NumberedStatus { number, status } in updates {
             let key = TaskKey { framework: framework.clone(), task: status.task.clone() };
             let up_to = safe.entry(status.task.clone()).or_default();
             *up_to = (*up_to).max(number);
+            let info = self.frameworks.task(&key).and_then(|task| task.info.as_deref());
+            let is_followed = info.is_some_and(|info| self.lines.is_followed(framework, info));
             if let Some(status) = self.take_update(&key, executor, number, status) {
+                can_wait &= is_followed;
                 news.push((framework.clone(), status));
             }
             written = written.max(self.frameworks.task(&key).and_then(|task| task.written));
             over.extend(self.frameworks.task(&key).filter(|task| task.is_over()).map(|_| key));
         }
-        self.send_updates(written, news);
+        if can_wait {
+            // Each message costs the master and the framework more than a short task costs the agent.
+            self.lines.gather(written, news);
+        } else {
+            self.send_updates(written, news);
+        }
         if !safe.is_empty() {
             self.tell_executor(written, connection, ToExecutor::Acknowledged(safe.into_iter().collect()));
         }
@@ -123,6 +132,7 @@ impl Agent {
         self.timers.cancel(task.kill_limit.take());
         self.frameworks.unindex(key);
         if let Some(info) = freed {
+            self.lines.on_ended(&key.framework, &info);
             self.frameworks.cores.remove(&info);
             self.frameworks.used = self.frameworks.used.minus(&info.resources.as_registered());
         }
@@ -142,7 +152,16 @@ impl Agent {
         self.on_task_over(&key.framework, &executor);
     }
 
-    fn send_updates(&mut self, written: Option<LogIndex>, mut news: Vec<(FrameworkId, TaskStatus)>) {
+    /// Sends the updates that were kept back.
+    pub(crate) fn send_gathered(&mut self) {
+        self.send_updates(None, Vec::new());
+    }
+
+    /// Sends updates, after those that were kept back.
+    fn send_updates(&mut self, written: Option<LogIndex>, newest: Vec<(FrameworkId, TaskStatus)>) {
+        let (gathered_written, mut news) = self.lines.take_gathered();
+        let written = written.max(gathered_written);
+        news.extend(newest);
         let known = &self.frameworks.all;
         news.retain(|(id, _)| known.get(id).is_some_and(|framework| framework.standing != Standing::Abandoned));
         for parcel in batches_by(news, BATCH_MAX, parcel::update_weight) {

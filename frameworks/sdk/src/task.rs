@@ -6,6 +6,7 @@ use proto_types::{
     health::{HealthCheck, Probe},
     ids::InvalidId,
     resources::{Kind, Ranges, Resource, Value},
+    succession::SUCCESSOR_OF,
     task::{Command, Discovery, Uri},
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -289,6 +290,14 @@ impl TaskBuilder {
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.insert(name.into(), value.into());
         self
+    }
+
+    /// Makes it a successor of `first`, which must come earlier in the same launch and have the same resources. It waits on
+    /// the agent, and takes over these resources when `first` and its earlier successors have ended. After waiting for one
+    /// second it is DROPPED.
+    #[must_use]
+    pub fn successor_of(self, first: &TaskId) -> Self {
+        self.label(SUCCESSOR_OF, first.as_str())
     }
 
     /// Bytes for an executor of the framework's own.

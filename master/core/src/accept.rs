@@ -9,6 +9,7 @@ use crate::{
     minted::epoch_of,
     plan::{Plan, Savepoint, Step},
     roles::lineage,
+    succession::Firsts,
     tasks::Task,
     volumes::check_mounts,
 };
@@ -158,19 +159,23 @@ impl Master {
             }
         };
         let volumes = launch.group.then(|| launch.tasks.iter().flat_map(|task| task.own_volumes()).cloned().collect());
-        let mut accepted = Vec::new();
+        let (mut accepted, mut firsts) = (Vec::new(), Firsts::of(&launch));
         for (index, task) in numbers.into_iter().zip(launch.tasks) {
             let at = format!("{at}.tasks[{index}]");
             let extra = if needs_executor { launch.executor.as_ref() } else { None };
             let readable = self.check_readable(&step.agent, &at, &task, launch.executor.is_some());
             let result = readable
                 .and_then(|()| check_mounts(&at, &task, volumes.as_ref()))
-                .and_then(|()| self.plan_task(plan, id, &at, step, &task, extra));
-            if result.is_ok() {
+                .and_then(|()| self.plan_description(plan, id, &at, &task))
+                .and_then(|()| match task.successor_of() {
+                    Some(first) => firsts.check(&at, &task, first),
+                    None => self.plan_resources(plan, &at, step, &task, extra),
+                });
+            let is_accepted = result.is_ok();
+            plan.verdicts.push(TaskVerdict { task: task.id.clone(), result });
+            if is_accepted {
                 needs_executor = false;
-            }
-            plan.verdicts.push(TaskVerdict { task: task.id.clone(), result: result.clone() });
-            if result.is_ok() {
+                firsts.add(&task);
                 accepted.push(task);
             }
         }
@@ -194,21 +199,26 @@ impl Master {
         step.launches.push(Launch { executor: launch.executor, tasks: accepted, group: launch.group });
     }
 
-    fn plan_task(
-        &self,
-        plan: &mut Plan,
-        id: &FrameworkId,
-        at: &str,
-        step: &mut Step,
-        task: &TaskInfo,
-        executor: Option<&ExecutorInfo>,
-    ) -> Result<(), Rejection> {
+    /// Checks a task's description, and claims its id.
+    fn plan_description(&self, plan: &mut Plan, id: &FrameworkId, at: &str, task: &TaskInfo) -> Result<(), Rejection> {
         validate_task(at, task)?;
         let used = self.frameworks.get(id).is_some_and(|framework| framework.had_task(&task.id));
         if used || !plan.task_ids.insert(task.id.clone()) {
             let message = format!("task id {} was used before; every task needs a new one", task.id);
             return Err(reject(RejectionKind::Invalid, format!("{at}.id"), message));
         }
+        Ok(())
+    }
+
+    /// Takes the resources of a task, and of the executor that has to be started for it.
+    fn plan_resources(
+        &self,
+        plan: &mut Plan,
+        at: &str,
+        step: &mut Step,
+        task: &TaskInfo,
+        executor: Option<&ExecutorInfo>,
+    ) -> Result<(), Rejection> {
         let mut need = task.resources.clone();
         if let Some(executor) = executor {
             need.add(&executor.resources);
@@ -329,8 +339,14 @@ impl Master {
                 mastered: 0,
                 charged: false,
                 lost: false,
+                waits: info.successor_of().is_some(),
+                successors: VecDeque::new(),
             };
-            charges.add(id, &mut task);
+            if task.waits {
+                self.line_up(id, info);
+            } else {
+                charges.add(id, &mut task);
+            }
             self.insert_task(&key, task);
         }
         self.charge_tasks(agent_id, charges);

@@ -58,6 +58,7 @@ mod seat;
 mod session;
 mod strays;
 mod subscribe;
+mod succession;
 mod table;
 mod tasks;
 #[cfg(test)]

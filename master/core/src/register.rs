@@ -279,6 +279,8 @@ impl Master {
                 mastered: 0,
                 charged: false,
                 lost: false,
+                waits: false,
+                successors: VecDeque::new(),
             }
         });
         let mut told = false;

@@ -2,7 +2,7 @@
 
 use crate::effect::TaskView;
 use proto_types::{
-    AgentId, Epoch, ExecutorId, Principal, Resources, Role, TaskInfo, TaskState, TaskStatus,
+    AgentId, Epoch, ExecutorId, Principal, Resources, Role, TaskId, TaskInfo, TaskState, TaskStatus,
     status::{MASTER_SEQUENCES, Source},
 };
 use std::{collections::VecDeque, sync::Arc};
@@ -35,6 +35,10 @@ pub(crate) struct Task {
     pub(crate) charged: bool,
     /// Whether it is counted among those on agents that do not answer.
     pub(crate) lost: bool,
+    /// Whether it is a successor whose turn has not come.
+    pub(crate) waits: bool,
+    /// The successors that get its resources, in order. Some may be over.
+    pub(crate) successors: VecDeque<TaskId>,
 }
 
 impl Task {
@@ -48,7 +52,7 @@ impl Task {
 
     /// Whether it uses its resources. One on an agent that does not answer may, but nobody counts on it.
     pub(crate) fn is_active(&self) -> bool {
-        !self.state().is_terminal() && self.state() != TaskState::Unreachable
+        !self.waits && !self.state().is_terminal() && self.state() != TaskState::Unreachable
     }
 
     /// Whether it is over and its scheduler knows.

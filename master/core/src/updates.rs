@@ -83,6 +83,12 @@ impl Master {
 
     /// Brings the books in line with the task's state, and lets a dead framework's updates go.
     pub(crate) fn settle(&mut self, key: &TaskKey) {
+        let passes_on = |task: &Task| !task.successors.is_empty() && task.state().is_terminal();
+        if self.frameworks.task(key).is_some_and(passes_on)
+            && let Some(successor) = self.hand_over(key)
+        {
+            self.settle(&successor);
+        }
         let Some(task) = self.frameworks.task(key) else { return };
         let (active, terminal) = (task.is_active(), task.state().is_terminal());
         let (charged, agent) = (task.charged, task.agent.clone());

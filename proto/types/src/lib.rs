@@ -25,6 +25,7 @@ pub mod resources;
 pub mod scheduling;
 mod short_text;
 pub mod status;
+pub mod succession;
 pub mod task;
 mod task_format;
 pub mod time;

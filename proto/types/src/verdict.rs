@@ -26,7 +26,7 @@ pub enum RejectionKind {
     Conflict,
     /// The agent is not connected. Wait for another offer.
     AgentGone,
-    /// Another part of an all-or-nothing request was refused.
+    /// Another part of an all-or-nothing request was refused, or the task of which this is a successor.
     GangAborted,
     /// The request is of an earlier epoch; whether it was carried out is unknown. Reconcile its tasks.
     OutcomeUnknown,

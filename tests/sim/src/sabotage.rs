@@ -14,7 +14,7 @@ use agent_core::Fact;
 use coordination_core::Request;
 use master_core::{Body, Config, Effect, Input, OperatorCall};
 use proto_types::{
-    Epoch, Resource, ResourceName, Resources, Scalar,
+    Epoch, Labels, Resource, ResourceName, Resources, Scalar,
     executing::ToExecutor,
     link::{FromAgent, ToAgent},
     registry::{self, RegistryChange},
@@ -69,6 +69,8 @@ switches! {
     LaunchRecordLost = "launch-record-lost" found by ATaskReportedOverDoesNotRun | NothingIsDoneBeforeItIsJournalled,
     /// Neither master nor agent checks what a launch uses.
     LaunchUnchecked = "launch-unchecked" found by NoResourceIsGivenToTwoTasks,
+    /// An agent starts successors without waiting for the tasks before them.
+    SuccessorStartsEarly = "successor-starts-early" found by NoResourceIsGivenToTwoTasks,
     /// The end of a task is sent once and not again.
     EndNotSentAgain = "end-not-sent-again" found by EveryAcceptedTaskEndsOrRuns | EveryUpdateIsAcknowledged,
     /// An acknowledgement covers one update more than was seen.
@@ -153,6 +155,7 @@ impl Switch {
             }
             Self::GangLaunchedPartly => ("gang", "test", Behaviour::Gang { size: 2 }),
             Self::DeclineLeaks => ("declining", "test", Behaviour::Declining),
+            Self::SuccessorStartsEarly => ("succeeding", "test", Behaviour::Succeeding { tasks: 20 }),
             Self::KillForgotten => ("killing", "test", Behaviour::Killing { tasks: 6 }),
             _ => ("batch", "test", Behaviour::Batch { burst: 6 }),
         };
@@ -287,6 +290,13 @@ impl World {
                 return None;
             }
             Switch::KillForgotten if matches!(effect.body, Body::ToAgent(_, ToAgent::Kill { .. })) => return None,
+            Switch::SuccessorStartsEarly => {
+                let Body::ToAgent(_, ToAgent::Launch(order)) = &mut effect.body else { return Some(effect) };
+                for task in order.launch.tasks.iter_mut().filter(|task| task.successor_of().is_some()) {
+                    let task = Arc::make_mut(task);
+                    (task.labels, task.resources) = (Labels::new(), tiny());
+                }
+            }
             _ => {}
         }
         Some(effect)
@@ -363,10 +373,9 @@ impl World {
         let Some(switch) = self.settings.sabotage else { return call };
         match (switch, &mut call) {
             (Switch::LaunchUnchecked, Call::Accept(accept)) => {
-                let tiny = Resources::from_iter([Resource::scalar(ResourceName::Cpus, Scalar::from_milli(10))]);
                 let launches = accept.acceptances.iter_mut().flat_map(|part| &mut part.launches);
                 for task in launches.flat_map(|launch| &mut launch.tasks) {
-                    Arc::make_mut(task).resources = tiny.clone();
+                    Arc::make_mut(task).resources = tiny();
                 }
             }
             (Switch::AcknowledgementSkipsOne, Call::Acknowledge(acknowledged)) => {
@@ -387,6 +396,11 @@ impl World {
         }
         event
     }
+}
+
+/// Resources that pass every check.
+fn tiny() -> Resources {
+    Resources::from_iter([Resource::scalar(ResourceName::Cpus, Scalar::from_milli(10))])
 }
 
 /// A broken rule that was found.

@@ -95,6 +95,7 @@ impl Settings {
             ("grouping", "own", Behaviour::Grouping { tasks: tasks / 2 }),
             ("careless", "test", Behaviour::Careless { tasks: tasks / 2 }),
             ("quitting", "test", Behaviour::Quitting { after: length / 2 }),
+            ("succeeding", "batch", Behaviour::Succeeding { tasks }),
         ];
         let mut settings = Self::base(seed, agents, length, faults);
         settings.masters = masters;

@@ -43,6 +43,7 @@ each_is_found! {
     launch_record_forgotten: LaunchRecordForgotten,
     launch_record_lost: LaunchRecordLost,
     launch_unchecked: LaunchUnchecked,
+    successor_starts_early: SuccessorStartsEarly,
     end_not_sent_again: EndNotSentAgain,
     acknowledgement_skips_one: AcknowledgementSkipsOne,
     registry_change_forgotten: RegistryChangeForgotten,

@@ -7,6 +7,7 @@ mod launches;
 mod random;
 mod recovery;
 mod session;
+mod successors;
 mod updates;
 mod volumes;
 mod world;

@@ -14,6 +14,7 @@ mod reconciling;
 mod reference;
 mod reserving;
 mod straying;
+mod succeeding;
 mod superseding;
 mod updating;
 mod world;

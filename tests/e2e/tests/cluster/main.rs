@@ -14,5 +14,6 @@ mod operating;
 mod primes;
 mod recovery;
 mod reserving;
+mod successors;
 mod tasks;
 mod twins;

@@ -256,6 +256,7 @@ fn behaviour(text: &str) -> Result<Behaviour, Wrong> {
         "hoarding" => Behaviour::Hoarding,
         "bringing" => Behaviour::Bringing { tasks: number },
         "grouping" => Behaviour::Grouping { tasks: number },
+        "succeeding" => Behaviour::Succeeding { tasks: number },
         "careless" => Behaviour::Careless { tasks: number },
         _ => return Err(wrong()),
     })

@@ -1,5 +1,9 @@
 //! How frameworks behave.
 
+mod tasks;
+
+pub use tasks::{custom_executor, task_info};
+
 use crate::{
     chance::Chance,
     schedulers::{FrameworkHost, SchedulerHost},
@@ -7,18 +11,19 @@ use crate::{
 };
 use framework_core::UserCall;
 use proto_types::{
-    AgentId, ExecutorId, Filters, KillPolicy, Offer, OfferId, RequestId, Resource, ResourceName, Resources, Role,
-    Scalar, TaskId, TaskInfo, TaskState,
+    AgentId, Filters, KillPolicy, Offer, OfferId, RequestId, Resource, ResourceName, Resources, Role, Scalar, TaskId,
+    TaskInfo, TaskState,
     constraints::OfferConstraints,
     resources::Quantities,
     scheduling::{Accept, Acceptance, Call, Wants},
-    task::{Command, ExecutorInfo, Launch},
+    task::{ExecutorInfo, Launch},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::Duration,
 };
+use tasks::{BRIEF, ENDLESS, MIXED, SHORT, Shape, port_resource};
 
 /// So many offers are answered at once at most: the rest waits for the next time.
 const OFFERS_AT_ONCE: usize = 200;
@@ -62,6 +67,11 @@ pub enum Behaviour {
         /// So many tasks at once.
         tasks: usize,
     },
+    /// Launches very short tasks with successors, and kills some of them.
+    Succeeding {
+        /// So many tasks at once, with those that wait.
+        tasks: usize,
+    },
     /// Asks for more than it is offered, uses offers twice and task ids again.
     Careless {
         /// So many tasks at once.
@@ -75,32 +85,6 @@ pub enum Behaviour {
     /// Does only what a script says.
     Scripted(Wants),
 }
-
-/// What the tasks of a framework are like.
-#[derive(Debug, Clone, Copy)]
-struct Shape {
-    milli_cpus: (u64, u64),
-    mem: (u64, u64),
-    /// How long they run; none: until they are killed.
-    length: Option<(Duration, Duration)>,
-    port: bool,
-}
-
-const SHORT: Shape = Shape {
-    milli_cpus: (100, 1000),
-    mem: (32, 512),
-    length: Some((Duration::from_millis(20), Duration::from_secs(20))),
-    port: false,
-};
-
-const MIXED: Shape = Shape {
-    milli_cpus: (250, 2000),
-    mem: (64, 1024),
-    length: Some((Duration::from_secs(1), Duration::from_secs(120))),
-    port: true,
-};
-
-const ENDLESS: Shape = Shape { milli_cpus: (250, 1000), mem: (64, 512), length: None, port: true };
 
 impl Behaviour {
     /// What it says when it subscribes.
@@ -143,6 +127,7 @@ impl Behaviour {
             Self::Careless { tasks } => desk.be_careless(tasks),
             Self::Bringing { tasks } => desk.launch_single(tasks, MIXED, Some(custom_executor())),
             Self::Grouping { tasks } => desk.launch_groups(tasks),
+            Self::Succeeding { tasks } => desk.launch_lines(tasks),
             Self::Picky => desk.launch_single(6, Shape { milli_cpus: (2000, 3000), ..MIXED }, None),
             Self::Batch { burst } => desk.run_bursts(burst),
             Self::Gang { size } => desk.launch_gang(size),
@@ -238,20 +223,19 @@ impl Desk<'_> {
             resources.add(&reserved);
         }
         left.subtract(&resources).ok()?;
-        let command = match shape.length {
-            Some((low, high)) => {
-                let length = self.chance.between(low, high).as_millis();
-                let code = i32::from(self.chance.once_in(8));
-                format!("run {length} {code}")
-            }
-            None => "run for ever".to_owned(),
-        };
+        let command = self.command(shape);
         // What runs for ever may have load balancers.
         let drained = shape.length.is_none() && self.chance.once_in(3);
         let drain = drained.then(|| Duration::from_secs(self.chance.below(10)));
         let id = self.framework.new_task(self.now, agent);
         let kill_policy = KillPolicy { drain, grace: None };
         Some(Arc::new(TaskInfo { kill_policy, ..task_info(id, resources, command) }))
+    }
+
+    fn command(&mut self, shape: Shape) -> String {
+        let Some((low, high)) = shape.length else { return "run for ever".to_owned() };
+        let length = self.chance.between(low, high).as_millis();
+        format!("run {length} {}", i32::from(self.chance.once_in(8)))
     }
 
     /// Uses what it has held for longer than any offer lasts.
@@ -282,6 +266,27 @@ impl Desk<'_> {
             } else {
                 self.accept(vec![(offer.id, vec![Launch { executor: None, tasks: group, group: true }])], false);
             }
+        }
+    }
+
+    fn launch_lines(&mut self, tasks: usize) {
+        for offer in self.offers() {
+            let (mut left, has_room) = (offer.resources.clone(), self.framework.active < tasks);
+            let Some(first) = has_room.then(|| self.task(BRIEF, &mut left, &offer.agent)).flatten() else {
+                self.decline(vec![offer.id], Duration::from_secs(1), Duration::from_secs(10));
+                continue;
+            };
+            let mut line = vec![Arc::clone(&first)];
+            for _ in 0..=self.chance.index(6) {
+                let id = self.framework.new_task(self.now, &offer.agent);
+                let mut successor = task_info(id, first.resources.clone(), self.command(BRIEF));
+                successor.follow(&first.id);
+                line.push(Arc::new(successor));
+            }
+            let doomed: Vec<TaskId> =
+                line.iter().filter(|_| self.chance.once_in(8)).map(|task| task.id.clone()).collect();
+            self.accept(vec![(offer.id, vec![Launch { executor: None, tasks: line, group: false }])], false);
+            self.kill(doomed, None);
         }
     }
 
@@ -357,11 +362,6 @@ impl Desk<'_> {
         let tasks: Vec<TaskId> =
             self.framework.tasks.iter().filter(|(_, known)| running(known)).map(|(id, _)| id.clone()).collect();
         let mut doomed: Vec<TaskId> = tasks.into_iter().filter(|_| self.chance.once_in(6)).collect();
-        for task in &doomed {
-            if let Some(known) = self.framework.tasks.get_mut(task) {
-                known.killed = true;
-            }
-        }
         if self.chance.once_in(10)
             && let Ok(unknown) = TaskId::new("there-is-no-such-task")
         {
@@ -369,6 +369,17 @@ impl Desk<'_> {
         }
         if !doomed.is_empty() {
             let grace = self.chance.once_in(2).then(|| Duration::from_secs(1));
+            self.kill(doomed, grace);
+        }
+    }
+
+    fn kill(&mut self, doomed: Vec<TaskId>, grace: Option<Duration>) {
+        for task in &doomed {
+            if let Some(known) = self.framework.tasks.get_mut(task) {
+                known.killed = true;
+            }
+        }
+        if !doomed.is_empty() {
             self.calls.push(UserCall::Kill { tasks: doomed, policy: KillPolicy { drain: None, grace } });
         }
     }
@@ -402,42 +413,4 @@ impl Desk<'_> {
             }
         }
     }
-}
-
-/// A task that is described by what it uses and does.
-#[must_use]
-pub fn task_info(id: TaskId, resources: Resources, command: String) -> TaskInfo {
-    TaskInfo {
-        name: id.to_string(),
-        id,
-        resources,
-        command: Command { value: command, shell: true, ..Command::default() },
-        container: None,
-        health_check: None,
-        kill_policy: KillPolicy::default(),
-        max_completion_time: None,
-        labels: BTreeMap::new(),
-        data: Vec::new(),
-        discovery: None,
-    }
-}
-
-/// The executor that frameworks bring.
-#[must_use]
-pub fn custom_executor() -> ExecutorInfo {
-    let id = ExecutorId::new("own").unwrap_or_else(|_| unreachable!("a word is an id"));
-    ExecutorInfo {
-        id,
-        name: "own".to_owned(),
-        command: Command { value: "own".to_owned(), shell: true, ..Command::default() },
-        resources: Resources::from_iter([
-            Resource::scalar(ResourceName::Cpus, Scalar::from_milli(100)),
-            Resource::scalar(ResourceName::Mem, Scalar::from_units(32)),
-        ]),
-        data: Vec::new(),
-    }
-}
-
-fn port_resource(port: u64) -> Resources {
-    format!("ports:[{port}-{port}]").parse().unwrap_or_default()
 }

@@ -1,0 +1,83 @@
+use super::world::{World, id, status, task};
+use crate::ConnectionId;
+use proto_types::{TaskInfo, TaskState};
+use std::sync::Arc;
+
+const ALL: &str = "cpus:4;ports:[31000-31000]";
+
+fn successor(name: &str) -> Arc<TaskInfo> {
+    let mut successor = task(name, ALL);
+    Arc::make_mut(&mut successor).follow(&id("a"));
+    successor
+}
+
+/// Task a has all cpus, and b and c wait for it.
+fn with_line() -> (World, ConnectionId) {
+    let mut world = World::new();
+    world.launch(&[task("a", ALL), successor("b"), successor("c")]);
+    let connection = world.attach("built-in", &[], vec![]);
+    assert_eq!(world.done(), ["machine: start built-in", "executor: subscribed", "executor: launch a"]);
+    (world, connection)
+}
+
+/// What was launched and what the master was told.
+fn news(world: &mut World) -> Vec<String> {
+    world.done().into_iter().filter(|line| line.starts_with("master") || line.contains("launch")).collect()
+}
+
+#[test]
+fn successors_run_in_order_and_their_updates_leave_together() {
+    let (mut world, connection) = with_line();
+    world.report(connection, 1, status("a", TaskState::Failed));
+    assert_eq!(news(&mut world), ["executor: launch b"]);
+    world.report(connection, 1, status("b", TaskState::Finished));
+    assert_eq!(news(&mut world), ["executor: launch c"]);
+    world.report(connection, 1, status("c", TaskState::Finished));
+    assert_eq!(news(&mut world), ["master: a#1 FAILED, b#1 FINISHED, c#1 FINISHED"]);
+}
+
+#[test]
+fn successors_of_a_long_task_are_dropped() {
+    let (mut world, connection) = with_line();
+    world.report(connection, 1, status("a", TaskState::Running));
+    world.wait(1);
+    let told = ["master: a#1 RUNNING", "master: b#1 DROPPED ResourcesUnknown", "master: c#1 DROPPED ResourcesUnknown"];
+    assert_eq!(news(&mut world), told);
+    world.report(connection, 2, status("a", TaskState::Finished));
+    assert_eq!(news(&mut world), ["master: a#2 FINISHED"]);
+}
+
+#[test]
+fn a_killed_successor_is_passed_over() {
+    let (mut world, connection) = with_line();
+    world.kill("b");
+    assert_eq!(news(&mut world), ["master: b#1 KILLED TaskKilledDuringLaunch"]);
+    world.report(connection, 1, status("a", TaskState::Finished));
+    assert_eq!(news(&mut world), ["executor: launch c"]);
+}
+
+/// The master drops them when the agent registers, and may offer their resources to others.
+#[test]
+fn successors_are_forgotten_with_the_link() {
+    let (mut world, connection) = with_line();
+    world.open_link();
+    world.register();
+    world.done();
+    world.report(connection, 1, status("a", TaskState::Finished));
+    world.wait(2);
+    assert_eq!(news(&mut world), ["master: a#1 FINISHED"]);
+}
+
+#[test]
+fn a_later_part_of_a_launch_joins_its_line_or_starts_at_once() {
+    let (mut world, connection) = with_line();
+    world.launch(&[successor("c"), successor("d")]);
+    for (over, next) in [("a", "b"), ("b", "c"), ("c", "d")] {
+        world.report(connection, 1, status(over, TaskState::Finished));
+        assert_eq!(news(&mut world), [format!("executor: launch {next}")]);
+    }
+    world.report(connection, 1, status("d", TaskState::Finished));
+    world.done();
+    world.launch(&[successor("e"), successor("f")]);
+    assert_eq!(news(&mut world), ["executor: launch e"]);
+}
