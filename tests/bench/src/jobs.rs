@@ -12,7 +12,7 @@ use serde_json::json;
 use std::time::Instant;
 
 /// Elements of the array.
-const ELEMENTS: usize = 5000;
+const ELEMENTS: usize = 10_000;
 
 /// Jobs that are submitted one after the other.
 const JOBS: usize = 1000;
@@ -40,6 +40,7 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
     figures.print("elements_per_second", rate, "1/s");
     figures.print("floor_per_second", floor, "1/s");
     figures.print("ratio_to_floor", rate / floor, "1");
+    figures.print("elements_per_second_one_per_core", median(&mut narrow), "1/s");
     figures.print("ratio_to_floor_one_per_core", median(&mut narrow) / floor, "1");
     figures.print("submissions_per_second", median(&mut submissions), "1/s");
     Ok(())

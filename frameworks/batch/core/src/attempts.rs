@@ -1,7 +1,11 @@
 //! What is known of the tasks of an attempt. None of it is stored: it is heard again.
 
 use crate::Outcome;
-use proto_types::{TaskState, TaskStatus, status::Reason, time::Monotonic};
+use proto_types::{
+    TaskState, TaskStatus,
+    status::Reason,
+    time::{Monotonic, Wall},
+};
 
 /// The tasks of an element that is being launched or runs.
 #[derive(Debug, Clone, PartialEq)]
@@ -17,6 +21,10 @@ pub(crate) struct Attempt {
     pub(crate) killed: Option<Monotonic>,
     /// What it costs while it runs, in processors.
     pub(crate) cost: f64,
+    /// When its first task started, by the clock of that task's agent.
+    pub(crate) started: Option<Wall>,
+    /// The number of tasks in the line of successors whose last one it is. None: it is not, or an earlier leader launched it.
+    pub(crate) ends_line: Option<u32>,
 }
 
 /// How a task does.
@@ -66,6 +74,8 @@ impl Attempt {
             is_done: false,
             killed: None,
             cost,
+            started: None,
+            ends_line: None,
         }
     }
 
@@ -76,6 +86,12 @@ impl Attempt {
         if last.verdict != Verdict::Succeeded && says_more && !self.is_done {
             self.cause = Some(last);
         }
+    }
+
+    /// How long an attempt with one task ran, in milliseconds. Its updates may have arrived together, so this uses the
+    /// agent's clock. None: it did not run, or an earlier leader saw it start.
+    pub(crate) fn ran_ms(&self) -> Option<u64> {
+        Some(self.last_words.last()?.timestamp.0.saturating_sub(self.started?.0))
     }
 
     /// Whether all tasks are over.

@@ -36,6 +36,9 @@ pub struct Element {
     /// What the last attempt has used. None until it has ended, and on agents without cgroups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consumed: Option<Consumed>,
+    /// Whether the last attempt waits, or waited, on its agent for the resources of another element.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_successor: bool,
 }
 
 /// Where an element stands.
@@ -198,6 +201,7 @@ impl Element {
             unstarted: 0,
             key: String::new(),
             consumed: None,
+            is_successor: false,
         }
     }
 
@@ -212,6 +216,11 @@ impl Element {
     pub fn outcome(&self) -> Option<Outcome> {
         let end = self.end.as_ref().filter(|_| self.phase == Phase::Over);
         end.map(|end| end.outcome)
+    }
+
+    /// Whether it is a successor that is not known to have started.
+    pub(crate) const fn waits_on_agent(&self) -> bool {
+        self.is_active() && self.is_successor && self.running_ms.is_none()
     }
 
     /// Whether its tasks are launched or run.

@@ -4,6 +4,7 @@ use crate::{
     Element, End, JobId, Outcome, Phase, Spec,
     placing::Shape,
     spec::{Array, Dependency},
+    succession::LineLength,
     waiting::Standing,
 };
 use imbl::{OrdMap, OrdSet};
@@ -41,6 +42,8 @@ pub struct Job {
     pub last_failure: Option<End>,
     /// When its last element ended, in milliseconds since 1970.
     last_end_ms: u64,
+    /// How many successors its elements get.
+    pub(crate) line_length: LineLength,
     /// What its elements need.
     pub(crate) shape: Arc<Shape>,
     /// Its dependencies with their states, the worst first.
@@ -138,6 +141,7 @@ impl Job {
             failures: 0,
             last_failure: None,
             last_end_ms: submitted_ms,
+            line_length: LineLength::default(),
             shape,
             dependencies: OrdSet::new(),
             predecessor: None,

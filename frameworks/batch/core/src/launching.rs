@@ -1,18 +1,20 @@
 //! Beginning an element: its tasks take their seats, and what is stored says so before the master hears of it.
 
 use crate::{
-    Batch, Element, ElementId, Job, Phase, attempts,
+    Batch, Element, ElementId, Job, JobId, Phase, attempts,
     nodes::Node,
     placing::Demand,
     round::Round,
+    succession::First,
     tasks::{Attempt, Seat},
 };
 use framework_core::Packing;
 use proto_types::{
-    Resource, ResourceName, Resources,
+    Resource, ResourceName, Resources, TaskId,
     resources::{Kind, Quantities, Ranges, Value},
     weight::Weigh,
 };
+use std::sync::Arc;
 
 /// The nodes of an element whose tasks start together or not at all, by their numbers in the round.
 pub(crate) struct Gang(pub(crate) Vec<usize>);
@@ -28,7 +30,7 @@ impl Batch {
         places: &[(usize, u32)],
         ends_ms: u64,
     ) {
-        let key = if job.spec.is_led() { (self.config.key)() } else { String::new() };
+        let key = self.key_for(job.id);
         let mut seats = Vec::new();
         let mut at = Vec::new();
         for (number, (index, tasks)) in (0_u32..).zip(places) {
@@ -40,37 +42,61 @@ impl Batch {
                 kept.use_up(&node.agent, &demand.amounts_on(&node.info, *tasks), ends_ms);
             }
         }
-        let first = Element::new(self.now.wall.0);
-        let before = self.element(id).unwrap_or(&first);
+        let task = self.begin_attempt(round, id, (&seats, &at), key, None);
+        if job.spec.tasks() > 1 || job.spec.exclusive {
+            places.iter().for_each(|(index, _)| round.nodes[*index].is_taken = true);
+            round.gangs.push(Gang(places.iter().map(|(index, _)| *index).collect()));
+        } else if let Some((task, seat)) = task.zip(seats.pop()).filter(|_| job.successors() > 0) {
+            round.firsts.push(First { element: id, task, node: at[0], seat });
+        }
+    }
+
+    /// A new key for an attempt of this job. Empty if no task starts others.
+    pub(crate) fn key_for(&self, job: JobId) -> String {
+        if self.job(job).is_some_and(|job| job.spec.is_led()) { (self.config.key)() } else { String::new() }
+    }
+
+    /// Stores a new attempt and adds its tasks to the round, as successors if `first` names a task. `at` has the node of each
+    /// seat. Returns the id of its last task.
+    pub(crate) fn begin_attempt(
+        &mut self,
+        round: &mut Round,
+        id: ElementId,
+        (seats, at): (&[Seat], &[usize]),
+        key: String,
+        first: Option<&TaskId>,
+    ) -> Option<TaskId> {
+        let job = self.view.jobs.get(&id.job)?;
+        let fresh = Element::new(self.now.wall.0);
+        let before = self.element(id).unwrap_or(&fresh);
         let element = Element {
             attempt: before.attempt + 1,
             failures: before.failures,
             phase: Phase::Active { ending: None },
-            ranks: seats
-                .iter()
-                .zip(&at)
-                .map(|(seat, index)| seat.rank(round.nodes[*index].agent.to_string()))
-                .collect(),
+            ranks: seats.iter().zip(at).map(|(seat, index)| seat.rank(round.nodes[*index].agent.to_string())).collect(),
             previous_failure: before.end.clone().filter(|_| before.failures > 0),
             unstarted: before.unstarted,
             key,
+            is_successor: first.is_some(),
             ..Element::new(self.now.wall.0)
         };
-        let attempt = Attempt { job, id, element: &element, seats: &seats, address: &self.config.address };
-        for (task, index) in attempt.tasks().zip(&at) {
+        let attempt = Attempt { job, id, element: &element, seats, address: &self.config.address };
+        let mut last = None;
+        for (mut task, index) in attempt.tasks().zip(at) {
+            if let Some(first) = first {
+                Arc::make_mut(&mut task).follow(first);
+            }
+            last = Some(task.id.clone());
             round.nodes[*index].weight += task.weight();
             round.nodes[*index].launched.push(task);
         }
-        if job.spec.tasks() > 1 || job.spec.exclusive {
-            places.iter().for_each(|(index, _)| round.nodes[*index].is_taken = true);
-            round.gangs.push(Gang(places.iter().map(|(index, _)| *index).collect()));
-        }
-        let attempt = attempts::Attempt::of(&element, &job.spec);
+        let attempt = attempts::Attempt { ends_line: Some(1), ..attempts::Attempt::of(&element, &job.spec) };
         self.shares.begin(&job.user, attempt.cost);
         self.attempts.insert(id, attempt);
         self.put_element(id, element);
         // The round goes on with the jobs that may begin now.
         self.file(id.job);
+        last
     }
 }
 

@@ -43,6 +43,7 @@ mod shown;
 pub mod slurm;
 pub mod spec;
 mod stored;
+mod succession;
 mod tasks;
 mod times;
 mod waiting;

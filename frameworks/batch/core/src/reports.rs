@@ -75,6 +75,11 @@ impl Batch {
             TaskState::Unreachable => RankState::Unreachable(self.now.monotonic),
             _ => RankState::Launched,
         };
+        // An answer to a reconciliation has the time of that answer.
+        let has_started = status.state == TaskState::Running && status.sequence != 0;
+        if let Some(attempt) = self.attempts.get_mut(&id.element).filter(|_| has_started) {
+            attempt.started.get_or_insert(status.timestamp);
+        }
         self.note(id, state);
         self.acknowledge(status);
     }
@@ -103,10 +108,16 @@ impl Batch {
 
     pub(crate) fn on_rejected(&mut self, task: &TaskId, rejection: &Rejection) {
         let Some(id) = RankId::of(task).filter(|id| self.is_current(*id)) else { return };
+        let is_successor = self.element(id.element).is_some_and(|element| element.is_successor);
         let verdict = match rejection.kind {
             RejectionKind::OutcomeUnknown => {
                 let queries = self.queries(id.element);
                 return self.outbox.push(Body::Reconcile(queries));
+            }
+            // Its master or its agent is too old for successors. A mistake in the job shows at the first task of the line.
+            RejectionKind::Invalid | RejectionKind::Conflict if is_successor => {
+                self.view.job_mut(id.element.job).into_iter().for_each(|job| job.line_length.refuse());
+                Verdict::NeverRan
             }
             RejectionKind::Invalid | RejectionKind::Unauthorized => Verdict::Impossible,
             RejectionKind::OfferGone
@@ -176,8 +187,9 @@ impl Batch {
     /// All tasks of an attempt are over: the element is, or it is tried again.
     fn conclude(&mut self, id: ElementId) {
         let (Some(attempt), Some(mut element)) = (self.attempts.remove(&id), self.element(id).cloned()) else { return };
-        let Some(job) = self.job(id.job).cloned() else { return };
         let now = self.now.wall.0;
+        self.note_length(id, &mut element, &attempt);
+        let Some(job) = self.job(id.job).cloned() else { return };
         let ending = match element.phase {
             Phase::Active { ending } => ending,
             Phase::Waiting { .. } | Phase::Over => None,

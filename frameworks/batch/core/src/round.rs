@@ -1,11 +1,12 @@
 //! A round: whatever may begin and has a place is begun, in the order of the queue.
 
 use crate::{
-    Batch, Body, ElementId, Job,
+    Batch, Body, ElementId, Job, JobId,
     launching::Gang,
     nodes::Node,
     placing::{Demand, Room, Shape},
     reservation::{NEVER, Reservation},
+    succession::First,
 };
 use proto_types::{
     AgentId, Filters, ResourceName, Scalar, resources::Quantities, scheduling::Acceptance, task::Launch,
@@ -45,6 +46,10 @@ pub(crate) struct Round {
     pub(crate) gangs: Vec<Gang>,
     /// What is kept for the first job that has no place.
     pub(crate) reservation: Option<Reservation>,
+    /// The job that has the reservation.
+    pub(crate) reserved_for: Option<JobId>,
+    /// The launched tasks that may get successors.
+    pub(crate) firsts: Vec<First>,
     /// The shapes that have no place.
     blocked: BTreeSet<Arc<Shape>>,
     turns: u32,
@@ -76,6 +81,7 @@ impl Batch {
         while level.is_some_and(|priority| self.begin_level(&mut round, priority)) {
             level = self.queue.priority_below(level);
         }
+        self.add_successors(&mut round);
         self.use_offers(round);
     }
 
@@ -120,6 +126,7 @@ impl Batch {
         if round.reservation.is_none() && round.tried < RESERVATIONS_TRIED {
             round.tried += 1;
             round.reservation = Reservation::find(&demand, &round.nodes, &self.known, self.releases());
+            round.reserved_for = round.reservation.as_ref().map(|_| job.id);
             self.view.expected =
                 round.reservation.as_ref().map(|one| (job.id, one.at_ms)).filter(|(_, at)| *at != NEVER);
         }
@@ -167,6 +174,8 @@ impl Round {
             free,
             gangs: Vec::new(),
             reservation: None,
+            reserved_for: None,
+            firsts: Vec::new(),
             blocked: BTreeSet::new(),
             turns: 0,
             tried: 0,

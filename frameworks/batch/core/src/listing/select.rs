@@ -105,7 +105,8 @@ impl<'a> Lister<'a> {
         }
         let (state, (start_ms, end_ms)) = (State::of(job, element), times(job, element));
         let index = if let [index] = indices { Some(*index) } else { None };
-        let (reason, is_pending) = (self.reason(job, element, state), state == State::Pending);
+        let reason = self.reason(job, element, state);
+        let is_requeued = |one: &Element| state == State::Pending && !one.is_active() && one.attempt > one.unstarted;
         let explanation = self.selection.details.then(|| self.explain(job, element, state));
         let row = Row {
             job: job.id,
@@ -125,7 +126,7 @@ impl<'a> Lister<'a> {
                 _ => start_ms,
             },
             end_ms,
-            restarts: element.map_or(0, |one| one.restarts() + u32::from(is_pending && one.attempt > one.unstarted)),
+            restarts: element.map_or(0, |one| one.restarts() + u32::from(is_requeued(one))),
             run: start_ms.and(element).map(|element| Box::new(describe::run(job, element))),
             details: explanation.map(|text| Box::new(describe::details(job, index, element, text))),
         };

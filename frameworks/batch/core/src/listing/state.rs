@@ -31,6 +31,7 @@ impl State {
         match element.map(|element| (element.phase, element.outcome())) {
             None if job.cancelled.is_some() => Self::Ended(Outcome::Cancelled),
             None | Some((Phase::Waiting { .. }, _)) => Self::Pending,
+            Some((Phase::Active { ending: None }, _)) if element.is_some_and(Element::waits_on_agent) => Self::Pending,
             Some((Phase::Active { ending: None }, _)) => Self::Running,
             Some((Phase::Active { .. }, _)) => Self::Completing,
             Some((Phase::Over, outcome)) => Self::Ended(outcome.unwrap_or(Outcome::Failed)),

@@ -5,4 +5,5 @@ mod crashes;
 mod ends;
 mod limits;
 mod slurm;
+mod successors;
 mod world;

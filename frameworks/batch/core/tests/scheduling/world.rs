@@ -72,6 +72,10 @@ pub(crate) struct World {
     suppressed: bool,
     /// After so many effects the leader dies; none: never.
     pub(crate) crash_after: Option<u32>,
+    /// Whether the master knows successors.
+    pub(crate) has_successors: bool,
+    /// The successors that wait, by the task that has their resources.
+    lines: BTreeMap<TaskId, VecDeque<TaskId>>,
 }
 
 impl World {
@@ -92,6 +96,8 @@ impl World {
             numbers: 0,
             suppressed: false,
             crash_after: None,
+            has_successors: true,
+            lines: BTreeMap::new(),
         };
         world.subscribe();
         world.settle();
@@ -225,6 +231,7 @@ impl World {
     }
 
     fn launch(&mut self, acceptance: &Acceptance, tasks: Vec<Arc<TaskInfo>>) {
+        let (successors, tasks): (Vec<_>, Vec<_>) = tasks.into_iter().partition(|task| task.successor_of().is_some());
         let offers = &acceptance.offers;
         let (name, agent) = self.agents.iter_mut().find(|(_, agent)| agent.offers.contains_key(&offers[0])).unwrap();
         let mut left = agent.take_back(offers);
@@ -237,6 +244,26 @@ impl World {
             assert!(self.tasks.insert(id.clone(), task).is_none(), "{id} runs twice");
             self.update(&id, TaskState::Running, None);
         }
+        successors.into_iter().for_each(|info| self.line_up(info));
+    }
+
+    fn line_up(&mut self, info: Arc<TaskInfo>) {
+        let (id, first) = (info.id.clone(), &self.tasks[info.successor_of().unwrap()]);
+        if !self.has_successors {
+            let rejection =
+                Rejection { kind: RejectionKind::Conflict, field: String::new(), message: String::new(), free: None };
+            return self.told.push_back(Input::Rejected { task: id, rejection });
+        }
+        assert_eq!(info.resources, first.info.resources);
+        self.lines.entry(first.info.id.clone()).or_default().push_back(id.clone());
+        let task = Task { agent: first.agent.clone(), info, state: TaskState::Staging, began: self.now.wall.0 };
+        assert!(self.tasks.insert(id.clone(), task).is_none(), "{id} runs twice");
+    }
+
+    /// The successors that wait.
+    pub(crate) fn waiting(&self) -> Vec<String> {
+        let waiting = self.tasks.iter().filter(|(_, task)| task.state == TaskState::Staging);
+        waiting.map(|(id, _)| id.to_string()).collect()
     }
 
     /// Another agent joins the cluster.
@@ -261,9 +288,17 @@ impl World {
         let Some((id, task)) = self.tasks.get_key_value(id).map(|(id, task)| (id.clone(), task.clone())) else {
             return;
         };
-        if !task.state.is_terminal() {
+        if task.state.is_terminal() {
+            return;
+        }
+        self.update(&id, state, reason);
+        let mut line = self.lines.remove(&id).unwrap_or_default();
+        line.retain(|successor| self.tasks[successor].state == TaskState::Staging);
+        if let Some(next) = line.pop_front() {
+            self.update(&next, TaskState::Running, None);
+            self.lines.insert(next, line);
+        } else if task.state != TaskState::Staging {
             self.agents.get_mut(&task.agent).unwrap().free.add(&task.info.resources);
-            self.update(&id, state, reason);
         }
     }
 
@@ -371,7 +406,8 @@ impl World {
 
     /// The tasks that run.
     pub(crate) fn running(&self) -> Vec<&str> {
-        self.tasks.iter().filter(|(_, task)| !task.state.is_terminal()).map(|(id, _)| id.as_str()).collect()
+        let runs = |task: &Task| !task.state.is_terminal() && task.state != TaskState::Staging;
+        self.tasks.iter().filter(|(_, task)| runs(task)).map(|(id, _)| id.as_str()).collect()
     }
 
     /// Everything that runs ends well.

@@ -1,0 +1,93 @@
+//! Short elements of arrays wait on their agents.
+
+use crate::world::World;
+use batch_core::{
+    Command, JobId,
+    listing::{Selection, State},
+};
+use proto_types::TaskState;
+
+const ARRAY: &str = r#"{"command": ["x"], "mem": 1, "array": "1-200"}"#;
+
+/// A world with two cpus in which some elements of this job have ended immediately.
+fn after_short_elements(spec: &str) -> (World, JobId) {
+    let mut world = World::new(&[("a", "cpus:2;mem:4000")]);
+    let job = world.submit("ann", spec);
+    assert!(world.waiting().is_empty(), "nothing is known about the job yet");
+    (0..12).for_each(|_| world.finish_all());
+    (world, job)
+}
+
+/// Ends everything, and returns how many tasks have run.
+fn finish(world: &mut World) -> usize {
+    while !world.running().is_empty() {
+        assert!(world.running().len() <= 2);
+        world.finish_all();
+    }
+    world.tasks.values().filter(|task| task.state == TaskState::Finished).count()
+}
+
+#[test]
+fn short_elements_get_successors_and_run_once() {
+    let (mut world, job) = after_short_elements(ARRAY);
+    assert!(!world.waiting().is_empty());
+    let listing = world.view().list(&Selection::default(), &[], world.now).unwrap();
+    assert_eq!(listing.rows.iter().filter(|row| row.state == State::Running).count(), 2);
+    assert_eq!((finish(&mut world), world.outcome(job)), (200, "COMPLETED"));
+}
+
+#[test]
+fn jobs_with_a_limit_or_without_requeue_get_none() {
+    for spec in [ARRAY.replace("1-200", "1-200%50"), ARRAY.replace('{', r#"{"requeue": false, "#)] {
+        let (world, _) = after_short_elements(&spec);
+        assert!(world.tasks.values().all(|task| task.info.successor_of().is_none()), "{spec}");
+    }
+}
+
+#[test]
+fn dropped_successors_return_to_the_queue_without_a_restart() {
+    let (mut world, job) = after_short_elements(ARRAY);
+    world.pass(1);
+    world.waiting().iter().for_each(|task| world.end(task, TaskState::Dropped, None));
+    world.settle();
+    assert_eq!(world.job(job).tally.active, 2);
+    world.finish_all();
+    assert!(world.waiting().is_empty(), "the last elements were long");
+    assert_eq!((finish(&mut world), world.outcome(job)), (200, "COMPLETED"));
+    assert!(world.job(job).elements.values().all(|element| element.restarts() == 0));
+}
+
+#[test]
+fn a_job_with_a_higher_priority_starts_when_the_lines_have_ended() {
+    let (mut world, _) = after_short_elements(ARRAY);
+    let longest = world.waiting().len() + 1;
+    let urgent = world.submit("ben", r#"{"command": ["x"], "mem": 1, "cpus": 2, "priority": 9}"#);
+    (0..=longest).for_each(|_| world.finish_all());
+    assert_eq!(world.outcome(urgent), "COMPLETED");
+}
+
+#[test]
+fn cancelling_ends_successors_too() {
+    let (mut world, job) = after_short_elements(ARRAY);
+    world.ask(Command::Cancel { job, elements: None }).unwrap();
+    assert_eq!((world.outcome(job), world.waiting().len(), world.running().len()), ("CANCELLED", 0, 0));
+}
+
+#[test]
+fn an_array_completes_with_a_master_that_refuses_successors() {
+    let mut world = World::new(&[("a", "cpus:2;mem:4000")]);
+    world.has_successors = false;
+    let job = world.submit("ann", ARRAY);
+    assert_eq!((finish(&mut world), world.outcome(job)), (200, "COMPLETED"));
+    let refused: u32 = world.job(job).elements.values().map(|element| element.unstarted).sum();
+    assert!((1..=2).contains(&refused), "only the first round asks: {refused}");
+}
+
+#[test]
+fn a_new_leader_goes_on_with_waiting_successors() {
+    for crash_after in (0..120).step_by(7) {
+        let (mut world, job) = after_short_elements(ARRAY);
+        world.crash_after = Some(crash_after);
+        assert_eq!((finish(&mut world), world.outcome(job)), (200, "COMPLETED"), "crash after {crash_after}");
+    }
+}
