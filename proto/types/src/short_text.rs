@@ -81,6 +81,7 @@ impl PartialOrd for ShortText {
 }
 
 impl Hash for ShortText {
+    #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
         // The same as `str` does, without checking the encoding first.
         state.write(self.bytes());

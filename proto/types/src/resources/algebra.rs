@@ -15,12 +15,14 @@ pub struct Insufficient {
 
 impl Resources {
     /// The resource kinds in order.
+    #[inline]
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Resource> {
         self.0.iter()
     }
 
     /// Whether there is nothing.
     #[must_use]
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

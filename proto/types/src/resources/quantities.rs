@@ -1,30 +1,57 @@
 //! Plain sums by name, for shares, quotas and minimums.
 
 use super::{Resource, ResourceName, Resources, Scalar, Value};
-use smallvec::SmallVec;
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 /// Amounts by name, whatever they are reserved for. Sorted, each name once, no zeroes.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub struct Quantities(SmallVec<[(ResourceName, Scalar); 4]>);
+#[derive(PartialEq, Eq, Hash)]
+pub struct Quantities {
+    /// Every offer changes many sums, so the usual names have fixed places, even if their amount is zero.
+    usual: [(ResourceName, Scalar); 4],
+    /// The other names, sorted and without zeroes. None instead of an empty list.
+    others: Option<Arc<Vec<(ResourceName, Scalar)>>>,
+}
+
+/// The place of a name in [`Quantities::usual`].
+#[inline]
+fn place(name: &ResourceName) -> Option<usize> {
+    match name {
+        ResourceName::Cpus => Some(0),
+        ResourceName::Mem => Some(1),
+        ResourceName::Disk => Some(2),
+        ResourceName::Gpus => Some(3),
+        ResourceName::Ports | ResourceName::Custom(_) => None,
+    }
+}
 
 impl Quantities {
+    #[inline]
+    fn new([cpus, mem, disk, gpus]: [Scalar; 4], others: Option<Arc<Vec<(ResourceName, Scalar)>>>) -> Self {
+        use ResourceName::{Cpus, Disk, Gpus, Mem};
+        Self { usual: [(Cpus, cpus), (Mem, mem), (Disk, disk), (Gpus, gpus)], others }
+    }
+
     /// The amounts in order of name.
+    #[inline]
     pub fn iter(&self) -> impl Iterator<Item = &(ResourceName, Scalar)> {
-        self.0.iter()
+        self.usual.iter().filter(|(_, amount)| *amount != Scalar::ZERO).chain(self.others())
     }
 
     /// Whether there are none.
     #[must_use]
+    #[inline]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.usual.iter().all(|(_, amount)| *amount == Scalar::ZERO) && self.others.is_none()
     }
 
     /// How much there is of this.
     #[must_use]
     #[inline]
     pub fn get(&self, name: &ResourceName) -> Scalar {
-        self.position(name).map_or(Scalar::ZERO, |index| self.0[index].1)
+        match place(name) {
+            Some(place) => self.usual[place].1,
+            None => self.get_other(name),
+        }
     }
 
     /// Sets how much there is of this.
@@ -32,14 +59,11 @@ impl Quantities {
         self.change(name, |_| amount);
     }
 
+    #[inline]
     fn change(&mut self, name: &ResourceName, change: impl FnOnce(Scalar) -> Scalar) {
-        let position = self.position(name);
-        let amount = change(position.map_or(Scalar::ZERO, |index| self.0[index].1));
-        match (position, amount) {
-            (Ok(index), Scalar::ZERO) => drop(self.0.remove(index)),
-            (Ok(index), _) => self.0[index].1 = amount,
-            (Err(_), Scalar::ZERO) => {}
-            (Err(index), _) => self.0.insert(index, (name.clone(), amount)),
+        match place(name) {
+            Some(place) => self.usual[place].1 = change(self.usual[place].1),
+            None => self.set_other(name, change(self.get_other(name))),
         }
     }
 
@@ -73,37 +97,67 @@ impl Quantities {
 
     /// Adds all of `other`.
     pub fn join(&mut self, other: &Self) {
-        for (name, amount) in &other.0 {
-            self.change(name, |mine| mine + *amount);
-        }
+        other.iter().for_each(|(name, amount)| self.change(name, |mine| mine + *amount));
     }
 
     /// What is left of each when `other` is taken away, down to zero.
     #[must_use]
     pub fn minus(&self, other: &Self) -> Self {
-        Self(
-            self.0
-                .iter()
-                .map(|(name, amount)| (name.clone(), amount.saturating_sub(other.get(name))))
-                .filter(|(_, left)| *left > Scalar::ZERO)
-                .collect(),
-        )
+        let mut left = self.clone();
+        other.iter().for_each(|(name, amount)| left.change(name, |mine| mine.saturating_sub(*amount)));
+        left
     }
 
     /// Whether none of the amounts exceeds that of `other`.
     #[must_use]
     pub fn fits_in(&self, other: &Self) -> bool {
-        self.0.iter().all(|(name, amount)| *amount <= other.get(name))
+        self.iter().all(|(name, amount)| *amount <= other.get(name))
     }
 
     #[inline]
-    fn position(&self, name: &ResourceName) -> Result<usize, usize> {
-        if let ResourceName::Custom(_) = name {
-            return self.0.binary_search_by(|(mine, _)| mine.cmp(name));
+    fn others(&self) -> &[(ResourceName, Scalar)] {
+        self.others.as_deref().map_or(&[], Vec::as_slice)
+    }
+
+    fn get_other(&self, name: &ResourceName) -> Scalar {
+        self.position(name).map_or(Scalar::ZERO, |index| self.others()[index].1)
+    }
+
+    fn set_other(&mut self, name: &ResourceName, amount: Scalar) {
+        let position = self.position(name);
+        let others = Arc::make_mut(self.others.get_or_insert_default());
+        match (position, amount) {
+            (Ok(index), Scalar::ZERO) => drop(others.remove(index)),
+            (Ok(index), _) => others[index].1 = amount,
+            (Err(_), Scalar::ZERO) => {}
+            (Err(index), _) => others.insert(index, (name.clone(), amount)),
         }
-        // The few usual names sort first.
-        let index = self.0.iter().take_while(|(mine, _)| mine < name).count();
-        if self.0.get(index).is_some_and(|(mine, _)| mine == name) { Ok(index) } else { Err(index) }
+        self.others.take_if(|others| others.is_empty());
+    }
+
+    fn position(&self, name: &ResourceName) -> Result<usize, usize> {
+        self.others().binary_search_by(|(mine, _)| mine.cmp(name))
+    }
+}
+
+impl Default for Quantities {
+    #[inline]
+    fn default() -> Self {
+        Self::new([Scalar::ZERO; 4], None)
+    }
+}
+
+impl Clone for Quantities {
+    /// Unlike the derived function, this does not have to look at the usual names.
+    #[inline]
+    fn clone(&self) -> Self {
+        Self::new(self.usual.each_ref().map(|(_, amount)| *amount), self.others.clone())
+    }
+}
+
+impl fmt::Debug for Quantities {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Quantities").field(&self.iter().collect::<Vec<_>>()).finish()
     }
 }
 
@@ -119,7 +173,7 @@ impl FromIterator<(ResourceName, Scalar)> for Quantities {
 
 impl fmt::Display for Quantities {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, (name, amount)) in self.0.iter().enumerate() {
+        for (index, (name, amount)) in self.iter().enumerate() {
             let separator = if index == 0 { "" } else { ";" };
             write!(f, "{separator}{name}:{amount}")?;
         }
@@ -139,5 +193,32 @@ fn scalar(resource: &Resource) -> Option<(&ResourceName, Scalar)> {
     match &resource.value {
         Value::Scalar(amount) => Some((&resource.kind.name, *amount)),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::{collection, prelude::*};
+    use std::collections::BTreeMap;
+
+    const NAMES: [&str; 7] = ["b", "gpus", "ports", "cpus", "a", "disk", "mem"];
+
+    proptest! {
+        #[test]
+        fn usual_and_other_names_behave_like_one_sorted_map(changes in collection::vec((0..7_usize, 0..3_u64), 0..30)) {
+            let (mut quantities, mut plain) = (Quantities::default(), BTreeMap::new());
+            for (name, amount) in changes {
+                let (name, amount) = (ResourceName::new(NAMES[name]), Scalar::from_units(amount));
+                let (copy, before) = (quantities.clone(), quantities.get(&name));
+                quantities.set(&name, amount);
+                prop_assert_eq!((copy.get(&name), quantities.get(&name)), (before, amount));
+                prop_assert_eq!(quantities.minus(&copy).is_empty(), amount <= before);
+                plain.insert(name, amount);
+                plain.retain(|_, amount| *amount != Scalar::ZERO);
+                prop_assert!(quantities.iter().cloned().eq(plain.clone()));
+                prop_assert_eq!(&quantities, &Quantities::from_iter(plain.clone()));
+            }
+        }
     }
 }

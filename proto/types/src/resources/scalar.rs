@@ -36,6 +36,7 @@ impl Scalar {
 
     /// The amount in thousandths.
     #[must_use]
+    #[inline]
     pub const fn milli(self) -> u64 {
         self.0
     }
@@ -54,6 +55,7 @@ impl Scalar {
 
     /// The difference, or nothing.
     #[must_use]
+    #[inline]
     pub fn saturating_sub(self, other: Self) -> Self {
         Self(self.0.saturating_sub(other.0))
     }
@@ -62,12 +64,14 @@ impl Scalar {
 impl Add for Scalar {
     type Output = Self;
 
+    #[inline]
     fn add(self, other: Self) -> Self {
         Self(self.0.saturating_add(other.0))
     }
 }
 
 impl AddAssign for Scalar {
+    #[inline]
     fn add_assign(&mut self, other: Self) {
         *self = *self + other;
     }

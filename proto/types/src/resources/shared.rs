@@ -19,6 +19,7 @@ impl Shared {
     }
 
     /// Whether both use the same memory, so that they are equal without a comparison.
+    #[inline]
     pub(super) fn is_copy_of(&self, other: &Self) -> bool {
         self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr)
     }
@@ -27,6 +28,7 @@ impl Shared {
 impl Deref for Shared {
     type Target = [Resource];
 
+    #[inline]
     fn deref(&self) -> &[Resource] {
         self.0.as_deref().map_or(&[], Vec::as_slice)
     }
