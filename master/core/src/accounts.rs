@@ -92,7 +92,7 @@ impl Master {
     pub(crate) fn hold(&mut self, offer: &Arc<Offer>) {
         self.agents.account_after(&offer.agent, |agent| {
             agent.offered.add(&offer.resources);
-            agent.offers.insert(offer.id.clone());
+            agent.offers.push(offer.id.clone());
         });
         if let Some(framework) = self.frameworks.change(&offer.framework) {
             framework.offered.add(&offer.resources);
@@ -106,7 +106,7 @@ impl Master {
         let offer = self.offers.remove(id)?;
         self.agents.account_after(&offer.agent, |agent| {
             agent.offered = agent.offered.minus(&offer.resources);
-            agent.offers.remove(id);
+            agent.offers.retain(|other| other != id);
         });
         if let Some(framework) = self.frameworks.change(&offer.framework) {
             let had_credit = framework.has_credit();

@@ -16,8 +16,10 @@ use proto_types::{
     resources::{Quantities, Value},
     time::Wall,
 };
+use smallvec::SmallVec;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Bound,
     sync::Arc,
 };
 
@@ -27,8 +29,8 @@ pub(crate) struct Agents {
     links: BTreeMap<LinkId, AgentId>,
     /// Those that have not registered in this term and are not gone.
     unheard: BTreeSet<AgentId>,
-    /// Those with something to offer.
-    pub(crate) offerable: BTreeSet<AgentId>,
+    /// Those with something to offer, and some that had it. An offer that is declined does not change this set.
+    offerable: BTreeSet<AgentId>,
     /// Those of which a round of allocation must look at anew.
     pub(crate) dirty: BTreeSet<AgentId>,
     pub(crate) touched: Touched<AgentId>,
@@ -90,7 +92,10 @@ pub(crate) struct Agent {
     pub(crate) borrowed: Borrowed,
     pub(crate) offered: Resources,
     pub(crate) free: Resources,
-    pub(crate) offers: BTreeSet<OfferId>,
+    /// Whether it is in [`Agents::offerable`].
+    is_listed: bool,
+    /// Oldest first.
+    pub(crate) offers: SmallVec<[OfferId; 1]>,
     pub(crate) filters: Map<(FrameworkId, Role), Filter>,
     /// Kills that it may not have got.
     pub(crate) kills: BTreeMap<TaskKey, KillPolicy>,
@@ -153,7 +158,8 @@ impl Agent {
             borrowed: Borrowed::default(),
             offered: Resources::default(),
             free: Resources::default(),
-            offers: BTreeSet::new(),
+            is_listed: false,
+            offers: SmallVec::new(),
             filters: Map::default(),
             kills: BTreeMap::new(),
             liveness: Liveness::default(),
@@ -362,11 +368,25 @@ impl Agents {
         self.free.add_unreserved(&agent.free);
         self.touched.insert(id.clone());
         if agent.free.is_empty() {
-            self.offerable.remove(id);
             self.dirty.remove(id);
-        } else {
+            return;
+        }
+        self.dirty.insert(id.clone());
+        if !std::mem::replace(&mut agent.is_listed, true) {
             self.offerable.insert(id.clone());
-            self.dirty.insert(id.clone());
+        }
+    }
+
+    /// The first agent in a range of ids that has something to offer.
+    pub(crate) fn first_offerable(&mut self, range: (Bound<&AgentId>, Bound<&AgentId>)) -> Option<AgentId> {
+        loop {
+            let id = self.offerable.range::<AgentId, _>(range).next()?.clone();
+            match self.by_id.get_mut(&id) {
+                Some(agent) if !agent.free.is_empty() => return Some(id),
+                Some(agent) => agent.is_listed = false,
+                None => {}
+            }
+            self.offerable.remove(&id);
         }
     }
 }

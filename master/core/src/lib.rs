@@ -131,7 +131,12 @@ impl Master {
         }
         self.conclude_drains();
         self.publish();
-        effects.append(&mut self.out.effects);
+        if effects.is_empty() {
+            // Effects are large, so they are not copied if that can be avoided.
+            std::mem::swap(effects, &mut self.out.effects);
+        } else {
+            effects.append(&mut self.out.effects);
+        }
     }
 
     /// Whether a round of allocation has anything to look at: the shell gives [`Input::Allocate`] then, paced.

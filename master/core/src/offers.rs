@@ -23,7 +23,11 @@ impl Offers {
     }
 
     pub(crate) fn remove(&mut self, id: &OfferId) -> Option<Arc<Offer>> {
-        self.outstanding.swap_remove(id)
+        let offer = self.outstanding.swap_remove(id);
+        if self.outstanding.is_empty() {
+            self.expiring.clear();
+        }
+        offer
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<Offer>> {

@@ -2,6 +2,7 @@
 
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
+use smallvec::SmallVec;
 use std::{collections::BTreeSet, hash::Hash};
 
 /// A map with lookups in constant time. Its order follows from the insertions and removals.
@@ -58,13 +59,16 @@ impl<K: Clone + Hash + Ord, V> Table<K, V> {
     }
 }
 
+/// A list of keys. Most inputs change one record of a kind, which then needs no allocation.
+pub(crate) type Keys<K> = SmallVec<[K; 1]>;
+
 /// The keys of the records that the present input has changed or removed.
 #[derive(Debug)]
-pub(crate) struct Touched<K>(Vec<K>);
+pub(crate) struct Touched<K>(Keys<K>);
 
 impl<K> Default for Touched<K> {
     fn default() -> Self {
-        Self(Vec::new())
+        Self(Keys::new())
     }
 }
 
@@ -81,9 +85,11 @@ impl<K: Ord> Touched<K> {
     }
 
     /// Takes the keys out, sorted and each once.
-    pub(crate) fn take(&mut self) -> Vec<K> {
-        self.0.sort_unstable();
-        self.0.dedup();
+    pub(crate) fn take(&mut self) -> Keys<K> {
+        if self.0.len() > 1 {
+            self.0.sort_unstable();
+            self.0.dedup();
+        }
         std::mem::take(&mut self.0)
     }
 }

@@ -1,7 +1,7 @@
 //! What happens by itself, in order of time.
 
 use proto_types::{AgentId, FrameworkId, Role, time::Monotonic};
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 /// What is due.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,7 +38,8 @@ impl TimerKey {
 
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    due: BTreeMap<TimerKey, Timer>,
+    /// Latest first, because most new timers are the latest, and the tree searches each node from its start.
+    due: BTreeMap<Reverse<TimerKey>, Timer>,
     set: u64,
 }
 
@@ -46,19 +47,19 @@ impl Timers {
     pub(crate) fn set(&mut self, when: Monotonic, timer: Timer) -> TimerKey {
         self.set += 1;
         let key = TimerKey(when, self.set);
-        self.due.insert(key, timer);
+        self.due.insert(Reverse(key), timer);
         key
     }
 
     pub(crate) fn cancel(&mut self, key: Option<TimerKey>) {
         if let Some(key) = key {
-            self.due.remove(&key);
+            self.due.remove(&Reverse(key));
         }
     }
 
     /// The next timer that is due, taken out.
     pub(crate) fn pop(&mut self, now: Monotonic) -> Option<Timer> {
-        let entry = self.due.first_entry().filter(|entry| entry.key().0 <= now)?;
+        let entry = self.due.last_entry().filter(|entry| entry.key().0.due() <= now)?;
         Some(entry.remove())
     }
 }

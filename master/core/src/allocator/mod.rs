@@ -2,26 +2,28 @@
 //!
 //! A round looks at the agents that changed. It looks at other agents only for frameworks that want offers again, and for
 //! roles whose room has grown. The allocator remembers every refusal until its cause ends, so an idle round costs nothing
-//! and a framework that refuses an agent costs one bit.
+//! and a framework that refuses an agent costs one bit. A set of such bits contains the entry of a role only if it contains
+//! all active frameworks below that role.
 
 mod refusals;
 mod round;
 mod rules;
 mod search;
-mod slots;
 mod waiting;
 
 pub(crate) use rules::{Room, WhyNot, offerable};
 
 use crate::{
     Master,
-    roles::{Roles, ranking::Slot},
+    roles::{
+        Roles,
+        slots::{Slot, Slots},
+    },
     table::Map,
 };
 use proto_types::{AgentId, FrameworkId, OfferId, Role, resources::Quantities, time::Monotonic};
 use refusals::Refusals;
 use round::Round;
-use slots::Slots;
 use std::collections::BTreeSet;
 use waiting::Waiting;
 

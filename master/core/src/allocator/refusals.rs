@@ -1,7 +1,7 @@
 //! The frameworks that are known not to get the free resources of one agent, so that no round asks them twice.
 
-use super::{Room, slots::Slots, waiting::Waiting};
-use crate::Master;
+use super::{Room, waiting::Waiting};
+use crate::{Master, roles::slots::Slots};
 use proto_types::{AgentId, Resources, Role, resources::Limits};
 use std::collections::BTreeMap;
 
@@ -35,7 +35,9 @@ impl Refusals {
             let grown = bounds.iter().any(|(name, bound)| room.exceeds(name, *bound));
             if grown {
                 waiting.remove_agent(role, agent, bounds);
-                self.slots.remove(ranking.members(node.own_slot).iter().copied().chain(ranking.lineage(node.own_slot)));
+                self.slots.remove(
+                    ranking.members(node.own_slot).order().iter().copied().chain(ranking.lineage(node.own_slot)),
+                );
             }
             !grown
         });

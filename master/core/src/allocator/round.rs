@@ -1,11 +1,11 @@
 //! Which agents a round looks at, and in which order.
 
 use super::{Allocator, RoundReport, search::Taker};
-use crate::{Body, Change, LogIndex, Master, roles::ranking::Slot, table::Map};
+use crate::{Body, Change, LogIndex, Master, roles::slots::Slot, table::Map};
 use proto_types::{
     AgentId, FrameworkId, Offer, Role,
     scheduling::Event,
-    weight::{BATCH_MAX, Weigh, batches},
+    weight::{BATCH_MAX, Weigh},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,19 +19,26 @@ pub(super) struct Round<'a> {
     allocator: &'a mut Allocator,
     /// Frameworks that may take offers of unchanged agents, with their entries in the ranking.
     wanting: BTreeMap<FrameworkId, Vec<Slot>>,
-    made: Map<FrameworkId, Vec<Made>>,
+    made: Map<FrameworkId, Batch>,
     report: RoundReport,
 }
 
-/// An offer, and the write about its agent that it has to wait for.
-struct Made {
-    offer: Arc<Offer>,
+/// Offers to one framework that leave as one event.
+struct Batch {
+    offers: Vec<Offer>,
+    weight: usize,
+    /// The last write about their agents, which they have to wait for.
     after: Option<LogIndex>,
 }
 
-impl Weigh for Made {
-    fn weight(&self) -> usize {
-        self.offer.weight()
+impl Batch {
+    fn new() -> Self {
+        // The session keeps the event, and most events have one offer.
+        Self { offers: Vec::with_capacity(1), weight: 0, after: None }
+    }
+
+    fn send(self, master: &mut Master, framework: &FrameworkId) {
+        master.tell(framework, self.after, Event::Offers(self.offers));
     }
 }
 
@@ -52,7 +59,9 @@ impl<'a> Round<'a> {
             }
         }
         round.allocator.free = round.master.agents.free.clone();
-        round.send();
+        for (framework, batch) in round.made {
+            batch.send(round.master, &framework);
+        }
         round.report
     }
 
@@ -118,9 +127,10 @@ impl<'a> Round<'a> {
                 taking.pop();
                 continue;
             }
-            let mut agents = self.master.agents.offerable.range::<AgentId, _>((start.as_ref(), end));
-            let Some(agent) = agents.find(|agent| !changed.contains(*agent)).cloned() else { return };
-            self.offer_agent(&agent);
+            let Some(agent) = self.master.agents.first_offerable((start.as_ref(), end)) else { return };
+            if !changed.contains(&agent) {
+                self.offer_agent(&agent);
+            }
             start = Bound::Excluded(agent);
         }
     }
@@ -128,48 +138,50 @@ impl<'a> Round<'a> {
     /// Offers the agent's free resources to one framework after another, until none wants the rest.
     fn offer_agent(&mut self, id: &AgentId) {
         self.report.agents += 1;
-        let master = &mut *self.master;
-        while let Some(agent) = master.agents.get(id)
-            && let Some(Taker { role, framework, resources }) = self.allocator.next_taker(master, id, agent)
+        while let Some(agent) = self.master.agents.get(id)
+            && let Some(Taker { role, framework, resources }) = self.allocator.next_taker(self.master, id, agent)
         {
             let (takes_all, after) = (resources == agent.free, agent.written);
             let offer = Arc::new(Offer {
-                id: master.mint.offer(),
-                framework: framework.clone(),
+                id: self.master.mint.offer(),
+                framework,
                 role,
                 agent: id.clone(),
                 agent_info: Arc::clone(&agent.info),
                 resources,
                 unavailability: agent.unavailability,
             });
-            let need_changes = master.roles.need_changes();
-            master.hold(&offer);
-            master.offers.insert(Arc::clone(&offer), master.now.monotonic + master.config.offer_timeout);
-            if master.roles.need_changes() != need_changes && has_inherited_reservation(&offer) {
-                self.allocator.wake_behind_guarantees(master);
-            }
-            self.made.entry(framework).or_default().push(Made { offer, after });
-            self.report.offers += 1;
+            self.hold(&offer);
+            self.announce(offer, after);
             if takes_all {
                 // Another search would forget the refusals, which still hold if the offer is declined.
                 break;
             }
         }
-        master.agents.dirty.remove(id);
+        self.master.agents.dirty.remove(id);
     }
 
-    fn send(&mut self) {
-        self.made.sort_unstable_keys();
-        for (framework, offers) in std::mem::take(&mut self.made) {
-            for batch in batches(offers, BATCH_MAX) {
-                let after = batch.iter().filter_map(|made| made.after).max();
-                let event = Event::Offers(batch.iter().map(|made| Offer::clone(&made.offer)).collect());
-                for Made { offer, .. } in batch {
-                    self.master.out.push(after, Body::Changed(Change::Offer(offer.id.clone(), offer)));
-                }
-                self.master.tell(&framework, after, event);
-            }
+    fn hold(&mut self, offer: &Arc<Offer>) {
+        let master = &mut *self.master;
+        let need_changes = master.roles.need_changes();
+        master.hold(offer);
+        master.offers.insert(Arc::clone(offer), master.now.monotonic + master.config.offer_timeout);
+        if master.roles.need_changes() != need_changes && has_inherited_reservation(offer) {
+            self.allocator.wake_behind_guarantees(master);
         }
+        self.report.offers += 1;
+    }
+
+    /// Shows the offer, and adds it to its framework's batch. A full batch leaves at once.
+    fn announce(&mut self, offer: Arc<Offer>, after: Option<LogIndex>) {
+        let (batch, weight) = (self.made.entry(offer.framework.clone()).or_insert_with(Batch::new), offer.weight());
+        if batch.weight + weight > BATCH_MAX && !batch.offers.is_empty() {
+            std::mem::replace(batch, Batch::new()).send(self.master, &offer.framework);
+        }
+        batch.offers.push(Offer::clone(&offer));
+        batch.weight += weight;
+        batch.after = batch.after.max(after);
+        self.master.out.push(after, Body::Changed(Change::Offer(offer.id.clone(), offer)));
     }
 }
 

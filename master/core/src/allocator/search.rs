@@ -1,13 +1,15 @@
 //! Finds the first framework in the ranking that gets an offer of an agent, and remembers why earlier ones don't.
 
-use super::{Allocator, Room, WhyNot, offerable, refusals::Refusals, slots::Slots, waiting::Waiting};
+use super::{Allocator, Room, WhyNot, offerable, refusals::Refusals, waiting::Waiting};
 use crate::{
     Master,
     agents::Agent,
-    roles::ranking::{Member, ROOT, Slot},
+    roles::{
+        ranking::{Member, ROOT},
+        slots::{Slot, Slots},
+    },
 };
 use proto_types::{AgentId, FrameworkId, Resources, Role};
-use std::slice::Iter;
 
 /// The next offer to make.
 pub(super) struct Taker {
@@ -30,43 +32,56 @@ impl Allocator {
     pub(super) fn next_taker(&mut self, master: &Master, id: &AgentId, agent: &Agent) -> Option<Taker> {
         let refusals = self.refusals.entry(id.clone()).or_default();
         refusals.update(master, id, &agent.free, &mut self.waiting);
-        if agent.free.is_empty() {
+        if agent.free.is_empty() || refusals.slots.contains(ROOT) || self.parked.contains(ROOT) {
             return None;
         }
-        Search { master, id, agent, refusals, parked: &mut self.parked, waiting: &mut self.waiting }.among(&[ROOT])
+        Search { master, id, agent, refusals, parked: &mut self.parked, waiting: &mut self.waiting }.below(ROOT)
     }
 }
 
 impl Search<'_> {
-    /// Skips the entries whose answer is known.
-    fn next_open(&self, slots: &mut Iter<'_, Slot>) -> Option<Slot> {
-        slots.find(|slot| !self.refusals.slots.contains(**slot) && !self.parked.contains(**slot)).copied()
+    /// The next member of `parent` whose answer is not known. Advances `position` past it.
+    fn next_open(&self, parent: Slot, position: &mut usize) -> Option<Slot> {
+        let members = self.master.roles.ranking().members(parent);
+        let found = members.first_outside(*position, [&self.refusals.slots, self.parked])?;
+        *position = found + 1;
+        Some(members.order()[found])
     }
 
-    fn among(&mut self, slots: &[Slot]) -> Option<Taker> {
+    /// The first taker below an entry. If there is none, later searches skip the entry.
+    fn below(&mut self, slot: Slot) -> Option<Taker> {
         let ranking = self.master.roles.ranking();
-        let mut slots = slots.iter();
-        while let Some(slot) = self.next_open(&mut slots) {
-            let taker = match ranking.member(slot) {
-                Member::FrameworksOf(role) => self.among_frameworks(role, ranking.members(slot)),
-                _ => self.among(ranking.members(slot)),
-            };
-            if taker.is_some() {
-                return taker;
+        let taker = match ranking.member(slot) {
+            Member::FrameworksOf(role) => self.among_frameworks(role, slot),
+            _ => self.among_roles(slot),
+        };
+        if taker.is_none() {
+            for known in [&mut self.refusals.slots, &mut *self.parked] {
+                if ranking.members(slot).first_outside(0, [known, known]).is_none() {
+                    known.insert(slot);
+                }
             }
-            self.refusals.slots.insert_if_complete(ranking, slot);
-            self.parked.insert_if_complete(ranking, slot);
+        }
+        taker
+    }
+
+    fn among_roles(&mut self, parent: Slot) -> Option<Taker> {
+        let mut position = 0;
+        while let Some(slot) = self.next_open(parent, &mut position) {
+            if let Some(taker) = self.below(slot) {
+                return Some(taker);
+            }
         }
         None
     }
 
-    fn among_frameworks(&mut self, role: &Role, slots: &[Slot]) -> Option<Taker> {
+    fn among_frameworks(&mut self, role: &Role, parent: Slot) -> Option<Taker> {
         let master = self.master;
         let room = master.room(role);
         // Stays true until the agent is noted as waiting for room.
         let mut may_wait = !room.cutting(&self.agent.free).is_empty();
-        let mut slots = slots.iter();
-        while let Some(slot) = self.next_open(&mut slots) {
+        let mut position = 0;
+        while let Some(slot) = self.next_open(parent, &mut position) {
             let Member::Framework(id) = master.roles.ranking().member(slot) else { continue };
             let Some(framework) = master.frameworks.get(id) else { continue };
             match offerable(self.agent, id, framework, role, &room) {

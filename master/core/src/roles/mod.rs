@@ -5,11 +5,13 @@
 //! every share that is not zero, so these are computed again once, before the next round.
 
 mod bounds;
+mod members;
 pub(crate) mod ranking;
+pub(crate) mod slots;
 
 use crate::{
     effect::RoleView,
-    table::{Map, Table, Touched},
+    table::{Keys, Map, Table, Touched},
 };
 use imbl::OrdSet;
 use proto_types::{
@@ -17,7 +19,8 @@ use proto_types::{
     registry::Fact,
     resources::{Limits, Quantities},
 };
-use ranking::{Member, ROOT, Ranking, Share, Slot};
+use ranking::{Member, ROOT, Ranking, Share};
+use slots::Slot;
 use std::collections::BTreeSet;
 
 /// The weight of a role of which nothing was said.
@@ -172,7 +175,7 @@ impl Roles {
     }
 
     /// Roles changed since this was last asked.
-    pub(crate) fn take_touched(&mut self) -> Vec<Role> {
+    pub(crate) fn take_touched(&mut self) -> Keys<Role> {
         self.touched.take()
     }
 
@@ -307,21 +310,19 @@ impl Roles {
 
     /// Changes what is allocated to the framework in the role. Returns whether it is inactive and has nothing left.
     fn change(&mut self, role: &Role, framework: &FrameworkId, apply: impl Fn(&mut Quantities)) -> bool {
-        let node = self.nodes.get_mut(role);
-        let found = node.and_then(|node| Some((node.clients.get_mut(framework)?, &mut node.own, node.own_slot)));
-        let Some((client, own, own_slot)) = found else {
+        let found = self.nodes.get_mut(role).and_then(|node| Some((node.clients.get_index_of(framework)?, node)));
+        let Some((index, mut node)) = found else {
             self.ensure_client(role, framework);
             return self.change(role, framework, apply);
         };
-        for (allocated, slot) in [(&mut client.allocated, client.slot), (own, own_slot)] {
+        let client = &mut node.clients[index];
+        for (allocated, slot) in [(&mut client.allocated, client.slot), (&mut node.own, node.own_slot)] {
             apply(allocated);
             self.ranking.set_share(slot, share(allocated, &self.total, WEIGHT_DEFAULT_MILLI));
         }
         let idle = client.allocated.is_empty() && !self.ranking.is_active(client.slot);
-        let mut next = Some(role.clone());
-        while let Some(ancestor) = next
-            && let Some(node) = self.nodes.get_mut(&ancestor)
-        {
+        let mut ancestor = role.clone();
+        loop {
             if node.allocated.is_empty() {
                 self.holding.insert(ancestor.clone());
             }
@@ -331,7 +332,9 @@ impl Roles {
             }
             self.ranking.set_share(node.slot, share(&node.allocated, &self.total, node.weight_milli));
             self.touched.insert(ancestor);
-            next = node.parent.clone();
+            let Some(parent) = node.parent.clone() else { break };
+            let Some(above) = self.nodes.get_mut(&parent) else { break };
+            (ancestor, node) = (parent, above);
         }
         self.update_needs(role);
         idle
@@ -418,14 +421,12 @@ pub(crate) fn lineage(role: &Role) -> impl Iterator<Item = Role> {
 /// The largest fraction that the amounts are of the total, over all names.
 fn dominant(amounts: &Quantities, total: &Quantities) -> u128 {
     // Fractions are compared by multiplying, because dividing such large numbers is slow.
-    let (mut part, mut whole) = (0, 1);
-    for (name, amount) in amounts.iter() {
-        let (amount, all) = (u128::from(amount.milli()), u128::from(total.get(name).milli()));
-        if all > 0 && amount * whole > part * all {
-            (part, whole) = (amount, all);
-        }
-    }
-    (part * WHOLE / whole).min(u128::from(u64::MAX))
+    let (part, whole) = amounts.iter().fold((0, 1), |(part, whole), (name, amount)| {
+        let (amount, all) = (amount.milli(), total.get(name).milli());
+        let is_larger = all > 0 && u128::from(amount) * u128::from(whole) > u128::from(part) * u128::from(all);
+        if is_larger { (amount, all) } else { (part, whole) }
+    });
+    (u128::from(part) * WHOLE / u128::from(whole)).min(u128::from(u64::MAX))
 }
 
 #[cfg(test)]
@@ -455,7 +456,7 @@ mod tests {
             (Member::FrameworksOf(role), Member::Framework(id)) => vec![format!("{role}:{id}")],
             _ => served_below(ranking, *below),
         };
-        ranking.members(slot).iter().flat_map(served).collect()
+        ranking.members(slot).order().iter().flat_map(served).collect()
     }
 
     pub(super) fn world(clients: &[(&str, &str)]) -> Roles {

@@ -1,13 +1,11 @@
 //! The order in which frameworks are served: a tree in which the members of each entry are sorted by share.
 
+use super::{members::Members, slots::Slot};
 use proto_types::{FrameworkId, Role};
 use std::collections::VecDeque;
 
 /// A dominant share as a fixed-point fraction of the cluster, divided by the weight.
 pub(super) type Share = u64;
-
-/// The number of an entry. Numbers are small and are reused, so that a set of entries fits into a few words.
-pub(crate) type Slot = u32;
 
 /// The entry above the top-level roles.
 pub(crate) const ROOT: Slot = 0;
@@ -25,21 +23,47 @@ pub(crate) enum Member {
     Framework(FrameworkId),
 }
 
+impl Member {
+    /// A number that orders like the members of one entry, unless it is equal.
+    fn initials(&self) -> u64 {
+        let name = match self {
+            Self::Root | Self::FrameworksOf(_) => "",
+            Self::Role(role) => role.as_str(),
+            Self::Framework(id) => id.as_str(),
+        };
+        u64::from_be_bytes(std::array::from_fn(|index| name.as_bytes().get(index).copied().unwrap_or(0)))
+    }
+}
+
+/// The part of an entry that nearly always decides its position.
+#[derive(Debug, Clone, Copy)]
+struct Key {
+    share: Share,
+    initials: u64,
+}
+
+impl Key {
+    fn number(self) -> u128 {
+        u128::from(self.share) << u64::BITS | u128::from(self.initials)
+    }
+}
+
 #[derive(Debug)]
 struct Entry {
     parent: Slot,
-    share: Share,
     member: Member,
     /// Whether it is an active framework or has one below it.
     active: bool,
     /// The active entries directly below, lowest share first.
-    members: Vec<Slot>,
+    members: Members,
 }
 
 /// Roles and their frameworks in the order of their shares.
 #[derive(Debug)]
 pub(crate) struct Ranking {
     entries: Vec<Entry>,
+    /// The keys stand apart from their entries, so that a binary search reads little memory.
+    keys: Vec<Key>,
     vacant: Vec<Slot>,
     /// The entries that were activated last, newest first.
     activated: VecDeque<Slot>,
@@ -48,7 +72,13 @@ pub(crate) struct Ranking {
 
 impl Default for Ranking {
     fn default() -> Self {
-        let mut ranking = Self { entries: Vec::new(), vacant: Vec::new(), activated: VecDeque::new(), activations: 0 };
+        let mut ranking = Self {
+            entries: Vec::new(),
+            keys: Vec::new(),
+            vacant: Vec::new(),
+            activated: VecDeque::new(),
+            activations: 0,
+        };
         ranking.add(ROOT, Member::Root);
         ranking
     }
@@ -60,7 +90,7 @@ impl Ranking {
     }
 
     /// The active entries directly below, lowest share first.
-    pub(crate) fn members(&self, slot: Slot) -> &[Slot] {
+    pub(crate) fn members(&self, slot: Slot) -> &Members {
         &self.entry(slot).members
     }
 
@@ -86,12 +116,15 @@ impl Ranking {
 
     /// Adds an inactive entry with a share of zero.
     pub(super) fn add(&mut self, parent: Slot, member: Member) -> Slot {
-        let entry = Entry { parent, share: 0, member, active: false, members: Vec::new() };
+        let key = Key { share: 0, initials: member.initials() };
+        let entry = Entry { parent, member, active: false, members: Members::default() };
         if let Some(slot) = self.vacant.pop() {
             *self.entry_mut(slot) = entry;
+            self.keys[slot as usize] = key;
             return slot;
         }
         self.entries.push(entry);
+        self.keys.push(key);
         (self.entries.len() - 1) as Slot
     }
 
@@ -108,9 +141,9 @@ impl Ranking {
         if slot == ROOT {
             return;
         }
-        let Entry { parent, share, active, .. } = *self.entry(slot);
+        let Entry { parent, active, .. } = *self.entry(slot);
         if !active {
-            let position = self.position(slot, share);
+            let position = self.position(slot, self.share(slot));
             self.entry_mut(parent).members.insert(position, slot);
             self.entry_mut(slot).active = true;
         }
@@ -119,36 +152,42 @@ impl Ranking {
 
     /// Stops serving the framework.
     pub(super) fn deactivate(&mut self, slot: Slot) {
-        let Entry { parent, share, active: true, .. } = *self.entry(slot) else { return };
-        let position = self.position(slot, share);
+        let Entry { parent, active: true, .. } = *self.entry(slot) else { return };
+        let position = self.position(slot, self.share(slot));
         self.entry_mut(parent).members.remove(position);
         self.entry_mut(slot).active = false;
-        if self.members(parent).is_empty() {
+        if self.members(parent).order().is_empty() {
             self.deactivate(parent);
         }
     }
 
     pub(super) fn set_share(&mut self, slot: Slot, new: Share) {
-        let Entry { parent, share, active, .. } = *self.entry(slot);
-        if active && share != new && self.members(parent).len() > 1 {
+        let Entry { parent, active, .. } = *self.entry(slot);
+        let share = self.share(slot);
+        if active && share != new && self.members(parent).order().len() > 1 {
             let (from, to) = (self.position(slot, share), self.position(slot, new));
-            let members = &mut self.entry_mut(parent).members;
-            if from < to {
-                members[from..to].rotate_left(1);
-            } else {
-                members[to..=from].rotate_right(1);
-            }
+            // The entry itself is among those before `to` if its share grows.
+            self.entry_mut(parent).members.shift(from, to - usize::from(from < to));
         }
-        self.entry_mut(slot).share = new;
+        self.keys[slot as usize].share = new;
     }
 
     /// Where the entry belongs among the members of its parent if it has this share.
     fn position(&self, slot: Slot, share: Share) -> usize {
         let entry = self.entry(slot);
-        self.members(entry.parent).partition_point(|other| {
-            let other = self.entry(*other);
-            other.share.cmp(&share).then_with(|| other.member.cmp(&entry.member)).is_lt()
-        })
+        let key = Key { share, ..self.keys[slot as usize] }.number();
+        let members = self.members(entry.parent).order();
+        let first = members.partition_point(|other| self.keys[*other as usize].number() < key);
+        let is_before =
+            |other: &Slot| self.keys[*other as usize].number() == key && self.entry(*other).member < entry.member;
+        match &members[first..] {
+            rest @ [next, ..] if is_before(next) => first + rest.partition_point(is_before),
+            _ => first,
+        }
+    }
+
+    fn share(&self, slot: Slot) -> Share {
+        self.keys[slot as usize].share
     }
 
     fn entry(&self, slot: Slot) -> &Entry {

@@ -1,31 +1,29 @@
 //! Sets of entries of the ranking.
 
-use crate::roles::ranking::{Ranking, Slot};
+/// The number of an entry. Numbers are small and are reused, so that a set of entries fits into a few words.
+pub(crate) type Slot = u32;
 
-/// A set with one bit for each entry. An entry for a role is in the set only if all active frameworks below it are.
-#[derive(Debug, Default)]
-pub(super) struct Slots(Vec<u64>);
+/// A set with one bit for each entry.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Slots(Vec<u64>);
 
 impl Slots {
-    pub(super) fn contains(&self, slot: Slot) -> bool {
-        self.0.get(word(slot)).is_some_and(|word| word & bit(slot) != 0)
+    #[inline]
+    pub(crate) fn contains(&self, slot: Slot) -> bool {
+        self.word(word(slot)) & bit(slot) != 0
     }
 
-    pub(super) fn insert(&mut self, slot: Slot) {
-        if self.0.len() <= word(slot) {
-            self.0.resize(word(slot) + 1, 0);
-        }
-        self.0[word(slot)] |= bit(slot);
+    pub(crate) fn insert(&mut self, slot: Slot) {
+        *self.word_mut(word(slot)) |= bit(slot);
     }
 
-    /// Adds the entry if all its members are in the set.
-    pub(super) fn insert_if_complete(&mut self, ranking: &Ranking, slot: Slot) {
-        if ranking.members(slot).iter().all(|member| self.contains(*member)) {
-            self.insert(slot);
-        }
+    /// Adds the entry if it is missing, and removes it otherwise.
+    #[inline]
+    pub(super) fn toggle(&mut self, slot: Slot) {
+        *self.word_mut(word(slot)) ^= bit(slot);
     }
 
-    pub(super) fn remove(&mut self, slots: impl Iterator<Item = Slot>) {
+    pub(crate) fn remove(&mut self, slots: impl Iterator<Item = Slot>) {
         if self.0.is_empty() {
             return;
         }
@@ -36,8 +34,26 @@ impl Slots {
         }
     }
 
-    pub(super) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.0.clear();
+    }
+
+    /// Whether each entry is in at least one of the other sets.
+    pub(super) fn is_covered_by(&self, [first, second, third]: [&Self; 3]) -> bool {
+        let covered = |index| first.word(index) | second.word(index) | third.word(index);
+        self.0.iter().enumerate().all(|(index, word)| *word == 0 || word & !covered(index) == 0)
+    }
+
+    fn word(&self, index: usize) -> u64 {
+        self.0.get(index).copied().unwrap_or(0)
+    }
+
+    #[inline]
+    fn word_mut(&mut self, index: usize) -> &mut u64 {
+        if self.0.len() <= index {
+            self.0.resize(index + 1, 0);
+        }
+        &mut self.0[index]
     }
 }
 

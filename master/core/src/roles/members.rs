@@ -1,0 +1,117 @@
+//! The members of one entry of the ranking, indexed so that a search skips long runs of them.
+
+use super::slots::{Slot, Slots};
+use std::ops::Range;
+
+/// A search tests this many members one by one. Smaller blocks make it faster, and moves slower. Tests
+/// have few frameworks, so they need tiny blocks to use the index.
+const BLOCK: usize = if cfg!(test) { 2 } else { 64 };
+
+/// A list of entries.
+#[derive(Debug, Default)]
+pub(crate) struct Members {
+    order: Vec<Slot>,
+    /// For each full block, the members up to its end. A move changes two bits in each set that it crosses.
+    prefixes: Vec<Slots>,
+}
+
+impl Members {
+    pub(crate) fn order(&self) -> &[Slot] {
+        &self.order
+    }
+
+    /// The first position from `start` on whose member is in neither of the sets.
+    pub(crate) fn first_outside(&self, start: usize, [one, other]: [&Slots; 2]) -> Option<usize> {
+        // The rest of a block is tested one by one, and so is the very first member, which is the usual answer.
+        let next_block = start.next_multiple_of(BLOCK);
+        let among = |range: Range<usize>| {
+            range.take_while(|position| *position < self.order.len()).find(|position| {
+                let slot = self.order[*position];
+                !one.contains(slot) && !other.contains(slot)
+            })
+        };
+        among(start..next_block.max(start + 1)).or_else(|| {
+            let (passed, later) = self.prefixes.split_at_checked(next_block / BLOCK)?;
+            let none = Slots::default();
+            let known = [passed.last().unwrap_or(&none), one, other];
+            let first = next_block + BLOCK * later.partition_point(|prefix| prefix.is_covered_by(known));
+            among(first..first + BLOCK)
+        })
+    }
+
+    pub(super) fn insert(&mut self, position: usize, slot: Slot) {
+        self.order.push(slot);
+        if let Some(block) = self.order.get(self.prefixes.len() * BLOCK..).filter(|block| block.len() == BLOCK) {
+            let mut prefix = self.prefixes.last().cloned().unwrap_or_default();
+            block.iter().for_each(|slot| prefix.insert(*slot));
+            self.prefixes.push(prefix);
+        }
+        self.shift(self.order.len() - 1, position);
+    }
+
+    pub(super) fn remove(&mut self, position: usize) {
+        self.shift(position, self.order.len() - 1);
+        self.order.pop();
+        self.prefixes.truncate(self.order.len() / BLOCK);
+    }
+
+    /// Moves a member to another position.
+    pub(super) fn shift(&mut self, from: usize, to: usize) {
+        let slot = self.order[from];
+        let blocks = from.min(to) / BLOCK..from.max(to) / BLOCK;
+        for (prefix, block) in self.prefixes[blocks.clone()].iter_mut().zip(blocks) {
+            // One neighbour of the block's end crosses it in the other direction.
+            let neighbour = self.order[(block + 1) * BLOCK - usize::from(to < from)];
+            prefix.toggle(slot);
+            prefix.toggle(neighbour);
+        }
+        if from < to {
+            self.order.copy_within(from + 1..=to, from);
+        } else {
+            self.order.copy_within(to..from, to + 1);
+        }
+        self.order[to] = slot;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::{collection, prelude::*};
+
+    fn slots() -> impl Strategy<Value = Slots> {
+        collection::vec(0..150_u32, 0..200).prop_map(|list| {
+            let mut slots = Slots::default();
+            list.into_iter().for_each(|slot| slots.insert(slot));
+            slots
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn searches_find_what_a_walk_finds_after_any_changes(
+            changes in collection::vec((0..150_u32, 0..1000_usize, any::<bool>()), 0..100),
+            (one, other) in (slots(), slots()),
+        ) {
+            let (mut members, mut plain) = (Members::default(), Vec::new());
+            for (slot, place, stays) in changes {
+                let from = plain.iter().position(|member| *member == slot);
+                plain.retain(|member| *member != slot);
+                let to = place % (plain.len() + 1);
+                match from {
+                    None => members.insert(to, slot),
+                    Some(from) if stays => members.shift(from, to),
+                    Some(from) => members.remove(from),
+                }
+                if from.is_none() || stays {
+                    plain.insert(to, slot);
+                }
+                prop_assert_eq!(members.order(), &plain);
+                let is_outside = |position: &usize| !one.contains(plain[*position]) && !other.contains(plain[*position]);
+                for start in 0..=plain.len() {
+                    prop_assert_eq!(members.first_outside(start, [&one, &other]), (start..plain.len()).find(is_outside));
+                }
+            }
+        }
+    }
+}
