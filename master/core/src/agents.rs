@@ -1,6 +1,7 @@
 //! The table of agents.
 
 use crate::{
+    allocator::Refusals,
     effect::{AgentStanding, AgentView, LogIndex},
     input::LinkId,
     strays::Stray,
@@ -97,6 +98,7 @@ pub(crate) struct Agent {
     /// Oldest first.
     pub(crate) offers: SmallVec<[OfferId; 1]>,
     pub(crate) filters: Map<(FrameworkId, Role), Filter>,
+    pub(crate) refusals: Refusals,
     /// Kills that it may not have got.
     pub(crate) kills: BTreeMap<TaskKey, KillPolicy>,
     pub(crate) liveness: Liveness,
@@ -161,6 +163,7 @@ impl Agent {
             is_listed: false,
             offers: SmallVec::new(),
             filters: Map::default(),
+            refusals: Refusals::default(),
             kills: BTreeMap::new(),
             liveness: Liveness::default(),
         }

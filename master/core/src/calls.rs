@@ -1,6 +1,7 @@
 //! What schedulers ask for within their session.
 
 use crate::{CallId, LogIndex, Master, agents::Filter, minted::epoch_of, subscribe::validate, timers::Timer};
+use indexmap::map::Entry;
 use proto_types::{
     AgentId, Filters, FrameworkId, KillPolicy, OfferId, Principal, Rejection, RejectionKind, Resources, Role,
     SessionId, TaskId, TaskKey,
@@ -132,16 +133,18 @@ impl Master {
         }
         let due = self.now.monotonic + filters.refuse.min(REFUSE_MAX);
         let Some(agent) = self.agents.change_unseen(agent_id) else { return };
-        let present = agent.filters.get(&(framework.clone(), role.clone()));
-        if present.is_some_and(|present| present.timer.due() >= due && present.refused.contains(refused)) {
-            return;
+        let entry = agent.filters.entry((framework.clone(), role.clone()));
+        if let Entry::Occupied(present) = &entry {
+            let present = present.get();
+            if present.timer.due() >= due && present.refused.contains(refused) {
+                return;
+            }
+            self.timers.cancel(Some(present.timer));
+            agent.refusals.forget_filter(&self.roles, framework, role);
         }
         let timer = self.timers.set(due, Timer::Filter(agent_id.clone(), framework.clone(), role.clone()));
-        let filter = Filter { refused: refused.clone(), timer, ignored: false };
-        if let Some(old) = agent.filters.insert((framework.clone(), role.clone()), filter) {
-            self.timers.cancel(Some(old.timer));
-            self.allocator.forget_filter(&self.roles, agent_id, framework, role);
-        }
+        entry.insert_entry(Filter { refused: refused.clone(), timer, ignored: false });
+        agent.refusals.add_filter(&self.roles, framework, role, refused);
         if let Some(framework) = self.frameworks.change_unseen(framework) {
             framework.filtered.insert((agent_id.clone(), role.clone()));
         }
@@ -150,7 +153,7 @@ impl Master {
     pub(crate) fn on_filter_expired(&mut self, agent: &AgentId, framework: &FrameworkId, role: &Role) {
         let Some(changed) = self.agents.change_unseen(agent) else { return };
         changed.filters.swap_remove(&(framework.clone(), role.clone()));
-        self.allocator.forget_filter(&self.roles, agent, framework, role);
+        changed.refusals.forget_filter(&self.roles, framework, role);
         if !changed.free.is_empty() {
             self.agents.dirty.insert(agent.clone());
         }
@@ -177,7 +180,7 @@ impl Master {
 
     /// Forgets what was refused of an agent: it may be another one now.
     pub(crate) fn clear_agent_filters(&mut self, id: &AgentId) {
-        self.allocator.forget_agent(id);
+        self.forget_refusals(id);
         let Some(agent) = self.agents.change(id) else { return };
         for ((framework, role), filter) in std::mem::take(&mut agent.filters) {
             self.timers.cancel(Some(filter.timer));

@@ -100,9 +100,9 @@ impl Master {
         for id in forgotten {
             let written = self.out.append(&Principal::anonymous(), Fact::AgentForgotten { agent: id.clone() });
             self.last_removal = Some(written);
+            self.forget_refusals(&id);
             self.agents.remove(&id);
             self.frameworks.forget_agent(&id);
-            self.allocator.forget_agent(&id);
             self.remember_forgotten_agent(&id);
             self.out.push(Some(written), Body::Changed(Change::AgentRemoved(id)));
         }

@@ -74,17 +74,22 @@ impl Master {
             };
             self.out.push(change.0, Body::Changed(change.1));
         }
-        for id in self.agents.touched.take() {
-            let Some(agent) = self.agents.get(&id) else { continue };
-            let (written, view) = (agent.written, agent.view());
-            self.out.push(written, Body::Changed(Change::Agent(id, Arc::new(view))));
-        }
+        self.publish_agents();
         for role in self.roles.take_touched() {
             let change = match self.roles.get(&role) {
                 Some(node) => Change::Role(role, Arc::new(self.roles.view(node))),
                 None => Change::RoleRemoved(role),
             };
             self.out.push(None, Body::Changed(change));
+        }
+    }
+
+    /// Shows the agents that changed.
+    pub(crate) fn publish_agents(&mut self) {
+        for id in self.agents.touched.take() {
+            let Some(agent) = self.agents.get(&id) else { continue };
+            let (written, view) = (agent.written, agent.view());
+            self.out.push(written, Body::Changed(Change::Agent(id, Arc::new(view))));
         }
     }
 

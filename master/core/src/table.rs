@@ -16,25 +16,33 @@ pub(crate) type Set<K> = IndexSet<K, FxBuildHasher>;
 pub(crate) struct Table<K, V> {
     records: Map<K, Box<V>>,
     order: BTreeSet<K>,
+    /// The position of the record that was changed last. An input usually looks at the same record several times.
+    recent: usize,
 }
 
 impl<K, V> Default for Table<K, V> {
     fn default() -> Self {
-        Self { records: Map::default(), order: BTreeSet::new() }
+        Self { records: Map::default(), order: BTreeSet::new(), recent: 0 }
     }
 }
 
 impl<K: Clone + Hash + Ord, V> Table<K, V> {
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
-        self.records.get(key).map(Box::as_ref)
+        self.get_key_value(key).map(|(_, record)| record)
     }
 
     pub(crate) fn get_key_value(&self, key: &K) -> Option<(&K, &V)> {
-        self.records.get_key_value(key).map(|(key, record)| (key, &**record))
+        self.records.get_index(self.position(key)?).map(|(key, record)| (key, &**record))
     }
 
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        self.records.get_mut(key).map(Box::as_mut)
+        self.recent = self.position(key)?;
+        Some(&mut self.records[self.recent])
+    }
+
+    fn position(&self, key: &K) -> Option<usize> {
+        let is_recent = self.records.get_index(self.recent).is_some_and(|(recent, _)| recent == key);
+        if is_recent { Some(self.recent) } else { self.records.get_index_of(key) }
     }
 
     pub(crate) fn get_or_insert_with(&mut self, key: &K, make: impl FnOnce() -> V) -> &mut V {
@@ -91,5 +99,20 @@ impl<K: Ord> Touched<K> {
             self.0.dedup();
         }
         std::mem::take(&mut self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_that_takes_the_place_of_the_recent_one_is_not_mistaken_for_it() {
+        let mut table = Table::default();
+        table.insert(1, "one");
+        table.insert(2, "two");
+        assert_eq!(table.get_mut(&1), Some(&mut "one"));
+        table.remove(&1);
+        assert_eq!((table.get(&1), table.get(&2)), (None, Some(&"two")));
     }
 }

@@ -11,18 +11,14 @@ mod rules;
 mod search;
 mod waiting;
 
+pub(crate) use refusals::Refusals;
 pub(crate) use rules::{Room, WhyNot, offerable};
 
 use crate::{
     Master,
-    roles::{
-        Roles,
-        slots::{Slot, Slots},
-    },
-    table::Map,
+    roles::slots::{Slot, Slots},
 };
 use proto_types::{AgentId, FrameworkId, OfferId, Role, resources::Quantities, time::Monotonic};
-use refusals::Refusals;
 use round::Round;
 use std::collections::BTreeSet;
 use waiting::Waiting;
@@ -38,10 +34,9 @@ pub struct RoundReport {
     pub offers: usize,
 }
 
-/// What earlier rounds found out.
+/// What earlier rounds found out. Each agent keeps its own [`Refusals`].
 #[derive(Debug, Default)]
 pub(crate) struct Allocator {
-    refusals: Map<AgentId, Refusals>,
     /// Frameworks that cannot get an offer of any agent: they have no credit or no room, or let offers expire.
     parked: Slots,
     waiting: Waiting,
@@ -85,20 +80,6 @@ impl Allocator {
         // The next round still has to try their waiting agents.
         self.waiting.behind_guarantees = roles;
     }
-
-    /// The framework's filter on the agent has ended or was replaced.
-    pub(crate) fn forget_filter(&mut self, roles: &Roles, agent: &AgentId, framework: &FrameworkId, role: &Role) {
-        if let Some((refusals, slot)) = self.refusals.get_mut(agent).zip(roles.active_slot(role, framework)) {
-            refusals.slots.remove(roles.ranking().lineage(slot));
-        }
-    }
-
-    /// The agent is lost, or has registered again and may be different now.
-    pub(crate) fn forget_agent(&mut self, agent: &AgentId) {
-        if let Some(mut refusals) = self.refusals.swap_remove(agent) {
-            refusals.clear(agent, &mut self.waiting);
-        }
-    }
 }
 
 impl Master {
@@ -106,6 +87,13 @@ impl Master {
         let mut allocator = std::mem::take(&mut self.allocator);
         self.last_round = Round::run(self, &mut allocator);
         self.allocator = allocator;
+    }
+
+    /// The agent is lost, or has registered again and may be different now.
+    pub(crate) fn forget_refusals(&mut self, id: &AgentId) {
+        if let Some(agent) = self.agents.change_unseen(id) {
+            std::mem::take(&mut agent.refusals).clear(id, &mut self.allocator.waiting);
+        }
     }
 
     /// Ends the framework's subscription for the role.

@@ -1,13 +1,16 @@
 //! The frameworks that are known not to get the free resources of one agent, so that no round asks them twice.
 
 use super::{Room, waiting::Waiting};
-use crate::{Master, roles::slots::Slots};
-use proto_types::{AgentId, Resources, Role, resources::Limits};
+use crate::{
+    Master,
+    roles::{Roles, slots::Slots},
+};
+use proto_types::{AgentId, FrameworkId, Resources, Role, resources::Limits};
 use std::collections::BTreeMap;
 
 /// A refusal holds until the free resources change, the framework is activated, its filter ends or its room grows.
 #[derive(Debug, Default)]
-pub(super) struct Refusals {
+pub(crate) struct Refusals {
     pub(super) slots: Slots,
     /// The resources that were refused.
     free: Resources,
@@ -18,6 +21,22 @@ pub(super) struct Refusals {
 }
 
 impl Refusals {
+    /// The framework has a new filter. If it covers the free resources, no round has to ask the framework.
+    pub(crate) fn add_filter(&mut self, roles: &Roles, framework: &FrameworkId, role: &Role, refused: &Resources) {
+        if refused.contains(&self.free)
+            && let Some(slot) = roles.active_slot(role, framework)
+        {
+            self.slots.insert(slot);
+        }
+    }
+
+    /// The framework's filter has ended or was replaced.
+    pub(crate) fn forget_filter(&mut self, roles: &Roles, framework: &FrameworkId, role: &Role) {
+        if let Some(slot) = roles.active_slot(role, framework) {
+            self.slots.remove(roles.ranking().lineage(slot));
+        }
+    }
+
     /// Forgets the refusals that may no longer hold.
     pub(super) fn update(&mut self, master: &Master, agent: &AgentId, free: &Resources, waiting: &mut Waiting) {
         let ranking = master.roles.ranking();

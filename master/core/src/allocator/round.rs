@@ -138,8 +138,12 @@ impl<'a> Round<'a> {
     /// Offers the agent's free resources to one framework after another, until none wants the rest.
     fn offer_agent(&mut self, id: &AgentId) {
         self.report.agents += 1;
+        // The search changes the refusals while it reads the rest of the master.
+        let Some(agent) = self.master.agents.change_unseen(id) else { return };
+        let mut refusals = std::mem::take(&mut agent.refusals);
         while let Some(agent) = self.master.agents.get(id)
-            && let Some(Taker { role, framework, resources }) = self.allocator.next_taker(self.master, id, agent)
+            && let Some(Taker { role, framework, resources }) =
+                self.allocator.next_taker(self.master, id, agent, &mut refusals)
         {
             let (takes_all, after) = (resources == agent.free, agent.written);
             let offer = Arc::new(Offer {
@@ -158,7 +162,12 @@ impl<'a> Round<'a> {
                 break;
             }
         }
+        if let Some(agent) = self.master.agents.change_unseen(id) {
+            agent.refusals = refusals;
+        }
         self.master.agents.dirty.remove(id);
+        // At the end of a large round, the agent would no longer be in the processor's cache.
+        self.master.publish_agents();
     }
 
     fn hold(&mut self, offer: &Arc<Offer>) {

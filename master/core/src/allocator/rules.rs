@@ -68,6 +68,9 @@ impl Room {
 impl Master {
     /// How much more of what is for everybody the role may be offered.
     pub(crate) fn room(&self, role: &Role) -> Room {
+        if self.roles.has_no_bounds(role) {
+            return Room::default();
+        }
         let left = |(name, withheld): &(ResourceName, Scalar)| {
             (name.clone(), self.agents.free.get(name).saturating_sub(*withheld))
         };

@@ -29,8 +29,13 @@ struct Search<'a> {
 
 impl Allocator {
     /// The next offer of the agent. None if no framework gets any of its free resources.
-    pub(super) fn next_taker(&mut self, master: &Master, id: &AgentId, agent: &Agent) -> Option<Taker> {
-        let refusals = self.refusals.entry(id.clone()).or_default();
+    pub(super) fn next_taker(
+        &mut self,
+        master: &Master,
+        id: &AgentId,
+        agent: &Agent,
+        refusals: &mut Refusals,
+    ) -> Option<Taker> {
         refusals.update(master, id, &agent.free, &mut self.waiting);
         if agent.free.is_empty() || refusals.slots.contains(ROOT) || self.parked.contains(ROOT) {
             return None;

@@ -40,6 +40,11 @@ impl Roles {
         self.loosened.all |= self.highest_limit.iter().any(|(name, bound)| self.missing.get(name) < *bound);
     }
 
+    /// Whether neither a limit nor a guarantee can restrict the role.
+    pub(crate) fn has_no_bounds(&self, role: &Role) -> bool {
+        self.need.is_empty() && self.upwards(role).all(|(_, node)| node.limit.is_empty())
+    }
+
     /// Whether any agent may have a reservation that the role can use.
     pub(crate) fn may_have_reservations(&self, role: &Role) -> bool {
         self.upwards(role).any(|(_, node)| !node.reserved.is_empty())
