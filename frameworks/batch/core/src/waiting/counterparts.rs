@@ -57,11 +57,14 @@ impl Batch {
 
     /// Releases or cancels the elements that wait for this one, if it has ended.
     pub(super) fn tell_counterparts(&mut self, ended: ElementId) {
+        let pairs = (ended, JobId(0))..=(ended, JobId(u64::MAX));
+        if self.waiting.counterparts.awaited.range(pairs.clone()).next().is_none() {
+            return;
+        }
         let standing = self.success_of(ended);
         if standing == Standing::Open {
             return;
         }
-        let pairs = (ended, JobId(0))..=(ended, JobId(u64::MAX));
         for (_, job) in self.waiting.counterparts.awaited.extract_if(pairs, |_| true).collect::<Vec<_>>() {
             let id = ElementId { job, index: ended.index };
             let missing = self.waiting.counterparts.missing.remove(&id).unwrap_or(1) - 1;

@@ -1,14 +1,19 @@
 //! `singleton`: a job waits for all earlier jobs of the same user and name.
 
 use crate::{Batch, Job, JobId};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-/// The jobs that have not ended, by user and name.
+/// The jobs that have not ended, by user and name, and whether each is a singleton.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Namesakes(BTreeMap<(String, String), BTreeSet<JobId>>);
+pub(super) struct Namesakes(BTreeMap<(String, String), BTreeMap<JobId, bool>>);
 
 fn key(job: &Job) -> (String, String) {
     (job.user.clone(), job.spec.title().to_owned())
+}
+
+/// Only singletons have a predecessor.
+fn singleton((id, is_singleton): (&JobId, &bool)) -> Option<JobId> {
+    is_singleton.then_some(*id)
 }
 
 impl Namesakes {
@@ -19,8 +24,8 @@ impl Namesakes {
             return None;
         }
         let jobs = self.0.entry(key(job)).or_default();
-        jobs.insert(job.id);
-        jobs.range(job.id..).nth(1).copied()
+        jobs.insert(job.id, job.spec.dependency.singleton);
+        jobs.range(job.id..).nth(1).and_then(singleton)
     }
 
     /// Removes a job. Returns the job whose predecessor changes.
@@ -28,7 +33,7 @@ impl Namesakes {
         let key = key(job);
         let jobs = self.0.get_mut(&key)?;
         jobs.remove(&job.id);
-        let next = jobs.range(job.id..).next().copied();
+        let next = jobs.range(job.id..).next().and_then(singleton);
         if jobs.is_empty() {
             self.0.remove(&key);
         }
@@ -36,7 +41,7 @@ impl Namesakes {
     }
 
     fn before(&self, job: &Job) -> Option<JobId> {
-        self.0.get(&key(job))?.range(..job.id).next_back().copied()
+        self.0.get(&key(job))?.range(..job.id).next_back().map(|(id, _)| *id)
     }
 }
 
