@@ -2,9 +2,10 @@
 
 use super::{
     column::Column,
+    free_ports::FreePorts,
     known_agents::KnownAgents,
     lot::{Lot, Measure},
-    needs::Needs,
+    needs::{Accepted, Needs},
     tally::Tally,
 };
 use crate::constraints::{Place, Places, Rules};
@@ -25,6 +26,10 @@ pub(super) struct Batch {
     places: Places,
     /// Built on first use, and updated when a lot changes.
     columns: BTreeMap<Measure, Column>,
+    /// The fixed ports of all apps that wait.
+    fixed_ports: BTreeSet<u16>,
+    /// Built and updated like the columns.
+    free_ports: BTreeMap<Accepted, FreePorts>,
 }
 
 /// The lots of an app's role, divided by the first check that they fail.
@@ -36,7 +41,8 @@ pub(super) struct Sifted {
 }
 
 impl Batch {
-    pub(super) fn new(lots: Vec<Lot>) -> Self {
+    /// A batch for apps that need no fixed ports but these.
+    pub(super) fn new(lots: Vec<Lot>, fixed_ports: BTreeSet<u16>) -> Self {
         let (mut homes, mut roles) = (BTreeMap::new(), BTreeMap::new());
         for (index, lot) in lots.iter().enumerate() {
             homes.extend(lot.homes().map(|home| (home.clone(), index)));
@@ -44,7 +50,16 @@ impl Batch {
             role.or_insert_with(|| FixedBitSet::with_capacity(lots.len())).insert(index);
         }
         let places = Places::new(lots.iter().map(|lot| Arc::clone(&lot.offer().agent_info)).collect());
-        Self { lots, absent: None, homes, roles, places, columns: BTreeMap::new() }
+        Self {
+            lots,
+            absent: None,
+            homes,
+            roles,
+            places,
+            columns: BTreeMap::new(),
+            fixed_ports,
+            free_ports: BTreeMap::new(),
+        }
     }
 
     pub(super) fn lots(&self) -> &[Lot] {
@@ -71,7 +86,11 @@ impl Batch {
     /// Changes a lot and updates the indexes.
     pub(super) fn change<T>(&mut self, index: usize, change: impl FnOnce(&mut Lot) -> T) -> T {
         let lot = &mut self.lots[index];
+        let before: Vec<_> = self.free_ports.keys().map(|accepted| lot.free_ports(*accepted)).collect();
         let result = change(lot);
+        for ((accepted, ports), before) in self.free_ports.iter_mut().zip(before) {
+            ports.take(index, &before.difference(&lot.free_ports(*accepted)));
+        }
         for (measure, column) in &mut self.columns {
             column.set(index, lot.measure(measure));
         }
@@ -100,15 +119,22 @@ impl Batch {
         }
         sifted.keep(self.column(Measure::Ports(needs.accepted)).at_least(needs.port_count));
         if !needs.fixed_ports.is_empty() {
-            // Apps rarely share a fixed port, so an index of it would be used only once.
-            let mut free = FixedBitSet::with_capacity(self.lots.len());
-            free.extend(sifted.passed.ones().filter(|lot| self.lots[*lot].has_fixed_ports(needs)));
-            sifted.keep(free);
+            sifted.keep(self.with_fixed_ports(needs));
         }
         if needs.avoids_gpus {
             sifted.keep(self.column(Measure::WithoutGpus).at_least(1));
         }
         sifted
+    }
+
+    /// The lots on which all fixed ports of an app are free.
+    fn with_fixed_ports(&mut self, needs: &Needs) -> FixedBitSet {
+        let build = || FreePorts::new(&self.fixed_ports, self.lots.iter().map(|lot| lot.free_ports(needs.accepted)));
+        let index = self.free_ports.entry(needs.accepted).or_insert_with(build);
+        let mut found = FixedBitSet::with_capacity(self.lots.len());
+        found.insert_range(..);
+        needs.fixed_ports.iter().filter_map(|port| index.lots(*port)).for_each(|lots| found &= lots);
+        found
     }
 }
 

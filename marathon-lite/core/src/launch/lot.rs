@@ -224,7 +224,12 @@ impl Lot {
         accepted.shared && self.offered.shared || accepted.reserved && self.offered.reserved
     }
 
-    pub(super) fn has_fixed_ports(&self, needs: &Needs) -> bool {
+    /// The accepted ports that no instance took yet.
+    pub(super) fn free_ports(&self, accepted: Accepted) -> Ranges {
+        self.sides(accepted).fold(Ranges::default(), |all, side| all.union(&side.ports))
+    }
+
+    fn has_fixed_ports(&self, needs: &Needs) -> bool {
         needs.fixed_ports.iter().all(|port| self.sides(needs.accepted).any(|side| ports::is_free(&side.ports, *port)))
     }
 
@@ -309,8 +314,7 @@ impl Lot {
 
     /// Ports for an instance.
     pub(super) fn pick_ports(&self, needs: &Needs, seed: u64) -> Option<Vec<Option<u16>>> {
-        let free = self.sides(needs.accepted).fold(Ranges::default(), |all, side| all.union(&side.ports));
-        ports::pick(&free, &needs.ports, seed)
+        ports::pick(&self.free_ports(needs.accepted), &needs.ports, seed)
     }
 
     /// Takes these out, of what is reserved first: others may use the rest. None: they are not there, and nothing is

@@ -63,16 +63,17 @@ impl LaunchQueue {
         self.end_delays(now);
         self.agents.forget_old(now);
         let mut lots = Lot::gather(offers, situation.homes, &self.settings, now);
-        let needs_ports = self.demands.values().any(|demand| !demand.needs.fixed_ports.is_empty());
+        let fixed_ports: BTreeSet<u16> =
+            self.demands.values().flat_map(|demand| &demand.needs.fixed_ports).copied().collect();
         for lot in &mut lots {
             let agent = &lot.offers[0].agent;
             self.agents.offered(agent, &lot.offers[0].agent_info, now);
             lot.offers.iter().for_each(|offer| self.ports.see(agent, &offer.resources.ports()));
-            if needs_ports {
+            if !fixed_ports.is_empty() {
                 lot.seen_ports = self.ports.of(agent);
             }
         }
-        let mut batch = Batch::new(lots);
+        let mut batch = Batch::new(lots, fixed_ports);
         let mut waiting: Vec<(Timestamp, PathId)> =
             self.items.iter().map(|(id, item)| (item.since, id.clone())).collect();
         waiting.sort_unstable();

@@ -15,6 +15,7 @@ mod batch;
 mod column;
 mod demand;
 mod explain;
+mod free_ports;
 mod housing;
 mod known_agents;
 mod lot;

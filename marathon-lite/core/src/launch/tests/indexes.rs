@@ -59,7 +59,8 @@ proptest! {
         all.extend(offers(&mut world, &vec![agents; copies].concat()));
         all.extend([world.offer("h0", "cpus:1"), world.offer("other", "cpus:9;mem:999")]);
         all.last_mut().unwrap().role = Role::any();
-        let mut batch = Batch::new(Lot::gather(all, &world.homes, world.queue.settings(), world.now));
+        let lots = Lot::gather(all, &world.homes, world.queue.settings(), world.now);
+        let mut batch = Batch::new(lots, (31_000..31_010).collect());
         for (mut body, count) in apps {
             body["id"] = json!("/a");
             match count % 4 {

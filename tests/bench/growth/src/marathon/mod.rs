@@ -16,6 +16,7 @@ pub(crate) fn operations() -> Vec<Operation> {
         operation("marathon-chain-of-apps-events", "apps", 100, |apps| Ok(chain(apps)?.1)),
         operation("marathon-match-apps-that-fit", "apps and offers", 100, |size| launch((0..size).map(app), size)),
         operation("marathon-match-apps-that-do-not-fit", "apps and offers", 100, decline),
+        operation("marathon-match-apps-with-fixed-ports", "apps and offers", 100, fixed_ports),
         operation("marathon-spread-over-racks", "instances and offers", 100, spread),
         operation("marathon-run-once-stored", "tasks", 300, run_once),
         operation("marathon-check-reservations", "instances", 300, check_homes),
@@ -52,6 +53,13 @@ fn launch(apps: impl IntoIterator<Item = Value>, instances: usize) -> Result<Cos
     let cost = Cost::time(|| world.handle(Input::Offers(offers)));
     ensure!(world.launched.len() == instances, "only {} instances were launched", world.launched.len());
     Ok(cost)
+}
+
+/// Each app needs one of the hundred ports that every agent has.
+fn fixed_ports(size: usize) -> Result<Cost> {
+    let ports = |number: usize| json!([{"containerPort": 80, "hostPort": 31_000 + number % 100}]);
+    let container = |number| json!({"docker": {"image": "web", "network": "BRIDGE", "portMappings": ports(number)}});
+    launch((0..size).map(|number| with(app(number), "container", container(number))), size)
 }
 
 fn spread(instances: usize) -> Result<Cost> {
