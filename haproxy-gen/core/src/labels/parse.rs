@@ -37,8 +37,9 @@ impl Default for Policy {
 pub struct Labels {
     /// About the whole app.
     pub app: AppLabels,
-    /// About single ports, by index. A port without labels of its own is not here.
-    pub ports: BTreeMap<u32, PortLabels>,
+    /// About single ports, by index. A port without labels of its own is not here. Without the box, an app with one
+    /// port would pay for a whole node of the map, which takes several kilobytes.
+    pub ports: BTreeMap<u32, Box<PortLabels>>,
 }
 
 /// What the labels of an app say, and what is wrong with them.

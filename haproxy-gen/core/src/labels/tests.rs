@@ -12,7 +12,7 @@ fn read(labels: &[(&str, &str)]) -> Parsed {
 fn port(label: &str, value: &str) -> PortLabels {
     let parsed = read(&[(&format!("HAPROXY_0_{label}"), value)]);
     assert_eq!(parsed.faults, [], "{label} {value:?}");
-    parsed.labels.ports.get(&0).cloned().unwrap_or_default()
+    parsed.labels.ports.get(&0).map(Box::as_ref).cloned().unwrap_or_default()
 }
 
 /// That a value is refused, and takes out port 0.

@@ -44,7 +44,8 @@ pub fn build(apps: &Apps, options: &Options) -> Built {
     let mut built = Built::default();
     let labelled = apps.values().filter_map(|app| read_labels(app, options, &mut built.reports)).collect();
     let candidates = join(labelled, &mut built.reports);
-    let chosen = choose(&candidates, options);
+    let unlabelled = PortLabels::default();
+    let chosen = choose(&candidates, &unlabelled, options);
     let named: BTreeSet<u16> = chosen.iter().filter_map(|choice| choice.port).collect();
     let wanting: Vec<PortKey> = chosen.iter().filter(|choice| choice.port.is_none()).map(Choice::key).collect();
     let assigned = assign(&wanting, &named, options);
@@ -87,7 +88,7 @@ pub fn build(apps: &Apps, options: &Options) -> Built {
 struct Choice<'a> {
     candidate: &'a Candidate,
     index: u32,
-    labels: PortLabels,
+    labels: &'a PortLabels,
     /// The service port, if it has one.
     port: Option<u16>,
 }
@@ -107,7 +108,7 @@ impl Choice<'_> {
     }
 
     fn mode(&self) -> Mode {
-        mode_of(self.app(), self.index, &self.labels)
+        mode_of(self.app(), self.index, self.labels)
     }
 
     /// What says its service port.
@@ -137,15 +138,15 @@ fn read_labels(app: &Arc<App>, options: &Options, reports: &mut Vec<Report>) -> 
 }
 
 /// The ports to serve, those of the app whose id comes first first.
-fn choose<'a>(candidates: &'a [Candidate], options: &Options) -> Vec<Choice<'a>> {
+fn choose<'a>(candidates: &'a [Candidate], unlabelled: &'a PortLabels, options: &Options) -> Vec<Choice<'a>> {
     let mut chosen = Vec::new();
     for candidate in candidates {
         let current = &candidate.current;
         for (index, app_port) in (0_u32..).zip(&current.app.ports) {
-            let labels = current.labels.ports.get(&index).cloned().unwrap_or_default();
+            let labels = current.labels.ports.get(&index).map_or(unlabelled, Box::as_ref);
             let served = app_port.protocol.has_tcp() && !current.left_out.contains(&index);
-            if served && is_selected(&current.labels.app, &labels, options) {
-                let port = port_of(candidate, index, &labels);
+            if served && is_selected(&current.labels.app, labels, options) {
+                let port = port_of(candidate, index, labels);
                 chosen.push(Choice { candidate, index, labels, port });
             }
         }
@@ -242,8 +243,8 @@ fn serve(choice: &Choice<'_>, port: u16, options: &Options, reports: &mut Vec<Re
         port,
         listens: !options.taken_ports.contains(&(port, address)),
         address,
-        bind_options: labels.bind_options.clone(),
-        certificates: labels.certificates.clone(),
+        bind_options: labels.bind_options,
+        certificates: labels.certificates,
         mode,
         balance: balance(choice, mode, reports),
         sticky,

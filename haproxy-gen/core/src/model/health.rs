@@ -46,7 +46,7 @@ fn find(app: &App, port: u32) -> Option<(usize, &HealthCheck)> {
 }
 
 /// The name by which a check asks: one of the port's virtual hosts, else one of the app's other ports.
-fn host_of(index: u32, ports: &BTreeMap<u32, PortLabels>) -> Option<Host> {
+fn host_of(index: u32, ports: &BTreeMap<u32, Box<PortLabels>>) -> Option<Host> {
     let own = ports.get(&index).into_iter().chain(ports.values()).flat_map(|labels| &labels.vhosts);
     let hosts: Vec<&Host> = own.collect();
     hosts.iter().find(|host| !host.is_wildcard()).or(hosts.first()).map(|host| host.example())
@@ -56,7 +56,7 @@ fn host_of(index: u32, ports: &BTreeMap<u32, PortLabels>) -> Option<Host> {
 pub(super) fn check_of(
     app: &App,
     index: u32,
-    ports: &BTreeMap<u32, PortLabels>,
+    ports: &BTreeMap<u32, Box<PortLabels>>,
     reports: &mut Vec<Report>,
 ) -> Option<(Check, Asked)> {
     let asked_port = ports.get(&index).and_then(|labels| labels.check_port_index);
