@@ -1,6 +1,7 @@
 //! Names for what runs, in the way of Mesos-DNS: `web.marathon.proffer` has the addresses of the app `/web`,
 //! `_web._tcp.marathon.proffer` also its ports; groups come reversed, as in `web.shop.marathon.proffer`.
 
+mod agents;
 mod apps;
 mod machines;
 mod name;
@@ -10,7 +11,8 @@ mod table;
 mod tasks;
 mod zone;
 
-pub use machines::{Agent, Master, Scheduler};
+pub use agents::Agent;
+pub use machines::{Master, Scheduler};
 pub use name::Name;
 pub use options::{DnsOptions, Unnamed};
 pub use records::{Kind, Record};

@@ -55,7 +55,7 @@ impl Zone {
 
     /// Takes the addresses of hosts as they are now, and updates the tasks on those that changed.
     pub fn set_hosts(&mut self, hosts: impl IntoIterator<Item = (String, IpAddr)>) {
-        let before = std::mem::replace(&mut self.hosts, hosts.into_iter().collect());
+        let before = std::mem::replace(&mut self.hosts, Arc::new(hosts.into_iter().collect()));
         let moved =
             self.tasks_by_host.iter().filter(|(host, _)| before.get::<str>(host) != self.hosts.get::<str>(host));
         let tasks: Vec<_> = moved.flat_map(|(_, tasks)| tasks).cloned().collect();

@@ -27,6 +27,8 @@ pub(super) enum Owner {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Entry {
     Records(Vec<Record>),
+    /// Records with the number of machines that have each. One machine changes no long list.
+    Counted(OrdMap<Record, i32>),
     /// The shared name of an app with this number. Each task keeps its own part, so that one task changes no long list.
     Shared(AppId, usize),
 }
@@ -38,7 +40,7 @@ pub(super) type Owners = Arc<[(Owner, Entry)]>;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Table {
     pub(super) entries: OrdMap<Name, Owners>,
-    /// The names that each owner got from [`Table::replace`]: all but those of single tasks.
+    /// The names that each owner got from [`Table::replace`], and the names with the ports of agents.
     pub(super) names: OrdMap<Owner, Arc<BTreeSet<Name>>>,
 }
 
@@ -67,6 +69,20 @@ impl Table {
         let Some(before) = self.entries.insert(name.clone(), Arc::clone(&own)) else { return true };
         self.restore_others(owner, name, &before, &own);
         !before.contains(&own[0])
+    }
+
+    /// Changes the number of an owner's machines that have a record. Returns whether the record is new or gone.
+    pub(super) fn count(&mut self, owner: &Owner, name: &Name, record: &Record, change: i32) -> bool {
+        let entry = self.entries.get(name).and_then(|owners| owners.iter().find(|(other, _)| other == owner));
+        let mut counts = if let Some((_, Entry::Counted(counts))) = entry { counts.clone() } else { OrdMap::new() };
+        let count = counts.get(record).unwrap_or(&0) + change;
+        let before = if count > 0 { counts.insert(record.clone(), count) } else { counts.remove(record) };
+        if counts.is_empty() {
+            self.remove(owner, name);
+        } else {
+            self.insert(owner, name, Entry::Counted(counts));
+        }
+        before.is_some() != (count > 0)
     }
 
     pub(super) fn remove(&mut self, owner: &Owner, name: &Name) {

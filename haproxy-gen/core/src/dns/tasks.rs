@@ -6,12 +6,11 @@ use super::{
     table::Owner,
 };
 use crate::source::{App, Network, Task, TaskState, Verdict};
-use imbl::OrdMap;
 use sha2::{Digest as _, Sha256};
-use std::{collections::BTreeMap, net::IpAddr};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 /// The addresses of hosts that tasks name.
-pub(super) type Hosts = OrdMap<String, IpAddr>;
+pub(super) type Hosts = Arc<BTreeMap<String, IpAddr>>;
 
 /// The name of an app below that of its framework: groups come reversed, as in `web.shop`.
 fn stem(app: &App) -> String {

@@ -211,6 +211,28 @@ fn schedulers_have_the_names_of_their_frameworks() {
     assert_eq!(ask(&zone, "web.shop.marathon.proffer", Kind::A), ["10.0.0.1"]);
 }
 
+proptest! {
+    #[test]
+    fn agents_that_come_and_go_leave_the_records_of_the_last_list(
+        lists in proptest::collection::vec(proptest::collection::vec((0..4, 0_usize..4, 1_u8..4), 0..6), 1..6)
+    ) {
+        let agent = |(id, host, address): (i32, usize, u8)| Agent {
+            id: id.to_string(),
+            host: ["one.here", "one.there", "10.0.0.9", "no name"][host].to_owned(),
+            address: [10, 0, 0, address].into(),
+            port: 5051,
+        };
+        let mut changed = zone();
+        for list in lists {
+            let agents: Vec<Agent> = list.into_iter().map(agent).collect();
+            let (before, mut fresh) = (changed.clone(), Zone::new(changed.options().clone()));
+            prop_assert_eq!(changed.set_agents(&agents), fresh.set_agents(&agents));
+            prop_assert!(changed.iter().eq(fresh.iter()));
+            prop_assert_eq!(changed.serial() == before.serial(), changed.iter().eq(before.iter()));
+        }
+    }
+}
+
 #[test]
 fn the_serial_counts_differences_alone() {
     let mut zone = zone();

@@ -1,7 +1,8 @@
 //! All records, kept up to date app by app.
 
 use super::{
-    Agent, DnsOptions, Kind, Master, Name, Record, Scheduler, Unnamed,
+    DnsOptions, Kind, Master, Name, Record, Scheduler,
+    agents::NamedAgent,
     apps::NamedApp,
     machines::{self, Records},
     table::{self, Entry, Owner, Owners, Table},
@@ -32,6 +33,8 @@ pub struct Zone {
     options: Arc<DnsOptions>,
     pub(super) hosts: Hosts,
     pub(super) table: Table,
+    /// Sorted.
+    pub(super) agents: Arc<[Arc<NamedAgent>]>,
     pub(super) apps: OrdMap<AppId, NamedApp>,
     /// The tasks on each host that is known by a name.
     pub(super) tasks_by_host: OrdMap<Arc<str>, TaskSet>,
@@ -46,8 +49,9 @@ impl Zone {
         let options = Arc::new(options);
         Self {
             options,
-            hosts: Hosts::new(),
+            hosts: Hosts::default(),
             table: Table::default(),
+            agents: Arc::default(),
             apps: OrdMap::new(),
             tasks_by_host: OrdMap::new(),
             has_new_hosts: false,
@@ -65,14 +69,6 @@ impl Zone {
     #[must_use]
     pub fn options(&self) -> &DnsOptions {
         &self.options
-    }
-
-    /// Takes the agents as they are now, and says which have no name.
-    pub fn set_agents(&mut self, list: &[Agent]) -> Vec<Unnamed> {
-        let mut unnamed = Vec::new();
-        let records = machines::agents(list, &self.options, &mut unnamed);
-        self.replace(Owner::Agents, records);
-        unnamed
     }
 
     /// Takes the masters as they are now.
@@ -188,6 +184,7 @@ impl Zone {
         for entry in table::counting(owners) {
             match entry {
                 Entry::Records(records) => found.extend(records),
+                Entry::Counted(records) => found.extend(records.keys()),
                 Entry::Shared(app, number) => {
                     let tasks = self.apps.get(app).into_iter().flat_map(|app| app.records.values());
                     found.extend(tasks.flat_map(|task| task.of_shared(*number)));

@@ -3,7 +3,7 @@
 use crate::{Cost, Operation};
 use anyhow::{Error, Result, ensure};
 use haproxy_gen_core::{
-    dns::{Answer, DnsOptions, Kind, Name, Zone},
+    dns::{Agent, Answer, DnsOptions, Kind, Name, Zone},
     model::{Built, Options, build},
     source::{Event, Known, read_apps, read_event, verdicts},
 };
@@ -13,6 +13,7 @@ pub(crate) fn operations() -> Vec<Operation> {
     vec![
         Operation { name: "haproxy-task-events", size_of: "tasks", usual: 500, run: task_events },
         Operation { name: "dns-task-events", size_of: "tasks", usual: 500, run: dns_events },
+        Operation { name: "dns-an-agent-joins", size_of: "agents", usual: 1000, run: agent_joins },
         Operation { name: "haproxy-model", size_of: "services", usual: 1000, run: model },
     ]
 }
@@ -48,6 +49,22 @@ fn dns_events(tasks: usize) -> Result<Cost> {
     });
     let answer = published.lookup(&Name::new("_web._tcp.marathon.proffer").map_err(Error::msg)?, Kind::Srv);
     ensure!(matches!(answer, Answer::Records(records) if records.len() == tasks), "not all tasks have records");
+    Ok(cost)
+}
+
+/// One more agent joins while a reader holds the zone.
+fn agent_joins(count: usize) -> Result<Cost> {
+    let agent = |number: usize| {
+        let (id, host_name) = (format!("A1-{number:06}"), format!("agent{number}"));
+        Ok(Agent { id, host: host_name, address: host(number).parse()?, port: 5051 })
+    };
+    let agents: Vec<Agent> = (0..count).map(agent).collect::<Result<_>>()?;
+    let mut published = Zone::new(DnsOptions::new("proffer", "marathon").map_err(Error::msg)?);
+    published.set_agents(&agents[1..]);
+    let mut zone = published.clone();
+    let cost = Cost::time(|| zone.set_agents(&agents));
+    let answer = zone.lookup(&Name::new("agent.proffer").map_err(Error::msg)?, Kind::A);
+    ensure!(matches!(answer, Answer::Records(records) if records.len() == count), "not all agents have records");
     Ok(cost)
 }
 
