@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 /// How much larger the second size is than the first.
 const FACTOR: usize = 10;
 
-/// Each size is measured at least once, and again until this time has passed or there are [`MOST_RUNS`].
+/// Both sizes are measured [`LEAST_RUNS`] times, and again until this time has passed or there are [`MOST_RUNS`].
 const PATIENCE: Duration = Duration::from_secs(1);
 
-const MOST_RUNS: usize = 11;
+const LEAST_RUNS: usize = 5;
+const MOST_RUNS: usize = 31;
 
 /// What one run of an operation cost. Preparations are not part of it.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -21,7 +22,8 @@ pub enum Cost {
 }
 
 impl Cost {
-    /// The time that `work` takes.
+    /// The time that `work` takes. It is never inlined, so that a profiler can tell the work from its preparations.
+    #[inline(never)]
     pub fn time<T>(work: impl FnOnce() -> T) -> Self {
         let start = Instant::now();
         let result = work();
@@ -77,18 +79,22 @@ impl Growth {
 }
 
 impl Operation {
-    /// Measures both sizes.
+    /// Measures both sizes in turns, so that both meet the same state of the machine.
     pub fn measure(self) -> Result<Growth> {
-        Ok(Growth { usual: self.median(self.usual)?, ten_times: self.median(self.usual * FACTOR)? })
-    }
-
-    fn median(self, size: usize) -> Result<Cost> {
+        // Without this run, only the larger size would wait for the system to provide fresh memory.
+        (self.run)(self.usual * FACTOR)?;
         let start = Instant::now();
-        let mut costs = vec![(self.run)(size)?];
-        while start.elapsed() < PATIENCE && costs.len() < MOST_RUNS {
-            costs.push((self.run)(size)?);
+        let (mut usual, mut ten_times) = (Vec::new(), Vec::new());
+        while usual.len() < LEAST_RUNS || start.elapsed() < PATIENCE && usual.len() < MOST_RUNS {
+            usual.push((self.run)(self.usual)?);
+            ten_times.push((self.run)(self.usual * FACTOR)?);
         }
-        costs.sort_by(|one, other| one.amount().total_cmp(&other.amount()));
-        Ok(costs[costs.len() / 2])
+        Ok(Growth { usual: median(usual), ten_times: median(ten_times) })
     }
+}
+
+/// The middle one of at least one cost.
+pub(crate) fn median(mut costs: Vec<Cost>) -> Cost {
+    costs.sort_by(|one, other| one.amount().total_cmp(&other.amount()));
+    costs[costs.len() / 2]
 }

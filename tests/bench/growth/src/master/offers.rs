@@ -1,7 +1,7 @@
 //! Offers that frameworks decline.
 
 use super::cluster::{Cluster, task};
-use crate::Cost;
+use crate::{Cost, measure::median};
 use anyhow::{Result, ensure};
 use proto_types::Role;
 
@@ -36,6 +36,5 @@ pub(super) fn round_after_declines(agents: usize) -> Result<Cost> {
         costs.push(cluster.time(Cluster::allocate));
         ensure!(cluster.seen.offers == agents);
     }
-    costs.sort_by(|one, other| one.amount().total_cmp(&other.amount()));
-    Ok(costs[ROUNDS / 2])
+    Ok(median(costs))
 }
