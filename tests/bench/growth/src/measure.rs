@@ -1,7 +1,11 @@
 //! Runs an operation at both sizes.
 
 use anyhow::Result;
-use std::time::{Duration, Instant};
+use std::{
+    hint::black_box,
+    sync::LazyLock,
+    time::{Duration, Instant},
+};
 
 /// How much larger the second size is than the first.
 const FACTOR: usize = 10;
@@ -25,6 +29,7 @@ impl Cost {
     /// The time that `work` takes. It is never inlined, so that a profiler can tell the work from its preparations.
     #[inline(never)]
     pub fn time<T>(work: impl FnOnce() -> T) -> Self {
+        empty_caches();
         let start = Instant::now();
         let result = work();
         let elapsed = start.elapsed();
@@ -91,6 +96,14 @@ impl Operation {
         }
         Ok(Growth { usual: median(usual), ten_times: median(ten_times) })
     }
+}
+
+/// Pushes the prepared state out of the processor's caches. Otherwise only the usual size would start with its state in
+/// them, and the factor would show the size of the caches instead of the growth of the work.
+fn empty_caches() {
+    const CACHE_LINE: usize = 64;
+    static BALLAST: LazyLock<Vec<u8>> = LazyLock::new(|| vec![1; 64 << 20]);
+    black_box(black_box(&*BALLAST).iter().step_by(CACHE_LINE).fold(0, |sum, byte| sum ^ byte));
 }
 
 /// The middle one of at least one cost.
