@@ -79,8 +79,19 @@ impl fmt::Display for Timestamp {
         let (year, month, day) = civil_from_days(millis.div_euclid(MILLIS_OF_DAY));
         let rest = millis.rem_euclid(MILLIS_OF_DAY);
         let (hour, minute, second) = (rest / 3_600_000, rest / 60_000 % 60, rest / 1000 % 60);
-        let text = format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{:03}Z", rest % 1000);
-        f.pad(&text)
+        // Every event has several moments, and `format!` is slow with this many padded numbers.
+        let mut text = *b"0000-00-00T00:00:00.000Z";
+        let places = text.split_mut(|byte| *byte != b'0');
+        places.zip([year, month, day, hour, minute, second, rest % 1000]).for_each(write_digits);
+        f.pad(str::from_utf8(&text).map_err(|_| fmt::Error)?)
+    }
+}
+
+/// Fills a place with the last digits of a number that is not negative.
+fn write_digits((place, mut number): (&mut [u8], i64)) {
+    for digit in place.iter_mut().rev() {
+        *digit = b'0' + (number % 10) as u8;
+        number /= 10;
     }
 }
 
