@@ -118,8 +118,10 @@ fn collect(layout: &Layout, model: &Model, policy: Policy, past: &Past, ages: &m
     if scanned || removed > 0 || keep < NEW {
         removed += collect_shared(layout) + sweep_shared(layout);
     }
-    for root in [layout.runs(), layout.executor_sandboxes()] {
-        removed += collect_executors(&root, &layout.root().join(ASIDE), model, keep);
+    if ages.are_executors_due(keep) {
+        for root in [layout.runs(), layout.executor_sandboxes()] {
+            removed += collect_executors(&root, &layout.root().join(ASIDE), model, keep);
+        }
     }
     if removed > 0 {
         info!(removed, "sandboxes of tasks that are over were removed");

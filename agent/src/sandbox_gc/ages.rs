@@ -13,11 +13,15 @@ use std::{
 /// Between scans of all sandboxes. They find those whose mark was lost, and those that a person has removed.
 const SCAN_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 
+/// The directories of executors are looked at so many times while they are kept.
+const EXECUTOR_LOOKS: u32 = 30;
+
 /// Sandboxes by the time of their last known change. This is only a hint: the disk is asked again before a removal.
 #[derive(Debug, Default)]
 pub(super) struct Ages {
     by_time: BTreeSet<(SystemTime, TaskKey)>,
     scanned: Option<Instant>,
+    executors_seen: Option<Instant>,
 }
 
 impl Ages {
@@ -31,7 +35,7 @@ impl Ages {
         if self.scanned.is_some_and(|scanned| scanned.elapsed() < SCAN_INTERVAL) {
             return false;
         }
-        *self = Self { by_time: BTreeSet::new(), scanned: Some(Instant::now()) };
+        *self = Self { by_time: BTreeSet::new(), scanned: Some(Instant::now()), executors_seen: None };
         for (directory, framework) in directories(&layout.sandboxes()) {
             let Ok(framework) = framework.parse::<FrameworkId>() else { continue };
             for (path, task) in directories(&directory) {
@@ -43,6 +47,16 @@ impl Ages {
             let _ = fs::remove_dir(directory);
         }
         true
+    }
+
+    /// Whether it is time to look at the directories of all executors, which are kept for `keep`. Each `proffer run` leaves
+    /// one, so there may be too many to look at each minute.
+    pub(super) fn are_executors_due(&mut self, keep: Duration) -> bool {
+        let is_due = self.executors_seen.is_none_or(|seen| seen.elapsed() >= keep / EXECUTOR_LOOKS);
+        if is_due {
+            self.executors_seen = Some(Instant::now());
+        }
+        is_due
     }
 
     /// Removes the sandboxes of ended tasks that are older than `keep`. Returns their number, and the tasks that have
@@ -66,5 +80,16 @@ impl Ages {
             }
         }
         (removed, gone)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn executors_are_looked_at_rarely_unless_the_disk_is_full() {
+        let (mut ages, week) = (Ages::default(), Duration::from_secs(7 * 86_400));
+        assert_eq!([week, week, Duration::ZERO].map(|keep| ages.are_executors_due(keep)), [true, false, true]);
     }
 }
