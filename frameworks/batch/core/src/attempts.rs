@@ -3,7 +3,7 @@
 use crate::Outcome;
 use proto_types::{
     TaskState, TaskStatus,
-    status::Reason,
+    status::{Reason, Source},
     time::{Monotonic, Wall},
 };
 
@@ -25,6 +25,8 @@ pub(crate) struct Attempt {
     pub(crate) started: Option<Wall>,
     /// The number of tasks in the line of successors whose last one it is. None: it is not, or an earlier leader launched it.
     pub(crate) ends_line: Option<u32>,
+    /// Whether a successor gets its resources.
+    pub(crate) is_followed: bool,
 }
 
 /// How a task does.
@@ -76,6 +78,7 @@ impl Attempt {
             cost,
             started: None,
             ends_line: None,
+            is_followed: false,
         }
     }
 
@@ -92,6 +95,11 @@ impl Attempt {
     /// agent's clock. None: it did not run, or an earlier leader saw it start.
     pub(crate) fn ran_ms(&self) -> Option<u64> {
         Some(self.last_words.last()?.timestamp.0.saturating_sub(self.started?.0))
+    }
+
+    /// Whether its last task was killed by its agent, which only does that before an executor has the task.
+    pub(crate) fn was_killed_unstarted(&self) -> bool {
+        self.last_words.last().is_some_and(|status| status.state == TaskState::Killed && status.source == Source::Agent)
     }
 
     /// Whether all tasks are over.

@@ -223,6 +223,15 @@ impl Element {
         self.is_active() && self.is_successor && self.running_ms.is_none()
     }
 
+    /// Whether it has only ever been a successor that waited.
+    pub(crate) const fn has_only_waited(&self) -> bool {
+        match self.phase {
+            Phase::Active { .. } => self.waits_on_agent() && self.restarts() == 0,
+            Phase::Waiting { .. } => self.is_successor && self.attempt == self.unstarted,
+            Phase::Over => false,
+        }
+    }
+
     /// Whether its tasks are launched or run.
     #[must_use]
     pub const fn is_active(&self) -> bool {

@@ -42,6 +42,8 @@ pub struct Job {
     pub last_failure: Option<End>,
     /// When its last element ended, in milliseconds since 1970.
     last_end_ms: u64,
+    /// How many of its elements have only waited as successors.
+    only_waited: u32,
     /// How many successors its elements get.
     pub(crate) line_length: LineLength,
     /// What its elements need.
@@ -141,6 +143,7 @@ impl Job {
             failures: 0,
             last_failure: None,
             last_end_ms: submitted_ms,
+            only_waited: 0,
             line_length: LineLength::default(),
             shape,
             dependencies: OrdSet::new(),
@@ -182,6 +185,8 @@ impl Job {
             self.last_failure.clone_from(&element.previous_failure);
         }
         self.last_end_ms = self.last_end_ms.max(element.end.as_ref().map_or(0, |end| end.at_ms));
+        self.only_waited += u32::from(element.has_only_waited());
+        self.only_waited -= u32::from(self.elements.get(&index).is_some_and(|before| before.has_only_waited()));
         self.ready.remove(&index);
         self.elements.insert(index, Arc::new(element));
     }
@@ -201,7 +206,7 @@ impl Job {
     /// Whether all of it was begun, or never will be.
     #[must_use]
     pub fn is_begun(&self) -> bool {
-        self.cancelled.is_some() || self.elements.len() >= self.tally.total as usize
+        self.cancelled.is_some() || (self.elements.len() >= self.tally.total as usize && self.only_waited == 0)
     }
 
     /// Whether all of it is over.

@@ -91,7 +91,9 @@ impl Batch {
             round.nodes[*index].launched.push(task);
         }
         let attempt = attempts::Attempt { ends_line: Some(1), ..attempts::Attempt::of(&element, &job.spec) };
-        self.shares.begin(&job.user, attempt.cost);
+        if first.is_none() {
+            self.shares.begin(&job.user, attempt.cost);
+        }
         self.attempts.insert(id, attempt);
         self.put_element(id, element);
         // The round goes on with the jobs that may begin now.

@@ -88,7 +88,9 @@ impl Batch {
                 let mut attempt = Attempt::of(&element, &job.spec);
                 // Whoever was asked to end may not have heard it.
                 attempt.killed = ending.map(|_| self.now.monotonic);
-                self.shares.begin(&job.user, attempt.cost);
+                if !element.waits_on_agent() {
+                    self.shares.begin(&job.user, attempt.cost);
+                }
                 self.attempts.insert(id, attempt);
             }
             Phase::Over => {}

@@ -21,11 +21,14 @@ pub(crate) struct Releases {
     freed: BTreeMap<AgentId, (Monotonic, Release)>,
 }
 
-/// The keys of an element's tasks, with their numbers of slots. Nothing unless it is active and has its resources.
+/// The keys of an element's tasks, with their numbers of slots. Nothing unless it is active.
+///
+/// Successors count too, although they share their resources: for a moment, a reservation may then expect too much. If they
+/// did not count, it would find nothing between two of them, and its job could wait for the whole array.
 fn entries(id: ElementId, spec: &Spec, element: &Element) -> impl Iterator<Item = ((u64, AgentId, ElementId), u32)> {
     let begun = element.running_ms.unwrap_or(element.begun_ms);
     let at_ms = spec.time_limit_seconds.map_or(NEVER, |seconds| begun.saturating_add(seconds.saturating_mul(1000)));
-    let ranks: &[Rank] = if element.is_active() && !element.waits_on_agent() { &element.ranks } else { &[] };
+    let ranks: &[Rank] = if element.is_active() { &element.ranks } else { &[] };
     ranks.iter().filter_map(move |rank| Some(((at_ms, AgentId::new(&rank.agent).ok()?, id), rank.slots)))
 }
 
@@ -60,9 +63,9 @@ impl Batch {
         self.releases.freed.values().map(|(_, release)| release.clone()).chain(running)
     }
 
-    /// Expects offers of the resources of an element that is ending. Those of a line are expected only once.
+    /// Expects offers of the resources of an element that is ending.
     pub(crate) fn free(&mut self, id: ElementId, spec: &Spec, element: &Element) {
-        for ((_, agent, _), slots) in entries(id, spec, element).filter(|_| !element.is_successor) {
+        for ((_, agent, _), slots) in entries(id, spec, element) {
             let mut release = self.release(self.now.wall.0, agent.clone(), spec, slots);
             if let Some((_, earlier)) = self.releases.freed.get(&agent).filter(|_| !spec.exclusive) {
                 release.amounts.join(&earlier.amounts);

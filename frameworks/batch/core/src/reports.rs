@@ -75,7 +75,7 @@ impl Batch {
             TaskState::Unreachable => RankState::Unreachable(self.now.monotonic),
             _ => RankState::Launched,
         };
-        // An answer to a reconciliation has the time of that answer.
+        // An answer to a reconciliation has no number, and may have the time of a later update.
         let has_started = status.state == TaskState::Running && status.sequence != 0;
         if let Some(attempt) = self.attempts.get_mut(&id.element).filter(|_| has_started) {
             attempt.started.get_or_insert(status.timestamp);
@@ -102,6 +102,9 @@ impl Batch {
         let runs = attempt.runs();
         if let Some(element) = self.element(id.element).filter(|element| runs && element.running_ms.is_none()).cloned()
         {
+            if element.is_successor {
+                self.on_turn(id.element);
+            }
             self.show_element(id.element, Element { running_ms: Some(self.now.wall.0), ..element });
         }
     }
@@ -186,6 +189,9 @@ impl Batch {
 
     /// All tasks of an attempt are over: the element is, or it is tried again.
     fn conclude(&mut self, id: ElementId) {
+        if self.element(id).is_some_and(Element::waits_on_agent) {
+            self.on_turn(id);
+        }
         let (Some(attempt), Some(mut element)) = (self.attempts.remove(&id), self.element(id).cloned()) else { return };
         let now = self.now.wall.0;
         self.note_length(id, &mut element, &attempt);
@@ -195,7 +201,9 @@ impl Batch {
             Phase::Waiting { .. } | Phase::Over => None,
         };
         let verdict = attempt.cause.as_ref().map_or(Verdict::Succeeded, |cause| cause.verdict);
-        element.unstarted += u32::from(verdict == Verdict::NeverRan && element.running_ms.is_none());
+        let is_unstarted = verdict == Verdict::NeverRan || (element.is_successor && attempt.was_killed_unstarted());
+        let is_unstarted = is_unstarted && element.running_ms.is_none();
+        element.unstarted += u32::from(is_unstarted);
         let (outcome, wait) = match (ending, verdict) {
             (Some(Ending::Cancelled), _) => (Outcome::Cancelled, None),
             (Some(Ending::Requeued), _) => (Outcome::Cancelled, Some(Duration::ZERO)),
@@ -214,7 +222,12 @@ impl Batch {
         let (exit_code, signal, message) = (cause.exit_code, cause.signal, cause.message);
         element.end = Some(End { outcome, at_ms: now, exit_code, signal, message });
         element.consumed = crate::Consumed::of(attempt.last_words.iter().map(|status| &status.labels));
-        self.free(id, &job.spec, &element);
+        if !attempt.is_followed {
+            self.free(id, &job.spec, &element);
+        }
+        if is_unstarted && element.is_successor {
+            element.ranks.clear();
+        }
         let usage = self.shares.end(&job.user, attempt.cost, element.begun_ms, now);
         self.outbox.put(&Key::Usage(job.user.clone()), stored::usage(usage));
         // While it is shared, changing the job would copy it.

@@ -20,7 +20,7 @@ use std::{
 
 /// A round must not take long: so many different needs that have no place are looked at, and so many jobs at all.
 const BLOCKED_MAX: usize = 500;
-const TURNS_MAX: u32 = 50_000;
+pub(crate) const TURNS_MAX: u32 = 50_000;
 
 /// For so many jobs it is tried to keep a place.
 const RESERVATIONS_TRIED: u32 = 10;
@@ -52,7 +52,7 @@ pub(crate) struct Round {
     pub(crate) firsts: Vec<First>,
     /// The shapes that have no place.
     blocked: BTreeSet<Arc<Shape>>,
-    turns: u32,
+    pub(crate) turns: u32,
     tried: u32,
     /// Single tasks of the same shape, and the first node where another may fit.
     searches: Vec<(Arc<Shape>, usize)>,

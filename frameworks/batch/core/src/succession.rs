@@ -1,7 +1,12 @@
 //! Short elements of an array get successors, which wait on the agent. The next element then starts without a round trip
 //! through the master and this framework, which would take longer than the element itself.
 
-use crate::{Batch, Element, ElementId, Job, attempts::Attempt, round::Round, tasks::Seat};
+use crate::{
+    Batch, Element, ElementId, Job,
+    attempts::Attempt,
+    round::{Round, TURNS_MAX},
+    tasks::Seat,
+};
 use proto_types::TaskId;
 
 /// The time that a line is meant to take, in milliseconds. Other jobs and frameworks wait that long for its resources.
@@ -81,13 +86,18 @@ impl Batch {
         }
     }
 
-    /// Adds the next element to a line. Returns false if there is none, or no room in the message.
+    /// Adds the next element to a line. Returns false if there is none, or no room in the message or the round.
     fn add_successor(&mut self, round: &mut Round, line: &mut Line) -> bool {
         let First { element: ElementId { job, .. }, task, node, seat } = &line.first;
-        let next = self.job(*job).and_then(|job| job.ready.get_min()).filter(|_| round.nodes[*node].is_open());
+        let has_room = round.nodes[*node].is_open() && round.turns < TURNS_MAX;
+        let next = self.job(*job).and_then(|job| job.ready.get_min()).filter(|_| has_room);
         let Some(id) = next.map(|index| ElementId { job: *job, index: *index }) else { return false };
         self.begin_attempt(round, id, (std::slice::from_ref(seat), &[*node]), self.key_for(*job), Some(task));
-        let before = self.attempts.get_mut(&line.last).and_then(|attempt| attempt.ends_line.take());
+        round.turns += 1;
+        let before = self.attempts.get_mut(&line.last).and_then(|attempt| {
+            attempt.is_followed = true;
+            attempt.ends_line.take()
+        });
         if let Some(attempt) = self.attempts.get_mut(&id) {
             attempt.ends_line = before.map(|tasks| tasks + 1);
         }
@@ -95,13 +105,21 @@ impl Batch {
         true
     }
 
-    /// Learns from an attempt that ends now. The wait of a successor does not count as its run.
+    /// A successor has started or is ending. From now on it counts for its user's share.
+    pub(crate) fn on_turn(&mut self, id: ElementId) {
+        if let Some((job, attempt)) = self.view.jobs.get(&id.job).zip(self.attempts.get(&id)) {
+            self.shares.begin(&job.user, attempt.cost);
+        }
+        self.waiting.touch_element(id);
+    }
+
+    /// Learns from an attempt that ends now. In a line, its run includes neither its own wait nor that of its last update.
     pub(crate) fn note_length(&mut self, id: ElementId, element: &mut Element, attempt: &Attempt) {
         let (now, ran_ms) = (self.now.wall.0, attempt.ran_ms());
         if let Some((tasks, job)) = attempt.ends_line.zip(self.view.job_mut(id.job)) {
             job.line_length.note(tasks, ran_ms.map_or(u64::MAX, |_| now.saturating_sub(element.begun_ms)));
         }
-        if element.is_successor {
+        if element.is_successor || attempt.is_followed {
             element.running_ms = ran_ms.map(|ran| now.saturating_sub(ran).max(element.begun_ms)).or(element.running_ms);
             element.begun_ms = element.running_ms.unwrap_or(now);
         }

@@ -63,7 +63,9 @@ impl Master {
             let Some(task) = self.frameworks.task(key).filter(|task| !task.state().is_terminal()) else { continue };
             let share = shares.entry(&key.framework).or_default();
             share.tasks += 1;
-            share.used.add(&task.resources());
+            if !task.waits {
+                share.used.add(&task.resources());
+            }
         }
         for offer in agent.offers.iter().filter_map(|offer| self.offers.get(offer)) {
             shares.entry(&offer.framework).or_default().offered.add(&offer.resources);

@@ -131,7 +131,7 @@ impl Batch {
         let cancelled_ms = job.cancelled.as_ref().map(|cancelled| cancelled.at_ms);
         match dependency.index.map(|index| job.elements.get(&index)) {
             None => (job.is_begun().then(|| job.begun_ms.or(cancelled_ms).unwrap_or(job.submitted_ms)), job.outcome()),
-            Some(Some(element)) => (Some(element.begun_ms), element.outcome()),
+            Some(Some(element)) => ((!element.has_only_waited()).then_some(element.begun_ms), element.outcome()),
             Some(None) => (cancelled_ms, cancelled_ms.map(|_| Outcome::Cancelled)),
         }
     }

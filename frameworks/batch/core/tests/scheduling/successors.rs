@@ -60,6 +60,7 @@ fn dropped_successors_return_to_the_queue_without_a_restart() {
 #[test]
 fn a_job_with_a_higher_priority_starts_when_the_lines_have_ended() {
     let (mut world, _) = after_short_elements(ARRAY);
+    world.gathers = true;
     let longest = world.waiting().len() + 1;
     let urgent = world.submit("ben", r#"{"command": ["x"], "mem": 1, "cpus": 2, "priority": 9}"#);
     (0..=longest).for_each(|_| world.finish_all());
@@ -69,6 +70,9 @@ fn a_job_with_a_higher_priority_starts_when_the_lines_have_ended() {
 #[test]
 fn cancelling_ends_successors_too() {
     let (mut world, job) = after_short_elements(ARRAY);
+    let index = *world.job(job).elements.keys().next_back().unwrap();
+    world.ask(Command::Cancel { job, elements: Some(index.to_string().parse().unwrap()) }).unwrap();
+    assert_eq!(world.job(job).elements[&index].ranks, [], "it never started on its agent");
     world.ask(Command::Cancel { job, elements: None }).unwrap();
     assert_eq!((world.outcome(job), world.waiting().len(), world.running().len()), ("CANCELLED", 0, 0));
 }
@@ -90,4 +94,30 @@ fn a_new_leader_goes_on_with_waiting_successors() {
         world.crash_after = Some(crash_after);
         assert_eq!((finish(&mut world), world.outcome(job)), (200, "COMPLETED"), "crash after {crash_after}");
     }
+}
+
+#[test]
+fn a_job_that_starts_after_an_element_does_not_start_while_that_waits() {
+    let (mut world, array) = after_short_elements(ARRAY);
+    let waiting = world.waiting().remove(0);
+    world.ask(Command::Hold(array)).unwrap();
+    world.join("b", "cpus:1;mem:1");
+    let element = waiting.split('.').next().unwrap();
+    let job = world.submit("ann", &format!(r#"{{"command": ["x"], "mem": 1, "dependency": "after:{element}"}}"#));
+    while world.waiting().contains(&waiting) {
+        assert_eq!(world.job(job).begun_ms, None);
+        world.finish_all();
+    }
+    assert!(world.job(job).begun_ms.is_some());
+}
+
+#[test]
+fn waiting_successors_do_not_count_for_the_fair_share() {
+    let (mut world, _) = after_short_elements(ARRAY);
+    while world.waiting().len() < 8 {
+        world.finish_all();
+    }
+    let other = world.submit("ben", &ARRAY.replace("1-200", "1-200%99"));
+    world.join("b", "cpus:4;mem:4000");
+    assert_eq!(world.job(other).tally.active, 3, "each user has three of six cpus");
 }

@@ -74,6 +74,8 @@ pub(crate) struct World {
     pub(crate) crash_after: Option<u32>,
     /// Whether the master knows successors.
     pub(crate) has_successors: bool,
+    /// Whether the start of a successor is only reported together with its end.
+    pub(crate) gathers: bool,
     /// The successors that wait, by the task that has their resources.
     lines: BTreeMap<TaskId, VecDeque<TaskId>>,
 }
@@ -97,6 +99,7 @@ impl World {
             suppressed: false,
             crash_after: None,
             has_successors: true,
+            gathers: false,
             lines: BTreeMap::new(),
         };
         world.subscribe();
@@ -291,11 +294,17 @@ impl World {
         if task.state.is_terminal() {
             return;
         }
+        if self.gathers && task.state == TaskState::Running {
+            self.update(&id, TaskState::Running, None);
+        }
         self.update(&id, state, reason);
         let mut line = self.lines.remove(&id).unwrap_or_default();
         line.retain(|successor| self.tasks[successor].state == TaskState::Staging);
         if let Some(next) = line.pop_front() {
-            self.update(&next, TaskState::Running, None);
+            self.tasks.get_mut(&next).unwrap().state = TaskState::Running;
+            if !self.gathers {
+                self.update(&next, TaskState::Running, None);
+            }
             self.lines.insert(next, line);
         } else if task.state != TaskState::Staging {
             self.agents.get_mut(&task.agent).unwrap().free.add(&task.info.resources);
@@ -307,6 +316,9 @@ impl World {
         self.numbers += 1;
         let mut status = status(id, state, self.numbers, self.now);
         status.reason = reason;
+        if state.is_terminal() && self.tasks[id].state == TaskState::Staging {
+            status.source = Source::Agent;
+        }
         status.exit_code = (state == TaskState::Failed).then_some(3);
         self.tasks.get_mut(id).unwrap().state = state;
         self.updates.insert(id.clone(), status.clone());
