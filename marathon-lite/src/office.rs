@@ -67,7 +67,7 @@ impl Office for MarathonOffice {
         let limits = LogLimits { events: self.options.events_kept, ..LogLimits::DEFAULT };
         let events = Arc::new(Events::new(epoch, limits));
         let probes = Probes::new(inbox.clone()).map_err(Error::Http)?;
-        let client = reqwest::Client::builder().no_proxy().build().map_err(Error::Http)?;
+        let client = kit::servers::client(|| reqwest::Client::builder().no_proxy()).map_err(Error::Http)?;
         let callbacks = Callbacks::new(client, Arc::clone(&events), &urls);
         let patience = self.options.request_timeout;
         let term = Arc::new(Term::new(core.view(), inbox.clone(), events, callbacks, patience));

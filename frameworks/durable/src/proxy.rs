@@ -55,6 +55,8 @@ impl Proxy {
     /// The HTTP client cannot be made, such as for want of TLS.
     pub fn new() -> Result<Self, reqwest::Error> {
         let builder = Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
+        // Instances speak plain HTTP to each other, and the machine may have no certificates.
+        let builder = builder.tls_certs_only([]);
         let client = builder.connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT).build()?;
         Ok(Self { client })
     }

@@ -63,8 +63,8 @@ impl Api {
     pub(super) fn new(options: &SourceOptions) -> Result<Self, reqwest::Error> {
         // Whoever was first has set the same.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let builder = Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
-        let client = builder.connect_timeout(CONNECT_TIMEOUT).build()?;
+        let builder = || Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
+        let client = kit::servers::client(|| builder().connect_timeout(CONNECT_TIMEOUT))?;
         Ok(Self { client, addresses: options.marathon.as_slice().into(), turn: 0 })
     }
 

@@ -1,7 +1,7 @@
 //! Speaks HTTP to the instances of a framework, any of which will do.
 
 use crate::api_address::ApiAddress;
-use reqwest::{Method, StatusCode, Url, header::HeaderMap};
+use reqwest::{Client, ClientBuilder, Method, StatusCode, Url, header::HeaderMap};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -91,6 +91,17 @@ impl Servers {
         let addresses = self.addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         Err(Unanswered::Unreachable { addresses, why })
     }
+}
+
+/// Builds a client that trusts the machine's CA certificates. On a machine without any, it only serves for plain HTTP.
+///
+/// # Errors
+/// The builder's own settings are wrong.
+pub fn client(builder: impl Fn() -> ClientBuilder) -> reqwest::Result<Client> {
+    builder().build().or_else(|error| {
+        tracing::warn!(error = %crate::exit::chain(&error), "https addresses will not work");
+        builder().tls_certs_only([]).build()
+    })
 }
 
 /// What an error of the HTTP client comes from, which is the only part of it that tells something.

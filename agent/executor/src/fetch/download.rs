@@ -95,7 +95,7 @@ impl Source {
 
 fn client(stall_timeout: Duration) -> reqwest::Result<reqwest::Client> {
     crate::tls();
-    reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).read_timeout(stall_timeout).build()
+    kit::servers::client(|| reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).read_timeout(stall_timeout))
 }
 
 async fn over_http(client: &reqwest::Client, stall: Duration, uri: &str, target: &Path) -> Result<(), Fault> {

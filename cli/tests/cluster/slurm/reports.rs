@@ -164,3 +164,14 @@ fn mistakes_have_slurms_exit_codes_and_change_nothing() {
         JobHeldUser"#,
     );
 }
+
+#[test]
+fn the_framework_starts_without_ca_certificates() {
+    check(
+        r#"mkdir none
+        SSL_CERT_DIR=none SSL_CERT_FILE=/dev/null proffer batch --listen 127.0.0.1:0 --framework-name bare >log 2>&1 &
+        trap "kill $!" EXIT
+        await found find proffer-batch/framework-id -printf found"#,
+        "",
+    );
+}
