@@ -22,6 +22,7 @@ mod options;
 mod pull;
 mod seccomp;
 mod stamp;
+mod usage;
 mod user;
 
 pub use brand::agree;

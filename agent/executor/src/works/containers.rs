@@ -16,6 +16,7 @@ use proto_types::{
     FrameworkId, ResourceName, Scalar, TaskId,
     container::{Container, Docker, Network, OF_TASK},
     executing::TaskLaunch,
+    metering::{self, REPORT_USAGE},
     status::ContainerStatus,
 };
 use sha2::{Digest, Sha256};
@@ -113,7 +114,7 @@ impl Containers {
                         ip_address: started.ip_address,
                     };
                     let _ = events.send(Event::Input(Input::Started { task: task.clone(), container })).await;
-                    exited(&engine, &launch, &started.id).await
+                    exited(&engine, &launch, &started.id, &events).await
                 }
                 Err(error) => Input::StartFailed { task, message: kit::exit::chain(&error) },
             };
@@ -151,7 +152,7 @@ impl Containers {
                         };
                         let running = Adoption::Running { container, ran: found.ran };
                         let _ = events.send(Event::Input(adopted(running))).await;
-                        exited(&engine, &launch, &found.id).await
+                        exited(&engine, &launch, &found.id, &events).await
                     } else {
                         let unknown = || Exit::Unknown("its container was made and never ran".to_owned());
                         let exit = found.exit.map_or_else(unknown, |exit| exit_of(&launch, &exit));
@@ -258,8 +259,14 @@ fn name(framework: &FrameworkId, task: &TaskId) -> String {
     format!("{readable}-{sum}")
 }
 
-async fn exited(engine: &Engine, launch: &TaskLaunch, id: &str) -> Input {
-    let exit = match engine.wait(id).await {
+async fn exited(engine: &Engine, launch: &TaskLaunch, id: &str, events: &mpsc::Sender<Event>) -> Input {
+    let is_measured = metering::requests(&launch.task, REPORT_USAGE);
+    let ended = Box::pin(engine.wait(id));
+    let (ended, usage) = if is_measured { engine.measure(id, ended).await } else { (ended.await, None) };
+    if let Some(usage) = usage {
+        let _ = events.send(Event::Input(Input::Measured { task: launch.task.id.clone(), usage })).await;
+    }
+    let exit = match ended {
         Ok(exit) => exit_of(launch, &exit),
         Err(error) => Exit::Unknown(format!("exit code unknown: {}", kit::exit::chain(&error))),
     };

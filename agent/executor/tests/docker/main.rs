@@ -220,6 +220,18 @@ async fn a_container_runs_on_its_exclusive_cores() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn cpu_time_and_peak_memory_are_measured() {
+    let Some(bench) = Bench::new().await else { return };
+    // The kernel ends the loop after 3 seconds of CPU time.
+    let spec =
+        bench.spec("dd if=/dev/zero bs=32M count=9999999 of=/dev/null & (ulimit -t 3; while :; do :; done); true");
+    let started = bench.start(&spec).await.unwrap();
+    let usage = bench.engine.measure(&started.id, bench.wait(&started.id)).await.1.unwrap();
+    assert!(usage.cpu_user_ms >= 500 && usage.cpu_system_ms > 0 && usage.memory_peak_bytes >= 32 << 20, "{usage:?}");
+    bench.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn long_lines_stay_whole_and_files_are_rotated() {
     let Some(bench) = Bench::with_rotation(Rotation { size: 200_000, files: 6 }).await else { return };
     let spec = bench.spec("for i in 1 2 3 4 5; do head -c 100000 /dev/zero; echo; done; echo end");
