@@ -75,6 +75,9 @@ async fn run_on(
     // Whoever was first has set the same.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let (listener, bound) = kit::listen::tcp(options.listen, options.insecure).await?;
+    let socket = kit::local::listen(bound).inspect_err(|error| {
+        tracing::warn!(%error, "cannot listen on the Unix socket, so users of this machine are not identified");
+    });
     let electors = options.zk.as_ref().map(Address::servers).unwrap_or_default();
     let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
     let seat = Arc::new(Seat::new(address.clone(), store.leader()));
@@ -84,10 +87,14 @@ async fn run_on(
     let serving = stop.child_token();
     let ends_serving = serving.clone().drop_guard();
     let guard = Guard::new(&options.guard).known_as(&address);
-    let server = tokio::spawn(kit::serve::serve(listener, guard, api::router(api), serving));
+    let router = api::router(api);
+    let serve = |listener| tokio::spawn(kit::serve::serve(listener, guard.clone(), router.clone(), serving.clone()));
+    let servers: Vec<_> = socket.into_iter().chain([listener]).map(serve).collect();
     let office = BatchOffice { options, seat, metrics };
     framework_durable::hold(&office, store, &address, &stop, || ready(bound)).await?;
     drop(ends_serving);
-    let _ = server.await;
+    for server in servers {
+        let _ = server.await;
+    }
     Ok(())
 }

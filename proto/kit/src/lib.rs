@@ -12,6 +12,7 @@ pub mod exit;
 pub mod guard;
 pub mod limits;
 pub mod listen;
+pub mod local;
 pub mod metrics;
 pub mod moment;
 pub mod passwords;

@@ -36,6 +36,17 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer(pub SocketAddr);
 
+/// The id of the user who is connected to a Unix socket, among the extensions of a request. The kernel vouches for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PeerUser(pub u32);
+
+/// What is known about the ends of a connection.
+#[derive(Debug, Clone, Copy)]
+enum Ends {
+    Tcp(Peer, ArrivedAt),
+    Unix(PeerUser),
+}
+
 /// Serves the router until the token is cancelled, then lets connections finish for a short while. The guard refuses
 /// requests that a web page of another site sends.
 pub async fn serve(listener: Listener, guard: Guard, router: Router, stop: CancellationToken) {
@@ -50,12 +61,15 @@ pub async fn serve(listener: Listener, guard: Guard, router: Router, stop: Cance
             Ok(Connection::Tcp(stream)) => {
                 // A connection without them is closed already. The guard needs to know where requests arrive.
                 if let (Ok(peer), Ok(here)) = (stream.peer_addr(), stream.local_addr()) {
-                    let ends = Some((Peer(peer), ArrivedAt(here.ip())));
+                    let ends = Ends::Tcp(Peer(peer), ArrivedAt(here.ip()));
                     connections.spawn(converse(stream, ends, router.clone(), stop.clone()));
                 }
             }
             Ok(Connection::Unix(stream)) => {
-                drop(connections.spawn(converse(Renamed::new(stream), None, router.clone(), stop.clone())))
+                if let Ok(peer) = stream.peer_cred() {
+                    let ends = Ends::Unix(PeerUser(peer.uid()));
+                    connections.spawn(converse(Renamed::new(stream), ends, router.clone(), stop.clone()));
+                }
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
@@ -67,7 +81,7 @@ pub async fn serve(listener: Listener, guard: Guard, router: Router, stop: Cance
     let _ = tokio::time::timeout(FAREWELL, connections.wait()).await;
 }
 
-async fn converse<S>(stream: S, ends: Option<(Peer, ArrivedAt)>, router: Router, stop: CancellationToken)
+async fn converse<S>(stream: S, ends: Ends, router: Router, stop: CancellationToken)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
@@ -80,9 +94,14 @@ where
         .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .adaptive_window(false);
     let service = TowerToHyperService::new(MapRequest::new(router, move |mut request: Request<_>| {
-        if let Some((peer, arrived_at)) = ends {
-            request.extensions_mut().insert(peer);
-            request.extensions_mut().insert(arrived_at);
+        match ends {
+            Ends::Tcp(peer, arrived_at) => {
+                request.extensions_mut().insert(peer);
+                request.extensions_mut().insert(arrived_at);
+            }
+            Ends::Unix(user) => {
+                request.extensions_mut().insert(user);
+            }
         }
         request
     }));

@@ -3,7 +3,11 @@
 use crate::api_address::ApiAddress;
 use reqwest::{Client, ClientBuilder, Method, StatusCode, Url, header::HeaderMap};
 use serde_json::Value;
-use std::time::Duration;
+use std::{
+    path::Path,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 /// How long an instance may take to accept a connection before another one is tried.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -13,8 +17,10 @@ const READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// Instances of a framework.
 #[derive(Debug, Clone)]
 pub struct Servers {
-    client: reqwest::Client,
+    client: Client,
     addresses: Vec<ApiAddress>,
+    /// For each address: the client of its Unix socket, once that is found. Empty: only TCP is used.
+    sockets: Arc<[OnceLock<Client>]>,
 }
 
 /// An answer.
@@ -56,12 +62,27 @@ impl Servers {
     pub fn at(addresses: Vec<ApiAddress>) -> Result<Self, Unanswered> {
         // That there is one already is no harm.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let builder = reqwest::Client::builder().no_proxy().connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT);
         // Reading the system's certificates takes longer than all the rest of a short command.
         let is_plain = |address: &ApiAddress| address.url().scheme() == "http" && address.url().port().is_some();
-        let builder = if addresses.iter().all(is_plain) { builder.tls_certs_only([]) } else { builder };
+        let builder = if addresses.iter().all(is_plain) { builder().tls_certs_only([]) } else { builder() };
         let client = builder.build().map_err(|error| Unanswered::Broken(crate::exit::chain(&error)))?;
-        Ok(Self { client, addresses })
+        Ok(Self { client, addresses, sockets: Arc::default() })
+    }
+
+    /// Asks instances on this machine through their Unix sockets, so that they know the user. See [`crate::local`].
+    #[must_use]
+    pub fn with_local_sockets(self) -> Self {
+        Self { sockets: self.addresses.iter().map(|_| OnceLock::new()).collect(), ..self }
+    }
+
+    /// The client for the Unix socket of the instance at this position.
+    async fn local_client(&self, position: usize) -> Option<&Client> {
+        let known = self.sockets.get(position)?;
+        if known.get().is_none() {
+            let name = crate::local::find(&self.addresses[position]).await?;
+            let _ = known.set(builder().tls_certs_only([]).unix_socket(Path::new(&name)).build().ok()?);
+        }
+        known.get()
     }
 
     /// Asks the first that accepts a connection. `url` is what is asked of each.
@@ -72,12 +93,21 @@ impl Servers {
         body: Option<&Value>,
     ) -> Result<Answer, Unanswered> {
         let mut why = String::new();
-        for server in &self.addresses {
-            let mut asked = self.client.request(method.clone(), url(server));
-            if let Some(body) = body {
-                asked = asked.header("content-type", "application/json").body(body.to_string());
+        for (position, server) in self.addresses.iter().enumerate() {
+            let send = |client: &Client| {
+                let asked = client.request(method.clone(), url(server));
+                match body {
+                    Some(body) => asked.header("content-type", "application/json").body(body.to_string()).send(),
+                    None => asked.send(),
+                }
+            };
+            let local = self.local_client(position).await;
+            let mut sent = send(local.unwrap_or(&self.client)).await;
+            // An instance without a socket may have taken the place of the one that was found.
+            if local.is_some() && sent.as_ref().is_err_and(reqwest::Error::is_connect) {
+                sent = send(&self.client).await;
             }
-            match asked.send().await {
+            match sent {
                 Ok(response) => {
                     let (status, headers) = (response.status(), response.headers().clone());
                     let body = response.bytes().await.map_err(|error| Unanswered::Broken(last_cause(&error)))?;
@@ -91,6 +121,10 @@ impl Servers {
         let addresses = self.addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         Err(Unanswered::Unreachable { addresses, why })
     }
+}
+
+fn builder() -> ClientBuilder {
+    Client::builder().no_proxy().connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT)
 }
 
 /// Builds a client that trusts the machine's CA certificates. On a machine without any, it only serves for plain HTTP.

@@ -19,7 +19,7 @@ fn the_pending_rest_of_an_array_is_one_line() {
         scancel '1_[2,4]'
         squeue --me -o %i -h -r -S i | xargs
         squeue -h -p main
-        sacct -o JobID,JobIDRaw,State,NodeList --parsable2 -j 1 -j 1_0
+        sacct -o JobID,JobIDRaw,State,NodeList --parsable2 -j 1 -j 1_0 | sed 's/ by [0-9]*//'
         scancel --state PENDING --name many
         squeue --noheader --format='%i %t' --job 1,99
         scancel 2
@@ -105,11 +105,11 @@ fn signals_reach_the_script_or_one_step() {
         await 1.batch sstat -aPn -o jobid 1
         squeue -h -o %T
         scancel -Q 1 --clusters=all
-        sacct -XPn -o state -j 1"#,
+        sacct -XPn -o state -j 1 | sed "s/ $UID$/ me/""#,
         "1.batch
         1.0
         RUNNING
-        CANCELLED",
+        CANCELLED by me",
     );
 }
 
@@ -173,5 +173,35 @@ fn the_framework_starts_without_ca_certificates() {
         trap "kill $!" EXIT
         await found find proffer-batch/framework-id -printf found"#,
         "",
+    );
+}
+
+#[test]
+fn users_of_the_frameworks_machine_cannot_act_for_others() {
+    if !nix::unistd::geteuid().is_root() {
+        return eprintln!("only root can run commands as another user");
+    }
+    check(
+        r#"SECRET=private sbatch -Q --wrap 'sleep 300'
+        await R squeue -h -o %t
+        chmod 755 .
+        other() { setpriv --reuid=nobody --regid=65534 --clear-groups bash -c 'exec -a "$0" /dev/fd/3 "$@"' "$@" 3<"$(type -P proffer)" 2>&1; }
+        other scancel 1
+        other scancel -s USR1 1
+        other srun --jobid 1 true
+        other proffer job submit --user root -- true
+        other sbatch --uid root --wrap true
+        other proffer job show 1 --json | grep -c private
+        other sbatch -Q -H --wrap true
+        other scancel 2
+        sacct -XPn -o user,state"#,
+        "scancel: error: Access/permission denied: job 1 belongs to root
+        scancel: error: Access/permission denied: job 1 belongs to another user
+        srun: error: Access/permission denied: job 1 belongs to another user
+        proffer: Access/permission denied: nobody cannot submit a job as root; only root can
+        sbatch: error: Batch job submission failed: Access/permission denied: nobody cannot submit a job as root; only root can
+        0
+        root|RUNNING
+        nobody|CANCELLED by 65534",
     );
 }

@@ -87,7 +87,7 @@ impl Refusal {
 impl BatchOption {
     /// A client of whichever instance answers.
     pub fn client(&self) -> Result<BatchClient, Refusal> {
-        Ok(BatchClient(Servers::at(self.addresses.clone())?))
+        Ok(BatchClient(Servers::at(self.addresses.clone())?.with_local_sockets()))
     }
 }
 
@@ -102,7 +102,7 @@ impl BatchClient {
 
     /// A client of the one at this address.
     pub fn at(address: ApiAddress) -> Result<Self, Refusal> {
-        Ok(Self(Servers::at(vec![address])?))
+        Ok(Self(Servers::at(vec![address])?.with_local_sockets()))
     }
 
     /// Asks for something below `/v1/jobs`.

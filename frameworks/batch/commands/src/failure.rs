@@ -18,6 +18,11 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// The framework has kept the key of a job to itself.
+    pub(crate) fn denied(job: impl std::fmt::Display) -> Self {
+        Self::Other(format!("Access/permission denied: job {job} belongs to another user"))
+    }
+
     /// Prints the message as Slurm's command of this name does, and returns the exit code.
     pub(crate) fn report(self, command: &str) -> i32 {
         if let Self::Exit(code) = self {

@@ -21,11 +21,20 @@ fn invalid(field: &str, message: impl Into<String>) -> Refused {
 
 impl Batch {
     pub(crate) fn command(&mut self, command: Command) -> Result<Answer, Refused> {
+        self.command_of(None, command)
+    }
+
+    /// Carries out a command of the user with this id.
+    fn command_of(&mut self, uid: Option<u32>, command: Command) -> Result<Answer, Refused> {
         match command {
+            Command::As { caller, mut command } => {
+                self.authorise(&caller, &mut command)?;
+                self.command_of(Some(caller.uid), *command)
+            }
             Command::Submit { user, spec } => self.submit(user, *spec),
             Command::Cancel { job, elements } => match self.meant(job, elements) {
-                (job, None) => self.cancel_all(job),
-                (job, Some(elements)) => self.cancel_some(job, &elements),
+                (job, None) => self.cancel_all(job, uid),
+                (job, Some(elements)) => self.cancel_some(job, &elements, uid),
             },
             Command::Hold(job) => self.set(job, |spec| spec.held = true),
             Command::Release(job) => self.set(job, |spec| spec.held = false),
@@ -88,11 +97,12 @@ impl Batch {
         Ok(Answer::Done(1))
     }
 
-    fn cancel_all(&mut self, id: JobId) -> Result<Answer, Refused> {
+    fn cancel_all(&mut self, id: JobId, uid: Option<u32>) -> Result<Answer, Refused> {
         let job = self.known_job(id)?;
         let left = job.tally.total.saturating_sub(job.tally.over());
         if left > 0 {
             self.cancel_job(id, "cancelled on request");
+            self.note_canceller(id, uid);
         }
         Ok(Answer::Done(left))
     }
@@ -107,14 +117,21 @@ impl Batch {
         }
     }
 
-    fn cancel_some(&mut self, id: JobId, elements: &Array) -> Result<Answer, Refused> {
+    fn cancel_some(&mut self, id: JobId, elements: &Array, uid: Option<u32>) -> Result<Answer, Refused> {
         let job = self.known_job(id)?;
         let chosen = self.chosen(&job, elements)?;
         let mut ended = 0;
         for index in chosen {
             ended += u32::from(self.end_element(ElementId { job: id, index }, "cancelled on request"));
         }
+        self.note_canceller(id, uid.filter(|_| ended > 0));
         Ok(Answer::Done(ended))
+    }
+
+    fn note_canceller(&mut self, id: JobId, uid: Option<u32>) {
+        if uid.is_some() && self.job(id).is_some_and(|job| job.cancelled_by != uid) {
+            self.change_job(id, |job| job.cancelled_by = uid);
+        }
     }
 
     /// The indices that a job has of those that are named.

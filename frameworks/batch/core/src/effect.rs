@@ -57,6 +57,9 @@ pub enum Refused {
     /// It cannot be done with this job as it is.
     #[error("{0}")]
     Conflict(String),
+    /// The caller may not do it. The first words are Slurm's.
+    #[error("Access/permission denied: {0}")]
+    Forbidden(String),
 }
 
 impl Deed for Body {

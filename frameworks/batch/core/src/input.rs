@@ -1,6 +1,6 @@
 //! What the framework reacts to.
 
-use crate::{JobId, Spec, spec::Array};
+use crate::{Caller, JobId, Spec, spec::Array};
 use proto_types::{FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus};
 
 /// Names a request until it is answered.
@@ -46,6 +46,13 @@ pub enum Input {
 /// What a client wants.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Command {
+    /// Carry out a command if this user may give it. Other commands come from clients that nobody has identified.
+    As {
+        /// The user.
+        caller: Caller,
+        /// The command.
+        command: Box<Command>,
+    },
     /// Run a job.
     Submit {
         /// Whose it is.

@@ -24,6 +24,8 @@ pub struct Job {
     pub spec: Arc<Spec>,
     /// Whether it was cancelled: all elements that were never begun are over by that.
     pub cancelled: Option<Cancelled>,
+    /// The id of the last identified user who cancelled it or some of its elements.
+    pub cancelled_by: Option<u32>,
     /// Of one that is run again and again: when the next time is, in milliseconds since 1970.
     pub next_ms: Option<u64>,
     /// The last job that it submitted.
@@ -134,6 +136,7 @@ impl Job {
             submitted_ms,
             spec: Arc::new(spec),
             cancelled: None,
+            cancelled_by: None,
             next_ms: None,
             last_run: None,
             ready: OrdSet::new(),

@@ -16,6 +16,7 @@
 
 mod attempts;
 mod batch;
+mod caller;
 mod change;
 mod commands;
 mod consumed;
@@ -49,6 +50,7 @@ mod times;
 mod waiting;
 
 pub use batch::{Batch, Config, View};
+pub use caller::{ANONYMOUS, Caller};
 pub use consumed::Consumed;
 pub use effect::{Answer, Body, Refused};
 pub use element::{Element, End, Ending, Outcome, Phase, Rank};

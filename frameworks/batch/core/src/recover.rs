@@ -69,7 +69,7 @@ impl Batch {
             Key::Job(id) => {
                 let stored: StoredJob<'_> = read(bytes)?;
                 let mut job = Job::new(id, stored.user.into_owned(), stored.submitted_ms, stored.spec.into_owned());
-                job.cancelled = stored.cancelled;
+                (job.cancelled, job.cancelled_by) = (stored.cancelled, stored.cancelled_by);
                 (job.next_ms, job.last_run) = (stored.next_ms, stored.last_run);
                 self.view.jobs.insert(id, Arc::new(job));
             }

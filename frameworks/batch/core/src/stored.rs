@@ -29,6 +29,8 @@ pub(crate) struct StoredJob<'a> {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cancelled: Option<Cancelled>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cancelled_by: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) next_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) last_run: Option<JobId>,
@@ -72,6 +74,7 @@ pub(crate) fn job(job: &Job) -> Vec<u8> {
         submitted_ms: job.submitted_ms,
         spec: Cow::Borrowed(&job.spec),
         cancelled: job.cancelled.clone(),
+        cancelled_by: job.cancelled_by,
         next_ms: job.next_ms,
         last_run: job.last_run,
     })

@@ -34,6 +34,7 @@ impl From<Refused> for Failure {
         match refused {
             Refused::Invalid { field, .. } => Self { status: StatusCode::BAD_REQUEST, message, field: Some(field) },
             Refused::NotFound(_) => Self::new(StatusCode::NOT_FOUND, message),
+            Refused::Forbidden(_) => Self::new(StatusCode::FORBIDDEN, message),
             Refused::Conflict(_) => Self::new(StatusCode::CONFLICT, message),
         }
     }

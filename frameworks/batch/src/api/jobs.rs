@@ -1,6 +1,6 @@
 //! Jobs: listed, shown, submitted and changed.
 
-use super::{Failure, progress::outlook};
+use super::{Failure, caller::Identified, progress::outlook};
 use crate::term::Term;
 use axum::{
     Extension, Json,
@@ -8,7 +8,7 @@ use axum::{
     extract::{Path, Query, rejection::BytesRejection},
     http::StatusCode,
 };
-use batch_core::{Answer, Command, Job, JobDetail, JobId, ShownJob, Spec, Submitted, View, spec::Array};
+use batch_core::{ANONYMOUS, Answer, Command, Job, JobDetail, JobId, ShownJob, Spec, Submitted, View, spec::Array};
 use framework_durable::now;
 use proffer_framework::Subject;
 use serde::Deserialize;
@@ -70,7 +70,7 @@ pub(crate) struct Priority {
 }
 
 fn anonymous() -> String {
-    "anonymous".to_owned()
+    ANONYMOUS.to_owned()
 }
 
 pub(crate) async fn list(Extension(term): Leading, Query(filter): Query<Filter>) -> Json<Vec<ShownJob>> {
@@ -119,15 +119,18 @@ async fn name_impossible(term: &Term, view: &View, jobs: &mut [ShownJob]) {
 
 pub(crate) async fn show(
     Extension(term): Leading,
+    caller: Identified,
     Path(id): Path<JobId>,
     Query(Detail { brief }): Query<Detail>,
 ) -> Result<Json<JobDetail>, Failure> {
     let view = term.view();
-    if brief && view.jobs.get(&id).is_some_and(|job| !job.is_over()) {
-        return Ok(Json(view.brief(id, now()).ok_or(batch_core::Refused::NotFound(id))?));
+    let is_brief = brief && view.jobs.get(&id).is_some_and(|job| !job.is_over());
+    let detail = if is_brief { view.brief(id, now()) } else { view.detail(id, now()) };
+    let mut detail = detail.ok_or(batch_core::Refused::NotFound(id))?;
+    if view.jobs.get(&id).is_some_and(|job| caller.is_stranger_to(job)) {
+        detail.spec.environment.clear();
     }
-    let mut detail = view.detail(id, now()).ok_or(batch_core::Refused::NotFound(id))?;
-    if let Some(why) = &mut detail.job.why
+    if let Some(why) = detail.job.why.as_mut().filter(|_| !is_brief)
         && let Some(numbers) = explain(&term, &view, id).await
     {
         *why = format!("{why}: {}", numbers.text);
@@ -166,6 +169,7 @@ async fn explain(term: &Term, view: &View, id: JobId) -> Option<Numbers> {
 
 pub(crate) async fn submit(
     Extension(term): Leading,
+    caller: Identified,
     Query(Submitter { user }): Query<Submitter>,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<(StatusCode, Json<Submitted>), Failure> {
@@ -175,7 +179,7 @@ pub(crate) async fn submit(
     })?;
     let spec: Spec = serde_json::from_slice(&body)
         .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is no job: {error}")))?;
-    match term.ask(Command::Submit { user, spec: Box::new(spec) }).await? {
+    match term.ask(caller.gives(Command::Submit { user, spec: Box::new(spec) })).await? {
         Answer::Submitted(id) => {
             let job = term.view().jobs.get(&id).cloned();
             let answer = match job {
@@ -188,28 +192,39 @@ pub(crate) async fn submit(
     }
 }
 
-pub(crate) async fn cancel(Extension(term): Leading, Path(job): Path<JobId>, Query(part): Query<Part>) -> Answered {
-    change(&term, Command::Cancel { job, elements: part.elements }).await
+pub(crate) async fn cancel(
+    Extension(term): Leading,
+    caller: Identified,
+    Path(job): Path<JobId>,
+    Query(part): Query<Part>,
+) -> Answered {
+    change(&term, caller.gives(Command::Cancel { job, elements: part.elements })).await
 }
 
-pub(crate) async fn hold(Extension(term): Leading, Path(job): Path<JobId>) -> Answered {
-    change(&term, Command::Hold(job)).await
+pub(crate) async fn hold(Extension(term): Leading, caller: Identified, Path(job): Path<JobId>) -> Answered {
+    change(&term, caller.gives(Command::Hold(job))).await
 }
 
-pub(crate) async fn release(Extension(term): Leading, Path(job): Path<JobId>) -> Answered {
-    change(&term, Command::Release(job)).await
+pub(crate) async fn release(Extension(term): Leading, caller: Identified, Path(job): Path<JobId>) -> Answered {
+    change(&term, caller.gives(Command::Release(job))).await
 }
 
-pub(crate) async fn requeue(Extension(term): Leading, Path(job): Path<JobId>, Query(part): Query<Part>) -> Answered {
-    change(&term, Command::Requeue { job, elements: part.elements }).await
+pub(crate) async fn requeue(
+    Extension(term): Leading,
+    caller: Identified,
+    Path(job): Path<JobId>,
+    Query(part): Query<Part>,
+) -> Answered {
+    change(&term, caller.gives(Command::Requeue { job, elements: part.elements })).await
 }
 
 pub(crate) async fn prioritise(
     Extension(term): Leading,
+    caller: Identified,
     Path(job): Path<JobId>,
     Query(Priority { value }): Query<Priority>,
 ) -> Answered {
-    change(&term, Command::Prioritise { job, priority: value }).await
+    change(&term, caller.gives(Command::Prioritise { job, priority: value })).await
 }
 
 async fn change(term: &Term, command: Command) -> Answered {

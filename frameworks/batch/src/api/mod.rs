@@ -3,6 +3,7 @@
 //! Reads are answered from the view that the driver published last. Everything else is put to the driver and answered once
 //! it is stored. A standby passes requests on to the leader.
 
+mod caller;
 mod failure;
 mod jobs;
 mod listing;
@@ -49,7 +50,8 @@ pub(crate) fn router(api: Api) -> Router {
         .route("/v1/jobs/{id}/requeue", post(jobs::requeue))
         .route("/v1/jobs/{id}/priority", post(jobs::prioritise))
         .route("/v1/nodes", get(listing::nodes))
-        .route_layer(middleware::from_fn_with_state(api.clone(), lead));
+        .route_layer(middleware::from_fn_with_state(api.clone(), lead))
+        .route_layer(middleware::from_fn(caller::identify));
     Router::new()
         .merge(led)
         .route("/health", get(async || "ok\n"))

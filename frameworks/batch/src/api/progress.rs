@@ -1,12 +1,12 @@
 //! Tells clients early that a job cannot start, and at once when it starts or ends.
 
-use super::Failure;
+use super::{Failure, caller::Identified};
 use crate::term::Term;
 use axum::{
     Extension, Json,
     extract::{Path, Query},
 };
-use batch_core::{Job, JobId, Progress, Refused, Submitted};
+use batch_core::{Job, JobId, Progress, Refused, Submitted, slurm::STEP_KEY};
 use serde::Deserialize;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -44,6 +44,7 @@ enum Until {
 
 pub(crate) async fn wait(
     Extension(term): Extension<Arc<Term>>,
+    caller: Identified,
     Path(id): Path<JobId>,
     Query(Awaited { until }): Query<Awaited>,
 ) -> Result<Json<Progress>, Failure> {
@@ -52,7 +53,14 @@ pub(crate) async fn wait(
     drop(term);
     loop {
         let view = Arc::clone(&views.borrow_and_update());
-        let progress = view.resolve(id).map(|(job, index)| job.progress(index)).ok_or(Refused::NotFound(id))?;
+        let (job, index) = view.resolve(id).ok_or(Refused::NotFound(id))?;
+        let mut progress = job.progress(index);
+        // A client that waits for the end starts no steps.
+        if let Progress::Running { variables } = &mut progress
+            && (matches!(until, Until::Over) || caller.is_stranger_to(job))
+        {
+            variables.remove(STEP_KEY);
+        }
         let is_reached = matches!(
             (until, &progress),
             (Until::Now, _) | (_, Progress::Over { .. }) | (Until::Running, Progress::Running { .. })

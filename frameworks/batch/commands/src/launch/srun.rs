@@ -49,6 +49,9 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
         else {
             return Err(Failure::Other(format!("Unable to create step for job {id}: it is not running")));
         };
+        if !of_job.is_empty() && !of_job.contains_key(STEP_KEY) {
+            return Err(Failure::denied(id));
+        }
         submission::enter_job(&mut variables, of_job);
     }
     run(step, &options, variables, false).await

@@ -8,7 +8,7 @@ use crate::{BatchClient, Failure, Refusal};
 use batch_core::{
     Consumed, JobId, Outcome, Progress,
     listing::{Amounts, Details, Listing, Part, Reason, Request, Row, Selection, State, Target},
-    slurm::{PARTITION, hostlist},
+    slurm::{PARTITION, STEP_KEY, hostlist},
 };
 use batch_steps::Allocation;
 use reqwest::Method;
@@ -249,6 +249,7 @@ impl Entry {
         // A job counts as running while its tasks are still being launched.
         match client.progress(JobId(self.number()), "running").await? {
             Progress::Running { variables } if variables.is_empty() => Err(unsupervised()),
+            Progress::Running { variables } if !variables.contains_key(STEP_KEY) => Err(Failure::denied(self.id())),
             Progress::Running { variables } => Ok(Some(Allocation::of(&variables)?)),
             Progress::Waiting | Progress::Over { .. } => Ok(None),
         }

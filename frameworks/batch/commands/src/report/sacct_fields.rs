@@ -63,7 +63,7 @@ pub(super) const FIELDS: &[Field<Record>] = &[
     ("Reserved", 10, |line| line.of_job(clock(line.job.waited()))),
     ("Restarts", 8, |line| line.of_job(line.job.row.restarts)),
     ("Start", 19, |line| moment(line.job.started_ms().or(line.job.row.end_ms), "Unknown")),
-    ("State", 10, |line| line.state().name().to_owned()),
+    ("State", 10, Record::state_text),
     ("StdErr", 20, |line| line.of_job(&line.job.details().error)),
     ("StdIn", 20, |line| line.of_job(&line.job.details().input)),
     ("StdOut", 20, |line| line.of_job(&line.job.details().output)),
@@ -109,6 +109,14 @@ impl Record {
             (State::Completing, _) => State::Running,
             (State::Ended(Outcome::Timeout | Outcome::NodeFail), _) if self.is_step => State::Ended(Outcome::Cancelled),
             (state, _) => state,
+        }
+    }
+
+    fn state_text(&self) -> String {
+        let state = self.state();
+        match self.job.request.cancelled_by.filter(|_| !self.is_step && state == State::Ended(Outcome::Cancelled)) {
+            Some(uid) => format!("{} by {uid}", state.name()),
+            None => state.name().to_owned(),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::arguments::items;
 use crate::submission::whoami;
+use batch_core::ANONYMOUS;
 use nix::unistd::{Gid, Group, Uid, User};
 use std::{
     cell::RefCell,
@@ -34,7 +35,9 @@ pub(super) fn identity(name: &str) -> Identity {
 /// The names in lists of names and uids, or with `me` only the caller's.
 pub(crate) fn selected(lists: &[String], me: bool) -> BTreeSet<String> {
     if me {
-        return [whoami().unwrap_or_else(|| "anonymous".to_owned())].into();
+        // The framework names a user without a name by the id, if it knows that.
+        return whoami()
+            .map_or_else(|| [ANONYMOUS.to_owned(), Uid::current().to_string()].into(), |name| [name].into());
     }
     let by_uid = |word: &str| User::from_uid(Uid::from_raw(word.parse().ok()?)).ok().flatten();
     items(lists).into_iter().map(|word| by_uid(&word).map_or(word, |user| user.name)).collect()

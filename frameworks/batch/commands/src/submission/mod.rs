@@ -15,7 +15,7 @@ use crate::{
     BatchClient, Failure, JobOptions, Refusal,
     options::{Origin, Tool, directives},
 };
-use batch_core::{JobId, Spec, Starts, Submitted, slurm::Variables};
+use batch_core::{ANONYMOUS, JobId, Spec, Starts, Submitted, slurm::Variables};
 use batch_steps::inherited;
 use nix::unistd::{Uid, User};
 use reqwest::Method;
@@ -102,7 +102,7 @@ impl Submission {
     /// # Errors
     /// The framework cannot be reached, or rejects the job.
     pub async fn submit(&self, client: &BatchClient, user: Option<String>, command: &str) -> Result<JobId, Refusal> {
-        let user = user.or_else(whoami).unwrap_or_else(|| "anonymous".to_owned());
+        let user = user.or_else(whoami).unwrap_or_else(|| ANONYMOUS.to_owned());
         let body = serde_json::to_value(&self.spec).unwrap_or_default();
         let Submitted { id, warning, hosts } = client.ask(Method::POST, &[], &[("user", user)], Some(&body)).await?;
         let directory = self.spec.directory.as_deref().filter(|_| self.spec.slurm.is_some());

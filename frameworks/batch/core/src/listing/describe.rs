@@ -39,6 +39,7 @@ pub(super) fn request(job: &Job) -> Request {
         script: spec.script.is_some(),
         requeue: spec.requeue,
         at_once: spec.array.as_ref().and_then(|array| array.at_once).map(u32::from),
+        cancelled_by: job.cancelled_by,
     }
 }
 

@@ -73,6 +73,9 @@ pub struct Request {
     /// The most elements that run at a time. Unlimited if none.
     #[serde(skip_serializing_if = "is_default")]
     pub at_once: Option<u32>,
+    /// The id of the user who cancelled the job or some of its elements, if that is known.
+    #[serde(skip_serializing_if = "is_default")]
+    pub cancelled_by: Option<u32>,
 }
 
 /// The part of a job that a row stands for.

@@ -1,6 +1,7 @@
 //! The framework in a small cluster: what begins when, and what becomes of it.
 
 mod begins;
+mod callers;
 mod crashes;
 mod ends;
 mod limits;

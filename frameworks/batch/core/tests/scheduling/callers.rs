@@ -1,0 +1,39 @@
+//! What identified users may do.
+
+use crate::world::World;
+use batch_core::{Answer, Caller, Command, JobId, Refused};
+
+fn ask(world: &mut World, name: &str, command: Command) -> Result<Answer, Refused> {
+    let caller = Caller { name: name.to_owned(), uid: 7, is_operator: name == "root" };
+    world.ask(Command::As { caller, command: Box::new(command) })
+}
+
+fn submit(user: &str, spec: &str) -> Command {
+    Command::Submit { user: user.to_owned(), spec: serde_json::from_str(spec).unwrap() }
+}
+
+#[test]
+fn only_operators_submit_as_other_users() {
+    let mut world = World::new(&[]);
+    for command in [submit("bob", r#"{"slurm": {}}"#), submit("ann", r#"{"slurm": {}, "run_as": "bob"}"#)] {
+        assert!(matches!(ask(&mut world, "ann", command.clone()), Err(Refused::Forbidden(_))));
+        ask(&mut world, "root", command).unwrap();
+    }
+    ask(&mut world, "ann", submit("anonymous", r#"{"slurm": {}}"#)).unwrap();
+    let job = world.job(JobId(3));
+    assert_eq!((job.user.as_str(), job.spec.run_as.as_deref()), ("ann", Some("ann")));
+}
+
+#[test]
+fn users_only_control_their_own_jobs() {
+    let mut world = World::new(&[]);
+    let job = world.submit("ann", r##"{"script": "#!/bin/sh", "slurm": {}, "array": "1-2"}"##);
+    let cancel = |job| Command::Cancel { job, elements: None };
+    for command in [cancel(job), cancel(JobId(2)), Command::Hold(job), Command::Prioritise { job, priority: 1 }] {
+        assert!(matches!(ask(&mut world, "bob", command), Err(Refused::Forbidden(_))));
+    }
+    ask(&mut world, "ann", cancel(job)).unwrap();
+    world.crash_after = Some(0);
+    world.submit("ann", r#"{"command": ["true"]}"#);
+    assert_eq!((world.outcome(job), world.job(job).cancelled_by), ("CANCELLED", Some(7)));
+}
