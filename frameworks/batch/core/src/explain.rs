@@ -99,11 +99,10 @@ impl Job {
 
 /// What a job needs that is not free.
 fn needs(job: &Job) -> String {
-    let (tasks, each) = (job.spec.tasks(), job.spec.resources());
+    let (tasks, (each, per_node)) = (job.spec.pieces(), job.spec.needs());
     let exclusive = if job.spec.exclusive { ", and the agents for itself" } else { "" };
     let constraints: Vec<String> = job.spec.constraints.iter().map(ToString::to_string).collect();
     let like = if constraints.is_empty() { String::new() } else { format!(", where {}", constraints.join(" and ")) };
-    let per_node = job.spec.resources_per_node();
     let more = if per_node.is_empty() { String::new() } else { format!(", with {per_node} per agent") };
     match (tasks, job.spec.nodes) {
         (1, _) => format!("it waits for an agent with {}{like}{exclusive}", job.spec.least_resources()),

@@ -43,7 +43,7 @@ impl Batch {
             }
         }
         let task = self.begin_attempt(round, id, (&seats, &at), key, None);
-        if job.spec.tasks() > 1 || job.spec.exclusive {
+        if demand.tasks > 1 || job.spec.exclusive {
             places.iter().for_each(|(index, _)| round.nodes[*index].is_taken = true);
             round.gangs.push(Gang(places.iter().map(|(index, _)| *index).collect()));
         } else if let Some((task, seat)) = task.zip(seats.pop()).filter(|_| job.successors() > 0) {
@@ -106,6 +106,7 @@ impl Batch {
 fn take_seats(place: &mut Node, node: u32, tasks: u32, demand: &Demand<'_>, key: &str) -> Vec<Seat> {
     let (count, slots) = if demand.needs_port { (1, tasks) } else { (tasks, 1) };
     let needed = plain(&demand.amounts_on(&place.info, slots));
+    let slots = if demand.spreads_gpus { 1 } else { slots };
     let seat = |_| {
         // It fits, as was found out just before.
         let resources = place.packing.take(&needed).unwrap_or_else(|| needed.clone());

@@ -1,6 +1,10 @@
 //! Whether and where the tasks of one element fit.
 
-use crate::{Spec, slurm::Memory, spec::NodeConstraint};
+use crate::{
+    Spec,
+    slurm::{GpuSpread, Memory},
+    spec::NodeConstraint,
+};
 use proto_types::{AgentInfo, ResourceName, Scalar, resources::Quantities};
 use std::cmp::Reverse;
 
@@ -21,8 +25,10 @@ pub(crate) struct Demand<'a> {
     memory: Option<Memory>,
     /// The most agents, if `nodes` is only the least.
     nodes_max: Option<u32>,
-    /// How many tasks.
+    /// How many tasks, or GPUs if `spreads_gpus`.
     pub(crate) tasks: u32,
+    /// Whether single GPUs are placed instead of tasks. Each agent then has one task.
+    pub(crate) spreads_gpus: bool,
     /// On how many agents; none: as few as will do.
     pub(crate) nodes: Option<u32>,
     /// How many of them may share an agent.
@@ -42,6 +48,7 @@ pub(crate) struct Shape {
     time_limit_seconds: Option<u64>,
     constraints: Vec<NodeConstraint>,
     slurm: Option<(Memory, u32, Option<u32>)>,
+    gpu_spread: Option<GpuSpread>,
 }
 
 impl Shape {
@@ -53,6 +60,7 @@ impl Shape {
             time_limit_seconds: spec.time_limit_seconds,
             constraints: spec.constraints.clone(),
             slurm: spec.slurm.as_ref().map(|slurm| (slurm.memory, slurm.gpus_per_node, slurm.nodes_max)),
+            gpu_spread: spec.gpu_spread(),
         }
     }
 }
@@ -75,12 +83,14 @@ pub(crate) fn is_whole(agent: &AgentInfo, free: &Quantities) -> bool {
 impl<'a> Demand<'a> {
     /// What an element of this job needs.
     pub(crate) fn of(spec: &'a Spec) -> Self {
+        let (each, once) = spec.needs();
         Self {
-            amounts: spec.resources().quantities(),
-            fixed: spec.resources_per_node().quantities(),
+            amounts: each.quantities(),
+            fixed: once.quantities(),
             memory: spec.slurm.as_ref().map(|slurm| slurm.memory),
             nodes_max: spec.slurm.as_ref().and_then(|slurm| slurm.nodes_max),
-            tasks: spec.tasks(),
+            tasks: spec.pieces(),
+            spreads_gpus: spec.gpu_spread().is_some(),
             nodes: spec.nodes,
             per_node: spec.tasks_per_node.unwrap_or(u32::MAX),
             exclusive: spec.exclusive,
@@ -119,9 +129,11 @@ impl<'a> Demand<'a> {
             Some(Memory::All) if !agent.resources.is_empty() => fixed.set(&ResourceName::Mem, total(ResourceName::Mem)),
             Some(Memory::Share | Memory::All) => {
                 let per_cpu = total(ResourceName::Mem).milli().checked_div(total(ResourceName::Cpus).milli());
-                let milli =
-                    per_cpu.unwrap_or(MEM_PER_CPU_UNKNOWN).saturating_mul(each.get(&ResourceName::Cpus).milli());
-                each.set(&ResourceName::Mem, Scalar::from_milli(milli));
+                for part in [&mut each, &mut fixed] {
+                    let milli =
+                        per_cpu.unwrap_or(MEM_PER_CPU_UNKNOWN).saturating_mul(part.get(&ResourceName::Cpus).milli());
+                    part.set(&ResourceName::Mem, Scalar::from_milli(milli));
+                }
             }
             Some(Memory::PerTask | Memory::PerNode(_)) | None => {}
         }

@@ -29,7 +29,7 @@ fn entries(id: ElementId, spec: &Spec, element: &Element) -> impl Iterator<Item 
     let begun = element.running_ms.unwrap_or(element.begun_ms);
     let at_ms = spec.time_limit_seconds.map_or(NEVER, |seconds| begun.saturating_add(seconds.saturating_mul(1000)));
     let ranks: &[Rank] = if element.is_active() { &element.ranks } else { &[] };
-    ranks.iter().filter_map(move |rank| Some(((at_ms, AgentId::new(&rank.agent).ok()?, id), rank.slots)))
+    ranks.iter().filter_map(move |rank| Some(((at_ms, AgentId::new(&rank.agent).ok()?, id), spec.pieces_at(rank))))
 }
 
 impl Releases {

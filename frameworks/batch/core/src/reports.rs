@@ -253,8 +253,9 @@ impl Batch {
 impl Attempt {
     /// The last attempt of an element, before any of its tasks has reported.
     pub(crate) fn of(element: &Element, spec: &crate::Spec) -> Self {
-        let (each, per_node) = (shares::cost(&spec.resources()), shares::cost(&spec.resources_per_node()));
-        let cost = |rank: &crate::Rank| (each * f64::from(rank.slots)).max(per_node).max(rank.cpus.into());
+        let (each, per_node) = spec.needs();
+        let (each, per_node) = (shares::cost(&each), shares::cost(&per_node));
+        let cost = |rank: &crate::Rank| (each * f64::from(spec.pieces_at(rank))).max(per_node).max(rank.cpus.into());
         Self::new(element.ranks.len(), element.ranks.iter().map(cost).sum())
     }
 }

@@ -8,7 +8,10 @@ use crate::{
         texts::{Gpus, Gres, Mebibytes, NodeCount},
     },
 };
-use batch_core::{Spec, slurm::Memory};
+use batch_core::{
+    Spec,
+    slurm::{GpuSpread, Memory},
+};
 
 /// The GPUs that the options ask for.
 #[derive(Debug, Default)]
@@ -51,8 +54,10 @@ pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<(), Failure> 
         return Err(given.invalid("write a number"));
     }
     let (memory, mem) = memory(options, spec.cpus, gpus_each)?;
+    let has_layout = spec.tasks.or(spec.nodes).or(spec.tasks_per_node).or(gpus.per_task).is_some();
     match (&mut spec.slurm, memory) {
         (Some(slurm), _) => {
+            slurm.gpu_spread = (!has_layout && gpus_per_task > 1).then(|| gpu_spread(options));
             (slurm.memory, slurm.gpus_per_node, slurm.nodes_max) = (memory, gpus_per_node, nodes_max);
             (spec.mem, spec.gpus) = (mem, gpus_per_task.into());
         }
@@ -61,6 +66,13 @@ pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<(), Failure> 
         (None, Memory::PerTask | Memory::All) => (spec.mem, spec.gpus) = (mem, gpus_each.ceil()),
     }
     Ok(())
+}
+
+/// Which amounts depend on the number of GPUs that an agent contributes.
+fn gpu_spread(options: &JobOptions) -> GpuSpread {
+    let divides_cpus = options.text("cpus-per-gpu").is_some() && options.text("cpus-per-task").is_none();
+    let memory = options.last_of(&["mem", "mem-per-cpu", "mem-per-gpu"]).map(|given| given.name);
+    GpuSpread { divides_cpus, divides_mem: memory == Some("mem-per-gpu") || divides_cpus }
 }
 
 /// Sets the numbers of tasks and agents. Returns the most agents if a range is given.

@@ -43,6 +43,13 @@ fn amounts_mean_what_they_mean_to_slurm() {
 }
 
 #[test]
+fn only_a_total_of_gpus_without_a_layout_is_spread() {
+    let spreads = |line| spec(line).slurm.unwrap().gpu_spread.map(|spread| (spread.divides_cpus, spread.divides_mem));
+    assert_eq!(["-G 8 -c 2", "-G 8 --mem-per-gpu=1G"].map(spreads), [Some((false, false)), Some((false, true))]);
+    assert_eq!(["-G 8 -N 1", "-G 8 -n 1", "--gres=gpu:8", "--gpus-per-task=8"].map(spreads), [None; 4]);
+}
+
+#[test]
 fn scripts_without_sbatch_lines_keep_proffers_meanings() {
     let script = "#!/bin/sh\n#PROFFER -n 4 --mem=4G --gpus 1 -t 0:10 --nice 5".to_owned();
     let spec = Submission::of_proffer(JobOptions::default(), vec!["a/b.sh".to_owned()], Some(script)).unwrap().spec;

@@ -46,7 +46,7 @@ pub(super) fn request(job: &Job) -> Request {
 pub(super) fn run(job: &Job, element: &Element) -> Run {
     // Records of earlier releases have no amounts, and a fraction of a cpu is stored as 0.
     let held = |rank: &Rank| {
-        let asked = amounts(&job.spec, rank.slots);
+        let asked = if job.spec.gpu_spread().is_some() { Amounts::default() } else { amounts(&job.spec, rank.slots) };
         Amounts {
             cpus: asked.cpus.max(rank.cpus.into()),
             mem: asked.mem.max(rank.mem.into()),

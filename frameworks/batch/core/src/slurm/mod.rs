@@ -8,5 +8,5 @@ mod variables;
 
 pub use briefing::{BRIEFING, Briefing, Capacity, EXPORTED, SCRIPT, Script};
 pub use pattern::Particulars;
-pub use settings::{CLUSTER, Inherited, Memory, PARTITION, Slurm, Warning};
+pub use settings::{CLUSTER, GpuSpread, Inherited, Memory, PARTITION, Slurm, Warning};
 pub use variables::{STEP_GRACE, STEP_HOSTS, STEP_KEY, SUPERVISED, Variables, repeated};

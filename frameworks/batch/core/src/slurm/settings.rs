@@ -21,6 +21,9 @@ pub struct Slurm {
     pub memory: Memory,
     /// GPUs on each agent, in addition to those of the tasks.
     pub gpus_per_node: u32,
+    /// Lets the job's `gpus` come from several agents, with one task on each. Default: one agent has them all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gpu_spread: Option<GpuSpread>,
     /// The most agents. The job's `nodes` is then the least. Default: exactly `nodes`.
     pub nodes_max: Option<u32>,
     /// Pattern of the file for the script's standard input. Default: `/dev/null`.
@@ -31,6 +34,16 @@ pub struct Slurm {
     pub warning: Option<Warning>,
     /// The submitter's umask and limits.
     pub inherited: Inherited,
+}
+
+/// What is divided among the agents along with a job's GPUs. Each agent has the full amount of the rest.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub struct GpuSpread {
+    /// Whether the job's `cpus` were requested per GPU.
+    pub divides_cpus: bool,
+    /// The same for its `mem`.
+    pub divides_mem: bool,
 }
 
 /// How a job's memory is determined.

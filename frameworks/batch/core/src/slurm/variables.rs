@@ -54,7 +54,7 @@ impl Job {
             ("SLURM_TASKS_PER_NODE", repeated(ranks.iter().map(|rank| self.tasks_at(rank)))),
             ("SLURM_JOB_START_TIME", (element.begun_ms / 1000).to_string()),
             ("PROFFER_JOB_ID", self.title(index)),
-            ("PROFFER_NTASKS", self.spec.tasks().to_string()),
+            ("PROFFER_NTASKS", ranks.iter().map(|rank| rank.slots).sum::<u32>().to_string()),
             ("PROFFER_RESTART_COUNT", element.restarts().to_string()),
             (STEP_KEY, element.key.clone()),
             (SUPERVISED, "1".to_owned()),

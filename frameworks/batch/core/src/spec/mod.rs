@@ -3,6 +3,7 @@
 mod array;
 mod constraint;
 mod dependency;
+mod pieces;
 mod schedule;
 
 pub use array::{Array, ELEMENTS_MAX, InvalidArray};
@@ -311,8 +312,8 @@ impl Spec {
     /// What an agent needs at least to take part in the job.
     #[must_use]
     pub fn least_resources(&self) -> Resources {
-        let mut least = self.resources();
-        least.add(&self.resources_per_node());
+        let (mut least, once) = self.needs();
+        least.add(&once);
         least
     }
 

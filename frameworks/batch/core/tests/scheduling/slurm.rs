@@ -30,6 +30,20 @@ fn amounts_per_agent_do_not_depend_on_the_number_of_tasks() {
 }
 
 #[test]
+fn a_total_of_gpus_is_spread_over_as_few_agents_as_needed() {
+    let spread = |gpus, divides_cpus| {
+        placed(
+            json!({"gpus": gpus, "cpus": 3}),
+            json!({"memory": "share", "gpu_spread": {"divides_cpus": divides_cpus}}),
+        )
+    };
+    assert_eq!(spread(2, false), [[3, 3000, 2]]);
+    assert_eq!(spread(3, false), [[3, 3000, 2], [3, 3000, 1]]);
+    assert_eq!(spread(3, true), [[2, 2000, 2], [1, 1000, 1]]);
+    assert!(spread(5, false).is_empty());
+}
+
+#[test]
 fn a_range_of_agents_is_used_as_far_as_needed() {
     let count = |tasks, most| placed(json!({"tasks": tasks, "nodes": 1}), json!({"nodes_max": most})).len();
     assert_eq!([count(4, 2), count(5, 2), count(5, 1)], [1, 2, 0]);

@@ -1,0 +1,40 @@
+//! The equal pieces that are placed on agents. They are the job's tasks, or its GPUs if it only names their total.
+
+use super::Spec;
+use crate::{Rank, slurm::GpuSpread};
+use proto_types::{Resource, ResourceName, Resources, Scalar};
+
+impl Spec {
+    /// How its GPUs may be spread. None if its pieces are tasks.
+    pub(crate) fn gpu_spread(&self) -> Option<GpuSpread> {
+        self.slurm.as_ref()?.gpu_spread.filter(|_| self.tasks() == 1 && self.gpus > 1.0)
+    }
+
+    /// The number of pieces of one element.
+    pub(crate) fn pieces(&self) -> u32 {
+        if self.gpu_spread().is_some() { self.gpus as u32 } else { self.tasks() }
+    }
+
+    /// The number of pieces that were placed on an agent.
+    pub(crate) fn pieces_at(&self, rank: &Rank) -> u32 {
+        if self.gpu_spread().is_some() { rank.gpus } else { rank.slots }
+    }
+
+    /// What each piece needs, and what the job needs once on each of its agents.
+    pub(crate) fn needs(&self) -> (Resources, Resources) {
+        let (task, mut once) = (self.resources(), self.resources_per_node());
+        let Some(spread) = self.gpu_spread() else { return (task, once) };
+        let mut each = Resources::default();
+        for (name, is_divided) in [
+            (ResourceName::Cpus, spread.divides_cpus),
+            (ResourceName::Mem, spread.divides_mem),
+            (ResourceName::Disk, false),
+            (ResourceName::Gpus, true),
+        ] {
+            let (target, parts) = if is_divided { (&mut each, self.pieces()) } else { (&mut once, 1) };
+            let amount = Scalar::from_milli(task.scalar(&name).milli() / u64::from(parts));
+            target.add(&Resources::from_iter([Resource::scalar(name, amount)]));
+        }
+        (each, once)
+    }
+}
