@@ -80,7 +80,7 @@ impl Job {
         let demand = Demand::of(&self.spec);
         let fit = |info: &AgentInfo| demand.fits(&Room { info, free: &info.resources.quantities(), is_whole: true });
         let fits: Vec<(usize, u32)> = agents.clone().map(fit).enumerate().collect();
-        if fits.is_empty() || demand.spread(&fits).is_some() {
+        if fits.is_empty() || demand.place(&fits, agents.clone()).is_some() {
             return None;
         }
         let most = |name| agents.clone().map(|info| info.resources.scalar(&name)).max().unwrap_or_default();
@@ -101,7 +101,8 @@ impl Job {
 fn needs(job: &Job) -> String {
     let (tasks, (each, per_node)) = (job.spec.pieces(), job.spec.needs());
     let exclusive = if job.spec.exclusive { ", and the agents for itself" } else { "" };
-    let constraints: Vec<String> = job.spec.constraints.iter().map(ToString::to_string).collect();
+    let required = job.spec.slurm.iter().flat_map(|slurm| &slurm.required_hosts).map(|host| format!("one is {host}"));
+    let constraints: Vec<String> = job.spec.constraints.iter().map(ToString::to_string).chain(required).collect();
     let like = if constraints.is_empty() { String::new() } else { format!(", where {}", constraints.join(" and ")) };
     let more = if per_node.is_empty() { String::new() } else { format!(", with {per_node} per agent") };
     match (tasks, job.spec.nodes) {

@@ -6,7 +6,7 @@ use crate::{
     spec::NodeConstraint,
 };
 use proto_types::{AgentInfo, ResourceName, Scalar, resources::Quantities};
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 /// Agents of this version cannot supervise jobs that follow Slurm's conventions.
 const VERSION_WITHOUT_SUPERVISOR: &str = "0.1.0";
@@ -38,6 +38,8 @@ pub(crate) struct Demand<'a> {
     /// Whether its tasks need a port on each agent, by which they are started from elsewhere.
     pub(crate) needs_port: bool,
     pub(crate) constraints: &'a [NodeConstraint],
+    /// Hostnames that must be among its agents.
+    required_hosts: Option<&'a BTreeSet<String>>,
 }
 
 /// Everything that decides whether an element fits. If one element does not fit, no other of the same shape does.
@@ -49,6 +51,7 @@ pub(crate) struct Shape {
     constraints: Vec<NodeConstraint>,
     slurm: Option<(Memory, u32, Option<u32>)>,
     gpu_spread: Option<GpuSpread>,
+    required_hosts: BTreeSet<String>,
 }
 
 impl Shape {
@@ -61,6 +64,7 @@ impl Shape {
             constraints: spec.constraints.clone(),
             slurm: spec.slurm.as_ref().map(|slurm| (slurm.memory, slurm.gpus_per_node, slurm.nodes_max)),
             gpu_spread: spec.gpu_spread(),
+            required_hosts: spec.slurm.as_ref().map(|slurm| slurm.required_hosts.clone()).unwrap_or_default(),
         }
     }
 }
@@ -96,6 +100,7 @@ impl<'a> Demand<'a> {
             exclusive: spec.exclusive,
             needs_port: spec.is_led(),
             constraints: &spec.constraints,
+            required_hosts: spec.slurm.as_ref().map(|slurm| &slurm.required_hosts).filter(|hosts| !hosts.is_empty()),
         }
     }
 
@@ -148,9 +153,26 @@ impl<'a> Demand<'a> {
         all
     }
 
+    /// As [`Self::spread`], and with all required hosts. `agents` are those of `fits`, in the same order.
+    pub(crate) fn place<'b>(
+        &self,
+        fits: &[(usize, u32)],
+        agents: impl Iterator<Item = &'b AgentInfo>,
+    ) -> Option<Vec<(usize, u32)>> {
+        let Some((hosts, nodes)) = self.required_hosts.zip(self.nodes) else { return self.spread(fits) };
+        let mut usable: Vec<_> = fits.iter().copied().zip(agents).filter(|((_, count), _)| *count > 0).collect();
+        usable.sort_by_key(|((_, count), _)| Reverse(*count));
+        let mut missing = hosts.clone();
+        let (required, others): (Vec<_>, Vec<_>) =
+            usable.into_iter().partition(|(_, agent)| missing.remove(&agent.hostname));
+        let chosen: Vec<(usize, u32)> = required.into_iter().chain(others).map(|(fit, _)| fit).collect();
+        let mut counts = nodes as usize..=(self.nodes_max.unwrap_or(nodes) as usize).min(chosen.len());
+        counts.find_map(|count| self.spread_over(count, &chosen[..count])).filter(|_| missing.is_empty())
+    }
+
     /// On which agents how many tasks are put, given how many fit there; none: not all of them have a place. Of agents that
     /// would do alone, the first is taken.
-    pub(crate) fn spread(&self, fits: &[(usize, u32)]) -> Option<Vec<(usize, u32)>> {
+    fn spread(&self, fits: &[(usize, u32)]) -> Option<Vec<(usize, u32)>> {
         let Some(nodes) = self.nodes else { return self.spread_least(fits) };
         let wider = |most: u32| {
             self.spread_least(fits).filter(|spread| (nodes as usize..=most as usize).contains(&spread.len()))

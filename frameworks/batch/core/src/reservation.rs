@@ -160,7 +160,8 @@ fn place(demand: &Demand<'_>, agents: &BTreeMap<AgentId, Outlook>) -> Option<BTr
         .map(|one| demand.fits(&Room { info: &one.info, free: &one.free, is_whole: is_whole(&one.info, &one.free) }))
         .enumerate()
         .collect();
-    let spread: BTreeMap<usize, u32> = demand.spread(&fits)?.into_iter().collect();
+    let spread: BTreeMap<usize, u32> =
+        demand.place(&fits, agents.values().map(|one| &*one.info))?.into_iter().collect();
     let left = agents.iter().enumerate().filter_map(|(index, (agent, one))| {
         let count = *spread.get(&index)?;
         let left =

@@ -201,7 +201,8 @@ impl Round {
         // All or nothing is said of whole offers, so those that others use already will not do.
         let is_free = |index: usize| self.nodes[index].launched.is_empty();
         let fit = |index| if is_free(index) { self.fit(index, demand, ends_ms) } else { 0 };
-        let found = demand.spread(&(0..self.nodes.len()).map(|index| (index, fit(index))).collect::<Vec<_>>());
+        let fits: Vec<_> = (0..self.nodes.len()).map(|index| (index, fit(index))).collect();
+        let found = demand.place(&fits, self.nodes.iter().map(|node| &*node.info));
         self.is_cramped |= found.is_none() && !(0..self.nodes.len()).all(is_free);
         found
     }

@@ -1,6 +1,6 @@
 //! The options that count tasks, agents, cpus, memory and GPUs.
 
-use super::hosts;
+use super::{agents::required_hosts, hosts};
 use crate::{
     Failure, JobOptions,
     options::{
@@ -79,10 +79,11 @@ fn gpu_spread(options: &JobOptions) -> GpuSpread {
 fn add_layout(spec: &mut Spec, options: &JobOptions, gpus: &GpuRequest) -> Result<Option<u32>, Failure> {
     let range: Option<NodeCount> = options.get("nodes")?;
     let listed = u32::try_from(hosts(options, "nodelist")?.len()).ok().filter(|count| *count > 0);
-    if range.zip(listed).is_some_and(|(NodeCount(least, _), listed)| least > listed) {
-        return Err(Failure::Usage(
-            "--nodelist with fewer hosts than --nodes is not supported; list all hosts".to_owned(),
-        ));
+    let required = required_hosts(options)?;
+    match &mut spec.slurm {
+        Some(slurm) => slurm.required_hosts = required,
+        None if required.is_empty() => {}
+        None => return Err(Failure::Usage("--nodelist with fewer hosts than --nodes needs sbatch".to_owned())),
     }
     let by_gpus =
         gpus.total.zip(gpus.per_node).and_then(|(total, each)| total.checked_div(each)).filter(|nodes| *nodes > 0);

@@ -89,6 +89,8 @@ pub(super) fn details(job: &Job, index: Option<u32>, element: Option<&Element>, 
             (None, None) => features.push(text.clone()),
         }
     }
+    let hosts: Vec<&String> = spec.slurm.iter().flat_map(|slurm| &slurm.required_hosts).collect();
+    required.extend((!hosts.is_empty()).then(|| hostlist::compress(&hosts)));
     let words = spec.label("command").into_iter().chain(spec.command.iter().map(String::as_str));
     Details {
         command: words.collect::<Vec<_>>().join(" "),

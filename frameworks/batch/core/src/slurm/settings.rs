@@ -1,7 +1,7 @@
 //! The part of a job's description that only `sbatch`, `srun` and `salloc` write.
 
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The name under which Slurm's commands show the cluster.
 pub const CLUSTER: &str = "proffer";
@@ -26,6 +26,9 @@ pub struct Slurm {
     pub gpu_spread: Option<GpuSpread>,
     /// The most agents. The job's `nodes` is then the least. Default: exactly `nodes`.
     pub nodes_max: Option<u32>,
+    /// Hostnames that must be among the job's `nodes` agents.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub required_hosts: BTreeSet<String>,
     /// Pattern of the file for the script's standard input. Default: `/dev/null`.
     pub input: Option<String>,
     /// Whether output files keep their contents.

@@ -44,6 +44,16 @@ fn a_total_of_gpus_is_spread_over_as_few_agents_as_needed() {
 }
 
 #[test]
+fn required_hosts_are_joined_by_others() {
+    let mut world = World::new(&[("a", AGENT), ("b", AGENT), ("c", "cpus:1;mem:4000;ports:[1-9]")]);
+    let mut hosts = |required| {
+        let id = sbatch(&mut world, json!({"nodes": 2}), json!({"required_hosts": [required]}));
+        world.job(id).elements.values().flat_map(|element| &element.ranks).map(|rank| &*rank.host).collect::<String>()
+    };
+    assert_eq!([hosts("c"), hosts("c")], ["ac", ""]);
+}
+
+#[test]
 fn a_range_of_agents_is_used_as_far_as_needed() {
     let count = |tasks, most| placed(json!({"tasks": tasks, "nodes": 1}), json!({"nodes_max": most})).len();
     assert_eq!([count(4, 2), count(5, 2), count(5, 1)], [1, 2, 0]);
