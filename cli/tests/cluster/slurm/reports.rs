@@ -94,6 +94,23 @@ fn scontrol_explains_and_changes_waiting_jobs() {
 }
 
 #[test]
+fn scontrol_updates_the_settings_of_jobs() {
+    check(
+        "sbatch -Q -b now+1hour -a 1-3%1 --wrap 'sleep 300'
+        sbatch -Q -H --wrap true
+        scontrol update job 1 name=first TimeLimit=1:30 Comment=why Dependency=afterok:5 StartTime=now
+        squeue -h -j 1 -o '%j %l %k %E'
+        scontrol update JobId=5 Dependency=afterany:1 2>&1
+        scontrol update JobId=1 ArrayTaskThrottle=2 Dependency=
+        await 2 eval 'squeue -h -t R | wc -l'
+        scontrol update JobId=1 TimeLimit=5 2>&1 | cut -d, -f1",
+        "first 2:00 why afterok:5(unfulfilled)
+        dependency: Circular job dependency for job 5
+        Job is no longer pending execution",
+    );
+}
+
+#[test]
 fn signals_reach_the_script_or_one_step() {
     check(
         r#"sbatch -Q -n2 --wrap 'trap "echo caught >seen" USR1; srun sleep 300 & while :; do sleep 0.1; done'
@@ -147,7 +164,7 @@ fn mistakes_have_slurms_exit_codes_and_change_nothing() {
         try scancel
         try scancel --me ''
         try scancel --name ''
-        try scontrol update JobId=1 Priority=5 TimeLimit=10
+        try scontrol update JobId=1 Priority=5 NumNodes=10
         try scontrol suspend 1
         try sacct -o nonsense
         try seff 9
@@ -157,7 +174,7 @@ fn mistakes_have_slurms_exit_codes_and_change_nothing() {
         1 scancel: error: No job identification provided
         1 scancel: error: No job identification provided
         0
-        1 scontrol: error: Update of TimeLimit is not supported
+        1 scontrol: error: Update of NumNodes is not supported
         1 invalid keyword: suspend
         1 sacct: error: Invalid field requested: "nonsense"
         2 Job not found.

@@ -57,6 +57,7 @@ impl Batch {
             | Command::Hold(job)
             | Command::Release(job)
             | Command::Requeue { job, .. }
+            | Command::Update { job, .. }
             | Command::Prioritise { job, .. } => *job,
         };
         match self.view.resolve(number).filter(|(job, _)| !caller.controls(job)) {

@@ -2,7 +2,7 @@
 
 use crate::{
     Answer, Batch, Cancelled, Command, ElementId, Ending, Job, JobId, Phase, Refused, Spec,
-    spec::{Array, Dependency, InvalidSpec},
+    spec::{Array, Dependencies, Dependency, InvalidSpec},
 };
 use std::sync::Arc;
 
@@ -15,7 +15,8 @@ impl From<InvalidSpec> for Refused {
     }
 }
 
-fn invalid(field: &str, message: impl Into<String>) -> Refused {
+/// The refusal of a wrong field.
+pub(crate) fn invalid(field: &str, message: impl Into<String>) -> Refused {
     Refused::Invalid { field: field.to_owned(), message: message.into() }
 }
 
@@ -39,6 +40,7 @@ impl Batch {
             Command::Hold(job) => self.set(job, |spec| spec.held = true),
             Command::Release(job) => self.set(job, |spec| spec.held = false),
             Command::Prioritise { job, priority } => self.set(job, |spec| spec.priority = priority),
+            Command::Update { job, update } => self.update(job, *update),
             Command::Requeue { job, elements } => {
                 let (job, elements) = self.meant(job, elements);
                 self.requeue(job, elements.as_ref())
@@ -51,15 +53,21 @@ impl Batch {
         if user.is_empty() || user.len() > USER_BYTES_MAX || user.contains(['/', '\0']) {
             return Err(invalid("user", "must have 1 to 128 bytes, and no slash"));
         }
-        for dependency in &mut spec.dependency.jobs {
-            *dependency = self.checked(*dependency).map_err(|why| invalid("dependency", why))?;
-        }
+        self.check_dependencies(&mut spec.dependency)?;
         crate::tasks::check_size(&user, &spec)?;
         if spec.schedule.as_ref().is_some_and(|schedule| schedule.next(self.now.wall.0).is_none()) {
             return Err(invalid("schedule", "all its times have passed"));
         }
         let id = self.add_job(user, spec);
         Ok(Answer::Submitted(id))
+    }
+
+    /// Checks that the jobs of dependencies exist, and resolves the numbers of elements.
+    pub(crate) fn check_dependencies(&self, dependencies: &mut Dependencies) -> Result<(), Refused> {
+        for dependency in &mut dependencies.jobs {
+            *dependency = self.checked(*dependency).map_err(|why| invalid("dependency", why))?;
+        }
+        Ok(())
     }
 
     /// A dependency with the number of an element replaced by its job and index.
@@ -85,7 +93,8 @@ impl Batch {
         }
     }
 
-    fn known_job(&self, id: JobId) -> Result<Arc<Job>, Refused> {
+    /// A job, or the refusal that names its number.
+    pub(crate) fn known_job(&self, id: JobId) -> Result<Arc<Job>, Refused> {
         self.job(id).cloned().ok_or(Refused::NotFound(id))
     }
 

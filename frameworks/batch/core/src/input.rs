@@ -1,6 +1,6 @@
 //! What the framework reacts to.
 
-use crate::{Caller, JobId, Spec, spec::Array};
+use crate::{Caller, JobId, Spec, Update, spec::Array};
 use proto_types::{FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus};
 
 /// Names a request until it is answered.
@@ -77,6 +77,13 @@ pub enum Command {
         job: JobId,
         /// Of its array only these; none: all that were begun.
         elements: Option<Array>,
+    },
+    /// Change the settings of a job.
+    Update {
+        /// Which.
+        job: JobId,
+        /// The new settings.
+        update: Box<Update>,
     },
     /// Give a job another priority.
     Prioritise {

@@ -47,6 +47,7 @@ mod stored;
 mod succession;
 mod tasks;
 mod times;
+mod update;
 mod waiting;
 
 pub use batch::{Batch, Config, View};
@@ -61,3 +62,4 @@ pub use progress::{Progress, Submitted};
 pub use recover::Unreadable;
 pub use shown::{JobDetail, ShownJob, ShownRun, ShownTask};
 pub use spec::{Spec, Starts};
+pub use update::Update;

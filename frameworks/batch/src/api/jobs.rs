@@ -227,6 +227,17 @@ pub(crate) async fn prioritise(
     change(&term, caller.gives(Command::Prioritise { job, priority: value })).await
 }
 
+pub(crate) async fn update(
+    Extension(term): Leading,
+    caller: Identified,
+    Path(job): Path<JobId>,
+    body: Bytes,
+) -> Answered {
+    let update = serde_json::from_slice(&body)
+        .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is no update: {error}")))?;
+    change(&term, caller.gives(Command::Update { job, update })).await
+}
+
 async fn change(term: &Term, command: Command) -> Answered {
     match term.ask(command).await? {
         Answer::Done(elements) => Ok(Json(json!({ "elements": elements }))),

@@ -9,13 +9,16 @@ use crate::{
         users,
     },
 };
-use batch_core::listing::{Reason, Selection, State};
+use batch_core::{
+    Update,
+    listing::{Reason, Selection, State},
+};
 use nix::unistd::Uid;
 use reqwest::Method;
 use serde_json::Value;
 
 /// A change of a job.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Change {
     Hold,
     Release,
@@ -24,36 +27,11 @@ pub(super) enum Change {
     /// As in Slurm, this also releases the job.
     Priority(i32),
     Nice(i32),
-}
-
-/// Runs `scontrol update`. It changes nothing if a setting is not supported.
-pub(super) async fn update(client: &BatchClient, words: &[String]) -> Result<i32, Failure> {
-    let (mut jobs, mut change, mut words) = (None, None, words.iter());
-    while let Some(word) = words.next() {
-        let (name, value) = word.split_once('=').map_or((word.as_str(), None), |(name, value)| (name, Some(value)));
-        let number =
-            |text: &str| text.parse::<i32>().map_err(|_| Failure::Other(format!("Invalid {name} value: {text}")));
-        match keyword(name, &["jobid", "priority", "nice"]) {
-            Some("jobid") => jobs = value.map(str::to_owned).or_else(|| words.next().cloned()),
-            Some("nice") => change = Some(Change::Nice(number(value.unwrap_or("100"))?)),
-            Some(_) => {
-                let priority = number(value.unwrap_or_default())?;
-                change = Some(if priority == 0 { Change::Hold } else { Change::Priority(priority) });
-            }
-            None => {
-                return Err(Failure::Other(format!(
-                    "Update of {name} is not supported; only a job's Priority and Nice can change"
-                )));
-            }
-        }
-    }
-    let (jobs, change) =
-        jobs.zip(change).ok_or_else(|| Failure::Other("update needs JobId, and Priority or Nice".to_owned()))?;
-    apply(client, &[jobs], change).await
+    Settings(Box<Update>),
 }
 
 /// Changes each listed job. Reports failures, and returns the exit code.
-pub(super) async fn apply(client: &BatchClient, words: &[String], change: Change) -> Result<i32, Failure> {
+pub(super) async fn apply(client: &BatchClient, words: &[String], change: &Change) -> Result<i32, Failure> {
     let mut code = 0;
     for id in listed(client, words).await? {
         let parts = entry::find(client, &id.target).await?;
@@ -89,25 +67,27 @@ async fn listed(client: &BatchClient, words: &[String]) -> Result<Vec<Id>, Failu
 }
 
 /// Why the change is not possible.
-fn obstacle(id: &Id, parts: &[Entry], change: Change) -> Option<&'static str> {
+fn obstacle(id: &Id, parts: &[Entry], change: &Change) -> Option<&'static str> {
     let Some(first) = parts.first().filter(|_| id.step.is_none()) else { return Some(INVALID_JOB) };
     let requeues = matches!(change, Change::Requeue | Change::RequeueHold);
     let (changes_job, is_part) =
-        (change != Change::Requeue, id.target.elements.is_some() || id.target.number != first.row.job);
+        (*change != Change::Requeue, id.target.elements.is_some() || id.target.number != first.row.job);
     let obstacles = [
         (changes_job && parts.iter().all(|part| part.row.end_ms.is_some()), "Job has already finished"),
-        (changes_job && is_part, "Holds and priorities apply to whole arrays; give the array's id"),
+        (changes_job && is_part, "Holds, priorities and settings apply to whole arrays; give the array's id"),
         (requeues && !first.request.requeue, "Requested operation is presently disabled"),
         (requeues && parts.iter().all(|part| part.row.state == State::Pending), "Job is pending execution"),
     ];
     obstacles.into_iter().find_map(|(applies, why)| applies.then_some(why))
 }
 
-async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: Change) -> Result<(), Failure> {
+async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -> Result<(), Failure> {
     let requeue = ("requeue", id.target.elements.as_ref().map(|elements| ("elements", elements.to_string())));
     let priority = |value: i32| ("priority", Some(("value", value.to_string())));
     let is_held = parts.iter().any(|part| part.row.reason == Reason::JobHeldUser);
-    let requests = match change {
+    let body = if let Change::Settings(update) = change { serde_json::to_value(update).ok() } else { None };
+    let requests = match *change {
+        Change::Settings(_) => vec![("update", None)],
         Change::Hold => vec![("hold", None)],
         Change::Release => vec![("release", None)],
         Change::Requeue => vec![requeue],
@@ -117,7 +97,9 @@ async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: Change) ->
         Change::Nice(value) => vec![priority(value.saturating_neg())],
     };
     for (route, query) in requests {
-        client.ask::<Value>(Method::POST, &[&id.target.number.to_string(), route], query.as_slice(), None).await?;
+        client
+            .ask::<Value>(Method::POST, &[&id.target.number.to_string(), route], query.as_slice(), body.as_ref())
+            .await?;
     }
     Ok(())
 }

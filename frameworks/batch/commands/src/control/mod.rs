@@ -5,6 +5,7 @@ mod records;
 mod scancel;
 mod scontrol;
 mod show;
+mod update;
 
 pub(crate) use scancel::scancel;
 pub(crate) use scontrol::scontrol;

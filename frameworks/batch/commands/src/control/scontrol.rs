@@ -3,6 +3,7 @@
 use super::{
     change::{self, Change},
     show::{self, Form},
+    update,
 };
 use crate::{
     BatchClient, Failure, SLURM_VERSION,
@@ -24,7 +25,8 @@ const HELP: &str = "Commands:
   show hostnames|hostlist|hostlistsorted [HOSTS]
   ping
   hold|release|requeue|requeuehold JOBS
-  update JobId=JOB Priority=NUMBER|Nice=NUMBER
+  update JobId=JOB SETTING=VALUE...
+    Settings: JobName TimeLimit Dependency StartTime ArrayTaskThrottle Requeue Priority Nice Comment Partition Account QOS
   write batch_script JOB [FILE|-]";
 
 /// Show jobs, agents and settings, and change jobs
@@ -63,11 +65,11 @@ pub(crate) async fn scontrol(arguments: &[String]) -> Result<i32, Failure> {
         Some("version") => print(&format!("slurm {SLURM_VERSION}\n")).map(|()| 0),
         Some(name) if words.is_empty() => Err(plain_failure(format!("too few arguments for keyword:{name}"))),
         Some("show") => show::show(&client, &words[0], &words[1..], Form { oneliner, json }).await.map(|()| 0),
-        Some("hold" | "uhold") => change::apply(&client, words, Change::Hold).await,
-        Some("release") => change::apply(&client, words, Change::Release).await,
-        Some("requeue") => change::apply(&client, words, Change::Requeue).await,
-        Some("requeuehold") => change::apply(&client, words, Change::RequeueHold).await,
-        Some("update") => change::update(&client, words).await,
+        Some("hold" | "uhold") => change::apply(&client, words, &Change::Hold).await,
+        Some("release") => change::apply(&client, words, &Change::Release).await,
+        Some("requeue") => change::apply(&client, words, &Change::Requeue).await,
+        Some("requeuehold") => change::apply(&client, words, &Change::RequeueHold).await,
+        Some("update") => update::update(&client, words).await,
         Some("write") => write_script(&client, words).await.map(|()| 0),
         _ => Err(plain_failure(format!("invalid keyword: {name}; Proffer supports {}", COMMANDS.join(", ")))),
     }

@@ -33,6 +33,15 @@ impl Waiting {
         self.dependents.on(job, None).next().is_some()
     }
 
+    /// Removes a job from the indexes. It enters them again with its next change, unless it has ended.
+    pub(crate) fn remove(&mut self, job: &Job) {
+        self.indexed.remove(&job.id);
+        self.dependents.remove(job);
+        self.touched.extend(self.namesakes.remove(job));
+        self.touched_elements.extend(self.counterparts.awaited_of(job.id));
+        self.counterparts.remove(job);
+    }
+
     /// Marks a job as changed.
     pub(crate) fn touch(&mut self, job: JobId) {
         self.touched.insert(job);
@@ -69,11 +78,7 @@ impl Batch {
         let is_indexed = self.waiting.indexed.contains(&id);
         let Some(job) = self.job(id).filter(|job| job.is_over() == is_indexed).cloned() else { return };
         if is_indexed {
-            self.waiting.indexed.remove(&id);
-            self.waiting.dependents.remove(&job);
-            self.waiting.touched.extend(self.waiting.namesakes.remove(&job));
-            self.waiting.touched_elements.extend(self.waiting.counterparts.awaited_of(id));
-            self.waiting.counterparts.remove(&job);
+            self.waiting.remove(&job);
         } else {
             self.waiting.indexed.insert(id);
             self.await_dependencies(&job);

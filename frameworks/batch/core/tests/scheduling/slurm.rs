@@ -86,3 +86,25 @@ fn dependencies_have_alternatives_and_delays() {
     world.pass(1);
     assert_eq!(world.running(), ["3.1.0", "4.1.0"]);
 }
+
+fn update(world: &mut World, job: JobId, settings: Value) -> bool {
+    world.ask(Command::Update { job, update: serde_json::from_value(settings).unwrap() }).is_ok()
+}
+
+#[test]
+fn updates_change_what_jobs_wait_for() {
+    let mut world = World::new(&[("a", AGENT)]);
+    let held = sbatch(&mut world, json!({"array": "1", "held": true}), json!({}));
+    let [follower, namesake] = ["aftercorr:1", "singleton"]
+        .map(|dependency| sbatch(&mut world, json!({"array": "1", "dependency": dependency}), json!({})));
+    assert!(!update(&mut world, held, json!({"dependency": "afterok:3"})), "a cycle");
+    assert!(update(&mut world, namesake, json!({"name": "other"})));
+    assert!(update(&mut world, follower, json!({"dependency": "afterok:5", "time_limit_seconds": 9})));
+    assert!(!update(&mut world, namesake, json!({"time_limit_seconds": 9})), "it runs");
+    world.crash_after = Some(0);
+    assert!(update(&mut world, held, json!({"requeue": false})));
+    assert_eq!(world.running(), ["5_1.1.0"]);
+    world.end("5_1.1.0", TaskState::Finished, None);
+    world.pass(1);
+    assert_eq!(world.tasks["3_1.1.0"].info.max_completion_time.unwrap().as_secs(), 9);
+}

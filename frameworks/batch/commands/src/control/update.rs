@@ -1,0 +1,103 @@
+//! `scontrol update`.
+
+use super::{
+    change::{self, Change},
+    scontrol::keyword,
+};
+use crate::{
+    BatchClient, Failure,
+    options::{begin::Begin, texts::TimeLimit},
+};
+use batch_core::Update;
+use std::str::FromStr;
+
+/// The settings, in the order in which abbreviations match them.
+const SETTINGS: [&str; 16] = [
+    "jobid",
+    "jobname",
+    "name",
+    "priority",
+    "nice",
+    "timelimit",
+    "dependency",
+    "starttime",
+    "eligibletime",
+    "arraytaskthrottle",
+    "requeue",
+    "comment",
+    "partition",
+    "account",
+    "qos",
+    "wckey",
+];
+
+/// All that one call changes.
+#[derive(Debug, Default)]
+struct Wanted {
+    jobs: Option<String>,
+    priority: Option<Change>,
+    update: Update,
+}
+
+impl Wanted {
+    /// Reads one setting. None if its value is wrong.
+    fn set(&mut self, setting: &str, value: &str) -> Option<()> {
+        let update = &mut self.update;
+        match setting {
+            "jobid" => self.jobs = Some(value.to_owned()),
+            "nice" => self.priority = Some(Change::Nice(if value.is_empty() { 100 } else { parsed(value)? })),
+            "priority" if value == "0" => self.priority = Some(Change::Hold),
+            "priority" => self.priority = Some(Change::Priority(parsed(value)?)),
+            "jobname" | "name" => update.name = Some(value.to_owned()),
+            "timelimit" => update.time_limit_seconds = Some(time_limit(value)?),
+            "dependency" => update.dependency = Some(parsed(if value == "0" { "" } else { value })?),
+            "starttime" | "eligibletime" => update.begin_ms = Some(parsed::<Begin>(value)?.0),
+            "arraytaskthrottle" => update.at_once = Some(parsed(value)?),
+            "requeue" => update.requeue = Some(parsed::<u8>(value)? > 0),
+            label => drop(update.labels.insert(label.to_owned(), value.to_owned())),
+        }
+        Some(())
+    }
+}
+
+fn parsed<T: FromStr>(text: &str) -> Option<T> {
+    text.parse().ok()
+}
+
+/// Seconds, rounded as `sbatch` does it. None for Slurm's relative limits, which would be misread as absolute ones.
+fn time_limit(text: &str) -> Option<u64> {
+    let TimeLimit(limit) = parsed(text).filter(|_| !text.starts_with(['+', '-']))?;
+    Some(limit.as_secs().next_multiple_of(if text.contains(':') { 60 } else { 1 }))
+}
+
+fn read(words: &[String]) -> Result<Wanted, Failure> {
+    let (mut wanted, mut words) = (Wanted::default(), words.iter());
+    while let Some(word) = words.next() {
+        let (name, value) = word.split_once('=').map_or((word.as_str(), None), |(name, value)| (name, Some(value)));
+        let setting = keyword(name, &SETTINGS).ok_or_else(|| {
+            Failure::Other(format!("Update of {name} is not supported; Proffer supports {}", SETTINGS.join(", ")))
+        })?;
+        let value = match value {
+            None if setting == "jobid" => words.next().map_or("", String::as_str),
+            None if setting != "nice" => return Err(Failure::Other(format!("{name} needs a value: {name}=VALUE"))),
+            value => value.unwrap_or_default(),
+        };
+        wanted.set(setting, value).ok_or_else(|| Failure::Other(format!("Invalid {name} value: {value}")))?;
+    }
+    Ok(wanted)
+}
+
+/// Changes jobs, and returns the exit code. It changes nothing if a setting is not supported.
+pub(super) async fn update(client: &BatchClient, words: &[String]) -> Result<i32, Failure> {
+    let Wanted { jobs, priority, update } = read(words)?;
+    let update = (update != Update::default()).then(|| Change::Settings(Box::new(update)));
+    let changes: Vec<Change> = update.into_iter().chain(priority).collect();
+    let jobs = jobs.filter(|_| !changes.is_empty());
+    let jobs = [jobs.ok_or_else(|| Failure::Other("update needs JobId and a setting".to_owned()))?];
+    for one in &changes {
+        if let code @ 1.. = change::apply(client, &jobs, one).await? {
+            return Ok(code);
+        }
+    }
+    Ok(0)
+}
