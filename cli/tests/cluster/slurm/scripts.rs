@@ -49,6 +49,11 @@ fn steps_have_their_own_tasks_streams_and_exit_codes() {
 }
 
 #[test]
+fn srun_handles_signals_while_its_output_is_blocked() {
+    check("blocked");
+}
+
+#[test]
 fn srun_and_salloc_allocate_jobs_and_give_terminals() {
     check("interactive");
 }

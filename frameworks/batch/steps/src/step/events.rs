@@ -26,7 +26,7 @@ pub(super) const SIGNALS: [i32; 9] = [
     libc::SIGWINCH,
 ];
 
-/// What a running step reacts to.
+/// What a running step reacts to while its output is being read.
 #[derive(Debug)]
 pub(super) enum Event {
     /// A piece from the task of this rank.
@@ -35,7 +35,6 @@ pub(super) enum Event {
     Broken(usize, Error),
     /// Standard input; empty at its end.
     Input(Vec<u8>),
-    Signal(i32),
 }
 
 /// The connection to one task.
@@ -82,7 +81,7 @@ impl Connection {
 }
 
 /// Installs the handler of a signal. The future reports each arrival.
-pub(super) fn watch(number: i32, events: mpsc::Sender<Event>) -> io::Result<impl Future<Output = ()>> {
+pub(super) fn watch(number: i32, signals: mpsc::Sender<i32>) -> io::Result<impl Future<Output = ()>> {
     let mut arrivals = signal(SignalKind::from_raw(number))?;
-    Ok(async move { while arrivals.recv().await.is_some() && events.send(Event::Signal(number)).await.is_ok() {} })
+    Ok(async move { while arrivals.recv().await.is_some() && signals.send(number).await.is_ok() {} })
 }

@@ -7,6 +7,7 @@ mod layout;
 mod output;
 mod running;
 pub(crate) mod terminal;
+mod writer;
 
 pub use gpu_binding::GpuBinding;
 

@@ -1,11 +1,14 @@
 //! Writes the tasks' output, without mixing the lines of different tasks.
 
-use super::layout::{Layout, Route};
+use super::{
+    layout::{Layout, Route},
+    writer::Writer,
+};
 use crate::{orders::Stream, supervisor::open_output};
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     fs::File,
-    io::{self, Write},
+    io,
     os::fd::AsFd,
     path::{Path, PathBuf},
     sync::Arc,
@@ -70,22 +73,22 @@ impl Files {
 
 impl Output {
     /// Writes the lines that these bytes complete.
-    pub(super) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub(super) fn write(&mut self, bytes: &[u8], writer: &mut Writer) {
         self.unwritten.extend(bytes);
         let incomplete = bytes.iter().rev().position(|byte| *byte == b'\n').unwrap_or(self.unwritten.len());
         let kept = if self.is_buffered && incomplete < LINE_BYTES_MAX { incomplete } else { 0 };
-        self.flush(self.unwritten.len() - kept)
+        self.flush(self.unwritten.len() - kept, writer);
     }
 
     /// Writes the rest, after the task's end.
-    pub(super) fn close(&mut self) -> io::Result<()> {
+    pub(super) fn close(&mut self, writer: &mut Writer) {
         if !self.label.is_empty() && (!self.unwritten.is_empty() || !self.is_at_line_start) {
             self.unwritten.push(b'\n');
         }
-        self.flush(self.unwritten.len())
+        self.flush(self.unwritten.len(), writer);
     }
 
-    fn flush(&mut self, count: usize) -> io::Result<()> {
+    fn flush(&mut self, count: usize, writer: &mut Writer) {
         let mut text = Vec::with_capacity(count);
         for line in self.unwritten.drain(..count).as_slice().split_inclusive(|byte| *byte == b'\n') {
             if self.is_at_line_start {
@@ -94,6 +97,6 @@ impl Output {
             text.extend(line);
             self.is_at_line_start = line.ends_with(b"\n");
         }
-        self.file.write_all(&text)
+        writer.write(&self.file, text);
     }
 }

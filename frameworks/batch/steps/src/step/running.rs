@@ -6,6 +6,7 @@ use super::{
     layout::{Layout, Route},
     output::{Files, Output},
     terminal::{self, Raw},
+    writer::Writer,
 };
 use crate::{
     Error,
@@ -20,7 +21,7 @@ use std::{
     ffi::CStr,
     fs::File,
     future::pending,
-    io::{self, Read, Write},
+    io::{self, Read},
     pin::pin,
     sync::Arc,
     time::Duration,
@@ -28,7 +29,7 @@ use std::{
 use tokio::{
     sync::mpsc,
     task::JoinSet,
-    time::{Instant, sleep_until, timeout},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 
 /// Time between the polite signal and SIGKILL. Slurm's default.
@@ -36,6 +37,9 @@ const KILL_WAIT: Duration = Duration::from_secs(30);
 
 /// Time that `mpirun` has to clean up after the last task.
 const CLEANUP_WAIT: Duration = Duration::from_secs(5);
+
+/// After a signal that ends the step, output is dropped if its reader takes nothing for this long.
+const STALL: Duration = Duration::from_secs(2);
 
 /// The capacity of each channel. Input and PMI have at most one piece under way per task.
 const QUEUED_MAX: usize = 64;
@@ -46,6 +50,8 @@ pub(super) struct Running<'a> {
     /// The tasks that have not ended, by rank.
     tasks: BTreeMap<usize, Task>,
     events: mpsc::Receiver<Event>,
+    signals: mpsc::Receiver<i32>,
+    writer: Writer,
     /// Connections and signal handlers.
     _sources: JoinSet<()>,
     input: Input,
@@ -54,6 +60,8 @@ pub(super) struct Running<'a> {
     /// When to end the tasks, or to kill them if they are ending already.
     deadline: Option<Instant>,
     is_ending: bool,
+    /// Whether a signal has asked this process to end.
+    is_interrupted: bool,
     /// The highest exit code so far.
     worst: i32,
     /// The exit code of the failure that ended the step. It says more than those of the tasks that were killed for it.
@@ -70,8 +78,9 @@ impl<'a> Running<'a> {
     /// Opens the files and starts the tasks.
     pub(super) fn start(layout: &'a Layout<'a>) -> Result<Self, Error> {
         let ((sender, events), mut sources) = (mpsc::channel(QUEUED_MAX), JoinSet::new());
+        let (arrivals, signals) = mpsc::channel(QUEUED_MAX);
         for number in events::SIGNALS {
-            sources.spawn(events::watch(number, sender.clone()).map_err(Error::here("cannot listen for signals"))?);
+            sources.spawn(events::watch(number, arrivals.clone()).map_err(Error::here("cannot listen for signals"))?);
         }
         let source: Box<dyn Read + Send> = match &layout.routes(0)[0] {
             Route::Local(path) => Box::new(File::open(path).map_err(Error::here("Could not open stdin file"))?),
@@ -101,12 +110,15 @@ impl<'a> Running<'a> {
             layout,
             tasks,
             events,
+            signals,
+            writer: Writer::start().map_err(Error::here("cannot use the standard streams"))?,
             _sources: sources,
             input: Input::start(source, readers, sender),
             pmi: Pmi::new(layout.name(), layout.places.iter().map(|(node, _)| *node).collect()),
             raw: layout.step.terminal.then(Raw::enter).flatten(),
             deadline: layout.step.time_limit.and_then(|limit| Instant::now().checked_add(limit)),
             is_ending: false,
+            is_interrupted: false,
             worst: 0,
             cause: None,
         })
@@ -119,10 +131,16 @@ impl<'a> Running<'a> {
     ) -> Result<i32, Error> {
         let mut is_served = server.is_some();
         let mut server = pin!(async { if let Some(server) = server { server.await } else { pending().await } });
-        while !self.tasks.is_empty() {
+        while !self.tasks.is_empty() || self.writer.is_busy() {
+            let deadline = self.deadline.filter(|_| !self.tasks.is_empty());
             tokio::select! {
-                Some(event) = self.events.recv() => self.handle(event).map_err(Error::here("cannot write the tasks' output"))?,
-                () = sleep_until(self.deadline.unwrap_or_else(Instant::now)), if self.deadline.is_some() => {
+                Some(signal) = self.signals.recv() => self.on_signal(signal),
+                Some(event) = self.events.recv(), if self.writer.has_room() => self.handle(event),
+                written = self.writer.progress(), if self.writer.is_busy() => {
+                    written.map_err(Error::here("cannot write the tasks' output"))?;
+                }
+                () = sleep(STALL), if self.is_interrupted && self.writer.is_busy() => self.writer.abandon(),
+                () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                     if self.is_ending {
                         return Ok(self.cause.unwrap_or(128 + libc::SIGKILL));
                     }
@@ -142,33 +160,37 @@ impl<'a> Running<'a> {
         Ok(self.cause.unwrap_or(self.worst))
     }
 
-    fn handle(&mut self, event: Event) -> io::Result<()> {
+    fn handle(&mut self, event: Event) {
         match event {
             Event::Piece(rank, (kind, bytes)) => match (kind, self.tasks.get_mut(&rank)) {
-                (Kind::Output, Some(task)) => task.output.write(&bytes)?,
-                (Kind::Error, Some(task)) => task.errors.write(&bytes)?,
+                (Kind::Output, Some(task)) => task.output.write(&bytes, &mut self.writer),
+                (Kind::Error, Some(task)) => task.errors.write(&bytes, &mut self.writer),
                 (Kind::Input, _) => self.feed(rank),
                 (Kind::Pmi, _) => self.on_pmi(rank, &bytes),
-                (Kind::End, _) => self.on_exit(rank, serde_json::from_slice(&bytes).unwrap_or(1))?,
+                (Kind::End, _) => self.on_exit(rank, serde_json::from_slice(&bytes).unwrap_or(1)),
                 _ => {}
             },
             Event::Broken(rank, error) if self.tasks.contains_key(&rank) => {
                 self.abort(Abort { why: format!("lost the connection to {}", kit::exit::chain(&error)), code: None });
-                self.on_exit(rank, -libc::SIGKILL)?;
+                self.on_exit(rank, -libc::SIGKILL);
             }
             Event::Broken(..) => {}
             Event::Input(piece) => self.input.push(piece).into_iter().for_each(|rank| self.feed(rank)),
-            Event::Signal(libc::SIGWINCH) if self.raw.is_some() => {
-                self.send(0, Kind::Resize, serde_json::to_vec(&terminal::size())?)
-            }
-            Event::Signal(libc::SIGWINCH) => {}
-            Event::Signal(libc::SIGINT) if self.is_ending => self.deadline = Some(Instant::now()),
-            Event::Signal(signal @ (libc::SIGINT | libc::SIGTERM | libc::SIGHUP | libc::SIGQUIT)) => {
-                self.end_all(signal)
-            }
-            Event::Signal(signal) => self.signal_all(signal),
         }
-        Ok(())
+    }
+
+    fn on_signal(&mut self, signal: i32) {
+        let interrupts = [libc::SIGINT, libc::SIGTERM, libc::SIGHUP, libc::SIGQUIT].contains(&signal);
+        self.is_interrupted |= interrupts;
+        match signal {
+            libc::SIGWINCH if self.raw.is_some() => {
+                self.send(0, Kind::Resize, serde_json::to_vec(&terminal::size()).unwrap_or_default());
+            }
+            libc::SIGWINCH => {}
+            libc::SIGINT if self.is_ending => self.deadline = Some(Instant::now()),
+            _ if interrupts => self.end_all(signal),
+            _ => self.signal_all(signal),
+        }
     }
 
     fn feed(&mut self, rank: usize) {
@@ -187,16 +209,16 @@ impl<'a> Running<'a> {
     }
 
     /// A task has ended with an exit code, or with a signal if `status` is negative.
-    fn on_exit(&mut self, rank: usize, status: i32) -> io::Result<()> {
-        let Some(mut task) = self.tasks.remove(&rank) else { return Ok(()) };
-        task.output.close()?;
-        task.errors.close()?;
+    fn on_exit(&mut self, rank: usize, status: i32) {
+        let Some(mut task) = self.tasks.remove(&rank) else { return };
+        task.output.close(&mut self.writer);
+        task.errors.close(&mut self.writer);
         self.input.remove(rank);
         self.raw.take_if(|_| rank == 0);
         let code = if status < 0 { 128 - status } else { status };
         self.worst = self.worst.max(code);
         if code != 0 {
-            complain(&format!("{}: task {rank}: {}", self.layout.host(rank), describe(status)));
+            self.writer.complain(&format!("{}: task {rank}: {}", self.layout.host(rank), describe(status)));
         }
         if code != 0 && (self.layout.ends_on_failure() || self.pmi.is_active(rank)) {
             self.abort(Abort { why: format!("task {rank} has failed"), code: Some(code) });
@@ -206,12 +228,11 @@ impl<'a> Running<'a> {
         let waited =
             self.layout.step.wait.filter(|_| !self.is_ending).and_then(|wait| Instant::now().checked_add(wait));
         self.deadline = self.deadline.into_iter().chain(waited).min();
-        Ok(())
     }
 
     fn abort(&mut self, Abort { why, code }: Abort) {
         if !self.is_ending && !self.tasks.is_empty() {
-            complain(&format!("Terminating StepId={}: {why}", self.layout.name()));
+            self.writer.complain(&format!("Terminating StepId={}: {why}", self.layout.name()));
             self.cause = code;
             self.end_all(libc::SIGTERM);
         }
@@ -235,11 +256,6 @@ impl<'a> Running<'a> {
             let _ = task.pieces.try_send((kind, bytes));
         }
     }
-}
-
-/// Writes a line with one call, because several steps may share the file.
-fn complain(message: &str) {
-    let _ = io::stderr().write_all(format!("srun: error: {message}\n").as_bytes());
 }
 
 fn describe(status: i32) -> String {
