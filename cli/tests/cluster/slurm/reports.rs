@@ -111,6 +111,26 @@ fn scontrol_updates_the_settings_of_jobs() {
 }
 
 #[test]
+fn steps_are_listed_while_they_run_and_after_their_job() {
+    check(
+        r#"mkfifo go
+        sbatch -Q -W -w '127.0.0.[1-2]' --wrap 'srun dd if=/dev/zero of=/dev/null bs=32M count=1
+            srun -n1 -r1 -J second sh -c "exit 3"; srun -n1 sh -c "kill \$\$"; srun -n1 cat go' &
+        await '1.3 cat 1 1.batch batch 1' eval 'squeue -s -h -o "%i %j %A" | xargs'
+        echo >go; wait
+        sacct -Pn -j 1 -o jobid,jobname,state,exitcode,ntasks,alloccpus,nodelist
+        sacct -Pn -j 1.0 --units=M -o maxrss | grep -c '^3[2-9]'"#,
+        "1|wrap|COMPLETED|0:0||2|127.0.0.[1-2]
+        1.batch|batch|COMPLETED|0:0|1|1|127.0.0.1
+        1.0|dd|COMPLETED|0:0|2|2|127.0.0.[1-2]
+        1.1|second|FAILED|3:0|1|1|127.0.0.2
+        1.2|sh|CANCELLED|0:15|1|1|127.0.0.1
+        1.3|cat|COMPLETED|0:0|1|1|127.0.0.1
+        1",
+    );
+}
+
+#[test]
 fn signals_reach_the_script_or_one_step() {
     check(
         r#"sbatch -Q -n2 --wrap 'trap "echo caught >seen" USR1; srun sleep 300 & while :; do sleep 0.1; done'

@@ -53,6 +53,8 @@ impl Batch {
         let number = match command {
             Command::Submit { user, spec } => return caller.sign(user, spec),
             Command::As { command, .. } => return self.authorise(caller, command),
+            // The report has the job's key.
+            Command::RecordSteps { .. } => return Ok(()),
             Command::Cancel { job, .. }
             | Command::Hold(job)
             | Command::Release(job)

@@ -26,10 +26,16 @@ impl Consumed {
                 peak_bytes,
             })
         };
-        tasks.filter_map(read).reduce(|one, other| Self {
-            user_ms: one.user_ms.saturating_add(other.user_ms),
-            system_ms: one.system_ms.saturating_add(other.system_ms),
-            peak_bytes: one.peak_bytes.max(other.peak_bytes),
-        })
+        tasks.filter_map(read).reduce(Self::plus)
+    }
+
+    /// The usage of two tasks together.
+    #[must_use]
+    pub fn plus(self, other: Self) -> Self {
+        Self {
+            user_ms: self.user_ms.saturating_add(other.user_ms),
+            system_ms: self.system_ms.saturating_add(other.system_ms),
+            peak_bytes: self.peak_bytes.max(other.peak_bytes),
+        }
     }
 }

@@ -1,6 +1,9 @@
 //! One run of a job, from waiting to its end.
 
-use crate::{Consumed, slurm::Capacity};
+use crate::{
+    Consumed,
+    slurm::{Capacity, StepRecord},
+};
 use serde::{Deserialize, Serialize};
 
 /// One run of a job that was begun at least once, or is over.
@@ -39,6 +42,9 @@ pub struct Element {
     /// Whether the last attempt waits, or waited, on its agent for the resources of another element.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_successor: bool,
+    /// The steps of the last attempt.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub steps: Vec<StepRecord>,
 }
 
 /// Where an element stands.
@@ -202,6 +208,7 @@ impl Element {
             key: String::new(),
             consumed: None,
             is_successor: false,
+            steps: Vec::new(),
         }
     }
 

@@ -6,13 +6,21 @@ use std::{collections::BTreeSet, sync::Arc};
 /// So many bytes of a job's script and environment count as much as one element.
 const RECORD_BYTES: usize = 8 << 10;
 
+/// So many steps count as much as one element.
+const RECORD_STEPS: usize = 10;
+
 impl Batch {
     /// Forgets jobs that were over long ago, and the oldest of those whose elements are too many; none for which another
     /// waits.
     pub(crate) fn forget_old(&mut self) {
         let keep = u64::try_from(self.config.keep.as_millis()).unwrap_or(u64::MAX);
-        let ended =
-            |job: &Arc<Job>| Some((job.ended_ms()?, job.id, job.elements.len() + 1 + job.spec.weight() / RECORD_BYTES));
+        let ended = |job: &Arc<Job>| {
+            Some((
+                job.ended_ms()?,
+                job.id,
+                job.elements.len() + 1 + job.steps / RECORD_STEPS + job.spec.weight() / RECORD_BYTES,
+            ))
+        };
         let mut over: Vec<(u64, JobId, usize)> = self.view.jobs.values().filter_map(ended).collect();
         over.sort_unstable();
         let mut kept: usize = over.iter().map(|(_, _, size)| size).sum();

@@ -1,6 +1,6 @@
 //! What the framework reacts to.
 
-use crate::{Caller, JobId, Spec, Update, spec::Array};
+use crate::{Caller, JobId, Spec, Update, slurm::StepReport, spec::Array};
 use proto_types::{FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus};
 
 /// Names a request until it is answered.
@@ -77,6 +77,13 @@ pub enum Command {
         job: JobId,
         /// Of its array only these; none: all that were begun.
         elements: Option<Array>,
+    },
+    /// Record the steps of a running job.
+    RecordSteps {
+        /// The number of the job or element.
+        job: JobId,
+        /// The steps.
+        report: StepReport,
     },
     /// Change the settings of a job.
     Update {

@@ -42,6 +42,8 @@ pub struct Job {
     pub failures: u32,
     /// How the last one of them failed.
     pub last_failure: Option<End>,
+    /// The number of recorded steps in all elements.
+    pub(crate) steps: usize,
     /// When its last element ended, in milliseconds since 1970.
     last_end_ms: u64,
     /// How many of its elements have only waited as successors.
@@ -145,6 +147,7 @@ impl Job {
             begun_ms: None,
             failures: 0,
             last_failure: None,
+            steps: 0,
             last_end_ms: submitted_ms,
             only_waited: 0,
             line_length: LineLength::default(),
@@ -190,6 +193,8 @@ impl Job {
         self.last_end_ms = self.last_end_ms.max(element.end.as_ref().map_or(0, |end| end.at_ms));
         self.only_waited += u32::from(element.has_only_waited());
         self.only_waited -= u32::from(self.elements.get(&index).is_some_and(|before| before.has_only_waited()));
+        self.steps += element.steps.len();
+        self.steps -= self.elements.get(&index).map_or(0, |before| before.steps.len());
         self.ready.remove(&index);
         self.elements.insert(index, Arc::new(element));
     }

@@ -11,7 +11,7 @@ use axum::{
 use batch_core::{ANONYMOUS, Answer, Command, Job, JobDetail, JobId, ShownJob, Spec, Submitted, View, spec::Array};
 use framework_durable::now;
 use proffer_framework::Subject;
-use serde::Deserialize;
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -177,8 +177,7 @@ pub(crate) async fn submit(
         status @ StatusCode::PAYLOAD_TOO_LARGE => Failure::new(status, "the request is larger than the limit of 2 MiB"),
         status => Failure::new(status, refusal.body_text()),
     })?;
-    let spec: Spec = serde_json::from_slice(&body)
-        .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is no job: {error}")))?;
+    let spec: Spec = read(&body, "job")?;
     match term.ask(caller.gives(Command::Submit { user, spec: Box::new(spec) })).await? {
         Answer::Submitted(id) => {
             let job = term.view().jobs.get(&id).cloned();
@@ -233,9 +232,16 @@ pub(crate) async fn update(
     Path(job): Path<JobId>,
     body: Bytes,
 ) -> Answered {
-    let update = serde_json::from_slice(&body)
-        .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is no update: {error}")))?;
-    change(&term, caller.gives(Command::Update { job, update })).await
+    change(&term, caller.gives(Command::Update { job, update: read(&body, "update")? })).await
+}
+
+pub(crate) async fn record_steps(Extension(term): Leading, Path(job): Path<JobId>, body: Bytes) -> Answered {
+    change(&term, Command::RecordSteps { job, report: read(&body, "report of steps")? }).await
+}
+
+fn read<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Failure> {
+    serde_json::from_slice(body)
+        .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is no {what}: {error}")))
 }
 
 async fn change(term: &Term, command: Command) -> Answered {

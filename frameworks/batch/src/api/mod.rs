@@ -49,6 +49,7 @@ pub(crate) fn router(api: Api) -> Router {
         .route("/v1/jobs/{id}/release", post(jobs::release))
         .route("/v1/jobs/{id}/requeue", post(jobs::requeue))
         .route("/v1/jobs/{id}/priority", post(jobs::prioritise))
+        .route("/v1/jobs/{id}/steps", post(jobs::record_steps))
         .route("/v1/jobs/{id}/update", post(jobs::update))
         .route("/v1/nodes", get(listing::nodes))
         .route_layer(middleware::from_fn_with_state(api.clone(), lead))

@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) enum Order {
     /// Run a task with the request's environment.
     Run(Box<Task>),
-    /// Reserve cpus and GPUs for a step while the connection lasts. The answer is a `Result<Grant, String>`.
+    /// Reserve cpus and GPUs for a step while the connection lasts. The answer is a `Result<Grant, String>`. The
+    /// client ends the step with a `StepResult`.
     Reserve(Wish),
     /// Keep an allocation without a script alive, until an exit code arrives or the connection breaks.
     Hold,
@@ -82,6 +83,8 @@ pub enum Mpi {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Wish {
+    /// The step's name.
+    pub name: String,
     /// The number of tasks.
     pub tasks: u32,
     /// The least and the most agents.

@@ -41,7 +41,7 @@ pub(super) enum Kind {
     Resize = 6,
     /// Bytes from or for the task's `PMI_FD`.
     Pmi = 7,
-    /// The answer to an order, as JSON.
+    /// The answer to an order, as JSON. For the task of a step: its usage, before its end.
     Answer = 8,
 }
 

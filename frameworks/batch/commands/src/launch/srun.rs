@@ -65,6 +65,8 @@ async fn run(mut step: Step, options: &JobOptions, variables: Variables, is_own_
     })?;
     step.wish =
         if is_own_job { wish::of_whole_job(options, &variables, &job)? } else { wish::of(options, &variables, &job)? };
+    let program = step.command[0].rsplit('/').next().unwrap_or_default();
+    step.wish.name = options.text("job-name").unwrap_or(program).to_owned();
     if options.has("multi-prog") {
         step.commands = multi_prog::read(&step.command, step.wish.tasks)?;
     }

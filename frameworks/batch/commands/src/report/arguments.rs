@@ -97,6 +97,16 @@ impl Step {
     }
 }
 
+impl Display for Step {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Batch => f.write_str("batch"),
+            Self::Extern => f.write_str("extern"),
+            Self::Numbered(number) => number.fmt(f),
+        }
+    }
+}
+
 /// A job id on a command line, such as `12_3.0`.
 #[derive(Debug, Clone)]
 pub(crate) struct Id {

@@ -1,6 +1,6 @@
 //! The output of `--json`: the fields of Slurm's schema v0.0.38 for which Proffer has values.
 
-use super::{entry::Entry, nodes, notation::Units, sacct_fields::Record};
+use super::{arguments::Step, entry::Entry, nodes, notation::Units, sacct_fields::Record};
 use crate::{Failure, SLURM_VERSION};
 use batch_core::{
     listing::{Amounts, Node},
@@ -106,7 +106,7 @@ pub(crate) fn node(node: &Node) -> Value {
 }
 
 /// A job for `sacct`, with its step.
-pub(super) fn record(record: &Record, batch: Option<&Record>) -> Value {
+pub(super) fn record(record: &Record, steps: &[Record]) -> Value {
     let (job, details) = (&record.job, record.job.details());
     let rest = job.indices().filter(|_| job.index().is_none());
     let allocated = if job.hosts().is_empty() { json!([]) } else { tres(job.amounts(), job.nodes()) };
@@ -119,17 +119,18 @@ pub(super) fn record(record: &Record, batch: Option<&Record>) -> Value {
         "nodes": record.host_list(), "allocation_nodes": job.hosts().len(), "priority": job.priority(),
         "required": {"CPUs": job.requested().cpus, "memory": job.requested().mem},
         "tres": {"allocated": allocated, "requested": tres(job.requested(), job.request.nodes.into())},
-        "time": time(job), "working_directory": details.directory, "steps": Vec::from_iter(batch.map(step)),
+        "time": time(job), "working_directory": details.directory, "steps": Vec::from_iter(steps.iter().map(step)),
     })
 }
 
 fn step(step: &Record) -> Value {
     let job = &step.job;
+    let id = if let Some(Step::Numbered(number)) = step.step { json!(number) } else { json!("batch") };
     let peak = Vec::from_iter(job.consumed().map(|used| json!({"type": "mem", "id": 2, "count": used.peak_bytes})));
     json!({
-        "step": {"job_id": job.number(), "id": "batch", "name": "batch"}, "state": step.state().name(),
-        "exit_code": exit(step), "nodes": {"count": 1, "range": job.host_list()}, "tasks": {"count": 1},
-        "time": time(job), "tres": {"allocated": tres(job.amounts(), 1), "requested": {"max": peak}},
+        "step": {"job_id": job.number(), "id": id, "name": job.row.name}, "state": step.state().name(),
+        "exit_code": exit(step), "nodes": {"count": job.nodes(), "range": job.host_list()}, "tasks": {"count": step.tasks},
+        "time": time(job), "tres": {"allocated": tres(job.amounts(), job.nodes()), "requested": {"max": peak}},
     })
 }
 

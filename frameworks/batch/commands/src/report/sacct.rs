@@ -1,10 +1,11 @@
 //! `sacct`.
 
 use super::{
-    arguments::{self, Id, Step, variable},
+    arguments::{self, Id, variable},
     entry::{self, Entry},
     json, notation,
     sacct_fields::{DETAILED, FIELDS, Record, UNRECORDED},
+    steps::Named,
     table::{MEASURES, Style, with_empty},
     users,
 };
@@ -27,7 +28,7 @@ const LONG: &str = "JobID,JobIDRaw,JobName,Partition,MaxVMSize,MaxVMSizeNode,Max
 /// List current and past jobs with their usage. Filters take lists with commas
 #[derive(Debug, Parser)]
 struct Options {
-    /// Only these jobs: 12, 12_3 or 12.batch
+    /// Only these jobs: 12, 12_3, 12.batch or 12.0
     #[arg(short, long)]
     jobs: Vec<String>,
     /// Only jobs of these users. Default: yours, unless you are root or name jobs
@@ -120,6 +121,7 @@ impl Options {
             period: self.period()?,
             expand: self.array,
             details,
+            steps: !self.allocations,
         })
     }
 }
@@ -151,17 +153,15 @@ pub(crate) async fn sacct(arguments: &[String]) -> Result<i32, Failure> {
         options.selection(&ids, options.json || table.fields.iter().any(|(name, ..)| DETAILED.contains(name)))?;
     let jobs =
         entry::entries(entry::listing(&BatchClient::from_environment()?, &selection).await?, options.style.units());
-    let with_script: BTreeSet<u64> =
-        ids.iter().filter(|id| id.step.is_none_or(|step| step == Step::Batch)).map(|id| id.target.number.0).collect();
+    let named = Named::by(&ids);
     let records = jobs.into_iter().map(|job: Entry| {
-        let is_named = ids.is_empty() || with_script.contains(&job.row.job.0) || with_script.contains(&job.number());
-        let step = if is_named && !options.allocations { Record::step(&job) } else { None };
-        (Record { job, is_step: false }, step)
+        let steps = if options.allocations { Vec::new() } else { named.steps_of(&job) };
+        (Record { job, step: None, tasks: 1 }, steps.into_iter().map(Record::of_step).collect::<Vec<_>>())
     });
     if options.json {
-        return json::print("jobs", records.map(|(job, step)| json::record(&job, step.as_ref()))).map(|()| 0);
+        return json::print("jobs", records.map(|(job, steps)| json::record(&job, &steps))).map(|()| 0);
     }
-    print(&table.render(records.flat_map(|(job, step)| [job].into_iter().chain(step)))).map(|()| 0)
+    print(&table.render(records.flat_map(|(job, steps)| [job].into_iter().chain(steps)))).map(|()| 0)
 }
 
 #[cfg(test)]

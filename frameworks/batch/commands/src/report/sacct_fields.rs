@@ -1,8 +1,10 @@
 //! The fields of `sacct`.
 
 use super::{
+    arguments::Step,
     entry::Entry,
     notation::{clock, cpu_clock, limit, moment},
+    steps::StepEntry,
     table::Field,
 };
 use batch_core::{
@@ -14,8 +16,10 @@ use batch_core::{
 /// A line of `sacct`.
 pub(super) struct Record {
     pub(super) job: Entry,
-    /// Whether this is the `.batch` step, which carries the usage of the whole job.
-    pub(super) is_step: bool,
+    /// None in the line of the job itself.
+    pub(super) step: Option<Step>,
+    /// The number of tasks that the usage belongs to.
+    pub(super) tasks: u32,
 }
 
 /// The names of the fields that need a row's details.
@@ -28,7 +32,9 @@ pub(super) const FIELDS: &[Field<Record>] = &[
     ("AllocCPUS", 10, |line| line.job.amounts().cpus.to_string()),
     ("AllocNodes", 10, |line| line.job.hosts().len().to_string()),
     ("AllocTRES", 10, |line| line.job.first_host().map(|_| line.tres(line.job.amounts())).unwrap_or_default()),
-    ("AveCPU", 10, |line| line.usage(|used| clock((used.user_ms + used.system_ms) / 1000))),
+    ("AveCPU", 10, |line| {
+        line.usage(|used| clock((used.user_ms + used.system_ms) / 1000 / u64::from(line.tasks.max(1))))
+    }),
     ("AveRSS", 10, Record::peak),
     ("Cluster", 10, |_| CLUSTER.to_owned()),
     ("Comment", 14, |line| line.of_job(&line.job.details().comment)),
@@ -43,22 +49,22 @@ pub(super) const FIELDS: &[Field<Record>] = &[
     ("ExitCode", 8, |line| format!("{}:{}", line.exit().0, line.exit().1)),
     ("GID", 6, |line| line.of_job(line.job.owner().gid)),
     ("Group", 9, |line| line.of_job(line.job.owner().group)),
-    ("JobID", -12, |line| line.job.id() + line.suffix()),
-    ("JobIDRaw", -12, |line| line.job.number().to_string() + line.suffix()),
+    ("JobID", -12, |line| line.job.id() + &line.suffix()),
+    ("JobIDRaw", -12, |line| line.job.number().to_string() + &line.suffix()),
     ("JobName", 10, |line| line.job.row.name.clone()),
     ("MaxRSS", 10, Record::peak),
     ("NCPUS", 10, |line| line.job.amounts().cpus.to_string()),
     ("NNodes", 8, |line| line.job.nodes().to_string()),
     ("NodeList", 15, Record::host_list),
-    ("NTasks", 8, |line| if line.is_step { "1" } else { "" }.to_owned()),
+    ("NTasks", 8, |line| line.step.map(|_| line.tasks.to_string()).unwrap_or_default()),
     ("Partition", 10, |line| line.of_job(line.job.partition())),
     ("Planned", 10, |line| line.of_job(clock(line.job.waited()))),
     ("Priority", 10, |line| line.of_job(line.job.priority())),
     ("QOS", 10, |line| line.of_job(line.job.label("qos"))),
     ("Reason", 22, |line| line.of_job(line.job.reason())),
-    ("ReqCPUS", 8, |line| if line.is_step { line.job.amounts() } else { line.job.requested() }.cpus.to_string()),
+    ("ReqCPUS", 8, |line| if line.is_step() { line.job.amounts() } else { line.job.requested() }.cpus.to_string()),
     ("ReqMem", 10, |line| line.of_job(line.job.units.mib(line.job.requested().mem))),
-    ("ReqNodes", 8, |line| if line.is_step { 1 } else { line.job.request.nodes }.to_string()),
+    ("ReqNodes", 8, |line| if line.is_step() { line.job.nodes() } else { line.job.request.nodes.into() }.to_string()),
     ("ReqTRES", 10, |line| line.of_job(line.tres(line.job.requested()))),
     ("Reserved", 10, |line| line.of_job(clock(line.job.waited()))),
     ("Restarts", 8, |line| line.of_job(line.job.row.restarts)),
@@ -93,13 +99,13 @@ fn minutes(seconds: u64) -> String {
 }
 
 impl Record {
-    /// The `.batch` step of a job. None unless its script has started.
-    pub(super) fn step(job: &Entry) -> Option<Self> {
-        let start_ms = job.started_ms().filter(|_| job.request.script)?;
-        let mut job = job.clone();
-        (job.row.name, job.row.submitted_ms) = ("batch".to_owned(), start_ms);
-        job.row.run.as_mut()?.hosts.truncate(1);
-        Some(Self { job, is_step: true })
+    /// The line of a step.
+    pub(super) fn of_step(StepEntry { step, tasks, entry }: StepEntry) -> Self {
+        Self { job: entry, step: Some(step), tasks }
+    }
+
+    const fn is_step(&self) -> bool {
+        self.step.is_some()
     }
 
     /// Slurm's accounting has no COMPLETING, and tools take a state that they don't know for a failure.
@@ -107,14 +113,16 @@ impl Record {
         match (self.job.row.state, self.job.row.run.as_ref().and_then(|run| run.ending)) {
             (State::Completing, Some(Ending::Cancelled)) => State::Ended(Outcome::Cancelled),
             (State::Completing, _) => State::Running,
-            (State::Ended(Outcome::Timeout | Outcome::NodeFail), _) if self.is_step => State::Ended(Outcome::Cancelled),
+            (State::Ended(Outcome::Timeout | Outcome::NodeFail), _) if self.is_step() => {
+                State::Ended(Outcome::Cancelled)
+            }
             (state, _) => state,
         }
     }
 
     fn state_text(&self) -> String {
         let state = self.state();
-        match self.job.request.cancelled_by.filter(|_| !self.is_step && state == State::Ended(Outcome::Cancelled)) {
+        match self.job.request.cancelled_by.filter(|_| !self.is_step() && state == State::Ended(Outcome::Cancelled)) {
             Some(uid) => format!("{} by {uid}", state.name()),
             None => state.name().to_owned(),
         }
@@ -123,25 +131,25 @@ impl Record {
     /// The exit code and the signal. If the job was stopped, only its step shows them.
     pub(super) fn exit(&self) -> (i32, i32) {
         let was_stopped = matches!(self.state(), State::Ended(Outcome::Cancelled | Outcome::Timeout));
-        if was_stopped && !self.is_step { (0, 0) } else { self.job.exit() }
+        if was_stopped && !self.is_step() { (0, 0) } else { self.job.exit() }
     }
 
     pub(super) fn host_list(&self) -> String {
         if self.job.hosts().is_empty() { "None assigned".to_owned() } else { self.job.host_list() }
     }
 
-    const fn suffix(&self) -> &'static str {
-        if self.is_step { ".batch" } else { "" }
+    fn suffix(&self) -> String {
+        self.step.map(|step| format!(".{step}")).unwrap_or_default()
     }
 
     /// A value that steps don't have.
     fn of_job(&self, value: impl ToString) -> String {
-        if self.is_step { String::new() } else { value.to_string() }
+        if self.is_step() { String::new() } else { value.to_string() }
     }
 
     /// A measured value. It stands in the line of the step if the job has one.
     fn usage(&self, write: impl Fn(Consumed) -> String) -> String {
-        self.job.consumed().filter(|_| self.is_step || !self.job.request.script).map(write).unwrap_or_default()
+        self.job.consumed().filter(|_| self.is_step() || !self.job.request.script).map(write).unwrap_or_default()
     }
 
     fn peak(&self) -> String {
@@ -153,7 +161,7 @@ impl Record {
     }
 
     fn tres(&self, amounts: Amounts) -> String {
-        let mut all = self.job.units.tres(amounts, self.job.nodes(), !self.is_step);
+        let mut all = self.job.units.tres(amounts, self.job.nodes(), !self.is_step());
         all.sort();
         all.join(",")
     }

@@ -7,7 +7,7 @@ use super::{
     layout::{self, Layout},
     notation::{Units, date_line},
     squeue_columns::{COLUMNS, DETAILED, sort_number},
-    users,
+    steps, users,
 };
 use crate::{BatchClient, Failure, failure::print};
 use batch_core::{
@@ -89,7 +89,8 @@ struct Options {
     iterate: Option<NonZeroU32>,
     #[arg(short = 'M', long, hide = true)]
     clusters: Option<String>,
-    #[arg(short, long, hide = true, num_args = 0..=1, default_missing_value = "")]
+    /// List running steps instead of jobs, or only these: 12.0
+    #[arg(short, long, num_args = 0..=1, default_missing_value = "")]
     steps: Option<String>,
     // These change nothing in one cluster with one partition.
     #[arg(short = 'a', long = "all", hide = true, short_aliases = ['P', 'v'])]
@@ -128,6 +129,7 @@ impl Options {
             states: arguments::states(&self.states)?.or((!self.json).then_some(usual)),
             expand: self.array || variable("SQUEUE_ARRAY").is_some(),
             details,
+            steps: false,
         })
     }
 }
@@ -135,8 +137,10 @@ impl Options {
 /// Lists jobs, and returns the exit code.
 pub(crate) async fn squeue(arguments: &[String]) -> Result<i32, Failure> {
     let options: Options = arguments::parse("squeue", arguments)?;
-    if options.steps.is_some() {
-        return Err(Failure::Other("--steps is not supported; `sstat -a -j JOB` lists running steps".to_owned()));
+    if let Some(list) = &options.steps {
+        let formats = (options.format.as_deref(), options.named_format.as_deref());
+        let ids = arguments::ids(std::slice::from_ref(list))?;
+        return print(&steps::running(options.selection(false)?, &ids, formats, !options.noheader).await?).map(|()| 0);
     }
     let (client, layout) = (BatchClient::from_environment()?, options.layout());
     layout.invalid.iter().for_each(|name| eprintln!("squeue: error: Invalid job format specification: {name}"));

@@ -119,8 +119,7 @@ pub(crate) async fn sstat(arguments: &[String]) -> Result<i32, Failure> {
             }
             let only = id.step.or(steps.keys().copied().find(|step| *step != Step::Batch && !allsteps));
             for (step, tasks) in steps.into_iter().filter(|(step, _)| only.is_none_or(|only| only == *step)) {
-                let name = if let Step::Numbered(number) = step { number.to_string() } else { "batch".to_owned() };
-                lines.push(Measured { id: format!("{}.{name}", job.number()), tasks, units: style.units() });
+                lines.push(Measured { id: format!("{}.{step}", job.number()), tasks, units: style.units() });
             }
         }
         if lines.len() == before {

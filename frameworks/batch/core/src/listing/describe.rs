@@ -43,7 +43,7 @@ pub(super) fn request(job: &Job) -> Request {
     }
 }
 
-pub(super) fn run(job: &Job, element: &Element) -> Run {
+pub(super) fn run(job: &Job, element: &Element, with_steps: bool) -> Run {
     // Records of earlier releases have no amounts, and a fraction of a cpu is stored as 0.
     let held = |rank: &Rank| {
         let asked = if job.spec.gpu_spread().is_some() { Amounts::default() } else { amounts(&job.spec, rank.slots) };
@@ -69,6 +69,7 @@ pub(super) fn run(job: &Job, element: &Element) -> Run {
         exit_code: exited.map_or(0, |end| end.exit_code.unwrap_or((end.outcome == Outcome::Failed).into())),
         signal: end.and_then(|end| end.signal).unwrap_or(0),
         consumed: end.and(element.consumed),
+        steps: if with_steps { element.steps.clone() } else { Vec::new() },
     }
 }
 

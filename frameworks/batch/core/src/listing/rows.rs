@@ -1,7 +1,7 @@
 //! The answer to a selection. All times are milliseconds since 1970.
 
 use super::{Reason, State};
-use crate::{Consumed, Ending, JobId};
+use crate::{Consumed, Ending, JobId, slurm::StepRecord};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -149,6 +149,9 @@ pub struct Run {
     /// Its usage. None until it has ended, and on agents without cgroups.
     #[serde(skip_serializing_if = "is_default")]
     pub consumed: Option<Consumed>,
+    /// Its steps, if the selection asks for them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub steps: Vec<StepRecord>,
 }
 
 /// The long texts of a row. Each is empty if the job has none.

@@ -127,7 +127,7 @@ impl<'a> Lister<'a> {
             },
             end_ms,
             restarts: element.map_or(0, |one| one.restarts() + u32::from(is_requeued(one))),
-            run: start_ms.and(element).map(|element| Box::new(describe::run(job, element))),
+            run: start_ms.and(element).map(|element| Box::new(describe::run(job, element, self.selection.steps))),
             details: explanation.map(|text| Box::new(describe::details(job, index, element, text))),
         };
         self.listing.rows.push(row);

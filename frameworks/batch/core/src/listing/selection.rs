@@ -36,6 +36,8 @@ pub struct Selection {
     pub expand: bool,
     /// Whether rows have their details.
     pub details: bool,
+    /// Whether rows have their steps.
+    pub steps: bool,
 }
 
 /// The time in which a row must have existed.

@@ -4,9 +4,11 @@ mod briefing;
 pub mod hostlist;
 mod pattern;
 mod settings;
+mod steps;
 mod variables;
 
 pub use briefing::{BRIEFING, Briefing, Capacity, EXPORTED, SCRIPT, Script};
 pub use pattern::Particulars;
 pub use settings::{CLUSTER, GpuSpread, Inherited, Memory, PARTITION, Slurm, Warning};
+pub use steps::{STEP_TEXT_MAX, STEPS_MAX, StepRecord, StepReport, StepResult};
 pub use variables::{STEP_GRACE, STEP_HOSTS, STEP_KEY, SUPERVISED, Variables, repeated};

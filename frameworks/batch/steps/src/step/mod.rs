@@ -15,7 +15,7 @@ use crate::{
     Allocation, Error,
     mpi::open_mpi::{self, Search},
     orders::{Grant, Mpi, Order, Wish},
-    wire,
+    wire::{self, Kind},
 };
 use batch_core::slurm::Variables;
 use layout::Layout;
@@ -89,7 +89,10 @@ impl Step {
         let running = Running::start(&layout)?;
         let nodes: Vec<usize> = (0..layout.size()).map(|rank| layout.node(rank)).collect();
         let server = launcher.as_ref().map(|path| open_mpi::serve(&job, path, &grant, &nodes, self.variables.clone()));
-        running.finish(server).await
+        let result = running.finish(server).await?;
+        // A job that has ended needs no record.
+        let _ = wire::write_json(&mut reservation, Kind::End, &result).await;
+        Ok(result.exit_code)
     }
 
     /// The protocol, and the `mpirun` that serves PMIx.

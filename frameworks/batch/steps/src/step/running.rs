@@ -14,10 +14,13 @@ use crate::{
     orders::Stream,
     wire::{Kind, Piece},
 };
-use batch_core::slurm::STEP_GRACE;
+use batch_core::{
+    Consumed,
+    slurm::{STEP_GRACE, StepResult},
+};
 use nix::libc;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ffi::CStr,
     fs::File,
     future::pending,
@@ -66,6 +69,10 @@ pub(super) struct Running<'a> {
     worst: i32,
     /// The exit code of the failure that ended the step. It says more than those of the tasks that were killed for it.
     cause: Option<i32>,
+    /// The usage of the tasks that have ended.
+    consumed: Option<Consumed>,
+    /// The signals that have ended tasks.
+    fatal_signals: BTreeSet<i32>,
 }
 
 struct Task {
@@ -121,14 +128,16 @@ impl<'a> Running<'a> {
             is_interrupted: false,
             worst: 0,
             cause: None,
+            consumed: None,
+            fatal_signals: BTreeSet::new(),
         })
     }
 
-    /// Waits for the tasks, and returns the step's exit code. `server` is the `mpirun` that they depend on.
+    /// Waits for the tasks, and returns the step's result. `server` is the `mpirun` that they depend on.
     pub(super) async fn finish(
         mut self,
         server: Option<impl Future<Output = Result<i32, Error>>>,
-    ) -> Result<i32, Error> {
+    ) -> Result<StepResult, Error> {
         let mut is_served = server.is_some();
         let mut server = pin!(async { if let Some(server) = server { server.await } else { pending().await } });
         while !self.tasks.is_empty() || self.writer.is_busy() {
@@ -142,7 +151,8 @@ impl<'a> Running<'a> {
                 () = sleep(STALL), if self.is_interrupted && self.writer.is_busy() => self.writer.abandon(),
                 () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                     if self.is_ending {
-                        return Ok(self.cause.unwrap_or(128 + libc::SIGKILL));
+                        self.fatal_signals.insert(libc::SIGKILL);
+                        return Ok(self.result(128 + libc::SIGKILL));
                     }
                     self.abort(Abort { why: "its time is up".to_owned(), code: None });
                 }
@@ -157,7 +167,14 @@ impl<'a> Running<'a> {
         if is_served {
             let _ = timeout(CLEANUP_WAIT, server).await;
         }
-        Ok(self.cause.unwrap_or(self.worst))
+        Ok(self.result(self.worst))
+    }
+
+    /// The result, with this exit code unless a failure has ended the step.
+    fn result(&self, otherwise: i32) -> StepResult {
+        let exit_code = self.cause.unwrap_or(otherwise);
+        let signal = self.fatal_signals.get(&(exit_code - 128)).copied().unwrap_or(0);
+        StepResult { exit_code, signal, consumed: self.consumed }
     }
 
     fn handle(&mut self, event: Event) {
@@ -167,6 +184,10 @@ impl<'a> Running<'a> {
                 (Kind::Error, Some(task)) => task.errors.write(&bytes, &mut self.writer),
                 (Kind::Input, _) => self.feed(rank),
                 (Kind::Pmi, _) => self.on_pmi(rank, &bytes),
+                (Kind::Answer, _) => {
+                    self.consumed =
+                        self.consumed.into_iter().chain(serde_json::from_slice(&bytes)).reduce(Consumed::plus);
+                }
                 (Kind::End, _) => self.on_exit(rank, serde_json::from_slice(&bytes).unwrap_or(1)),
                 _ => {}
             },
@@ -216,6 +237,7 @@ impl<'a> Running<'a> {
         self.input.remove(rank);
         self.raw.take_if(|_| rank == 0);
         let code = if status < 0 { 128 - status } else { status };
+        self.fatal_signals.extend((status < 0).then_some(-status));
         self.worst = self.worst.max(code);
         if code != 0 {
             self.writer.complain(&format!("{}: task {rank}: {}", self.layout.host(rank), describe(status)));

@@ -2,6 +2,7 @@
 
 mod environment;
 mod process;
+mod records;
 mod script;
 mod server;
 mod slots;
@@ -18,6 +19,7 @@ use nix::{
     libc,
     sys::signal::{SigHandler, Signal},
 };
+use records::Records;
 use slots::Slots;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,7 +47,7 @@ struct Supervisor {
     key: String,
     site: Site,
     state: Mutex<State>,
-    /// Notified when slots are released, and when a loan or an exit code arrives.
+    /// Notified when a step starts or ends, and when a loan or an exit code arrives.
     changed: Notify,
     /// Cancelled by SIGTERM, which the agent sends to all processes of the job.
     ending: CancellationToken,
@@ -59,6 +61,7 @@ struct State {
     /// The running tasks with their step and rank. Each leads a session.
     tasks: BTreeMap<i32, Option<(u32, u32)>>,
     slots: Slots,
+    records: Records,
     /// Variables for tasks by step and rank, with the connection of their lender.
     loans: BTreeMap<(u32, u32), (Variables, Link)>,
     /// The output files that a step has opened. Only its first task may truncate one.
@@ -93,12 +96,14 @@ pub async fn supervise() -> Result<i32, Error> {
     let status = tokio::select! {
         status = work => status?,
         never = supervisor.warn(&briefing) => match never {},
+        never = Box::pin(supervisor.report_changes()) => match never {},
     };
     supervisor.connections.close();
     if !supervisor.connections.is_empty() && supervisor.is_ending().await {
         // Steps may use the grace period to write a checkpoint. The agent kills what is left after it.
         supervisor.connections.wait().await;
     }
+    Box::pin(supervisor.report_steps()).await;
     Ok(end_like(status))
 }
 

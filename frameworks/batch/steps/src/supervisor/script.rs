@@ -3,6 +3,7 @@
 use super::{
     Supervisor,
     process::{self, about, open_output},
+    records::now_ms,
 };
 use crate::{Error, orders::Task};
 use batch_core::slurm::{SCRIPT, Script};
@@ -16,7 +17,7 @@ use std::{
     },
     path::Path,
     process::ExitStatus,
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant},
 };
 use tokio::process::Child;
 
@@ -47,7 +48,7 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<
         let (job, host) = (supervisor.site.variable("SLURM_JOB_ID"), supervisor.site.host());
         let why =
             if limit.is_some_and(|limit| Instant::now() + START_DELAY >= limit) { " DUE TO TIME LIMIT" } else { "" };
-        let now = kit::moment::show(SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as u64));
+        let now = kit::moment::show(now_ms());
         let line = format!("slurmstepd: error: *** JOB {job} ON {host} CANCELLED AT {now:.19}{why} ***\n");
         let _ = errors.write_all(line.as_bytes());
     }

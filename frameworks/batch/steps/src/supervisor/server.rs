@@ -119,7 +119,7 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
     Ok(())
 }
 
-/// Waits for free slots, and keeps them until the client closes the connection.
+/// Waits for free slots, and keeps them until the client sends the result or closes the connection.
 async fn reserve(supervisor: &Supervisor, mut link: Link, wish: &Wish) -> io::Result<()> {
     let answer = tokio::select! {
         biased;
@@ -128,10 +128,15 @@ async fn reserve(supervisor: &Supervisor, mut link: Link, wish: &Wish) -> io::Re
         answer = supervisor.until(|state| state.slots.take(wish).transpose()) => answer,
     };
     let written = wire::write_json(&mut link, Kind::Answer, &answer).await;
-    link::closed(&mut link).await;
-    if let Some(grant) = answer.ok().filter(|_| !wish.overlap) {
-        supervisor.change(|state| state.slots.give_back(&grant));
-    }
+    let Ok(grant) = answer else { return written };
+    supervisor.change(|state| state.records.begin(wish, &grant));
+    let result = wire::read_json(&mut link).await.ok();
+    supervisor.change(|state| {
+        state.records.end(grant.step, result);
+        if !wish.overlap {
+            state.slots.give_back(&grant);
+        }
+    });
     written
 }
 

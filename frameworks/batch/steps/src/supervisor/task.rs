@@ -3,6 +3,7 @@
 use super::{
     Supervisor, process,
     streams::{Reader, Started, Writer},
+    usage,
 };
 use crate::{
     link::{self, Link},
@@ -10,17 +11,15 @@ use crate::{
     step::terminal,
     wire::{self, Kind, Piece},
 };
-use batch_core::slurm::Variables;
+use batch_core::{Consumed, slurm::Variables};
 use nix::{libc, sys::signal::killpg, unistd::Pid};
 use std::{
     io,
     os::{fd::OwnedFd, unix::process::ExitStatusExt},
-    process::ExitStatus,
     time::Duration,
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, ReadHalf},
-    process::Child,
     sync::mpsc,
     task::JoinSet,
     time::sleep,
@@ -90,7 +89,8 @@ async fn attend(
     let mut feeder = JoinSet::new();
     feeder.extend(input.map(|writer| feed(writer, unread, pieces.clone())));
     let finish = async {
-        let status = wait(supervisor, &mut child, group, lender).await?;
+        let consumed = wait(supervisor, group, lender).await;
+        let status = child.wait().await?;
         // The number of an empty group can be given to another process.
         if task.place.is_none() || killpg(Pid::from_raw(group), None).is_err() {
             supervisor.state().tasks.remove(&group);
@@ -103,6 +103,9 @@ async fn attend(
             });
         }
         pumps.join_all().await;
+        if let Some(consumed) = consumed.filter(|_| task.place.is_some()) {
+            let _ = pieces.send((Kind::Answer, serde_json::to_vec(&consumed)?)).await;
+        }
         let code = task.place.and(status.signal()).map_or_else(|| crate::exit_code(status), |signal| -signal);
         let _ = pieces.send((Kind::End, code.to_string().into_bytes())).await;
         io::Result::Ok(())
@@ -124,11 +127,11 @@ async fn attend(
     ended
 }
 
-/// Waits for the task's exit. If its lender goes first, Open MPI has aborted the step.
-async fn wait(supervisor: &Supervisor, child: &mut Child, group: i32, lender: Option<Link>) -> io::Result<ExitStatus> {
+/// Waits for the task's exit, and returns its usage. If its lender goes first, Open MPI has aborted the step.
+async fn wait(supervisor: &Supervisor, group: i32, lender: Option<Link>) -> Option<Consumed> {
     if let Some(mut lender) = lender {
         tokio::select! {
-            _ = child.wait() => {}
+            consumed = usage::at_exit(group) => return consumed,
             () = link::closed(&mut lender) => {
                 if !supervisor.is_ending().await {
                     process::signal(-group, libc::SIGTERM);
@@ -136,7 +139,7 @@ async fn wait(supervisor: &Supervisor, child: &mut Child, group: i32, lender: Op
             }
         }
     }
-    child.wait().await
+    usage::at_exit(group).await
 }
 
 /// Handles the client's pieces until it closes the connection.

@@ -1,0 +1,72 @@
+//! The records of a job's steps. Its first supervisor reports them, and `sacct` and `squeue` show them.
+
+use crate::{Answer, Batch, Consumed, Element, ElementId, JobId, Refused, commands::invalid};
+use serde::{Deserialize, Serialize};
+
+/// Only so many steps of a job are recorded.
+pub const STEPS_MAX: usize = 100;
+
+/// The most characters in the name or in the list of agents of a record.
+pub const STEP_TEXT_MAX: usize = 100;
+
+/// One call of `srun`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StepRecord {
+    /// Its number in the job, from 0.
+    pub number: u32,
+    /// Its name.
+    pub name: String,
+    /// The positions of its agents in the job, such as `0-2,5`.
+    pub nodes: String,
+    /// The number of its tasks.
+    pub tasks: u32,
+    /// Its cpus on all agents.
+    pub cpus: u32,
+    /// When it started, in milliseconds since 1970.
+    pub start_ms: u64,
+    /// When it ended, likewise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub end_ms: Option<u64>,
+    /// How it ended. None while it runs, and if its `srun` was killed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub result: Option<StepResult>,
+}
+
+/// How a step ended.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StepResult {
+    /// The exit code of `srun`.
+    pub exit_code: i32,
+    /// The signal that this exit code stands for, or 0.
+    pub signal: i32,
+    /// The usage of its tasks and of the children that they waited for. The peak is that of the largest process.
+    pub consumed: Option<Consumed>,
+}
+
+/// All recorded steps of a running job.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepReport {
+    /// The key of the attempt, which proves that the report is from there.
+    pub key: String,
+    /// The steps by number.
+    pub steps: Vec<StepRecord>,
+}
+
+impl Batch {
+    /// Replaces the steps of a running element. They are stored with its next change, at the latest with its end.
+    pub(crate) fn record_steps(&mut self, number: JobId, report: StepReport) -> Result<Answer, Refused> {
+        let StepReport { key, steps } = report;
+        let is_long = |step: &StepRecord| step.name.chars().count().max(step.nodes.len()) > STEP_TEXT_MAX;
+        if steps.len() > STEPS_MAX || steps.iter().any(is_long) {
+            return Err(invalid("steps", format!("the limits are {STEPS_MAX} steps and {STEP_TEXT_MAX} characters")));
+        }
+        let (job, index) = self.view.resolve(number).ok_or(Refused::NotFound(number))?;
+        let id = ElementId { job: job.id, index: index.unwrap_or(0) };
+        let element = self.element(id).filter(|element| element.is_active() && !key.is_empty() && element.key == key);
+        let element = element.ok_or_else(|| Refused::Forbidden(format!("job {number} does not run with this key")))?;
+        self.show_element(id, Element { steps, ..element.clone() });
+        Ok(Answer::Done(1))
+    }
+}

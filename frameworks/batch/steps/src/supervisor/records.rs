@@ -1,0 +1,111 @@
+//! Records the job's steps, and reports them to the batch framework. No step waits for that.
+
+use super::{Supervisor, environment::Site};
+use crate::orders::{Grant, Wish};
+use batch_core::{
+    listing::ranges,
+    slurm::{STEP_TEXT_MAX, STEPS_MAX, StepRecord, StepReport, StepResult},
+};
+use kit::{api_address::ApiAddress, servers::Servers};
+use reqwest::Method;
+use std::{
+    collections::BTreeMap,
+    convert::Infallible,
+    time::{Duration, SystemTime},
+};
+use tokio::time::{sleep, timeout};
+
+/// The least time between two reports, and before the first one, so that a short job only sends its last.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// The longest time that the end of a job waits for its last report.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// The latest steps.
+#[derive(Debug, Default)]
+pub(super) struct Records {
+    steps: BTreeMap<u32, StepRecord>,
+    /// Whether they have changed since the last report began.
+    has_news: bool,
+}
+
+/// Milliseconds since 1970.
+pub(super) fn now_ms() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as u64)
+}
+
+impl Records {
+    /// Adds a step. If there are too many, the oldest that has ended makes room.
+    pub(super) fn begin(&mut self, wish: &Wish, grant: &Grant) {
+        if self.steps.len() == STEPS_MAX {
+            let oldest = self.steps.values().find(|step| step.end_ms.is_some()).map(|step| step.number);
+            let Some(oldest) = oldest else { return };
+            self.steps.remove(&oldest);
+        }
+        let mut nodes = ranges(&grant.shares.iter().map(|share| share.node as u32).collect::<Vec<_>>());
+        if nodes.len() > STEP_TEXT_MAX {
+            nodes.truncate(nodes[..STEP_TEXT_MAX].rfind(',').unwrap_or(0));
+        }
+        let record = StepRecord {
+            number: grant.step,
+            name: wish.name.chars().take(STEP_TEXT_MAX).collect(),
+            nodes,
+            tasks: wish.tasks,
+            cpus: grant.shares.iter().map(|share| share.cpus.len().max(1) as u32).sum(),
+            start_ms: now_ms(),
+            ..StepRecord::default()
+        };
+        self.steps.insert(grant.step, record);
+        self.has_news = true;
+    }
+
+    /// Notes the end of a step.
+    pub(super) fn end(&mut self, step: u32, result: Option<StepResult>) {
+        if let Some(record) = self.steps.get_mut(&step) {
+            (record.end_ms, record.result, self.has_news) = (Some(now_ms()), result, true);
+        }
+    }
+}
+
+impl Supervisor {
+    /// Reports the steps whenever they have changed.
+    pub(super) async fn report_changes(&self) -> Infallible {
+        loop {
+            sleep(PAUSE).await;
+            self.until(|state| std::mem::take(&mut state.records.has_news).then_some(())).await;
+            self.report_steps().await;
+        }
+    }
+
+    /// Reports all steps, if there are any. Each report is complete, so a later one makes up for a failure.
+    pub(super) async fn report_steps(&self) {
+        let steps: Vec<StepRecord> = self.state().records.steps.values().cloned().collect();
+        if !steps.is_empty() {
+            let _ = timeout(PATIENCE, send(&self.site, &StepReport { key: self.key.clone(), steps })).await;
+        }
+    }
+}
+
+async fn send(site: &Site, report: &StepReport) -> Option<()> {
+    let address: ApiAddress = site.variable("PROFFER_BATCH").parse().ok()?;
+    let url = address.at(&format!("/v1/jobs/{}/steps", site.variable("SLURM_JOB_ID"))).ok()?;
+    let (servers, body) = (Servers::at(vec![address]).ok()?, serde_json::to_value(report).ok()?);
+    servers.ask(&Method::POST, |_| url.clone(), Some(&body)).await.ok().map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn running_steps_are_kept_and_the_oldest_ended_ones_make_room() {
+        let mut records = Records::default();
+        for step in 0..=STEPS_MAX as u32 {
+            records.begin(&Wish::default(), &Grant { step, shares: Vec::new() });
+            if step > 0 {
+                records.end(step, None);
+            }
+        }
+        assert_eq!((records.steps.len(), records.steps.keys().take(2).collect()), (STEPS_MAX, vec![&0, &2]));
+    }
+}
