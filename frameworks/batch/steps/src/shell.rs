@@ -3,6 +3,7 @@
 use crate::{
     Allocation, Error, gpus, inherited,
     link::{self, Link},
+    mpi::open_mpi,
     orders::{Order, Stream, Task},
     wire::{self, Kind, Request},
 };
@@ -29,7 +30,9 @@ pub async fn shell(arguments: &[String]) -> Result<i32, Error> {
     };
     let job = Allocation::of(&inherited::variables())?;
     let line = rest.map(String::as_str).collect::<Vec<_>>().join(" ");
-    run(&job, job.position(host)?, line, BTreeMap::new()).await
+    let position = job.position(host)?;
+    let (line, environment) = open_mpi::with_own_name(line, &job.hosts[position].name);
+    run(&job, position, line, environment).await
 }
 
 /// Runs a command once for each task of the job, with its rank in the environment. The exit code is the first that is not 0.

@@ -105,7 +105,7 @@ pub(crate) async fn serve(
     mut variables: Variables,
 ) -> Result<i32, Error> {
     let slots = |node: usize, count: usize| format!("{}:{count}", job.hosts[node].name);
-    // Open MPI 5 cannot connect nodes that have the same addresses, so agents on one machine form one node.
+    // Agents on one machine form one node, which only needs one daemon.
     let hosts: Vec<String> = if grant.shares.iter().all(|share| super::is_this_machine(&job.hosts[share.node].name)) {
         vec![slots(nodes[0], nodes.len())]
     } else {
@@ -126,6 +126,21 @@ pub(crate) async fn serve(
     shell::relay(link).await.map_err(job.broken(nodes[0]))
 }
 
+/// Lets the daemon that Open MPI 5 starts with this line call its node by the agent's name. Returns the line and its variables.
+///
+/// The daemon usually takes the machine's name. If several daemons have the same, their ranks take each other for neighbours
+/// and hang. Only its component for Slurm reads the name from a variable, and adds `SLURM_NODEID` to the daemon's number.
+pub(crate) fn with_own_name(line: String, host: &str) -> (String, Variables) {
+    const USUAL: &str = r#" --prtemca ess "env" "#;
+    if !line.contains(USUAL) || !super::is_this_machine(host) {
+        return (line, Variables::new());
+    }
+    let job = std::env::var("SLURM_JOBID").unwrap_or_else(|_| "0".to_owned());
+    let variables = [("SLURMD_NODENAME", host), ("SLURM_NODEID", "0"), ("SLURM_JOBID", &job)];
+    let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    (line.replacen(USUAL, " --prtemca ess slurm ", 1), variables.into())
+}
+
 /// Acts as the placeholder of one rank of a step. `nodes` has the position of each rank's agent in the job.
 ///
 /// # Errors
@@ -139,4 +154,18 @@ pub async fn lend(step: u32, nodes: &[usize]) -> Result<i32, Error> {
     variables.retain(|name, _| LENT.iter().any(|prefix| name.starts_with(prefix)));
     link::closed(&mut job.order(*node, Order::Lend(step, rank), variables).await?).await;
     Ok(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn daemons_on_one_machine_get_their_agents_names() {
+        let line = r#"/bin/prted --daemonize --prtemca ess "env" --prtemca ess_base_vpid 2"#;
+        let (changed, variables) = with_own_name(line.to_owned(), "127.0.0.2");
+        assert_eq!(changed, "/bin/prted --daemonize --prtemca ess slurm --prtemca ess_base_vpid 2");
+        assert_eq!((&*variables["SLURMD_NODENAME"], &*variables["SLURM_NODEID"]), ("127.0.0.2", "0"));
+        assert_eq!(with_own_name(line.to_owned(), "203.0.113.7"), (line.to_owned(), Variables::new()));
+    }
 }
