@@ -32,3 +32,7 @@ echo $(cat) $SLURM_ARRAY_TASK_ID $SLURM_ARRAY_TASK_STEP $SLURM_ARRAY_TASK_COUNT 
 [ -e "error-$((SLURM_JOB_ID))" ] && echo "own number" >&2
 END
 grep . sub/part*; cat sub/error-*
+
+# The profile of a login shell may replace PATH.
+printf '#!/bin/bash -le\nshopt -q login_shell; srun echo "$1" ${0##*/}; false; echo too far\n' >login.sh
+sbatch -Q -W --mem=99 -o login.txt login.sh "logged in"; echo "exit $?"; tail -n 1 login.txt

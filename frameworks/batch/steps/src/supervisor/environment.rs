@@ -95,6 +95,11 @@ impl Site {
         Path::new(self.variable("PROFFER_SANDBOX"))
     }
 
+    /// The directory with Slurm's commands.
+    pub(super) fn tools(&self) -> &Path {
+        &self.tools
+    }
+
     fn gpus(&self) -> Vec<&str> {
         self.variable(gpus::VARIABLES[0]).split_terminator(',').collect()
     }

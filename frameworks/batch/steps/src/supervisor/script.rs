@@ -69,10 +69,23 @@ async fn start(supervisor: &Supervisor, script: &Script, output: File, errors: &
     let (path, text) = (supervisor.site.sandbox().join("slurm_script"), supervisor.site.variable(SCRIPT));
     fs::OpenOptions::new().write(true).create_new(true).mode(0o700).open(&path)?.write_all(text.as_bytes())?;
     let input = Path::new(script.input.as_deref().unwrap_or("/dev/null"));
-    let command = [&[path.display().to_string()], script.arguments.as_slice()].concat();
+    let start = login_shell(text, supervisor.site.tools()).unwrap_or_default();
+    let command = [&start, &[path.display().to_string()][..], &script.arguments].concat();
     let task = Task { command, inherited: script.inherited.clone(), ..Task::default() };
     let mut command = process::command(&task, &supervisor.site.of_script().await?, 0, None);
     command.stdin(File::open(input).map_err(|error| about(input, &error))?).stdout(output).stderr(errors.try_clone()?);
     // The script exists, so a failure concerns its interpreter.
     command.spawn().map_err(|error| about(Path::new(text.lines().next().unwrap_or_default()), &error))
+}
+
+/// The start of the command line for a script that begins like `#!/bin/bash -l`. Debian's profile replaces `PATH`, so the
+/// shell adds Slurm's commands again before it reads the script.
+fn login_shell(text: &str, tools: &Path) -> Option<Vec<String>> {
+    let (shell, option) = text.lines().next()?.strip_prefix("#!")?.trim().split_once([' ', '\t'])?;
+    let option = option.trim_start();
+    let letters = option.strip_prefix('-').filter(|letters| letters.chars().all(|one| one.is_ascii_lowercase()));
+    let logs_in = option == "--login" || letters.is_some_and(|letters| letters.contains('l'));
+    let is_known = ["sh", "bash", "dash", "ksh", "zsh"].contains(&shell.rsplit('/').next()?);
+    let line = format!(r#"PATH='{}':$PATH; . "$0""#, tools.display().to_string().replace('\'', r"'\''"));
+    (logs_in && is_known).then(|| [shell, option, "-c", &line].map(str::to_owned).into())
 }
