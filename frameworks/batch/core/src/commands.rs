@@ -54,6 +54,7 @@ impl Batch {
         if user.is_empty() || user.len() > USER_BYTES_MAX || user.contains(['/', '\0']) {
             return Err(invalid("user", "must have 1 to 128 bytes, and no slash"));
         }
+        spec.admit_further_hosts();
         self.check_dependencies(&mut spec.dependency)?;
         crate::tasks::check_size(&user, &spec)?;
         if spec.schedule.as_ref().is_some_and(|schedule| schedule.next(self.now.wall.0).is_none()) {

@@ -153,13 +153,32 @@ impl<'a> Demand<'a> {
         all
     }
 
-    /// As [`Self::spread`], and with all required hosts. `agents` are those of `fits`, in the same order.
+    /// As [`Self::spread`], and with all required hosts. `fits` has one entry for each of `agents`, with its position.
     pub(crate) fn place<'b>(
         &self,
         fits: &[(usize, u32)],
         agents: impl Iterator<Item = &'b AgentInfo>,
     ) -> Option<Vec<(usize, u32)>> {
-        let Some((hosts, nodes)) = self.required_hosts.zip(self.nodes) else { return self.spread(fits) };
+        let agents: Vec<&AgentInfo> = agents.collect();
+        let mut places = match self.required_hosts.zip(self.nodes) {
+            Some((hosts, nodes)) => self.spread_with(hosts, nodes, fits, &agents),
+            None => self.spread(fits),
+        }?;
+        if self.memory.is_some() {
+            // Slurm orders a job's nodes by name, with n2 before n10.
+            places.sort_by_key(|(index, _)| (agents[*index].hostname.len(), &agents[*index].hostname));
+        }
+        Some(places)
+    }
+
+    /// Over the required hosts and as few others as will do, on at least so many agents.
+    fn spread_with(
+        &self,
+        hosts: &BTreeSet<String>,
+        nodes: u32,
+        fits: &[(usize, u32)],
+        agents: &[&AgentInfo],
+    ) -> Option<Vec<(usize, u32)>> {
         let mut usable: Vec<_> = fits.iter().copied().zip(agents).filter(|((_, count), _)| *count > 0).collect();
         usable.sort_by_key(|((_, count), _)| Reverse(*count));
         let mut missing = hosts.clone();

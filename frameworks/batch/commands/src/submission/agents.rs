@@ -22,10 +22,11 @@ pub(crate) fn hosts(options: &JobOptions, name: &str) -> Result<BTreeSet<String>
     hostlist::expand(list.trim_start_matches('\u{feff}')).map(BTreeSet::from_iter).map_err(|why| given.invalid(why))
 }
 
-/// The hosts of `--nodelist` if `--nodes` asks for more, so that any others may join them. Empty otherwise.
+/// The hosts of `--nodelist` if the job may need more, so that any others can join them. Empty otherwise.
 pub(super) fn required_hosts(options: &JobOptions) -> Result<BTreeSet<String>, Failure> {
     let listed = hosts(options, "nodelist")?;
-    let needs_more = options.get("nodes")?.is_some_and(|NodeCount(least, _)| least as usize > listed.len());
+    let nodes = options.get("nodes")?.map(|NodeCount(least, _)| least);
+    let needs_more = nodes.or(options.count("ntasks")?).is_some_and(|count| count as usize > listed.len());
     Ok(if needs_more { listed } else { BTreeSet::new() })
 }
 
@@ -37,7 +38,7 @@ pub(super) fn constraints(options: &JobOptions) -> Result<Vec<NodeConstraint>, F
     let mut texts = of_slurm.last().map(|given| features(given)).transpose()?.unwrap_or_default();
     texts.extend(own.iter().flat_map(|given| given.value.split('&')).map(str::to_owned));
     let listed: Vec<String> = hosts(options, "nodelist")?.iter().map(|host| format!("hostname={host}")).collect();
-    texts.extend((listed.len() > required_hosts(options)?.len()).then(|| listed.join("|")));
+    texts.extend((!listed.is_empty()).then(|| listed.join("|")));
     texts.extend(hosts(options, "exclude")?.iter().map(|host| format!("hostname!={host}")));
     texts.extend(GpuRequest::of(options)?.model.map(|model| format!("!{GPU_MODEL}|{GPU_MODEL}={model}")));
     texts.iter().map(|text| text.parse().map_err(|why| Failure::Usage(format!("--constraint: {why}")))).collect()

@@ -50,6 +50,9 @@ pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<(), Failure> 
     let gpus_each = f64::from(gpus_per_task) + f64::from(gpus_per_node) / sharing;
     let by_gpus = options.count("cpus-per-gpu")?.map(|cpus| (f64::from(cpus) * gpus_each).ceil().max(1.0));
     spec.cpus = options.get("cpus-per-task")?.or(by_gpus).unwrap_or(spec.cpus);
+    if let Some(least) = options.count("mincpus")?.filter(|_| spec.cpus.is_finite()) {
+        spec.cpus = spec.cpus.max((f64::from(least) / sharing).ceil());
+    }
     if let Some(given) = options.last_of(&["cpus-per-task"]).filter(|_| !spec.cpus.is_finite()) {
         return Err(given.invalid("write a number"));
     }
@@ -80,9 +83,10 @@ fn add_layout(spec: &mut Spec, options: &JobOptions, gpus: &GpuRequest) -> Resul
     let range: Option<NodeCount> = options.get("nodes")?;
     let listed = u32::try_from(hosts(options, "nodelist")?.len()).ok().filter(|count| *count > 0);
     let required = required_hosts(options)?;
+    let may_grow = range.is_none() && !required.is_empty();
     match &mut spec.slurm {
         Some(slurm) => slurm.required_hosts = required,
-        None if required.is_empty() => {}
+        None if required.is_empty() || may_grow => {}
         None => return Err(Failure::Usage("--nodelist with fewer hosts than --nodes needs sbatch".to_owned())),
     }
     let by_gpus =
@@ -99,7 +103,9 @@ fn add_layout(spec: &mut Spec, options: &JobOptions, gpus: &GpuRequest) -> Resul
             .and_then(|(all, each)| all.checked_div(each))
             .filter(|_| spec.tasks_per_node.is_none()),
     };
-    spec.tasks = options.count("ntasks")?.or(by_gpus.filter(|tasks| *tasks > 0));
+    let by_cores = cores_per_node(options).filter(|_| spec.slurm.is_some() && spec.tasks_per_node.is_none());
+    let by_cores = by_cores.zip(range).map(|(cores, NodeCount(least, _))| cores.saturating_mul(least));
+    spec.tasks = options.count("ntasks")?.or(by_gpus.filter(|tasks| *tasks > 0)).or(by_cores);
     if spec.slurm.is_some() || range.is_none() {
         spec.nodes = spec.nodes.map(|nodes| nodes.min(spec.tasks.unwrap_or(nodes)));
     }
@@ -107,7 +113,14 @@ fn add_layout(spec: &mut Spec, options: &JobOptions, gpus: &GpuRequest) -> Resul
         let needed = spec.tasks.map_or(1, |tasks| tasks.div_ceil(each));
         spec.nodes = spec.nodes.max(Some(needed.min(range.map_or(needed, |NodeCount(_, most)| most))));
     }
-    Ok(range.filter(|NodeCount(least, most)| most > least).map(|NodeCount(_, most)| most))
+    let most = range.filter(|NodeCount(least, most)| most > least).map(|NodeCount(_, most)| most);
+    Ok(most.or(spec.tasks.filter(|_| may_grow && spec.tasks_per_node.is_none())))
+}
+
+/// The product of `--sockets-per-node` and `--cores-per-socket`, which Slurm takes for the default number of tasks per node.
+fn cores_per_node(options: &JobOptions) -> Option<u32> {
+    let counts = ["sockets-per-node", "cores-per-socket"].map(|name| options.count(name).ok().flatten());
+    counts.into_iter().flatten().reduce(u32::saturating_mul)
 }
 
 /// The GPUs per task and per agent. A total that the tasks cannot share evenly is divided among the agents.

@@ -27,6 +27,8 @@ fn amounts_mean_what_they_mean_to_slurm() {
         ("-n 2 --gpus=a100:4 --cpus-per-gpu=3", (2, None, 6.0, 2.0, 0)),
         ("--gpus=2 --ntasks-per-gpu=2", (4, Some(1), 1.0, 0.0, 2)),
         ("-N 4 -n 2 --gpus-per-task=1", (2, Some(2), 1.0, 1.0, 0)),
+        ("-N 2 --sockets-per-node=2 --cores-per-socket=3", (12, Some(2), 1.0, 0.0, 0)),
+        ("-n 2 -N 1 --mincpus=5", (2, Some(1), 3.0, 0.0, 0)),
         ("-w n[1-3]", (3, Some(3), 1.0, 0.0, 0)),
     ];
     for (line, wanted) in cases {
@@ -40,6 +42,15 @@ fn amounts_mean_what_they_mean_to_slurm() {
     let memories = ["", "--mem=0", "-n 4 --mem=4GB"].map(|line| spec(line).slurm.unwrap().memory);
     assert_eq!(memories, [Memory::Share, Memory::All, Memory::PerNode(4096)]);
     assert_eq!(["-t 0", "-t UNLIMITED"].map(|line| spec(line).time_limit_seconds), [None; 2]);
+}
+
+#[test]
+fn a_short_list_of_hosts_may_grow() {
+    let grows = |line| spec(line).slurm.map(|slurm| (slurm.required_hosts.len(), slurm.nodes_max)).unwrap();
+    assert_eq!(
+        ["-w a -n 9", "-w a -N 2", "-w a,b -N 1", "-w a"].map(grows),
+        [(1, Some(9)), (1, None), (0, None), (0, None)]
+    );
 }
 
 #[test]

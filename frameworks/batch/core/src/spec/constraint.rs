@@ -1,5 +1,6 @@
 //! On which agents a job may run.
 
+use super::Spec;
 use proto_types::{
     AgentInfo,
     constraints::{Constraint, Predicate, Selector},
@@ -23,6 +24,17 @@ impl NodeConstraint {
     #[must_use]
     pub fn admits(&self, agent: &AgentInfo) -> bool {
         self.0.iter().any(|alternative| alternative.admits(agent))
+    }
+}
+
+impl Spec {
+    /// Drops the constraint that only admits the required hosts. Clients send it for earlier releases, which don't know
+    /// `required_hosts` and must not run the job elsewhere.
+    pub(crate) fn admit_further_hosts(&mut self) {
+        if let Some(slurm) = self.slurm.as_ref().filter(|slurm| !slurm.required_hosts.is_empty()) {
+            let listed: Vec<String> = slurm.required_hosts.iter().map(|host| format!("hostname={host}")).collect();
+            self.constraints.retain(|constraint| constraint.to_string() != listed.join("|"));
+        }
     }
 }
 

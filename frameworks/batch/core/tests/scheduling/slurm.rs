@@ -47,7 +47,11 @@ fn a_total_of_gpus_is_spread_over_as_few_agents_as_needed() {
 fn required_hosts_are_joined_by_others() {
     let mut world = World::new(&[("a", AGENT), ("b", AGENT), ("c", "cpus:1;mem:4000;ports:[1-9]")]);
     let mut hosts = |required| {
-        let id = sbatch(&mut world, json!({"nodes": 2}), json!({"required_hosts": [required]}));
+        let id = sbatch(
+            &mut world,
+            json!({"nodes": 2, "constraints": [format!("hostname={required}")]}),
+            json!({"required_hosts": [required]}),
+        );
         world.job(id).elements.values().flat_map(|element| &element.ranks).map(|rank| &*rank.host).collect::<String>()
     };
     assert_eq!([hosts("c"), hosts("c")], ["ac", ""]);
