@@ -43,6 +43,8 @@ pub(crate) struct Task {
     pub(crate) cpus: Vec<u32>,
     /// The same for GPUs. None: all.
     pub(crate) gpus: Option<Vec<u32>>,
+    /// Its `SLURM_CPUS_ON_NODE`. Default: that of the job.
+    pub(crate) cpus_on_node: Option<usize>,
     pub(crate) mpi: Mpi,
 }
 

@@ -9,7 +9,8 @@ srun sh -c "$facts" | sort
 srun -n 2 -l sh -c "$facts" | sort
 srun --ntasks-per-node=1 -n 2 sh -c "$facts" | sort
 srun -m cyclic sh -c "$facts" | sort
-srun -N 1 -n 1 --export=ALL,MORE=added printenv LATER MORE
+srun -N 1 -n 1 --export=ALL,MORE=added,LATER=other printenv LATER MORE
+srun -N 1 -n 1 --exact -J named printenv SLURM_CPUS_ON_NODE SLURM_JOB_NAME
 [ "$(srun -N1 -n1 -w "${nodes[1]}" printenv SLURMD_NODENAME)" = "${nodes[1]}" ] && echo "second node"
 srun -N1 -n1 printf '[%s]\n' "a  b" '$HOME' "it's" ''
 seq 200000 | srun -n 2 wc -l

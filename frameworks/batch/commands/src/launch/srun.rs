@@ -40,7 +40,7 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
         submission::enter_job(&mut variables, held.variables);
         // The job enforces the time limit, and the tasks may use all that it has.
         let bind = step.bind.filter(|_| !options.has("exclusive"));
-        let code = run(Step { time_limit: None, bind, ..step }, &options, variables, true).await?;
+        let code = run(Step { time_limit: None, is_exact: false, bind, ..step }, &options, variables, true).await?;
         held.hold.release(code).await;
         return Ok(code);
     };
@@ -72,7 +72,13 @@ async fn run(mut step: Step, options: &JobOptions, variables: Variables, is_own_
     }
     let is_always_passed = |name: &str| name.starts_with("SLURM_") || name.starts_with("PROFFER_");
     step.variables = submission::exported("ALL", &variables, is_always_passed);
-    step.variables.extend(submission::exported(options.text("export").unwrap_or("ALL"), &variables, |_| true));
+    let list = options.text("export").unwrap_or("ALL");
+    step.variables.extend(submission::exported(list, &variables, |_| true));
+    if list.split(',').any(|entry| entry.eq_ignore_ascii_case("ALL")) {
+        // Unlike in `sbatch`, the caller's values take precedence over those in the list.
+        step.variables.extend(variables);
+    }
+    step.variables.extend(options.text("job-name").map(|name| ("SLURM_JOB_NAME".to_owned(), name.to_owned())));
     if options.text("cpus-per-task").is_some() {
         step.variables.insert("SLURM_CPUS_PER_TASK".to_owned(), step.wish.cpus_per_task.max(1).to_string());
     }
@@ -100,6 +106,7 @@ fn settings(options: &JobOptions, command: Vec<String>) -> Result<Step, Failure>
         time_limit: submission::time_limit(options)?.map(Duration::from_secs),
         cyclic: submission::is_cyclic(options)?,
         bind: binding(options),
+        is_exact: options.has("exact") || options.has("exclusive"),
         hide_gpus: gpus.per_node.or(gpus.total) == Some(0),
         gpu_binding: options.get("gpu-bind")?.or(options.count("ntasks-per-gpu")?.map(GpuBinding::Single)),
         mpi: mpi(options)?,

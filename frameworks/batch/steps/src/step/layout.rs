@@ -144,6 +144,7 @@ impl<'a> Layout<'a> {
             terminal: (step.terminal && rank == 0).then(super::terminal::size),
             cpus: if binds { part(&share.cpus, step.wish.cpus_per_task) } else { Vec::new() },
             gpus,
+            cpus_on_node: Some(share.cpus.len()).filter(|cpus| step.is_exact && *cpus > 0),
             ..self.template.clone()
         }
     }

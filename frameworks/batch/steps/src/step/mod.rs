@@ -63,6 +63,8 @@ pub struct Step {
     pub cyclic: bool,
     /// Whether each task is bound to its own cores. Default: if the step uses all cores of the job.
     pub bind: Option<bool>,
+    /// Whether `SLURM_CPUS_ON_NODE` only counts the step's own cpus, instead of the job's.
+    pub is_exact: bool,
     /// Whether the tasks see no GPU, instead of all if `wish` names none.
     pub hide_gpus: bool,
     /// Which GPUs each task sees. Default: its own if `wish` has GPUs per task, and otherwise all.

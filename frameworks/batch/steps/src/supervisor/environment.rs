@@ -63,6 +63,8 @@ impl Site {
         let mut overrides: Vec<(&str, String)> = LOCAL.iter().filter_map(copied).collect();
         overrides.extend([
             ("SLURMD_NODENAME", site.host().to_owned()),
+            ("SLURM_TOPOLOGY_ADDR", site.host().to_owned()),
+            ("SLURM_TOPOLOGY_ADDR_PATTERN", "node".to_owned()),
             ("SLURM_JOB_UID", Uid::current().to_string()),
             ("SLURM_JOB_GID", Gid::current().to_string()),
         ]);

@@ -53,6 +53,7 @@ pub(super) async fn run(
         lender = Some(from);
     }
     supervisor.site.choose_gpus(&mut variables, task.gpus.as_deref());
+    variables.extend(task.cpus_on_node.map(|cpus| ("SLURM_CPUS_ON_NODE".to_owned(), cpus.to_string())));
     let mut task = task.clone();
     if let Some(missing) = task.directory.take_if(|path| !std::path::Path::new(path).is_dir()) {
         let message = format!("slurmstepd: error: couldn't chdir to `{missing}': going to /tmp instead\n");
