@@ -2,7 +2,7 @@
 //!
 //! - `options` reads the options of `sbatch`, `srun`, `salloc`, `#SBATCH` lines and `proffer job submit` from one table.
 //! - `submission` turns them into a job.
-//! - `launch` has `sbatch`, `srun` and `salloc`.
+//! - `launch` has `sbatch`, `srun`, `salloc` and `sbcast`.
 //! - `report` has the commands that list jobs and agents, and `control` has `scancel` and `scontrol`.
 
 mod client;
@@ -50,6 +50,7 @@ async fn dispatch(name: &str, arguments: &[String]) -> Result<i32, Failure> {
         "sbatch" => launch::sbatch(arguments).await,
         "srun" => launch::srun(arguments).await,
         "salloc" => launch::salloc(arguments).await,
+        "sbcast" => launch::sbcast(arguments).await,
         "squeue" => report::squeue(arguments).await,
         "sacct" => report::sacct(arguments).await,
         "sinfo" => report::sinfo(arguments).await,

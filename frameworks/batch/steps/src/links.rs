@@ -7,8 +7,8 @@ use std::{
 };
 
 /// Slurm's commands.
-pub const COMMANDS: [&str; 10] =
-    ["sacct", "salloc", "sbatch", "scancel", "scontrol", "seff", "sinfo", "squeue", "srun", "sstat"];
+pub const COMMANDS: [&str; 11] =
+    ["sacct", "salloc", "sbatch", "sbcast", "scancel", "scontrol", "seff", "sinfo", "squeue", "srun", "sstat"];
 
 /// The command that `mpirun` uses in place of `ssh`.
 pub const REMOTE_SHELL: &str = "proffer-remote-shell";

@@ -24,6 +24,8 @@ srun -N1 -n1 no-such-program; echo "missing: $?"
 srun -n 5 true; echo "too many: $?"
 srun -K1 sh -c '[ $SLURM_PROCID = 3 ] && exit 7; sleep 600' || echo "ended by one"
 printf '0 echo lead\n1-3 echo work %%t %%o\n' >programs; srun --multi-prog programs | sort
+printf '#!/bin/sh\necho copied\n' >tool; chmod +x tool; sbcast -f tool $PWD/copy && srun -n 2 ./copy
+sbcast programs $PWD/copy || echo exists
 
 # Four steps run side by side. The fifth waits for them unless it overlaps.
 for n in 1 2 3 4; do srun --exclusive -N1 -n1 sh -c "touch began-$n; until [ -e go ]; do sleep 0.1; done" & done

@@ -1,0 +1,67 @@
+//! `sbcast`.
+
+use crate::{Failure, report::arguments};
+use batch_steps::{
+    Allocation, inherited,
+    orders::{Mpi, Wish},
+    step::Step,
+};
+use clap::Parser;
+use std::os::unix::fs::MetadataExt;
+
+/// Writes standard input to the file `$1`, with the mode `$2`. `$3` is `force` or empty, and `$4` the time of modification
+/// or empty. Agents may share the directory, so each renames its own copy. For the same reason, an equal file is no obstacle.
+const RECEIVE: &str = r#"part=$(mktemp -- "$1.XXXXXX") || exit
+trap 'rm -f -- "$part"' EXIT
+cat >"$part" && chmod "$2" -- "$part" && touch -d "${4:-now}" -- "$part" || exit
+if [ -z "$3" ] && [ -e "$1" ] && ! cmp -s -- "$part" "$1"; then echo "sbcast: error: $1: File exists" >&2; exit 1; fi
+mv -fT -- "$part" "$1""#;
+
+/// Copy a file to all agents of the current job
+#[derive(Debug, Parser)]
+struct Options {
+    /// The file on this machine
+    source: String,
+    /// Its path on the agents
+    destination: String,
+    /// Replace existing files
+    #[arg(short, long)]
+    force: bool,
+    /// Keep the time of modification
+    #[arg(short, long)]
+    preserve: bool,
+    #[arg(short = 'v', long = "verbose", hide = true, short_alias = 'C')]
+    _without_effect: bool,
+    #[arg(long = "compress", hide = true, num_args = 0..=1, require_equals = true)]
+    _compression: Option<String>,
+}
+
+/// Copies a file in a step with one task per agent, and returns the exit code.
+pub(crate) async fn sbcast(arguments: &[String]) -> Result<i32, Failure> {
+    let Options { source, mut destination, force, preserve, .. } = arguments::parse("sbcast", arguments)?;
+    let variables = inherited::variables();
+    let job = Allocation::of(&variables).ok().filter(|job| job.is_supervised);
+    let job = job.ok_or_else(|| Failure::Other("this command only runs in a job of sbatch or salloc".to_owned()))?;
+    let unreadable = |why: String| Failure::Other(format!("Can't open `{source}`: {why}"));
+    let file = std::fs::metadata(&source).map_err(|error| unreadable(error.to_string()))?;
+    if !file.is_file() {
+        return Err(unreadable("it is no regular file".to_owned()));
+    }
+    if destination.ends_with('/') {
+        destination.push_str(source.rsplit('/').next().unwrap_or_default());
+    }
+    let (mode, time) = (format!("{:o}", file.mode() & 0o777), format!("@{}", file.mtime()));
+    let (force, time) = (if force { "force" } else { "" }, if preserve { &time } else { "" });
+    let nodes = job.hosts.len() as u32;
+    let step = Step {
+        wish: Wish { name: "sbcast".to_owned(), tasks: nodes, nodes: (nodes, nodes), overlap: true, ..Wish::default() },
+        command: ["/bin/sh", "-c", RECEIVE, "sbcast", &destination, &mode, force, time].map(str::to_owned).into(),
+        variables,
+        directory: std::env::current_dir()?.display().to_string(),
+        // An absolute path is never taken for a rank, and `%%` is no placeholder.
+        input: Some(std::path::absolute(&source)?.display().to_string().replace('%', "%%")),
+        mpi: Some(Mpi::None),
+        ..Step::default()
+    };
+    Ok(step.run(job).await?)
+}
