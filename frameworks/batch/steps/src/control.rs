@@ -34,6 +34,15 @@ impl Allocation {
         self.order(0, Order::Hold, Variables::new()).await.map(Hold)
     }
 
+    /// Lets a job without a script outlive its [`Hold`].
+    ///
+    /// # Errors
+    /// Its first agent cannot be reached.
+    pub async fn keep(&self) -> Result<(), Error> {
+        link::closed(&mut self.order(0, Order::Keep, Variables::new()).await?).await;
+        Ok(())
+    }
+
     /// Sends a signal to processes of the job.
     ///
     /// # Errors

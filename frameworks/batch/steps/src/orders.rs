@@ -15,6 +15,8 @@ pub(crate) enum Order {
     Reserve(Wish),
     /// Keep an allocation without a script alive, until an exit code arrives or the connection breaks.
     Hold,
+    /// Keep an allocation alive without its holder, until it is cancelled or its time is up.
+    Keep,
     /// Send a signal.
     Signal(i32, Reach),
     /// Answer with a [`Usage`] for each task.

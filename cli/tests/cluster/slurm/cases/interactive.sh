@@ -32,3 +32,8 @@ srun --mem=99 --hold -J impatient true 2>said &
 until grep -q "queued and waiting" said; do sleep 0.1; done
 kill $!; wait
 squeue -h -n impatient -t all -o %T | sort -u
+
+# Without a shell, the job stays until it is cancelled.
+id=$(salloc --mem=99 -N 2 --no-shell 2>&1 | sed -n 's/.*Granted job allocation //p')
+srun --jobid "$id" printenv SLURM_NODEID | sort
+squeue -h -j "$id" -o %T; scancel "$id"

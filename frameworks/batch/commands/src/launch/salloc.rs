@@ -18,9 +18,14 @@ pub(crate) async fn salloc(arguments: &[String]) -> Result<i32, Failure> {
             eprintln!("salloc: {text}");
         }
     };
-    let name = words.first().map_or("interactive", String::as_str).to_owned();
+    let has_shell = !options.has("no-shell");
+    let name = words.first().map_or(if has_shell { "interactive" } else { "no-shell" }, String::as_str).to_owned();
     let Held { id, variables: of_job, mut hold } = allocate(Tool::Salloc, options, &[name]).await?;
     say(format!("Granted job allocation {id}"));
+    if !has_shell {
+        Allocation::of(&of_job)?.keep().await?;
+        return Ok(0);
+    }
     let mut variables = inherited::variables();
     submission::enter_job(&mut variables, of_job);
     let temporary = tempfile::tempdir()?;

@@ -52,7 +52,7 @@ impl Tool {
         let tables: &[&[(&str, &str)]] = match self {
             Self::Sbatch | Self::Submit => &[table::SHARED, table::STREAMS, table::BATCH],
             Self::Srun => &[table::SHARED, table::STREAMS, table::INTERACTIVE, table::STEP],
-            Self::Salloc => &[table::SHARED, table::INTERACTIVE],
+            Self::Salloc => &[table::SHARED, table::INTERACTIVE, table::ALLOCATION],
         };
         let hidden = table::QUIET.iter().chain(table::IGNORED).chain(table::REJECTED.iter().map(|(syntax, _)| syntax));
         tables

@@ -94,6 +94,10 @@ pub(super) const BATCH: &[(&str, &str)] = &[
 pub(super) const INTERACTIVE: &[(&str, &str)] =
     &[("I immediate?=SECONDS", "Fail if the job does not start within this time. Default: 1")];
 
+/// Options of `salloc`.
+pub(super) const ALLOCATION: &[(&str, &str)] =
+    &[("no-shell", "Exit at once and keep the job, for `srun --jobid`. End it with scancel")];
+
 /// Options of `srun`.
 pub(super) const STEP: &[(&str, &str)] = &[
     ("l label", "Start each line of output with the task's rank"),
@@ -191,7 +195,6 @@ pub(super) const REJECTED: &[(&str, &str)] = &[
     ("gpus-per-socket=X", "use --gpus-per-node"),
     ("het-group=X", "submit the parts as separate jobs"),
     ("F nodefile=X", "use --nodelist"),
-    ("no-shell", "submit a job that sleeps, and use srun --jobid"),
     ("reboot", "leave it out"),
     ("tres-per-task=X", "use --cpus-per-task and --gpus-per-task"),
     ("x11?=X", "use ssh -X"),

@@ -67,6 +67,8 @@ struct State {
     /// The output files that a step has opened. Only its first task may truncate one.
     opened: BTreeSet<(u32, String)>,
     is_held: bool,
+    /// Whether the allocation outlives its holder.
+    is_kept: bool,
     /// The exit code with which the holder has released the allocation.
     released: Option<i32>,
 }

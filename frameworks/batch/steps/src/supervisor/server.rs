@@ -105,8 +105,10 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
         Order::Hold => {
             supervisor.state().is_held = true;
             let released = supervisor.ending.run_until_cancelled(wire::read_json(&mut link)).await;
-            supervisor.change(|state| state.released = released.map(|code| code.unwrap_or(1)));
+            supervisor
+                .change(|state| state.released = released.filter(|_| !state.is_kept).map(|code| code.unwrap_or(1)));
         }
+        Order::Keep => supervisor.state().is_kept = true,
         Order::Signal(signal, reach) => supervisor.signal(signal, reach),
         Order::Measure => {
             let usage = usage::measure(&supervisor.state());
