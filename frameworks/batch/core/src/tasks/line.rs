@@ -12,6 +12,8 @@ const REMOTE_SHELL: &str = r#"shell="$PROFFER_SANDBOX/remote-shell"
 printf '#!/bin/sh\nexec "%s" step-shell "$@"\n' "$PROFFER_PROGRAM" >"$shell" && chmod 700 "$shell" || exit
 export HYDRA_HOST_FILE="$PROFFER_SANDBOX/hostfile" HYDRA_LAUNCHER=ssh HYDRA_LAUNCHER_EXEC="$shell"
 export OMPI_MCA_orte_default_hostfile="$PROFFER_SANDBOX/hostfile" OMPI_MCA_plm_rsh_agent="$shell"
+export PRTE_MCA_prte_default_hostfile="$PROFFER_SANDBOX/hostfile" PRTE_MCA_plm_ssh_agent="$shell"
+export PRTE_MCA_plm='^slurm' PRTE_MCA_ras='^slurm' PRTE_MCA_plm_ssh_no_tree_spawn=1
 "#;
 
 /// MPICH gives the variables of the first agent to all processes, but each agent has other GPUs. Without these variables, the

@@ -5,7 +5,15 @@ use crate::{
     links::{JOB_DIRECTORY, REMOTE_SHELL},
 };
 use batch_core::slurm::Variables;
-use std::{fs, io, net::IpAddr, path::Path};
+use nix::{
+    ifaddrs::{InterfaceAddress, getifaddrs},
+    net::if_::InterfaceFlags,
+};
+use std::{
+    fs, io,
+    net::{IpAddr, Ipv4Addr},
+    path::Path,
+};
 
 /// The variables that name the replacement for `ssh`: for MPICH, Intel MPI, Open MPI 4 and Open MPI 5.
 const SHELLS: [&str; 4] =
@@ -54,19 +62,24 @@ impl Launchers {
         let open_mpi = file(&tools.join("hosts.open-mpi"), |host| format!("{} slots={}\n", host.name, host.slots))?;
         // Scripts of earlier releases read this one.
         file(&tools.with_file_name("hostfile"), |host| format!("{}\n", host.name).repeat(host.slots as usize))?;
-        let mut fixed = ALWAYS.to_vec();
+        let (mut fixed, mut open_mpi_5) = (ALWAYS.to_vec(), open_mpi.clone());
         if hosts.len() > 1 {
             fixed.extend(SEVERAL_AGENTS);
             fixed.extend(
                 hosts.iter().all(|host| is_this_machine(&host.name)).then_some(ONE_MACHINE).into_iter().flatten(),
             );
         }
+        if has_only_loopback() {
+            // The daemons of Open MPI 5 never use loopback, so `mpirun` has to start all ranks itself.
+            let (path, slots) = (tools.join("hosts.local"), hosts.iter().map(|host| host.slots).sum::<u32>());
+            fs::write(&path, format!("localhost slots={slots}\n"))?;
+            open_mpi_5 = path.display().to_string();
+        }
         let mut variables: Vec<_> = fixed.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
         variables.extend(SHELLS.map(|name| (name, tools.join(REMOTE_SHELL).display().to_string())));
         variables.extend(["HYDRA_HOST_FILE", "I_MPI_HYDRA_HOST_FILE"].map(|name| (name, hydra.clone())));
-        variables.extend(
-            ["OMPI_MCA_orte_default_hostfile", "PRTE_MCA_prte_default_hostfile"].map(|name| (name, open_mpi.clone())),
-        );
+        variables
+            .extend([("OMPI_MCA_orte_default_hostfile", open_mpi), ("PRTE_MCA_prte_default_hostfile", open_mpi_5)]);
         Ok(Self { tools: tools.display().to_string(), variables })
     }
 
@@ -85,6 +98,16 @@ impl Launchers {
             [self.tools.as_str()].into_iter().chain(others.filter(|one| !one.ends_with(JOB_DIRECTORY))).collect();
         environment.insert("PATH".to_owned(), path.join(":"));
     }
+}
+
+/// Whether this machine has no network but loopback. Asking for a route is cheap, and settles that for most machines.
+fn has_only_loopback() -> bool {
+    let leads_out = |interface: InterfaceAddress| {
+        let has_address = interface.address.is_some_and(|address| address.as_sockaddr_in().is_some());
+        has_address && !interface.flags.contains(InterfaceFlags::IFF_LOOPBACK)
+    };
+    kit::listen::outward_address(Ipv4Addr::UNSPECIFIED.into()).is_none()
+        && getifaddrs().is_ok_and(|mut all| !all.any(leads_out))
 }
 
 /// Whether a hostname means this machine. A name that cannot be resolved does not.

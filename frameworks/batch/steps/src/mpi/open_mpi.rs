@@ -105,9 +105,9 @@ pub(crate) async fn serve(
     mut variables: Variables,
 ) -> Result<i32, Error> {
     let slots = |node: usize, count: usize| format!("{}:{count}", job.hosts[node].name);
-    // Agents on one machine form one node, which only needs one daemon.
+    // Agents on one machine form one node, which needs no daemon.
     let hosts: Vec<String> = if grant.shares.iter().all(|share| super::is_this_machine(&job.hosts[share.node].name)) {
-        vec![slots(nodes[0], nodes.len())]
+        vec![format!("localhost:{}", nodes.len())]
     } else {
         grant.shares.iter().map(|share| slots(share.node, share.tasks as usize)).collect()
     };
