@@ -61,7 +61,7 @@ impl Job {
     /// so the job must allow running them again.
     pub(crate) fn successors(&self) -> u32 {
         let is_unlimited = self.spec.array.as_ref().is_some_and(|array| array.at_once.is_none());
-        let is_single = self.spec.tasks() == 1 && !self.spec.exclusive;
+        let is_single = self.spec.pieces() == 1 && !self.spec.exclusive;
         let LineLength { successors, is_refused } = self.line_length;
         if is_unlimited && is_single && self.spec.requeue && !is_refused { successors } else { 0 }
     }

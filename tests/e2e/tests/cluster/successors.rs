@@ -3,6 +3,7 @@
 use anyhow::{Result, bail};
 use e2e::{
     cluster::Plan,
+    running::Running,
     scheduler::{Scheduler, launch, shell},
 };
 use proffer_proto::v1::{TaskInfo, TaskState};
