@@ -9,7 +9,8 @@ use crate::{
 };
 use nix::unistd::Uid;
 use std::{
-    io,
+    fs::File,
+    io::{self, BufRead, BufReader},
     net::{Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 use tokio::net::{UnixListener, UnixStream, lookup_host};
@@ -53,13 +54,17 @@ fn is_trusted(uid: u32, port: u16) -> bool {
 
 /// Whether all TCP listeners on a port belong to this user, and there is one.
 fn listens(uid: u32, port: u16) -> bool {
-    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| std::fs::read_to_string(path).unwrap_or_default());
     let suffix = format!(":{port:04X}");
-    let owner = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [_, address, _, LISTENING, _, _, _, owner, ..] if address.ends_with(&suffix) => owner.parse::<u32>().ok(),
+    let listener = |line: String| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, address, _, LISTENING, _, _, _, owner, ..] => {
+            Some((address.ends_with(&suffix), owner.parse::<u32>().ok()?))
+        }
         _ => None,
     };
-    let owners: Vec<u32> = tables.iter().flat_map(|table| table.lines()).filter_map(owner).collect();
+    // The kernel lists listeners first, and the connections of a busy machine take long to read.
+    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().filter_map(|path| File::open(path).ok());
+    let rows = tables.flat_map(|table| BufReader::new(table).lines().skip(1).map_while(|line| listener(line.ok()?)));
+    let owners: Vec<u32> = rows.filter(|(has_port, _)| *has_port).map(|(_, owner)| owner).collect();
     !owners.is_empty() && owners.iter().all(|owner| *owner == uid)
 }
 

@@ -226,7 +226,7 @@ fn users_of_the_frameworks_machine_cannot_act_for_others() {
         other scancel 1
         other scancel -s USR1 1
         other srun --jobid 1 true
-        other proffer job submit --user root -- true
+        other proffer job submit --run-as root -- true
         other sbatch --uid root --wrap true
         other proffer job show 1 --json | grep -c private
         other sbatch -Q -H --wrap true
@@ -235,8 +235,8 @@ fn users_of_the_frameworks_machine_cannot_act_for_others() {
         "scancel: error: Access/permission denied: job 1 belongs to root
         scancel: error: Access/permission denied: job 1 belongs to another user
         srun: error: Access/permission denied: job 1 belongs to another user
-        proffer: Access/permission denied: nobody cannot submit a job as root; only root can
-        sbatch: error: Batch job submission failed: Access/permission denied: nobody cannot submit a job as root; only root can
+        proffer: Access/permission denied: nobody cannot run a job as root
+        sbatch: error: Batch job submission failed: Access/permission denied: nobody cannot run a job as root
         0
         root|RUNNING
         nobody|CANCELLED by 65534",

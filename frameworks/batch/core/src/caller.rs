@@ -9,7 +9,7 @@ pub const ANONYMOUS: &str = "anonymous";
 /// A user whom the operating system has identified.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caller {
-    /// The user's name, or the id as text if it has none.
+    /// The user's name.
     pub name: String,
     /// The user's id.
     pub uid: u32,
@@ -18,14 +18,14 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// Whether the caller may change a job, start steps in it, and read its environment.
+    /// Whether the caller may change a job, start steps in it, and read its environment. Only jobs that run as their owner
+    /// are closed to others: the owner of any other job is just a name for fair shares, which a team may have in common.
     #[must_use]
     pub fn controls(&self, job: &Job) -> bool {
-        // A job's own processes run as `run_as`, and may requeue or cancel it.
-        self.is_operator || job.user == self.name || job.spec.run_as.as_ref() == Some(&self.name)
+        self.is_operator || job.user == self.name || job.spec.run_as.as_ref() != Some(&job.user)
     }
 
-    /// Fills in the users that a submission leaves open, and checks those that it names.
+    /// Fills in the users that a submission leaves open. It may name others, such as the user of the agents, but not root.
     fn sign(&self, user: &mut String, spec: &mut Spec) -> Result<(), Refused> {
         if user == ANONYMOUS {
             user.clone_from(&self.name);
@@ -36,14 +36,11 @@ impl Caller {
         if spec.slurm.is_some() {
             spec.run_as.get_or_insert_with(|| self.name.clone());
         }
-        // The user of a container may be one of its image.
-        let on_agents = spec.run_as.as_ref().filter(|_| spec.docker.is_none());
-        match [Some(&*user), on_agents].into_iter().flatten().find(|named| **named != self.name) {
-            Some(other) => {
-                Err(Refused::Forbidden(format!("{} cannot submit a job as {other}; only root can", self.name)))
-            }
-            None => Ok(()),
+        // The user of a container is one of its image.
+        if spec.docker.is_none() && spec.run_as.as_deref() == Some("root") {
+            return Err(Refused::Forbidden(format!("{} cannot run a job as root", self.name)));
         }
+        Ok(())
     }
 }
 

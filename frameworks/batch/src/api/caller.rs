@@ -44,20 +44,21 @@ impl<S: Sync> FromRequestParts<S> for Identified {
 }
 
 /// Writes the user at the other end of a Unix socket into the request, whatever the client has put there.
-pub(super) async fn identify(mut request: Request, next: Next) -> Result<Response, Failure> {
+pub(super) async fn identify(mut request: Request, next: Next) -> Response {
     if let Some(&PeerUser(uid)) = request.extensions().get() {
         // The lookup may ask a directory server.
         let header = spawn_blocking(move || header_of(Uid::from_raw(uid))).await.ok().flatten();
-        let header = header.ok_or_else(|| Failure::unavailable(format!("cannot look up the user with id {uid}")))?;
         // A standby would drop the headers that `Connection` names.
         request.headers_mut().remove(axum::http::header::CONNECTION);
-        request.headers_mut().insert(CALLER, header);
+        request.headers_mut().remove(CALLER);
+        request.headers_mut().extend(header.map(|header| (CALLER, header)));
     }
-    Ok(next.run(request).await)
+    next.run(request).await
 }
 
+/// None for an id without a name here, as in a container. Such a caller is treated like one over TCP.
 fn header_of(uid: Uid) -> Option<HeaderValue> {
-    let name = User::from_uid(uid).ok().flatten().map_or_else(|| uid.to_string(), |user| user.name);
+    let name = User::from_uid(uid).ok().flatten()?.name;
     // The framework's own user can change the stored jobs anyway.
     let caller = Caller { name, uid: uid.as_raw(), is_operator: uid.is_root() || uid == Uid::effective() };
     HeaderValue::from_bytes(&serde_json::to_vec(&caller).ok()?).ok()

@@ -13,21 +13,29 @@ fn submit(user: &str, spec: &str) -> Command {
 }
 
 #[test]
-fn only_operators_submit_as_other_users() {
+fn only_operators_run_jobs_as_root() {
     let mut world = World::new(&[]);
-    for command in [submit("bob", r#"{"slurm": {}}"#), submit("ann", r#"{"slurm": {}, "run_as": "bob"}"#)] {
-        assert!(matches!(ask(&mut world, "ann", command.clone()), Err(Refused::Forbidden(_))));
-        ask(&mut world, "root", command).unwrap();
-    }
+    let as_root = submit("ann", r#"{"slurm": {}, "run_as": "root"}"#);
+    assert!(matches!(ask(&mut world, "ann", as_root.clone()), Err(Refused::Forbidden(_))));
+    ask(&mut world, "root", as_root).unwrap();
     ask(&mut world, "ann", submit("anonymous", r#"{"slurm": {}}"#)).unwrap();
-    let job = world.job(JobId(3));
+    let job = world.job(JobId(2));
     assert_eq!((job.user.as_str(), job.spec.run_as.as_deref()), ("ann", Some("ann")));
+}
+
+#[test]
+fn teams_and_agents_without_root_work_as_over_tcp() {
+    let mut world = World::new(&[]);
+    ask(&mut world, "ann", submit("team", r#"{"command": ["true"]}"#)).unwrap();
+    ask(&mut world, "bob", Command::Cancel { job: JobId(1), elements: None }).unwrap();
+    ask(&mut world, "ann", submit("ann", r#"{"slurm": {}, "run_as": "proffer"}"#)).unwrap();
+    assert_eq!(world.job(JobId(2)).spec.run_as.as_deref(), Some("proffer"));
 }
 
 #[test]
 fn users_only_control_their_own_jobs() {
     let mut world = World::new(&[]);
-    let job = world.submit("ann", r##"{"script": "#!/bin/sh", "slurm": {}, "array": "1-2"}"##);
+    let job = world.submit("ann", r##"{"script": "#!/bin/sh", "slurm": {}, "run_as": "ann", "array": "1-2"}"##);
     let cancel = |job| Command::Cancel { job, elements: None };
     for command in [cancel(job), cancel(JobId(2)), Command::Hold(job), Command::Prioritise { job, priority: 1 }] {
         assert!(matches!(ask(&mut world, "bob", command), Err(Refused::Forbidden(_))));
