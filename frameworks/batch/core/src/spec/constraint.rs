@@ -29,9 +29,10 @@ impl NodeConstraint {
 
 impl Spec {
     /// Drops the constraint that only admits the required hosts. Clients send it for earlier releases, which don't know
-    /// `required_hosts` and must not run the job elsewhere.
+    /// `required_hosts` and must not run the job elsewhere. A job that cannot use further hosts keeps it.
     pub(crate) fn admit_further_hosts(&mut self) {
-        if let Some(slurm) = self.slurm.as_ref().filter(|slurm| !slurm.required_hosts.is_empty()) {
+        let fewer = 1..self.pieces() as usize;
+        if let Some(slurm) = self.slurm.as_ref().filter(|slurm| fewer.contains(&slurm.required_hosts.len())) {
             let listed: Vec<String> = slurm.required_hosts.iter().map(|host| format!("hostname={host}")).collect();
             self.constraints.retain(|constraint| constraint.to_string() != listed.join("|"));
         }

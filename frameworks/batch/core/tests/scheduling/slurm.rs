@@ -58,6 +58,13 @@ fn required_hosts_are_joined_by_others() {
 }
 
 #[test]
+fn a_single_task_runs_on_its_required_host() {
+    let mut world = World::new(&[("a", AGENT), ("b", AGENT)]);
+    let id = sbatch(&mut world, json!({"constraints": ["hostname=b"]}), json!({"required_hosts": ["b"]}));
+    assert_eq!(world.job(id).elements[&0].ranks[0].host, "b");
+}
+
+#[test]
 fn a_range_of_agents_is_used_as_far_as_needed() {
     let count = |tasks, most| placed(json!({"tasks": tasks, "nodes": 1}), json!({"nodes_max": most})).len();
     assert_eq!([count(4, 2), count(5, 2), count(5, 1)], [1, 2, 0]);
