@@ -82,13 +82,16 @@ fn add_amounts(wish: Wish, options: &JobOptions, variables: &Variables, job: &Al
     let inherited = |name: &str| variables.get(name).filter(|_| is_like_job);
     let cpus = options.get::<f64>("cpus-per-task")?.map(|cpus| (cpus as u32).max(1));
     let gpus = GpuRequest::of(options)?;
-    let shared = gpus
-        .per_node
-        .or(gpus.total.map(|total| total.div_ceil(wish.nodes.1.max(1))))
-        .filter(|_| gpus.per_task.is_none());
-    let of_job =
-        inherited("SLURM_GPUS_PER_TASK").filter(|_| shared.is_none()).and_then(|text| text.parse::<Gpus>().ok());
-    let gpus_each = gpus.per_task.or(shared.map(|each| each.saturating_mul(wish.nodes.1) / wish.tasks.max(1)));
+    let of_whole_job = variables.get("SLURM_GPUS").and_then(|text| text.parse::<Gpus>().ok()).map(|gpus| gpus.count);
+    // The job's GPUs may be spread unevenly. A step that reserves none sees all that each agent has.
+    let to_divide = gpus.total.filter(|total| wish.nodes.1 == 1 || Some(*total) != of_whole_job);
+    let divided = to_divide.map(|total| total.div_ceil(wish.nodes.1.max(1)));
+    let shared = gpus.per_node.or(divided).filter(|_| gpus.per_task.is_none());
+    let of_job = inherited("SLURM_GPUS_PER_TASK")
+        .filter(|_| shared.or(gpus.total).is_none())
+        .and_then(|text| text.parse::<Gpus>().ok());
+    let in_all = shared.map(|each| each.saturating_mul(wish.nodes.1)).or(gpus.total);
+    let gpus_each = gpus.per_task.or(in_all.map(|all| all / wish.tasks.max(1)));
     let by_gpus = options.count("cpus-per-gpu")?.zip(gpus_each).map(|(cpus, gpus)| cpus.saturating_mul(gpus).max(1));
     let cpus = cpus.or(by_gpus).or(inherited("SLURM_CPUS_PER_TASK").and_then(|text| text.parse().ok())).unwrap_or(1);
     Ok(Wish {
