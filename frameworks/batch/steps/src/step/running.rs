@@ -41,7 +41,7 @@ const KILL_WAIT: Duration = Duration::from_secs(30);
 /// Time that `mpirun` has to clean up after the last task.
 const CLEANUP_WAIT: Duration = Duration::from_secs(5);
 
-/// After a signal that ends the step, output is dropped if its reader takes nothing for this long.
+/// After a signal that ends the step, output is dropped if one write to a pipe or terminal takes this long.
 const STALL: Duration = Duration::from_secs(2);
 
 /// The capacity of each channel. Input and PMI have at most one piece under way per task.
@@ -167,7 +167,7 @@ impl<'a> Running<'a> {
         if is_served {
             let _ = timeout(CLEANUP_WAIT, server).await;
         }
-        Ok(self.result(self.worst))
+        Ok(self.result(self.worst.max(self.writer.is_abandoned().into())))
     }
 
     /// The result, with this exit code unless a failure has ended the step.

@@ -1,6 +1,7 @@
 //! Writes a step's output in a thread, so that a reader who stops reading does not hold up signals.
 
 use std::{
+    collections::VecDeque,
     fs::File,
     io::{self, Write},
     os::fd::AsFd,
@@ -15,7 +16,8 @@ const WAITING_MAX: usize = 16;
 pub(super) struct Writer {
     texts: mpsc::Sender<Text>,
     results: UnboundedReceiver<io::Result<()>>,
-    waiting: usize,
+    /// The files of the texts that are not written yet.
+    waiting: VecDeque<Arc<File>>,
     is_abandoned: bool,
     /// Standard error of this process.
     errors: Arc<File>,
@@ -39,7 +41,7 @@ impl Writer {
                 let _ = done.send(if is_optional { Ok(()) } else { result });
             }
         })?;
-        Ok(Self { texts, results, waiting: 0, is_abandoned: false, errors })
+        Ok(Self { texts, results, waiting: VecDeque::new(), is_abandoned: false, errors })
     }
 
     /// Queues output of a task.
@@ -54,28 +56,38 @@ impl Writer {
     }
 
     fn queue(&mut self, text: Text) {
+        let file = Arc::clone(&text.file);
         if !self.is_abandoned && !text.bytes.is_empty() && self.texts.send(text).is_ok() {
-            self.waiting += 1;
+            self.waiting.push_back(file);
         }
     }
 
-    pub(super) const fn has_room(&self) -> bool {
-        self.waiting < WAITING_MAX
+    pub(super) fn has_room(&self) -> bool {
+        self.waiting.len() < WAITING_MAX
     }
 
-    pub(super) const fn is_busy(&self) -> bool {
-        self.waiting > 0
+    pub(super) fn is_busy(&self) -> bool {
+        !self.waiting.is_empty()
     }
 
     /// Waits until one more text is written.
     pub(super) async fn progress(&mut self) -> io::Result<()> {
         let result = self.results.recv().await;
-        self.waiting -= 1;
+        self.waiting.pop_front();
         result.unwrap_or(Ok(()))
     }
 
-    /// Stops waiting for the queued texts, and drops all further ones.
-    pub(super) const fn abandon(&mut self) {
-        (self.is_abandoned, self.waiting) = (true, 0);
+    /// Stops waiting for the queued texts and drops all further ones, unless a regular file holds them up: a slow file
+    /// system recovers, and its file may be about to get the last words of the tasks.
+    pub(super) fn abandon(&mut self) {
+        if !self.waiting.front().is_some_and(|file| file.metadata().is_ok_and(|found| found.is_file())) {
+            self.is_abandoned = true;
+            self.waiting.clear();
+        }
+    }
+
+    /// Whether output was dropped.
+    pub(super) const fn is_abandoned(&self) -> bool {
+        self.is_abandoned
     }
 }
