@@ -69,7 +69,7 @@ impl Launchers {
                 hosts.iter().all(|host| is_this_machine(&host.name)).then_some(ONE_MACHINE).into_iter().flatten(),
             );
         }
-        if has_only_loopback() {
+        if has_only_loopback() && hosts.iter().all(|host| is_this_machine(&host.name)) {
             // The daemons of Open MPI 5 never use loopback, so `mpirun` has to start all ranks itself.
             let (path, slots) = (tools.join("hosts.local"), hosts.iter().map(|host| host.slots).sum::<u32>());
             fs::write(&path, format!("localhost slots={slots}\n"))?;

@@ -27,6 +27,8 @@ pub(super) struct Records {
     steps: BTreeMap<u32, StepRecord>,
     /// Whether they have changed since the last report began.
     has_news: bool,
+    /// Whether the last report that began has been answered.
+    is_answered: bool,
 }
 
 /// Milliseconds since 1970.
@@ -59,6 +61,13 @@ impl Records {
         self.has_news = true;
     }
 
+    /// The steps to report now. None if there are none, or the framework has them.
+    fn begin_report(&mut self) -> Option<Vec<StepRecord>> {
+        let is_due = std::mem::take(&mut self.has_news) || !self.is_answered;
+        self.is_answered &= !is_due;
+        (is_due && !self.steps.is_empty()).then(|| self.steps.values().cloned().collect())
+    }
+
     /// Notes the end of a step.
     pub(super) fn end(&mut self, step: u32, result: Option<StepResult>) {
         if let Some(record) = self.steps.get_mut(&step) {
@@ -72,17 +81,16 @@ impl Supervisor {
     pub(super) async fn report_changes(&self) -> Infallible {
         loop {
             sleep(PAUSE).await;
-            self.until(|state| std::mem::take(&mut state.records.has_news).then_some(())).await;
+            self.until(|state| state.records.has_news.then_some(())).await;
             self.report_steps().await;
         }
     }
 
-    /// Reports all steps, if there are any. Each report is complete, so a later one makes up for a failure.
+    /// Reports all steps, unless the framework has them. Each report is complete, so a later one makes up for a failure.
     pub(super) async fn report_steps(&self) {
-        let steps: Vec<StepRecord> = self.state().records.steps.values().cloned().collect();
-        if !steps.is_empty() {
-            let _ = timeout(PATIENCE, send(&self.site, &StepReport { key: self.key.clone(), steps })).await;
-        }
+        let Some(steps) = self.state().records.begin_report() else { return };
+        let answer = timeout(PATIENCE, send(&self.site, &StepReport { key: self.key.clone(), steps })).await;
+        self.state().records.is_answered = answer.is_ok_and(|sent| sent.is_some());
     }
 }
 

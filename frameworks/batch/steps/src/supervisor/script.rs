@@ -87,5 +87,7 @@ fn login_shell(text: &str, tools: &Path) -> Option<Vec<String>> {
     let logs_in = option == "--login" || letters.is_some_and(|letters| letters.contains('l'));
     let is_known = ["sh", "bash", "dash", "ksh", "zsh"].contains(&shell.rsplit('/').next()?);
     let line = format!(r#"PATH='{}':$PATH; . "$0""#, tools.display().to_string().replace('\'', r"'\''"));
-    (logs_in && is_known).then(|| [shell, option, "-c", &line].map(str::to_owned).into())
+    // This is how a script finds out that it is read by another one, and then it would do nothing.
+    let asks_how_it_runs = text.contains("(return");
+    (logs_in && is_known && !asks_how_it_runs).then(|| [shell, option, "-c", &line].map(str::to_owned).into())
 }
