@@ -32,16 +32,21 @@ impl Zone {
     /// Takes the agents as they are now, and says which have no name. An unchanged agent costs one comparison.
     pub fn set_agents(&mut self, list: &[Agent]) -> Vec<Unnamed> {
         let before = Arc::clone(&self.agents);
+        let mut has_changed = false;
         let mut old = before.iter().peekable();
         let (mut agents, mut gone) = (Vec::with_capacity(list.len()), Vec::new());
         for agent in BTreeSet::from_iter(list) {
             gone.extend(std::iter::from_fn(|| old.next_if(|old| old.agent < *agent)));
             let kept = old.next_if(|old| old.agent == *agent).cloned();
-            agents.push(kept.unwrap_or_else(|| self.add_agent(agent)));
+            agents.push(kept.unwrap_or_else(|| self.add_agent(agent, &mut has_changed)));
         }
         // Removals come last, so that a record that another agent takes over does not count as a change.
         for (name, record) in gone.into_iter().chain(old).flat_map(|old| &old.records) {
-            self.count_agent_record(name, record, -1);
+            has_changed |= self.table.count(&Owner::Agents, name, record, -1);
+        }
+        if has_changed {
+            // Once for all records: serials only grow over restarts if they grow more slowly than the clock.
+            self.count_change();
         }
         let services = WORDS.iter().filter_map(|word| service(word, self.options()).ok()).collect();
         self.table.names.insert(Owner::Agents, Arc::new(services));
@@ -49,18 +54,12 @@ impl Zone {
         self.agents.iter().flat_map(|named| &named.unnamed).cloned().collect()
     }
 
-    fn add_agent(&mut self, agent: &Agent) -> Arc<NamedAgent> {
+    fn add_agent(&mut self, agent: &Agent, has_changed: &mut bool) -> Arc<NamedAgent> {
         let named = NamedAgent::new(agent, self.options());
         for (name, record) in &named.records {
-            self.count_agent_record(name, record, 1);
+            *has_changed |= self.table.count(&Owner::Agents, name, record, 1);
         }
         Arc::new(named)
-    }
-
-    fn count_agent_record(&mut self, name: &Name, record: &Record, change: i32) {
-        if self.table.count(&Owner::Agents, name, record, change) {
-            self.count_change();
-        }
     }
 }
 

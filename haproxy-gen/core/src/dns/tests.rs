@@ -228,7 +228,7 @@ proptest! {
             let (before, mut fresh) = (changed.clone(), Zone::new(changed.options().clone()));
             prop_assert_eq!(changed.set_agents(&agents), fresh.set_agents(&agents));
             prop_assert!(changed.iter().eq(fresh.iter()));
-            prop_assert_eq!(changed.serial() == before.serial(), changed.iter().eq(before.iter()));
+            prop_assert_eq!(changed.serial() - before.serial(), u32::from(changed.iter().ne(before.iter())));
         }
     }
 }

@@ -42,7 +42,7 @@ pub(crate) struct Allocator {
     waiting: Waiting,
     /// The unreserved free resources of the cluster after the last round.
     free: Quantities,
-    /// [`Roles::need_changes`] before the last round.
+    /// [`crate::roles::Roles::need_changes`] before the last round.
     need_changes: u64,
 }
 

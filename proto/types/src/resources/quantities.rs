@@ -125,11 +125,13 @@ impl Quantities {
 
     fn set_other(&mut self, name: &ResourceName, amount: Scalar) {
         let position = self.position(name);
+        if position.is_err() && amount == Scalar::ZERO {
+            return;
+        }
         let others = Arc::make_mut(self.others.get_or_insert_default());
         match (position, amount) {
             (Ok(index), Scalar::ZERO) => drop(others.remove(index)),
             (Ok(index), _) => others[index].1 = amount,
-            (Err(_), Scalar::ZERO) => {}
             (Err(index), _) => others.insert(index, (name.clone(), amount)),
         }
         self.others.take_if(|others| others.is_empty());
