@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use batch_core::{Batch, Body, Command, Config, Input, RequestId, Spec};
 use durable_core::{Effect, Machine};
 use proto_types::{
-    AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Resources, Role, TaskInfo, TaskState, TaskStatus,
+    AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Resources, Role, TaskId, TaskState, TaskStatus,
     status::Source,
     time::{Monotonic, Wall},
 };
@@ -20,8 +20,8 @@ pub(super) struct Cluster {
     held: Resources,
     is_suppressed: bool,
     is_refused: bool,
-    /// The running tasks, the oldest first.
-    pub(super) running: VecDeque<Arc<TaskInfo>>,
+    /// The running tasks, the oldest first. Their descriptions are dropped at the launch, as in the real framework.
+    pub(super) running: VecDeque<(TaskId, Resources)>,
 }
 
 impl Cluster {
@@ -56,10 +56,10 @@ impl Cluster {
     /// Lets tasks succeed, one after the other. Fails if none runs.
     pub(super) fn finish(&mut self, count: usize) -> Result<()> {
         (0..count).try_for_each(|_| {
-            let task = self.running.pop_front().context("no task runs")?;
-            self.offer.resources.add(&task.resources);
+            let (task, resources) = self.running.pop_front().context("no task runs")?;
+            self.offer.resources.add(&resources);
             self.is_refused = false;
-            self.input(Input::Update(TaskStatus::new(task.id.clone(), TaskState::Finished, Source::Executor, NOW.wall)))
+            self.input(Input::Update(TaskStatus::new(task, TaskState::Finished, Source::Executor, NOW.wall)))
         })
     }
 
@@ -82,7 +82,7 @@ impl Cluster {
                 Body::Accept { acceptances, .. } => {
                     for task in acceptances.iter().flat_map(|one| &one.launches).flat_map(|launch| &launch.tasks) {
                         ensure!(self.held.subtract(&task.resources).is_ok(), "{} uses more than was offered", task.id);
-                        self.running.push_back(Arc::clone(task));
+                        self.running.push_back((task.id.clone(), task.resources.clone()));
                     }
                     self.take_back(acceptances[0].filters.refuse);
                 }
