@@ -102,7 +102,7 @@ async fn an_agent_whose_clock_jumps_ends_nothing() -> Result<()> {
     let clock = Clock::new()?;
     let mut plan = plan(1, "cpus:4;mem:1024");
     plan.environment = clock.environment()?;
-    plan.agents[0].extend(["--disk-watch-interval", "200ms"].map(str::to_owned));
+    plan.agents[0].extend(["--disk-watch-interval", "200ms", "--gc-delay", "1m"].map(str::to_owned));
     let mut world = start(plan).await?;
     let mut limited = world.waiting("limited");
     limited.max_completion_time_ms = Some(3_600_000);
