@@ -1,6 +1,6 @@
 //! A real ensemble of ZooKeeper servers.
 
-use crate::{cluster::free_port, process::Process, wait::until};
+use crate::{ports::own_port, process::Process, wait::until};
 use anyhow::{Context, Result, ensure};
 use nix::sys::signal::Signal;
 use std::{
@@ -54,7 +54,8 @@ impl Ensemble {
         let directory = tempfile::Builder::new().prefix("proffer-zookeeper-").tempdir().context("make a directory")?;
         let mut ports = Vec::new();
         for _ in 0..count {
-            ports.push([free_port()?, free_port()?, free_port()?]);
+            // Java takes a while to listen, and the kernel might give a free port to a connection meanwhile.
+            ports.push([own_port()?, own_port()?, own_port()?]);
         }
         let mut peers = String::new();
         if count > 1 {
