@@ -123,7 +123,8 @@ async fn many_programs_find_the_leader_although_few_may_be_connected() -> Result
         let detector = Detector::sparing(address.parse()?);
         let mut sightings = detector.sightings();
         let seen = timeout(PATIENCE, sightings.wait_for(|seen| *seen != Sighting::default())).await??.clone();
-        if let Some(trouble) = seen.trouble {
+        // An earlier connection may close between the refusal and the search for its cause. Then it takes more of them.
+        if let Some(trouble) = seen.trouble.filter(|trouble| trouble.contains("maxClientCnxns") || others.len() > 20) {
             break (detector, trouble);
         }
     };
