@@ -44,7 +44,9 @@ async fn a_store_that_was_restored_from_a_backup_is_led_again() -> Result<()> {
     }
     fs::copy(&backup, &store)?;
     marathon.start_again().await?;
-    marathon.api.post("/v2/apps", &app("/new")).await?;
+    // Its first term ends when the master tells it of the later schedulers, which may interrupt a request.
+    let new = app("/new");
+    until("the app is stored", || async { marathon.api.put("/v2/apps/new?force=true", &new).await.ok() }).await?;
     marathon.api.settles().await?;
     assert_eq!(marathon.api.tasks("/new").await?.len(), 1);
     assert_eq!(marathon.api.tasks("/old").await?, before);
