@@ -3,12 +3,13 @@
 use prost::Message;
 use std::{env, error::Error, path::PathBuf};
 
-const PROTOS: [&str; 10] = [
+const PROTOS: [&str; 11] = [
     "v1/types.proto",
     "v1/scheduler.proto",
     "v1/executor.proto",
     "v1/agent.proto",
     "v1/operator.proto",
+    "v1/access.proto",
     "storage/v1/registry.proto",
     "storage/v1/journal.proto",
     "storage/v1/launcher.proto",

@@ -102,7 +102,7 @@ async fn run_on(
         shown: Arc::new(options.shown(bound, &address)),
         metrics: registry,
         counts: Arc::clone(&metrics),
-        proxy: Arc::new(Proxy::new().map_err(framework_durable::Error::Http)?),
+        proxy: Arc::new(Proxy::new(kit::credentials::Credential::of_keyring(Arc::default(), ""))),
     };
     let serving = stop.child_token();
     let ends_serving = serving.clone().drop_guard();

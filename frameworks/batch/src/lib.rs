@@ -82,7 +82,7 @@ async fn run_on(
     let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
     let seat = Arc::new(Seat::new(address.clone(), store.leader()));
     let (metrics, registry) = Metrics::new(&seat);
-    let proxy = Arc::new(Proxy::new().map_err(framework_durable::Error::Http)?);
+    let proxy = Arc::new(Proxy::new(kit::credentials::Credential::of_keyring(Arc::default(), "")));
     let api = Api { seat: Arc::clone(&seat), proxy, metrics: registry };
     let serving = stop.child_token();
     let ends_serving = serving.clone().drop_guard();

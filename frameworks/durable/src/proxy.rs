@@ -6,8 +6,8 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
-use kit::serve::Peer;
-use reqwest::Client;
+use kit::{credentials::Credential, gate::Caller, requests::Sender, serve::Peer};
+use reqwest::{Client, Url};
 use std::{sync::Arc, time::Duration};
 
 /// How often it is looked whether somebody leads, before that is given up.
@@ -45,20 +45,18 @@ const CHECKED: [&str; 5] = ["origin", "sec-fetch-site", "sec-fetch-mode", "sec-f
 /// Passes requests on.
 #[derive(Debug)]
 pub struct Proxy {
-    client: Client,
+    sender: Sender,
+    /// This instance's own, with which the leader recognises it.
+    credential: Credential,
 }
 
 impl Proxy {
-    /// Passes on with a client of its own.
-    ///
-    /// # Errors
-    /// The HTTP client cannot be made, such as for want of TLS.
-    pub fn new() -> Result<Self, reqwest::Error> {
-        let builder = Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
-        // Instances speak plain HTTP to each other, and the machine may have no certificates.
-        let builder = builder.tls_certs_only([]);
-        let client = builder.connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT).build()?;
-        Ok(Self { client })
+    /// Passes on with a client of its own. The requests of identified callers go over TLS, with this credential.
+    #[must_use]
+    pub fn new(credential: Credential) -> Self {
+        let builder = || Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
+        let sender = Sender::new(move || builder().connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT));
+        Self { sender, credential }
     }
 }
 
@@ -131,18 +129,24 @@ impl Proxy {
             return Err(Unanswered::new(StatusCode::BAD_GATEWAY, "Detected proxying loop."));
         }
         let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
-        let url = format!("http://{leader}{path}");
+        let caller = Caller::of(&parts.extensions);
         if is_stream {
+            let url = format!("{}://{leader}{path}", if caller.has_tls() { "https" } else { "http" });
             return Ok((StatusCode::FOUND, [(header::LOCATION, url)]).into_response());
         }
         let mut headers = end_to_end(&parts.headers);
+        let credential = Some(&self.credential).filter(|_| caller.pass_on(&mut headers));
         add_via(&mut headers, own);
         if let Some(Peer(peer)) = parts.extensions.get()
             && let Ok(peer) = HeaderValue::from_str(&peer.ip().to_string())
         {
             headers.append(FORWARDED_FOR, peer);
         }
-        let request = self.client.request(parts.method, url).headers(headers);
+        let unsent = |why: String| Unanswered::new(StatusCode::BAD_GATEWAY, format!("cannot ask {leader}: {why}"));
+        let url = Url::parse(&format!("http://{leader}{path}")).map_err(|error| unsent(error.to_string()))?;
+        let request =
+            self.sender.request(credential, &parts.method, &url).map_err(|error| unsent(error.to_string()))?;
+        let request = request.headers(headers);
         let answering = request.body(reqwest::Body::wrap_stream(body.into_data_stream())).send();
         let answered = tokio::select! {
             answered = answering => answered,

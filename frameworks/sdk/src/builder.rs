@@ -286,6 +286,10 @@ impl Builder {
             masters.extend(MasterAddress::list(list)?.iter().map(|master| master.as_str().to_owned()));
         }
         if masters.is_empty() {
+            let of_login = MasterAddress::list(&kit::credentials::logins::addresses().master)?;
+            masters.extend(of_login.iter().map(|master| master.as_str().to_owned()));
+        }
+        if masters.is_empty() {
             masters.push(MasterAddress::default().to_string());
         }
         Ok(masters)

@@ -1,6 +1,7 @@
 //! Connections to masters.
 
 use crate::Error;
+use kit::credentials::Credential;
 use std::{fmt, str::FromStr};
 use tonic::transport::Channel;
 
@@ -31,7 +32,10 @@ impl FromStr for MasterAddress {
             return elected(text).map(Self).map_err(|message| Error::Election { message });
         }
         // As browsers and Marathon's clients write it.
-        let text = text.strip_prefix("http://").map_or(text, |rest| rest.trim_end_matches('/'));
+        let text = text
+            .strip_prefix("http://")
+            .or_else(|| text.strip_prefix("https://"))
+            .map_or(text, |rest| rest.trim_end_matches('/'));
         let (host, port) = text.rsplit_once(':').ok_or_else(|| wrong("it has no port"))?;
         if host.is_empty() {
             return Err(wrong("it has no host"));
@@ -98,14 +102,20 @@ fn elected(_: &str) -> Result<String, String> {
     Err("this program was built without the feature zookeeper; name masters as host:port".to_owned())
 }
 
-/// A connection to a master, opened when it is first used.
+/// A connection to a master, opened when it is first used. It uses TLS and shows a token if it finds one: in
+/// `PROFFER_TOKEN`, in the file that `PROFFER_TOKEN_FILE` names, among the logins of `proffer login`, or that of the task.
 #[must_use]
 pub fn channel(master: &MasterAddress) -> Channel {
-    kit::channel::endpoint(master.as_str())
+    channel_with(master, None)
+}
+
+/// The same with this credential. None: that of the process.
+pub(crate) fn channel_with(master: &MasterAddress, credential: Option<Credential>) -> Channel {
+    let endpoint = kit::channel::endpoint(master.as_str())
         .expect("a master's address was checked to make an endpoint")
         .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(STREAM_WINDOW)
-        .connect_lazy()
+        .initial_connection_window_size(STREAM_WINDOW);
+    kit::channel::lazy_to_master(&endpoint, credential)
 }
 
 /// What a failed call says to people: the innermost cause, which names the operating system's reason.

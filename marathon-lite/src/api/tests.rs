@@ -217,7 +217,7 @@ impl World {
             ..Shown::default()
         };
         let (counts, metrics) = Metrics::new(&seat);
-        let proxy = Arc::new(Proxy::new().unwrap());
+        let proxy = Arc::new(Proxy::new(kit::credentials::Credential::of_keyring(Arc::default(), "")));
         Self { api: Api { seat, shown: Arc::new(shown), metrics, counts, proxy }, term, asked }
     }
 

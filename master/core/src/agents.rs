@@ -249,6 +249,7 @@ impl Agent {
             used: self.used.clone(),
             offered: self.offered.clone(),
             tasks: self.active_tasks + self.lost_tasks,
+            principal: self.principal.clone(),
         }
     }
 }

@@ -24,6 +24,12 @@ impl Master {
             self.out.reply(written.max(self.last_removal), call, reply);
             return;
         };
+        // Ids of sessions can be guessed.
+        let is_foreign = |owner: &Principal| owner != principal && (owner.is_verified() || principal.is_verified());
+        if self.frameworks.get(&id).is_some_and(|framework| is_foreign(&framework.subscriber)) {
+            let refusal = Refusal::Unauthorized(format!("session {session} is not one of {principal}"));
+            return self.out.reply(None, call, Err(refusal));
+        }
         if let Some(removed) = self.frameworks.get(&id).filter(|framework| framework.removed) {
             let reply =
                 if matches!(body, Call::Teardown) { Ok(Reply::Done) } else { Err(Refusal::FrameworkRemoved(id)) };

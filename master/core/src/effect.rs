@@ -166,6 +166,8 @@ pub struct AgentView {
     pub offered: Resources,
     /// Tasks that are not over.
     pub tasks: u32,
+    /// Who registered it last.
+    pub principal: Principal,
 }
 
 /// A framework as shown.

@@ -43,6 +43,8 @@ pub(crate) struct Framework {
     pub(crate) info: Arc<FrameworkInfo>,
     pub(crate) incarnation: u64,
     pub(crate) principal: Principal,
+    /// Who subscribed last. Only they may call in its session.
+    pub(crate) subscriber: Principal,
     pub(crate) registered: Wall,
     /// The last write about it.
     pub(crate) written: Option<LogIndex>,
@@ -121,6 +123,7 @@ impl Framework {
         Self {
             info,
             incarnation,
+            subscriber: principal.clone(),
             principal,
             registered,
             written: None,

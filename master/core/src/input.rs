@@ -7,7 +7,7 @@ use proto_types::{
     resources::{Limits, Quantities},
     scheduling::{Call, Subscribe},
 };
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 /// A link of an agent: one control stream, numbered by the shell, never used twice, later ones higher.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -154,6 +154,8 @@ pub enum OperatorCall {
     },
     /// Takes back what is planned for agents, or ends the maintenance that has begun.
     CancelMaintenance(Vec<AgentId>),
+    /// Stores encrypted records about users, tokens and machines by their keys, and removes those that are none.
+    StoreAccess(Vec<(String, Option<Arc<[u8]>>)>),
     /// Where is this task? So that the shell can ask its agent for files.
     LocateTask {
         /// Whose; none: of the only framework that has it.

@@ -22,6 +22,7 @@
 
 mod abridge;
 mod accept;
+mod access;
 mod accounts;
 mod adoption;
 mod agents;
@@ -82,8 +83,9 @@ use history::History;
 use minted::Mint;
 use offers::Offers;
 use output::Output;
-use proto_types::{ClusterId, Epoch, Now, link::FromAgent, time::Monotonic};
+use proto_types::{ClusterId, Epoch, Now, Principal, link::FromAgent, time::Monotonic};
 use roles::Roles;
+use std::{collections::BTreeMap, sync::Arc};
 use timers::Timers;
 
 /// A master for one term.
@@ -113,6 +115,8 @@ pub struct Master {
     adoption: Option<Adoption>,
     /// The highest epoch that others have seen and the registry does not know.
     outranked: Option<Epoch>,
+    /// The encrypted records about users, tokens and machines, by key, with who stored them. Only snapshots need them.
+    access: BTreeMap<String, (Principal, Arc<[u8]>)>,
 }
 
 impl Master {
@@ -160,7 +164,7 @@ impl Master {
         self.epoch
     }
 
-    fn on_agent(&mut self, link: LinkId, principal: proto_types::Principal, message: FromAgent) {
+    fn on_agent(&mut self, link: LinkId, principal: Principal, message: FromAgent) {
         if let FromAgent::Register(registration) = message {
             self.on_register(link, principal, *registration);
             return;

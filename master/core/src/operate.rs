@@ -74,6 +74,10 @@ impl Master {
                 return self
                     .on_agents(call, &agents, "agent_ids", |master, id| master.cancel_maintenance(id, principal));
             }
+            OperatorCall::StoreAccess(records) => {
+                let written = self.store_access(principal, records);
+                return self.out.operator_reply(written, call, Ok(OperatorReply::Done));
+            }
             OperatorCall::LocateTask { framework, task, agent } => {
                 let found = self.find_task(framework.clone(), task).and_then(|key| self.locate(&key));
                 found.or_else(|refusal| self.locate_as_told(framework, agent).ok_or(refusal))

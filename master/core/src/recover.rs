@@ -52,6 +52,7 @@ impl Master {
             last_removal: None,
             adoption: None,
             outranked: None,
+            access: BTreeMap::new(),
         };
         let mut remaining = BTreeMap::new();
         for change in registry {
@@ -136,7 +137,12 @@ impl Master {
             Fact::FrameworkRegistered { info, incarnation, registered } => {
                 let Some(id) = info.id.clone() else { return };
                 match self.frameworks.change(&id) {
-                    Some(framework) => (framework.info, framework.incarnation) = (info, incarnation),
+                    Some(framework) => {
+                        (framework.info, framework.incarnation) = (info, incarnation);
+                        if change.principal.is_verified() {
+                            framework.principal = change.principal;
+                        }
+                    }
                     None => {
                         let framework = Framework::new(info, incarnation, change.principal, registered);
                         self.frameworks.insert(id, framework);
@@ -149,6 +155,7 @@ impl Master {
                 self.frameworks.remove(&framework);
                 self.remember_dead_framework(&framework);
             }
+            Fact::AccessChanged { key, sealed } => self.keep_access(change.principal, key, sealed),
             Fact::RoleUpdated { role, weight_milli, limit, guarantee } => {
                 self.roles.configure(&role, Settings { weight_milli, limit, guarantee }, change.principal);
             }
@@ -206,6 +213,9 @@ impl Master {
             |principal: &Principal, fact| changes.push(RegistryChange { principal: principal.clone(), fact });
         for fact in self.adoption.iter().flat_map(Adoption::facts) {
             push(&Principal::anonymous(), fact);
+        }
+        for (key, (principal, sealed)) in &self.access {
+            push(principal, Fact::AccessChanged { key: key.clone(), sealed: Some(Arc::clone(sealed)) });
         }
         for (role, node) in self.roles.iter() {
             let settings = node.settings();

@@ -139,7 +139,10 @@ impl Master {
     ) -> Option<LogIndex> {
         let old = self.agents.get(id).map(|agent| (Arc::clone(&agent.info), agent.standing));
         let mut written = None;
-        if old.as_ref().is_none_or(|(old, _)| **old != *info) {
+        // From now on only the holder of this certificate may register under the id.
+        let is_claimed =
+            principal.is_verified() && self.agents.get(id).is_some_and(|agent| agent.principal != *principal);
+        if is_claimed || old.as_ref().is_none_or(|(old, _)| **old != *info) {
             let fact = Fact::AgentAdmitted { agent: id.clone(), info: Arc::clone(&info) };
             written = Some(self.out.append(principal, fact));
         }
@@ -157,7 +160,7 @@ impl Master {
         }
         let wall = self.now.wall;
         if let Some(agent) = self.agents.change(id) {
-            if agent.info != info {
+            if is_claimed || agent.info != info {
                 (agent.info, agent.principal) = (info, principal.clone());
                 agent.count_total();
             }

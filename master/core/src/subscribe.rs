@@ -128,6 +128,7 @@ impl Master {
         self.replace_description(id, principal, request.framework.clone(), Some(request.incarnation));
         self.take_wants(id, request.wants.clone());
         let Some(framework) = self.frameworks.change(id) else { return };
+        framework.subscriber = principal.clone();
         if let Some(away) = framework.away.take() {
             let written = self.out.append(principal, Fact::FrameworkConnected { framework: id.clone() });
             framework.written = Some(written);
@@ -147,8 +148,12 @@ impl Master {
         let Some(framework) = self.frameworks.change(id) else { return };
         let info = FrameworkInfo { id: Some(id.clone()), ..info };
         let incarnation = incarnation.unwrap_or(framework.incarnation);
-        if *framework.info == info && framework.incarnation == incarnation {
+        let is_claimed = principal.is_verified() && framework.principal != *principal;
+        if *framework.info == info && framework.incarnation == incarnation && !is_claimed {
             return;
+        }
+        if is_claimed {
+            framework.principal = principal.clone();
         }
         let info = Arc::new(info);
         let old = std::mem::replace(&mut framework.info, Arc::clone(&info));

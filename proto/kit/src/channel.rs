@@ -1,6 +1,13 @@
 //! Channels to other processes.
 
-use std::{path::PathBuf, time::Duration};
+use crate::{
+    credentials::{Credential, Ways},
+    tls::{self, Expected},
+};
+use hyper_util::rt::TokioIo;
+use std::{io, path::PathBuf, time::Duration};
+use tokio::net::TcpStream;
+use tokio_util::either::Either;
 use tonic::transport::{Channel, Endpoint};
 
 /// How long a connection may take to open.
@@ -50,13 +57,54 @@ pub fn endpoint(address: &str) -> Result<Endpoint, Error> {
         .tcp_nodelay(true))
 }
 
-/// Opens a channel to `host:port`.
+/// Opens a channel to `host:port`, without TLS.
 ///
 /// # Errors
 /// If the text is no address or nobody answers there.
 pub async fn tcp(address: &str) -> Result<Channel, Error> {
     let failed = |source| Error::Connect { address: address.to_owned(), source };
     endpoint(address)?.connect().await.map_err(failed)
+}
+
+/// A channel to a master that is opened when it is first used. Without a credential, it takes that of the process: see
+/// [`Ways::to`].
+#[must_use]
+pub fn lazy_to_master(endpoint: &Endpoint, credential: Option<Credential>) -> Channel {
+    endpoint.connect_with_connector_lazy(tower::service_fn(move |address| open(address, credential.clone())))
+}
+
+/// Opens a channel to the master at `host:port`.
+///
+/// # Errors
+/// If the text is no address, or no master of the credential's cluster answers there.
+pub async fn to_master(address: &str, credential: &Credential) -> Result<Channel, Error> {
+    let failed = |source| Error::Connect { address: address.to_owned(), source };
+    let credential = credential.clone();
+    let connector = tower::service_fn(move |address| open(address, Some(credential.clone())));
+    endpoint(address)?.connect_with_connector(connector).await.map_err(failed)
+}
+
+type Stream = TokioIo<Either<TcpStream, Box<tokio_rustls::client::TlsStream<TcpStream>>>>;
+
+async fn open(address: http::Uri, credential: Option<Credential>) -> io::Result<Stream> {
+    let host = address.host().unwrap_or_default();
+    let ways =
+        credential.map_or_else(|| Ways::to(host), |credential| Ok(credential.ways())).map_err(io::Error::other)?;
+    let connect = async || {
+        let stream = TcpStream::connect((host.trim_matches(['[', ']']), address.port_u16().unwrap_or(80))).await?;
+        stream.set_nodelay(true).map(|()| stream)
+    };
+    let mut first_error = None;
+    for credential in &ways.credentials {
+        match Box::pin(tls::connect(connect().await?, host, credential, Expected::Master)).await {
+            Ok(stream) => return Ok(TokioIo::new(Either::Right(Box::new(stream)))),
+            Err(error) => drop(first_error.get_or_insert(error)),
+        }
+    }
+    match first_error.filter(|_| !ways.may_be_plain) {
+        Some(error) => Err(error),
+        None => Ok(TokioIo::new(Either::Left(connect().await?))),
+    }
 }
 
 /// Opens a channel to a Unix socket.
@@ -69,7 +117,7 @@ pub async fn unix(path: PathBuf) -> Result<Channel, Error> {
         let path = path.clone();
         move |_: http::Uri| {
             let path = path.clone();
-            async move { tokio::net::UnixStream::connect(path).await.map(hyper_util::rt::TokioIo::new) }
+            async move { tokio::net::UnixStream::connect(path).await.map(TokioIo::new) }
         }
     });
     endpoint("localhost")?.connect_with_connector(connector).await.map_err(failed)

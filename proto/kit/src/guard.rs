@@ -7,8 +7,9 @@
 
 mod names;
 
-pub use names::HostPattern;
+pub use names::{HostPattern, host_of, own_names};
 
+use crate::{gate::Gate, tls::Shown};
 use axum::{
     Json,
     extract::{Request, State},
@@ -17,7 +18,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use clap::Args;
-use names::{Names, host_of};
+use names::Names;
 use std::{net::IpAddr, sync::Arc};
 
 /// Names that operators can add to those that a listener accepts.
@@ -43,6 +44,8 @@ struct Rules {
     names: Names,
     /// Origins such as `https://ui.example.com` whose pages may send requests; `*` for all.
     origins: Vec<String>,
+    /// Identifies callers. None: whoever can connect may do everything, as on a socket that only its owner can open.
+    gate: Option<Gate>,
 }
 
 /// The address of this machine at which a request arrived, among the request's extensions. Requests without it came over
@@ -67,13 +70,23 @@ impl Guard {
     /// Accepts this machine's names and those of the options.
     #[must_use]
     pub fn new(options: &GuardOptions) -> Self {
-        Self(Arc::new(Rules { names: Names::new(options.allowed_hosts.clone()), origins: Vec::new() }))
+        Self(Arc::new(Rules { names: Names::new(options.allowed_hosts.clone()), ..Rules::default() }))
     }
 
     /// Also accepts pages of these origins, such as `https://ui.example.com`; `*` stands for all.
     #[must_use]
     pub fn with_origins(self, origins: &[String]) -> Self {
-        Self(Arc::new(Rules { names: self.0.names.clone(), origins: origins.to_vec() }))
+        Self(Arc::new(Rules { origins: origins.to_vec(), ..Rules::clone(&self.0) }))
+    }
+
+    /// Lets the gate identify callers and check their permissions.
+    #[must_use]
+    pub fn with_gate(self, gate: Gate) -> Self {
+        Self(Arc::new(Rules { gate: Some(gate), ..Rules::clone(&self.0) }))
+    }
+
+    pub(crate) fn gate(&self) -> Option<&Gate> {
+        self.0.gate.as_ref()
     }
 
     /// Also accepts the name in an address, `host:port`, under which this process makes itself known.
@@ -92,8 +105,8 @@ impl Guard {
         if !self.check_origins(headers, host.as_deref())? {
             check_site(request)?;
         }
-        // Browsers speak HTTP/2 only over TLS, and these connections have none.
-        if request.version() >= Version::HTTP_2 {
+        // Browsers speak HTTP/2 only over TLS, where they have checked the name against the certificate.
+        if request.version() >= Version::HTTP_2 || request.extensions().get::<Arc<Shown>>().is_some() {
             return Ok(());
         }
         let must_be_known = needs_known_host(headers, arrived_at);

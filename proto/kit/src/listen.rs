@@ -18,7 +18,7 @@ const TRIES_MAX: usize = 20;
 pub enum Error {
     /// The address is open to others, and nothing keeps them out.
     #[error(
-        "--listen: {0} can be reached from other machines, and nothing would keep anybody out; listen on 127.0.0.1, or say --insecure if the network is trusted"
+        "--listen: {0} can be reached from other machines, and nothing would keep anybody out; join a secured cluster with --join TOKEN, listen on 127.0.0.1, or say --insecure if the network is trusted"
     )]
     Open(SocketAddr),
     /// Somebody listens there already.
@@ -70,9 +70,10 @@ pub enum Connection {
 /// Listens on an address; port 0 takes a free one.
 ///
 /// # Errors
-/// If the address is open to others without `insecure`, taken, or not of this machine.
-pub async fn tcp(address: SocketAddr, insecure: bool) -> Result<(Listener, SocketAddr), Error> {
-    let (listener, actual) = connections(address, insecure)?;
+/// If the address is taken or not of this machine, or if other machines can reach it and it may not be public. It may be
+/// if the server asks for credentials, or is `--insecure`.
+pub async fn tcp(address: SocketAddr, may_be_public: bool) -> Result<(Listener, SocketAddr), Error> {
+    let (listener, actual) = connections(address, may_be_public)?;
     Ok((Listener::Tcp(listener), actual))
 }
 

@@ -8,12 +8,17 @@ const HIDDEN: &str = "***";
 /// How the address of a ZooKeeper begins. Its password may contain slashes and at-signs.
 const ZOOKEEPER: &[u8] = b"zk";
 
-/// The text without the passwords of the addresses in it, for messages and logs.
+/// The text without the secrets of the tokens and the passwords of the addresses in it, for messages and logs.
 #[must_use]
 pub fn hide(text: &str) -> String {
+    let text = hide_ranges(text, passwords(text, |letter| letter.is_whitespace() || "'\"`".contains(letter)));
+    hide_ranges(&text, secrets_of_tokens(&text))
+}
+
+fn hide_ranges(text: &str, ranges: impl Iterator<Item = Range<usize>>) -> String {
     let mut hidden = String::with_capacity(text.len());
     let mut rest = 0;
-    for Range { start, end } in passwords(text, |letter| letter.is_whitespace() || "'\"`".contains(letter)) {
+    for Range { start, end } in ranges {
         hidden.push_str(&text[rest..start]);
         hidden.push_str(HIDDEN);
         rest = end;
@@ -59,7 +64,7 @@ pub fn hide_in_arguments() {
 fn hide_in_list(list: &mut [u8]) {
     for argument in list.split_mut(|byte| *byte == 0) {
         let Ok(text) = std::str::from_utf8(argument) else { continue };
-        let found: Vec<Range<usize>> = passwords(text, |_| false).collect();
+        let found: Vec<Range<usize>> = passwords(text, |_| false).chain(secrets_of_tokens(text)).collect();
         found.into_iter().for_each(|password| argument[password].fill(b'*'));
     }
 }
@@ -71,6 +76,18 @@ fn argument_list() -> Option<Range<usize>> {
     let mut fields = stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(48 - 3);
     let range = fields.next()?.parse().ok()?..fields.next()?.parse().ok()?;
     (range.start > 0 && !range.is_empty()).then_some(range)
+}
+
+/// Where the secrets of tokens are in a text, also of tokens that are cut off: the digits behind a fingerprint and a dot.
+fn secrets_of_tokens(text: &str) -> impl Iterator<Item = Range<usize>> {
+    let bytes = text.as_bytes();
+    text.match_indices('.').filter_map(move |(dot, _)| {
+        let begin = dot.checked_sub(access::token::FINGERPRINT_DIGITS + 1)?;
+        let is_token = b"._".contains(&bytes[begin]) && bytes[begin + 1..dot].iter().all(u8::is_ascii_hexdigit);
+        let digits = || bytes[dot + 1..].iter().take_while(|digit| digit.is_ascii_hexdigit()).count();
+        // The ending of a file, such as `.csv`, is none.
+        is_token.then(|| dot + 1..dot + 1 + digits()).filter(|secret| secret.len() >= 8)
+    })
 }
 
 /// Where the passwords of addresses are in a text. An address ends at a letter that `ends` it.

@@ -2,18 +2,24 @@
 
 use crate::{
     authority::Renamed,
+    gate::{self, Caller},
     guard::{self, ArrivedAt, Guard},
     listen::{Connection, Listener},
     shutdown::CancellationToken,
+    tls::{self, Acceptor, Shown},
 };
-use axum::{Router, extract::Request, middleware};
+use axum::{Extension, Router, extract::Request, middleware};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto::Builder,
     service::TowerToHyperService,
 };
-use std::{net::SocketAddr, time::Duration};
-use tokio::io::{AsyncRead, AsyncWrite};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::TcpStream,
+    time::timeout,
+};
 use tokio_util::task::TaskTracker;
 use tower::util::MapRequest;
 
@@ -32,6 +38,12 @@ const FAREWELL: Duration = Duration::from_secs(2);
 /// Before the next try when a connection could not be accepted: for want of descriptors trying at once only spins.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
+/// How long a client may be silent before its first byte.
+const SILENCE_MAX: Duration = Duration::from_secs(120);
+
+/// How long a TLS handshake may take.
+const HANDSHAKE_MAX: Duration = Duration::from_secs(20);
+
 /// Who is connected, among the extensions of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer(pub SocketAddr);
@@ -41,15 +53,22 @@ pub struct Peer(pub SocketAddr);
 pub struct PeerUser(pub u32);
 
 /// What is known about the ends of a connection.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 enum Ends {
     Tcp(Peer, ArrivedAt),
+    Tls(Peer, ArrivedAt, Arc<Shown>),
     Unix(PeerUser),
 }
 
 /// Serves the router until the token is cancelled, then lets connections finish for a short while. The guard refuses
-/// requests that a web page of another site sends.
+/// requests that a web page of another site sends, and its gate those of callers who lack a permission. With a gate,
+/// clients may speak TLS on the same port.
 pub async fn serve(listener: Listener, guard: Guard, router: Router, stop: CancellationToken) {
+    let acceptor = guard.gate().map(|gate| Acceptor::new(Arc::clone(gate.keyring())));
+    let router = match guard.gate() {
+        Some(gate) => router.layer(middleware::from_fn_with_state(gate.clone(), gate::check)),
+        None => router.layer(Extension(Caller::unchecked())),
+    };
     let router = router.layer(middleware::from_fn_with_state(guard, guard::check));
     let connections = TaskTracker::new();
     loop {
@@ -59,11 +78,7 @@ pub async fn serve(listener: Listener, guard: Guard, router: Router, stop: Cance
         };
         match accepted {
             Ok(Connection::Tcp(stream)) => {
-                // A connection without them is closed already. The guard needs to know where requests arrive.
-                if let (Ok(peer), Ok(here)) = (stream.peer_addr(), stream.local_addr()) {
-                    let ends = Ends::Tcp(Peer(peer), ArrivedAt(here.ip()));
-                    connections.spawn(converse(stream, ends, router.clone(), stop.clone()));
-                }
+                connections.spawn(greet(stream, acceptor.clone(), router.clone(), stop.clone()));
             }
             Ok(Connection::Unix(stream)) => {
                 if let Ok(peer) = stream.peer_cred() {
@@ -78,7 +93,26 @@ pub async fn serve(listener: Listener, guard: Guard, router: Router, stop: Cance
         }
     }
     connections.close();
-    let _ = tokio::time::timeout(FAREWELL, connections.wait()).await;
+    let _ = timeout(FAREWELL, connections.wait()).await;
+}
+
+/// Serves a TCP connection, with TLS if it begins so.
+async fn greet(stream: TcpStream, acceptor: Option<Acceptor>, router: Router, stop: CancellationToken) -> Option<()> {
+    // A connection without them is closed already. The guard needs to know where requests arrive.
+    let (peer, here) = (Peer(stream.peer_addr().ok()?), ArrivedAt(stream.local_addr().ok()?.ip()));
+    let mut first = [0];
+    stop.run_until_cancelled(timeout(SILENCE_MAX, stream.peek(&mut first))).await?.ok()?.ok()?;
+    let Some(acceptor) = acceptor.filter(|_| first == [tls::FIRST_BYTE]) else {
+        Box::pin(converse(stream, Ends::Tcp(peer, here), router, stop)).await;
+        return Some(());
+    };
+    let accepted = Box::pin(stop.run_until_cancelled(timeout(HANDSHAKE_MAX, acceptor.accept(stream)))).await?.ok()?;
+    let (stream, shown) = accepted.inspect_err(|error| tracing::debug!(%error, ?peer, "a handshake failed")).ok()?;
+    let shown = Arc::new(shown);
+    tokio::select! {
+        () = Box::pin(converse(stream, Ends::Tls(peer, here, Arc::clone(&shown)), router, stop)) => Some(()),
+        () = acceptor.distrusted(&shown) => None,
+    }
 }
 
 async fn converse<S>(stream: S, ends: Ends, router: Router, stop: CancellationToken)
@@ -94,14 +128,15 @@ where
         .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .adaptive_window(false);
     let service = TowerToHyperService::new(MapRequest::new(router, move |mut request: Request<_>| {
-        match ends {
-            Ends::Tcp(peer, arrived_at) => {
-                request.extensions_mut().insert(peer);
-                request.extensions_mut().insert(arrived_at);
-            }
-            Ends::Unix(user) => {
-                request.extensions_mut().insert(user);
-            }
+        let extensions = request.extensions_mut();
+        if let Ends::Tcp(peer, arrived_at) | Ends::Tls(peer, arrived_at, _) = ends {
+            extensions.insert(peer);
+            extensions.insert(arrived_at);
+        }
+        match &ends {
+            Ends::Tcp(..) => {}
+            Ends::Tls(.., shown) => drop(extensions.insert(Arc::clone(shown))),
+            Ends::Unix(user) => drop(extensions.insert(*user)),
         }
         request
     }));
@@ -111,7 +146,7 @@ where
         ended = &mut connection => ended,
         () = stop.cancelled() => {
             connection.as_mut().graceful_shutdown();
-            tokio::time::timeout(FAREWELL, connection).await.unwrap_or(Ok(()))
+            timeout(FAREWELL, connection).await.unwrap_or(Ok(()))
         }
     };
     if let Err(error) = ended {

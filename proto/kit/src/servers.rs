@@ -1,7 +1,12 @@
 //! Speaks HTTP to the instances of a framework, any of which will do.
 
-use crate::api_address::ApiAddress;
-use reqwest::{Client, ClientBuilder, Method, StatusCode, Url, header::HeaderMap};
+use crate::{
+    api_address::ApiAddress,
+    credentials::Credential,
+    requests::{Failure, Sender, last_cause},
+};
+use access::Kind;
+use reqwest::{Client, ClientBuilder, Method, RequestBuilder, Response, StatusCode, Url, header::HeaderMap};
 use serde_json::Value;
 use std::{
     path::Path,
@@ -17,7 +22,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// Instances of a framework.
 #[derive(Debug, Clone)]
 pub struct Servers {
-    client: Client,
+    sender: Sender,
     addresses: Vec<ApiAddress>,
     /// For each address: the client of its Unix socket, once that is found. Empty: only TCP is used.
     sockets: Arc<[OnceLock<Client>]>,
@@ -60,13 +65,13 @@ pub enum Unanswered {
 impl Servers {
     /// Those at these addresses.
     pub fn at(addresses: Vec<ApiAddress>) -> Result<Self, Unanswered> {
-        // That there is one already is no harm.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        // Reading the system's certificates takes longer than all the rest of a short command.
-        let is_plain = |address: &ApiAddress| address.url().scheme() == "http" && address.url().port().is_some();
-        let builder = if addresses.iter().all(is_plain) { builder().tls_certs_only([]) } else { builder() };
-        let client = builder.build().map_err(|error| Unanswered::Broken(crate::exit::chain(&error)))?;
-        Ok(Self { client, addresses, sockets: Arc::default() })
+        Ok(Self { sender: Sender::new(builder), addresses, sockets: Arc::default() })
+    }
+
+    /// Shows this credential, not that of the process.
+    #[must_use]
+    pub fn with(self, credential: Credential) -> Self {
+        Self { sender: self.sender.with(credential), ..self }
     }
 
     /// Asks instances on this machine through their Unix sockets, so that they know the user. See [`crate::local`].
@@ -93,33 +98,50 @@ impl Servers {
         body: Option<&Value>,
     ) -> Result<Answer, Unanswered> {
         let mut why = String::new();
+        let complete = |request: RequestBuilder| match body {
+            Some(body) => request.header("content-type", "application/json").body(body.to_string()),
+            None => request,
+        };
         for (position, server) in self.addresses.iter().enumerate() {
-            let send = |client: &Client| {
-                let asked = client.request(method.clone(), url(server));
-                match body {
-                    Some(body) => asked.header("content-type", "application/json").body(body.to_string()).send(),
-                    None => asked.send(),
-                }
-            };
-            let local = self.local_client(position).await;
-            let mut sent = send(local.unwrap_or(&self.client)).await;
-            // An instance without a socket may have taken the place of the one that was found.
-            if local.is_some() && sent.as_ref().is_err_and(reqwest::Error::is_connect) {
-                sent = send(&self.client).await;
-            }
-            match sent {
+            match Box::pin(self.send(position, method, &url(server), complete)).await {
                 Ok(response) => {
                     let (status, headers) = (response.status(), response.headers().clone());
                     let body = response.bytes().await.map_err(|error| Unanswered::Broken(last_cause(&error)))?;
                     return Ok(Answer { status, headers, body });
                 }
                 // Nothing was sent yet, so another one may be asked.
-                Err(error) if error.is_connect() => why = last_cause(&error),
-                Err(error) => return Err(Unanswered::Broken(last_cause(&error))),
+                Err(Failure::Unsent(unsent)) => why = unsent,
+                Err(Failure::Broken(error)) => return Err(Unanswered::Broken(last_cause(&error))),
             }
         }
         let addresses = self.addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         Err(Unanswered::Unreachable { addresses, why })
+    }
+
+    /// Sends through the instance's Unix socket, unless a user's token may be needed: that is only shown over TLS.
+    async fn send(
+        &self,
+        position: usize,
+        method: &Method,
+        url: &Url,
+        complete: impl Fn(RequestBuilder) -> RequestBuilder,
+    ) -> Result<Response, Failure> {
+        let ways = self.sender.ways(url)?;
+        let tokens = || ways.credentials.iter().filter_map(Credential::token);
+        let of_task = tokens().find(|token| token.kind == Kind::Task);
+        let has_other = tokens().any(|token| token.kind != Kind::Task);
+        let local = if ways.may_be_plain || !has_other { self.local_client(position).await } else { None };
+        if let Some(client) = local {
+            let request = client.request(method.clone(), url.clone());
+            let token = of_task.filter(|_| !has_other).into_iter();
+            match complete(token.fold(request, |request, token| request.bearer_auth(token.reveal()))).send().await {
+                // An instance without a socket may have taken the place of the one that was found.
+                Err(error) if error.is_connect() => {}
+                Ok(response) if has_other && response.status() == StatusCode::UNAUTHORIZED => {}
+                sent => return sent.map_err(Failure::Broken),
+            }
+        }
+        self.sender.send(method, url, complete).await
     }
 }
 
@@ -136,13 +158,4 @@ pub fn client(builder: impl Fn() -> ClientBuilder) -> reqwest::Result<Client> {
         tracing::warn!(error = %crate::exit::chain(&error), "https addresses will not work");
         builder().tls_certs_only([]).build()
     })
-}
-
-/// What an error of the HTTP client comes from, which is the only part of it that tells something.
-fn last_cause(error: &reqwest::Error) -> String {
-    if error.is_timeout() {
-        return "no answer in time".to_owned();
-    }
-    let causes = std::iter::successors(Some(error as &dyn std::error::Error), |cause| cause.source());
-    causes.last().map(ToString::to_string).unwrap_or_default()
 }

@@ -86,7 +86,7 @@ pub fn read(status: &Status) -> Option<Problem> {
         return match status.code() {
             Code::InvalidArgument => Some(Problem::Refused(invalid(status))),
             Code::NotFound => Some(Problem::Refused(Refusal::NotFound(message()))),
-            Code::PermissionDenied => Some(Problem::Refused(Refusal::Unauthorized(message()))),
+            Code::PermissionDenied | Code::Unauthenticated => Some(Problem::Refused(Refusal::Unauthorized(message()))),
             Code::ResourceExhausted => Some(Problem::TooSlow),
             _ => None,
         };

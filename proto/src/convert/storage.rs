@@ -103,6 +103,7 @@ fn fact(wire: Change, at: &At<'_>) -> Result<Fact, Invalid> {
         Change::FrameworkRemoved(wire) => {
             Fact::FrameworkRemoved { framework: framework_id(&wire.framework_id, &at.field("framework_removed"))? }
         }
+        Change::AccessChanged(wire) => Fact::AccessChanged { key: wire.key, sealed: wire.sealed.map(Into::into) },
         Change::RoleUpdated(wire) => {
             let at = at.field("role_updated");
             Fact::RoleUpdated {
@@ -206,6 +207,9 @@ impl From<&Fact> for Change {
             }
             Fact::FrameworkRemoved { framework } => {
                 Self::FrameworkRemoved(v1::FrameworkRemoved { framework_id: framework.to_string() })
+            }
+            Fact::AccessChanged { key, sealed } => {
+                Self::AccessChanged(v1::AccessChanged { key: key.clone(), sealed: sealed.as_deref().map(Into::into) })
             }
             Fact::RoleUpdated { role, weight_milli, limit, guarantee } => Self::RoleUpdated(v1::RoleUpdated {
                 role: role.to_string(),

@@ -156,6 +156,12 @@ impl Principal {
     pub fn anonymous() -> Self {
         Self(Arc::from("anonymous"))
     }
+
+    /// Whether a credential vouches for it. Such principals begin with their kind and a colon.
+    #[must_use]
+    pub fn is_verified(&self) -> bool {
+        self.0.contains(':')
+    }
 }
 
 impl ExecutorId {

@@ -156,4 +156,11 @@ pub enum Fact {
         /// Empty: none.
         guarantee: Quantities,
     },
+    /// A record about users, tokens, machines or certificate authorities was stored or removed.
+    AccessChanged {
+        /// Which.
+        key: String,
+        /// The record, encrypted; none: it was removed.
+        sealed: Option<Arc<[u8]>>,
+    },
 }

@@ -15,6 +15,12 @@ pub struct HostPattern {
 }
 
 impl HostPattern {
+    /// The name, unless the pattern stands for a whole domain.
+    #[must_use]
+    pub fn name(&self) -> Option<&str> {
+        (!self.is_domain).then_some(self.name.as_str())
+    }
+
     fn matches(&self, host: &str) -> bool {
         if self.is_domain { is_below(host, &self.name) } else { host == self.name }
     }
@@ -85,7 +91,8 @@ impl Names {
 }
 
 /// The host of `HOST`, `HOST:PORT` or `[ADDRESS]:PORT`.
-pub(super) fn host_of(authority: &str) -> &str {
+#[must_use]
+pub fn host_of(authority: &str) -> &str {
     if let Some((address, _)) = authority.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
         return address;
     }
@@ -110,7 +117,8 @@ fn is_address(host: &str) -> bool {
 }
 
 /// The host name, and its short form in the domains in which this machine looks names up.
-fn own_names() -> Vec<String> {
+#[must_use]
+pub fn own_names() -> Vec<String> {
     let Some(name) = nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok()) else {
         return Vec::new();
     };

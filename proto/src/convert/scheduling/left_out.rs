@@ -4,7 +4,11 @@ use crate::{
     convert::{Invalid, at::At},
     v1,
 };
-use proto_types::{Rejection, RejectionKind, scheduling::Reply};
+use proto_types::{
+    Rejection, RejectionKind, TaskInfo,
+    scheduling::{Accept, Reply, TaskPlace},
+    task::ExecutorInfo,
+};
 
 /// Malformed items that were left out of a call.
 #[derive(Debug, Default)]
@@ -22,6 +26,7 @@ struct MalformedTask {
     /// The scheduler's name for it, which may be an invalid id.
     id: String,
     wrong: Invalid,
+    kind: RejectionKind,
 }
 
 impl LeftOut {
@@ -50,7 +55,37 @@ impl LeftOut {
     }
 
     pub(super) fn task(&mut self, number: usize, id: String, wrong: Invalid) {
-        self.tasks.push(MalformedTask { number, id, wrong });
+        self.tasks.push(MalformedTask { number, id, wrong, kind: RejectionKind::Invalid });
+    }
+
+    /// Also leaves out the tasks of an Accept that the caller may not launch. `refusal` says why, for a task and its
+    /// executor.
+    pub fn forbid(
+        &mut self,
+        accept: &mut Accept,
+        mut refusal: impl FnMut(&TaskInfo, Option<&ExecutorInfo>) -> Option<String>,
+    ) {
+        let mut kept = 0;
+        for (acceptance, launches) in accept.acceptances.iter_mut().map(|one| &mut one.launches).enumerate() {
+            for (position, launch) in launches.iter_mut().enumerate() {
+                let kind = if launch.group { "launch_group" } else { "launch" };
+                let mut places = (0..).map(|task| TaskPlace { acceptance, launch: position, task });
+                launch.tasks.retain(|task| {
+                    let Some(place) = places.find(|place| !accept.malformed.contains(place)) else { return false };
+                    let Some(message) = refusal(task, launch.executor.as_ref()) else {
+                        kept += 1;
+                        return true;
+                    };
+                    let number = kept + accept.malformed.range(..place).count();
+                    accept.malformed.insert(place);
+                    let field = format!("accepts[{acceptance}].operations[{position}].{kind}.tasks[{}]", place.task);
+                    let (id, wrong) = (task.id.to_string(), Invalid { field, message });
+                    self.tasks.push(MalformedTask { number, id, wrong, kind: RejectionKind::Unauthorized });
+                    false
+                });
+            }
+        }
+        self.tasks.sort_by_key(|task| task.number);
     }
 
     /// The first thing that was left out.
@@ -78,11 +113,10 @@ impl CallResponse for v1::AcceptResponse {
             return;
         }
         let mut judged = std::mem::take(&mut self.verdicts).into_iter();
-        for MalformedTask { number, id, wrong } in left_out.tasks {
+        for MalformedTask { number, id, wrong, kind } in left_out.tasks {
             let before = number.saturating_sub(self.verdicts.len());
             self.verdicts.extend(judged.by_ref().take(before));
-            let (kind, free) = (RejectionKind::Invalid, None);
-            let rejection = Rejection { kind, field: wrong.field, message: wrong.message, free };
+            let rejection = Rejection { kind, field: wrong.field, message: wrong.message, free: None };
             self.verdicts.push(v1::TaskVerdict { task_id: id, rejection: Some(rejection.into()) });
         }
         self.verdicts.extend(judged);

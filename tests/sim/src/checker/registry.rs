@@ -76,6 +76,7 @@ impl Facts {
             | Fact::AgentMaintenanceScheduled { .. }
             | Fact::FrameworkDisconnected { .. }
             | Fact::FrameworkConnected { .. }
+            | Fact::AccessChanged { .. }
             | Fact::RoleUpdated { .. } => {}
         }
     }

@@ -1,0 +1,113 @@
+//! The users, tokens, machines and certificate authorities of a cluster.
+//!
+//! Each command checks what the caller may do and answers with changes. The master stores them, and only then applies
+//! them.
+
+mod authorities;
+mod machines;
+mod records;
+#[cfg(test)]
+mod tests;
+mod tokens;
+mod users;
+
+pub use machines::{Admission, Applicant, Certified};
+pub use records::{Account, Authority, Change, Machine, Revocation, Settings, StoredToken};
+pub use tokens::{NewToken, token_id};
+pub use users::AccountChange;
+
+use crate::{Forbidden, Identity, Kind, NOBODY, Permissions};
+use imbl::OrdMap;
+
+/// So many administrators are named in a refusal.
+const ADMINISTRATORS_NAMED: usize = 3;
+
+/// Everything that decides who may do what. Cheap to clone.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Directory {
+    /// What concerns the whole cluster. None: the cluster has no certificate authority yet.
+    pub settings: Option<Settings>,
+    /// By name.
+    pub accounts: OrdMap<String, Account>,
+    /// By id.
+    pub tokens: OrdMap<String, StoredToken>,
+    /// By principal.
+    pub machines: OrdMap<String, Machine>,
+    administrators: Vec<String>,
+}
+
+/// Why a command is not carried out.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The credential is not accepted.
+    #[error("{0}")]
+    Unauthenticated(String),
+    /// The certificate was revoked because its agent is gone.
+    #[error("{0}")]
+    Gone(String),
+    /// A permission is missing.
+    #[error(transparent)]
+    Forbidden(#[from] Forbidden),
+    /// The request is wrong, or does not fit the present state.
+    #[error("{0}")]
+    Invalid(String),
+    /// There is no such user, token or machine.
+    #[error("{0}")]
+    NotFound(String),
+}
+
+impl Directory {
+    /// Takes in a change that was stored.
+    pub fn apply(&mut self, change: Change) {
+        fn set<T: Clone>(map: &mut OrdMap<String, T>, key: String, value: Option<T>) {
+            match value {
+                Some(value) => drop(map.insert(key, value)),
+                None => drop(map.remove(&key)),
+            }
+        }
+        match change {
+            Change::Settings(settings) => self.settings = Some(settings),
+            Change::Token(id, token) => set(&mut self.tokens, id, token),
+            Change::Machine(principal, machine) => set(&mut self.machines, principal, machine),
+            Change::Account(name, account) => {
+                self.administrators.retain(|other| *other != name);
+                if account.as_ref().is_some_and(|account| account.permissions.are_all()) {
+                    self.administrators.push(name.clone());
+                }
+                set(&mut self.accounts, name, account);
+            }
+        }
+    }
+
+    /// Whether programs on a server's own machine need no credential.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.settings.as_ref().is_none_or(|settings| settings.is_open)
+    }
+
+    fn identity(&self, kind: Kind, name: &str, account: &Account) -> Identity {
+        Identity {
+            permissions: account.permissions.clone(),
+            unix_user: Some(account.unix_user.clone().unwrap_or_else(|| NOBODY.to_owned())),
+            limits: account.limits,
+            administrators: self.administrators.iter().take(ADMINISTRATORS_NAMED).cloned().collect(),
+            ..Identity::new(kind, name)
+        }
+    }
+}
+
+/// Checks that the caller may do everything.
+fn require_administrator(caller: &Identity) -> Result<(), Refusal> {
+    if caller.permissions.are_all() { Ok(()) } else { Err(caller.lacks(&Permissions::all()).into()) }
+}
+
+/// Checks a name of a user or a service. It stands in commands, principals and labels.
+fn check_name(name: &str) -> Result<(), Refusal> {
+    let is_allowed = |letter: u8| letter.is_ascii_alphanumeric() || b"._-@".contains(&letter);
+    let begins_well = name.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_');
+    if begins_well && name.len() <= 64 && name.bytes().all(is_allowed) && name != Kind::Anonymous.name() {
+        return Ok(());
+    }
+    let rule = "a name has up to 64 letters, digits and the signs ._-@, begins with a letter or digit, and is not \"anonymous\"";
+    Err(Refusal::Invalid(rule.to_owned()))
+}

@@ -1,0 +1,163 @@
+//! What is stored: one record for each user, token and machine, and one for the cluster, as JSON.
+
+use crate::{Kind, Limits, Permissions};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// What concerns the whole cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Settings {
+    /// Whether programs on a server's own machine need no credential. It ends when the first user is added.
+    pub is_open: bool,
+    /// The cluster's own certificate authorities, the oldest first. The last one signs.
+    pub authorities: Vec<Authority>,
+    /// The fingerprints of the operator's certificate authorities.
+    pub operator_fingerprints: Vec<String>,
+    /// Until when expired certificates are renewed, in milliseconds since 1970.
+    pub recover_until_ms: u64,
+}
+
+/// A certificate authority of the cluster's own.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Authority {
+    /// Of its public key.
+    pub fingerprint: String,
+    /// Its private key as PEM. Empty once a later authority signs.
+    pub key: String,
+    /// Its self-signed certificate as PEM.
+    pub certificate: String,
+    /// Its certificate as the previous authority signed it, as PEM. With it, those who only know the previous one can
+    /// check servers. For the first authority it is the self-signed one.
+    pub link: String,
+    /// When its certificate expires, in milliseconds since 1970.
+    pub expires_ms: u64,
+    /// Whether the certificates that it signed are refused.
+    pub is_retired: bool,
+}
+
+impl fmt::Debug for Authority {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Authority({})", self.fingerprint)
+    }
+}
+
+/// What a user or a machine may do.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Account {
+    /// Its permissions.
+    pub permissions: Permissions,
+    /// The Unix user of its tasks that name none. None: `nobody`.
+    pub unix_user: Option<String>,
+    /// How much it may ask.
+    pub limits: Limits,
+}
+
+/// A token, without its secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredToken {
+    /// The SHA-256 of its secret, in hexadecimal.
+    pub hash: String,
+    /// What its holder is, or becomes by joining.
+    pub kind: Kind,
+    /// The user that it identifies, or the name for the machines that join with it. The latter may be empty.
+    pub name: String,
+    /// What the machines that join with it may do.
+    pub account: Account,
+    /// Who created it.
+    pub creator: String,
+    /// When, in milliseconds since 1970.
+    pub created_ms: u64,
+    /// When it expires, likewise. None: never.
+    pub expires_ms: Option<u64>,
+    /// How many more machines may join with it. None: any number.
+    pub uses_left: Option<u32>,
+}
+
+/// An agent, master or service that has joined.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Machine {
+    /// What it is.
+    pub kind: Kind,
+    /// What it may do.
+    pub account: Account,
+    /// The id of the token with which it joined. Empty: it needed none.
+    pub token: String,
+    /// The host names and addresses in its certificate.
+    pub hosts: Vec<String>,
+    /// The fingerprint of the authority that signed its latest certificate.
+    pub authority: String,
+    /// When that certificate was issued, in milliseconds since 1970.
+    pub issued_ms: u64,
+    /// When it expires, likewise.
+    pub expires_ms: u64,
+    /// Why its certificates are refused, if they are.
+    pub revoked: Option<Revocation>,
+}
+
+/// Why a machine's certificates are refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Revocation {
+    /// Its agent was marked gone.
+    Gone,
+    /// It was withdrawn, or the token with which it joined was.
+    Withdrawn,
+    /// The authority that signed its certificate was retired.
+    Retired,
+}
+
+impl fmt::Display for Revocation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Gone => "its agent was marked gone",
+            Self::Withdrawn => "an operator withdrew it or its token",
+            Self::Retired => "the certificate authority that signed it was retired",
+        })
+    }
+}
+
+/// A record that is stored, or removed if it is none.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Change {
+    /// Of the cluster.
+    Settings(Settings),
+    /// Of the user of this name.
+    Account(String, Option<Account>),
+    /// Of the token of this id.
+    Token(String, Option<StoredToken>),
+    /// Of the machine of this principal.
+    Machine(String, Option<Machine>),
+}
+
+impl Change {
+    /// The key under which the record is stored.
+    #[must_use]
+    pub fn key(&self) -> String {
+        match self {
+            Self::Settings(_) => "settings".to_owned(),
+            Self::Account(name, _) => format!("user/{name}"),
+            Self::Token(id, _) => format!("token/{id}"),
+            Self::Machine(principal, _) => format!("machine/{principal}"),
+        }
+    }
+
+    /// What is stored under the key. None: the key is removed.
+    #[must_use]
+    pub fn encode(&self) -> Option<Vec<u8>> {
+        match self {
+            Self::Account(_, None) | Self::Token(_, None) | Self::Machine(_, None) => None,
+            _ => Some(serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("it only has texts and integers"))),
+        }
+    }
+
+    /// Reads what was stored.
+    ///
+    /// # Errors
+    /// It is no record of this version.
+    pub fn decode(bytes: &[u8]) -> Result<Self, serde_json::Error> {
+        serde_json::from_slice(bytes)
+    }
+}

@@ -1,0 +1,201 @@
+use super::*;
+use crate::{Permission, token::Token};
+
+const NOW: u64 = 1000;
+
+/// A cluster with the administrator `ann`.
+struct World(Directory);
+
+fn authority(name: &str) -> Authority {
+    Authority { fingerprint: name.to_owned(), key: "key".to_owned(), ..Authority::default() }
+}
+
+fn granting(permissions: &str) -> AccountChange {
+    AccountChange { granted: permissions.parse().unwrap(), ..AccountChange::default() }
+}
+
+fn token(kind: Kind) -> Token {
+    Token { kind, fingerprints: vec!["first".to_owned()], secret: String::new() }
+}
+
+fn new_token(kind: Kind, name: &str, hash: &str) -> NewToken {
+    let account = AccountChange::default();
+    NewToken { hash: hash.to_owned(), kind, name: name.to_owned(), account, expires_ms: None, uses: None }
+}
+
+impl World {
+    fn new() -> Self {
+        let settings = Settings { is_open: true, authorities: vec![authority("first")], ..Settings::default() };
+        let mut world = Self(Directory::default());
+        world.run(|_| Ok(Directory::found(settings, "ann", None))).unwrap();
+        world
+    }
+
+    /// Applies the changes of a command as they come back from the store.
+    fn run(&mut self, command: impl FnOnce(&Directory) -> Result<Vec<Change>, Refusal>) -> Result<(), String> {
+        for change in command(&self.0).map_err(|refusal| refusal.to_string())? {
+            self.0.apply(change.encode().map_or(change, |bytes| Change::decode(&bytes).unwrap()));
+        }
+        Ok(())
+    }
+
+    fn user(&self, name: &str) -> Identity {
+        self.0.identity(Kind::User, name, &self.0.accounts[name])
+    }
+
+    fn add(&mut self, by: &str, name: &str, permissions: &str) -> Result<(), String> {
+        let caller = self.user(by);
+        self.run(|directory| directory.add_user(&caller, name, &granting(permissions)))
+    }
+
+    fn create(&mut self, by: &str, new: NewToken) -> Result<(), String> {
+        let caller = self.user(by);
+        self.run(|directory| directory.create_token(&caller, new, NOW))
+    }
+
+    /// Issues a certificate that is valid for one second.
+    fn enrol(&mut self, applicant: &Applicant<'_>, now_ms: u64) -> Result<Certified, String> {
+        let mut admission = self.0.admit(applicant, now_ms).map_err(|refusal| refusal.to_string())?;
+        let authority = self.0.settings.as_ref().unwrap().signer().unwrap().fingerprint.clone();
+        (admission.machine.authority, admission.machine.expires_ms) = (authority.clone(), now_ms + 1000);
+        let certified =
+            Certified { kind: applicant.kind, name: admission.name.clone(), authority, expires_ms: now_ms + 1000 };
+        self.run(|_| Ok(admission.changes())).map(|()| certified)
+    }
+
+    fn join(&mut self, kind: Kind, hash: &str, name: &str, hosts: &[&str]) -> Result<Certified, String> {
+        let hosts: Vec<String> = hosts.iter().map(|&host| host.to_owned()).collect();
+        self.enrol(
+            &Applicant { kind, token: Some((&token(kind), hash)), certified: None, hosts: &hosts, suffix: name },
+            NOW,
+        )
+    }
+
+    fn renew(&mut self, certified: &Certified, now_ms: u64) -> Result<Certified, String> {
+        let kind = certified.kind;
+        self.enrol(&Applicant { kind, token: None, certified: Some(certified), hosts: &[], suffix: "new" }, now_ms)
+    }
+
+    fn with_agent() -> (Self, Certified) {
+        let mut world = Self::new();
+        world.create("ann", new_token(Kind::Agent, "", "h")).unwrap();
+        let agent = world.join(Kind::Agent, "h", "a1", &[]).unwrap();
+        (world, agent)
+    }
+}
+
+#[test]
+fn the_first_user_closes_the_cluster() {
+    let mut world = World::new();
+    assert!(world.0.is_open());
+    world.add("ann", "joe", "jobs").unwrap();
+    assert!(!world.0.is_open());
+    assert!(world.add("ann", "Joe", "jobs").unwrap_err().contains("exists already"));
+    assert!(world.add("ann", "a b", "jobs").unwrap_err().contains("a name has"));
+}
+
+#[test]
+fn nobody_gets_more_than_they_have() {
+    let mut world = World::new();
+    world.add("ann", "olga", "operator").unwrap();
+    world.add("olga", "joe", "developer").unwrap();
+    assert!(world.add("olga", "eve", "run-as:root").unwrap_err().contains("lacks the permission run-as:root"));
+    assert!(world.add("joe", "eve", "view").unwrap_err().contains("lacks the permission operate"));
+    for new in [new_token(Kind::User, "ann", "1"), new_token(Kind::Master, "", "2"), new_token(Kind::Service, "", "3")]
+    {
+        assert!(world.create("olga", new).unwrap_err().contains("user:olga lacks"));
+    }
+    let mapped = AccountChange { unix_user: Some("postgres".to_owned()), ..AccountChange::default() };
+    assert!(world.0.change_user(&world.user("olga"), "joe", &mapped).is_err());
+    assert!(world.0.remove_user(&world.user("olga"), "ann").is_err());
+}
+
+#[test]
+fn a_token_that_expires_yields_none_that_lasts() {
+    let mut world = World::new();
+    world.add("ann", "joe", "jobs").unwrap();
+    world.create("joe", new_token(Kind::User, "joe", "1")).unwrap();
+    world.create("ann", NewToken { expires_ms: Some(2000), ..new_token(Kind::User, "joe", "2") }).unwrap();
+    assert!(world.create("joe", new_token(Kind::User, "joe", "3")).is_err());
+    assert!(world.0.identify_user(&token(Kind::User), "2", 1999).unwrap().0.may(&Permission::Jobs));
+    assert!(world.0.identify_user(&token(Kind::User), "2", 2000).unwrap_err().to_string().contains("expired"));
+}
+
+#[test]
+fn the_last_administrator_stays() {
+    let mut world = World::new();
+    let (ann, denied) = (world.user("ann"), AccountChange { denied: "privileged".parse().unwrap(), ..granting("") });
+    assert!(world.run(|directory| directory.remove_user(&ann, "ann")).unwrap_err().contains("last administrator"));
+    assert!(world.run(|directory| directory.change_user(&ann, "ann", &denied)).unwrap_err().contains("last"));
+    world.add("ann", "bob", "administrator").unwrap();
+    world.create("ann", new_token(Kind::User, "ann", "h")).unwrap();
+    world.run(|directory| directory.remove_user(&ann, "ann")).unwrap();
+    assert!(world.0.identify_user(&token(Kind::User), "h", NOW).unwrap_err().to_string().contains("withdrawn"));
+}
+
+#[test]
+fn an_omitted_user_cannot_be_made_root() {
+    let world = World::new();
+    for root in ["root", "0", "00", "*"] {
+        let change = AccountChange { unix_user: Some(root.to_owned()), ..AccountChange::default() };
+        assert!(world.0.change_user(&world.user("ann"), "ann", &change).is_err(), "{root}");
+    }
+}
+
+#[test]
+fn a_join_token_admits_only_its_kind_and_only_so_often() {
+    let mut world = World::new();
+    world.create("ann", NewToken { uses: Some(1), ..new_token(Kind::Agent, "", "h") }).unwrap();
+    assert!(world.join(Kind::Master, "h", "m", &[]).unwrap_err().contains("proffer token create master"));
+    assert!(world.0.identify_user(&token(Kind::Agent), "h", NOW).unwrap_err().to_string().contains("--join"));
+    world.join(Kind::Agent, "h", "a1", &[]).unwrap();
+    assert!(world.join(Kind::Agent, "h", "a2", &[]).unwrap_err().contains("as often as"));
+    let foreign = Token { fingerprints: vec!["other".to_owned()], ..token(Kind::User) };
+    assert!(world.0.identify_user(&foreign, "x", NOW).unwrap_err().to_string().contains("another cluster"));
+}
+
+#[test]
+fn withdrawing_a_token_revokes_those_who_joined_with_it() {
+    let (mut world, agent) = World::with_agent();
+    let ann = world.user("ann");
+    world.run(|directory| directory.withdraw(&ann, "h")).unwrap();
+    assert!(world.0.identify_machine("agent:a1").unwrap_err().to_string().contains("was revoked"));
+    assert!(world.renew(&agent, NOW).unwrap_err().contains("was revoked"));
+    assert_eq!((world.0.forget_machines(NOW).len(), world.0.forget_machines(9000).len()), (0, 1));
+}
+
+#[test]
+fn an_expired_certificate_is_renewed_by_a_token_or_during_a_recovery() {
+    let (mut world, agent) = World::with_agent();
+    world.add("ann", "joe", "jobs").unwrap();
+    assert!(world.renew(&agent, 5000).unwrap_err().contains("proffer ca recover"));
+    let (kind, given) = (Kind::Agent, token(Kind::Agent));
+    let applicant = Applicant { kind, token: Some((&given, "h")), certified: Some(&agent), hosts: &[], suffix: "new" };
+    assert_eq!(world.enrol(&applicant, 5000).unwrap().name, "a1");
+    let ann = world.user("ann");
+    world.run(|directory| directory.recover(&ann, 9000)).unwrap();
+    assert!(world.renew(&agent, 8999).is_ok() && world.renew(&agent, 9000).is_err());
+}
+
+#[test]
+fn an_agent_gets_no_name_of_a_master() {
+    let (mut world, _) = World::with_agent();
+    world.create("ann", new_token(Kind::Master, "", "m")).unwrap();
+    world.join(Kind::Master, "m", "m1", &["m1.example"]).unwrap();
+    world.join(Kind::Agent, "h", "a2", &["M1.example.", "*.example", "a2.example"]).unwrap();
+    assert_eq!(world.0.machines["agent:a2"].hosts, ["127.0.0.1", "::1", "a2.example", "localhost"]);
+}
+
+#[test]
+fn an_authority_is_retired_when_all_machines_have_renewed() {
+    let (mut world, agent) = World::with_agent();
+    let ann = world.user("ann");
+    let trusted = |world: &World| world.0.settings.as_ref().unwrap().trusted();
+    world.run(|directory| directory.replace_authority(&ann, authority("second"))).unwrap();
+    assert_eq!(trusted(&world), ["second", "first"]);
+    assert!(world.run(|directory| directory.retire_authorities(&ann, false)).unwrap_err().contains("agent:a1"));
+    world.renew(&agent, NOW).unwrap();
+    world.run(|directory| directory.retire_authorities(&ann, false)).unwrap();
+    assert_eq!(trusted(&world), ["second"]);
+    assert!(world.0.identify_machine("agent:a1").is_ok());
+}

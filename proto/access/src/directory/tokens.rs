@@ -1,0 +1,182 @@
+//! Creating, checking and withdrawing tokens.
+
+use super::{
+    Account, AccountChange, Change, Directory, Machine, Refusal, Revocation, StoredToken, check_name,
+    require_administrator, users::require_manager,
+};
+use crate::{Identity, Kind, Limits, Permission, Permissions, token::Token};
+
+/// So many digits of its hash are a token's id.
+const ID_DIGITS: usize = 12;
+
+/// The most tokens of one user, who can create them without anybody's leave.
+const TOKENS_PER_USER_MAX: usize = 100;
+
+/// How long an expired token stays, so that its holder is told why it is refused. In milliseconds.
+const EXPIRED_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
+
+/// A token that is to be created.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewToken {
+    /// The SHA-256 of its secret, in hexadecimal.
+    pub hash: String,
+    /// What its holder is, or becomes by joining.
+    pub kind: Kind,
+    /// The user, or a name for the machines that join with it.
+    pub name: String,
+    /// For services: what they may do. Without permissions, they may run anybody's work.
+    pub account: AccountChange,
+    /// When it expires, in milliseconds since 1970. None: never.
+    pub expires_ms: Option<u64>,
+    /// How many machines may join with it. None: any number.
+    pub uses: Option<u32>,
+}
+
+/// The id of the token with this hash. It may be shown to everybody.
+#[must_use]
+pub fn token_id(hash: &str) -> &str {
+    hash.get(..ID_DIGITS).unwrap_or(hash)
+}
+
+impl StoredToken {
+    fn is_expired(&self, now_ms: u64) -> bool {
+        self.expires_ms.is_some_and(|expires| expires <= now_ms)
+    }
+}
+
+impl Directory {
+    /// Creates a token, and forgets those that expired long ago.
+    ///
+    /// # Errors
+    /// The request is wrong, or the token would allow something that the caller may not do.
+    pub fn create_token(&self, caller: &Identity, new: NewToken, now_ms: u64) -> Result<Vec<Change>, Refusal> {
+        let account = self.account_for(caller, &new, now_ms)?;
+        let NewToken { hash, kind, name, expires_ms, uses: uses_left, .. } = new;
+        let (id, creator) = (token_id(&hash).to_owned(), caller.principal.to_string());
+        let token = StoredToken { hash, kind, name, account, creator, created_ms: now_ms, expires_ms, uses_left };
+        Ok(self.forgotten_tokens(now_ms).chain([Change::Token(id, Some(token))]).collect())
+    }
+
+    fn account_for(&self, caller: &Identity, new: &NewToken, now_ms: u64) -> Result<Account, Refusal> {
+        let invalid = |why: &str| Err(Refusal::Invalid(why.to_owned()));
+        if new.kind != Kind::Service && new.account != AccountChange::default() {
+            return invalid("only tokens for services have permissions of their own; see `proffer user change`");
+        }
+        if !new.name.is_empty() {
+            check_name(&new.name)?;
+        }
+        match new.kind {
+            Kind::Agent => caller.require(&Permission::Operate)?,
+            Kind::Master => require_administrator(caller)?,
+            Kind::Service => {
+                let mut account = new.account.applied_to(&Account::default())?;
+                if account.permissions == Permissions::default() {
+                    account.permissions = Permissions::of_service();
+                }
+                return require_manager(caller, &account).map(|()| account);
+            }
+            Kind::User if new.uses.is_some() => return invalid("only tokens for joining have a number of uses"),
+            Kind::User => self.check_user_token(caller, &new.name, now_ms)?,
+            Kind::Anonymous | Kind::Task => return invalid("a token is for an agent, a master, a service or a user"),
+        }
+        Ok(Account::usual_for(new.kind))
+    }
+
+    fn check_user_token(&self, caller: &Identity, user: &str, now_ms: u64) -> Result<(), Refusal> {
+        // Otherwise a token that expires would yield one that does not.
+        let is_lasting = || self.tokens_of(user).all(|(_, token)| token.expires_ms.is_none());
+        if !(caller.kind == Kind::User && caller.name() == user && is_lasting()) {
+            self.managed(caller, user)?;
+        }
+        if self.tokens_of(user).filter(|(_, token)| !token.is_expired(now_ms)).count() >= TOKENS_PER_USER_MAX {
+            return Err(Refusal::Invalid(format!("{user} has {TOKENS_PER_USER_MAX} tokens; withdraw some first")));
+        }
+        Ok(())
+    }
+
+    /// The tokens of machines stay, so that they can be withdrawn.
+    fn forgotten_tokens(&self, now_ms: u64) -> impl Iterator<Item = Change> {
+        let working = self.machines.values().filter(|machine| machine.revoked.is_none());
+        let used: std::collections::BTreeSet<&String> = working.map(|machine| &machine.token).collect();
+        let long_ago = now_ms.saturating_sub(EXPIRED_KEPT_MS);
+        let old = self.tokens.iter().filter(move |(id, token)| token.is_expired(long_ago) && !used.contains(id));
+        old.map(|(id, _)| Change::Token(id.clone(), None))
+    }
+
+    /// The tokens of a user, with their ids.
+    pub fn tokens_of<'a>(&'a self, user: &'a str) -> impl Iterator<Item = (&'a String, &'a StoredToken)> {
+        self.tokens.iter().filter(move |(_, token)| token.kind == Kind::User && token.name == user)
+    }
+
+    /// Withdraws a token by its id, and revokes the certificates of all machines that joined with it. Or revokes those
+    /// of one machine, by its principal.
+    ///
+    /// # Errors
+    /// There is no such token or machine, or the caller could not have created the token.
+    pub fn withdraw(&self, caller: &Identity, id: &str) -> Result<Vec<Change>, Refusal> {
+        let revoke = |(principal, machine): (&String, &Machine)| machine.revoke(principal, Revocation::Withdrawn);
+        let token = self.tokens.get(id);
+        let is_own =
+            |token: &StoredToken| token.kind == Kind::User && caller.kind == Kind::User && token.name == caller.name();
+        if !token.is_some_and(is_own) {
+            caller.require(&Permission::Operate)?;
+        }
+        if let Some(machine) = self.machines.get_key_value(id) {
+            require_manager(caller, &machine.1.account)?;
+            return Ok(vec![revoke(machine)]);
+        }
+        let unknown =
+            || Refusal::NotFound("there is no such token or machine; `proffer token list` shows all".to_owned());
+        match token.ok_or_else(unknown)? {
+            token if is_own(token) => {}
+            token if token.kind == Kind::User => drop(self.managed(caller, &token.name)?),
+            token => require_manager(caller, &token.account)?,
+        }
+        let joined = self.machines.iter().filter(|(_, machine)| machine.token == id && machine.revoked.is_none());
+        Ok(joined.map(revoke).chain([Change::Token(id.to_owned(), None)]).collect())
+    }
+
+    /// The user who holds a token, and when the token expires. `hash` is the SHA-256 of its secret.
+    ///
+    /// # Errors
+    /// The token is not valid, or is one for joining.
+    pub fn identify_user(&self, token: &Token, hash: &str, now_ms: u64) -> Result<(Identity, Option<u64>), Refusal> {
+        let stored = self.valid_token(token, hash, now_ms)?;
+        let account = self.accounts.get(&stored.name).filter(|_| stored.kind == Kind::User).ok_or_else(|| {
+            Refusal::Unauthenticated(format!(
+                "this token only lets a new {} join, with --join; people and programs get theirs from `proffer user add`",
+                stored.kind
+            ))
+        })?;
+        Ok((self.identity(Kind::User, &stored.name, account), stored.expires_ms))
+    }
+
+    pub(super) fn valid_token(&self, token: &Token, hash: &str, now_ms: u64) -> Result<&StoredToken, Refusal> {
+        let refused = |why: &str| Err(Refusal::Unauthenticated(why.to_owned()));
+        match self.tokens.get(token_id(hash)).filter(|stored| stored.hash == hash) {
+            None if !token.fingerprints.iter().any(|fingerprint| self.has_known(fingerprint)) => {
+                refused("the token is of another cluster; check the address, or ask for a token of this cluster")
+            }
+            None => refused("the token was withdrawn, or never existed; ask an operator for a new one"),
+            Some(stored) if stored.is_expired(now_ms) => {
+                refused("the token has expired; ask an operator for a new one")
+            }
+            Some(stored) if stored.uses_left == Some(0) => {
+                refused("the token was used as often as it may be; ask an operator for a new one")
+            }
+            Some(stored) => Ok(stored),
+        }
+    }
+}
+
+impl Account {
+    /// What a machine of this kind may do if its token says nothing else.
+    pub(super) fn usual_for(kind: Kind) -> Self {
+        match kind {
+            Kind::Master => Self { permissions: Permissions::all(), ..Self::default() },
+            Kind::Service => Self { permissions: Permissions::of_service(), ..Self::default() },
+            Kind::Agent => Self { limits: Limits::OF_AGENT, ..Self::default() },
+            Kind::Anonymous | Kind::User | Kind::Task => Self::default(),
+        }
+    }
+}

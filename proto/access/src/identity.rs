@@ -1,0 +1,204 @@
+//! A caller whose credential was checked.
+
+use crate::{Limits, Permission, Permissions};
+use proto_types::{Principal, TaskKey};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The Unix user of tasks whose owner is mapped to none. Everybody may run tasks as this user.
+pub const NOBODY: &str = "nobody";
+
+/// What sort of principal somebody is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Kind {
+    /// Somebody without a credential.
+    Anonymous,
+    /// A person or a program with a token.
+    User,
+    /// marathon-lite, the batch framework, haproxy-gen or the DNS server.
+    Service,
+    /// An agent.
+    Agent,
+    /// A master.
+    Master,
+    /// A task of a job, an app or another framework.
+    Task,
+}
+
+impl Kind {
+    /// The word that stands before the colon in a principal, and in tokens.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Anonymous => "anonymous",
+            Self::User => "user",
+            Self::Service => "service",
+            Self::Agent => "agent",
+            Self::Master => "master",
+            Self::Task => "task",
+        }
+    }
+
+    /// The kind of this name, in any letter case.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        let all = [Self::Anonymous, Self::User, Self::Service, Self::Agent, Self::Master, Self::Task];
+        all.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(name))
+    }
+
+    /// Whether principals of this kind join the cluster and have certificates.
+    #[must_use]
+    pub const fn is_machine(self) -> bool {
+        matches!(self, Self::Service | Self::Agent | Self::Master)
+    }
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
+
+/// Who a caller is, and what they may do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Identity {
+    /// The kind, a colon and the name, such as `user:alice`; or `anonymous`.
+    pub principal: Principal,
+    /// What sort of principal it is.
+    pub kind: Kind,
+    /// What it may do.
+    pub permissions: Permissions,
+    /// The Unix user of its tasks that name none. None only on clusters that ask for no credentials: there, such tasks
+    /// run as the agent's user.
+    pub unix_user: Option<String>,
+    /// How much it may ask.
+    pub limits: Limits,
+    /// The task whose credential this is. It has no permissions; each server lets it reach its own job or app.
+    pub task: Option<TaskKey>,
+    /// Some users who can grant every permission, for refusals.
+    pub administrators: Vec<String>,
+}
+
+/// A refusal for want of a permission. It names the principal, the permission and who can grant it.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Forbidden(pub String);
+
+impl Identity {
+    /// A caller without a credential where one is needed. It may do nothing.
+    #[must_use]
+    pub fn stranger() -> Self {
+        Self {
+            principal: Principal::anonymous(),
+            kind: Kind::Anonymous,
+            permissions: Permissions::default(),
+            unix_user: Some(NOBODY.to_owned()),
+            limits: Limits::NONE,
+            task: None,
+            administrators: Vec::new(),
+        }
+    }
+
+    /// A caller without a credential where none is needed. It may do everything.
+    #[must_use]
+    pub fn unchecked() -> Self {
+        Self { permissions: Permissions::all(), unix_user: None, ..Self::stranger() }
+    }
+
+    /// A principal of this kind and name, without permissions. A name that is too long for a principal is cut.
+    #[must_use]
+    pub fn new(kind: Kind, name: &str) -> Self {
+        let text = format!("{kind}:{name}");
+        let text = &text[..text.floor_char_boundary(proto_types::ids::ID_BYTES_MAX)];
+        Self { principal: Principal::new(text).unwrap_or_else(|_| Principal::anonymous()), kind, ..Self::stranger() }
+    }
+
+    /// The holder of a task's credential.
+    #[must_use]
+    pub fn of_task(task: TaskKey) -> Self {
+        let name = format!("{}:{}", task.framework, task.task);
+        Self { limits: Limits::USUAL, task: Some(task), ..Self::new(Kind::Task, &name) }
+    }
+
+    /// The principal without its kind, such as `alice`.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        let principal = self.principal.as_str();
+        principal.split_once(':').map_or(principal, |(_, name)| name)
+    }
+
+    /// Whether this caller needed no credential: the server is `--insecure`, or the cluster has no users yet.
+    #[must_use]
+    pub fn is_unchecked(&self) -> bool {
+        self.kind == Kind::Anonymous && self.unix_user.is_none()
+    }
+
+    /// Whether it has a permission.
+    #[must_use]
+    pub fn may(&self, permission: &Permission) -> bool {
+        let is_own_user = |user: &String| user == NOBODY || self.unix_user.as_ref() == Some(user);
+        matches!(permission, Permission::RunAs(user) if is_own_user(user)) || self.permissions.include(permission)
+    }
+
+    /// Checks that it has a permission.
+    ///
+    /// # Errors
+    /// It has not.
+    pub fn require(&self, permission: &Permission) -> Result<(), Forbidden> {
+        if self.may(permission) { Ok(()) } else { Err(self.lacks(permission)) }
+    }
+
+    /// Checks that it has all of these permissions.
+    ///
+    /// # Errors
+    /// The first that it lacks.
+    pub fn require_all(&self, permissions: &Permissions) -> Result<(), Forbidden> {
+        permissions.iter().try_for_each(|permission| self.require(permission))
+    }
+
+    /// The refusal for want of a permission.
+    #[must_use]
+    pub fn lacks(&self, permission: &dyn fmt::Display) -> Forbidden {
+        let who = match &self.administrators[..] {
+            [] => "an administrator".to_owned(),
+            names => format!("an administrator ({})", names.join(", ")),
+        };
+        let remedy = match self.kind {
+            Kind::User => format!("{who} can grant it: proffer user change {} --may '{permission}'", self.name()),
+            Kind::Service => format!("{who} can create a token with it: proffer token create service --may …"),
+            Kind::Task => format!("a task only reaches its own job or app; {who} can add a user for it"),
+            Kind::Agent | Kind::Master | Kind::Anonymous => format!("{who} can add a user who has it"),
+        };
+        Forbidden(format!("{} lacks the permission {permission}; {remedy}", self.principal))
+    }
+
+    /// Whether something that was allowed to the earlier identity may be refused to this one, or run as another user.
+    #[must_use]
+    pub fn is_less_than(&self, earlier: &Self) -> bool {
+        self.principal != earlier.principal
+            || self.unix_user != earlier.unix_user
+            || self.permissions.lack(&earlier.permissions).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_names_the_principal_the_permission_and_who_can_grant_it() {
+        let joe = Identity { administrators: vec!["ann".to_owned()], ..Identity::new(Kind::User, "joe") };
+        assert_eq!(
+            joe.require(&Permission::Jobs).unwrap_err().0,
+            "user:joe lacks the permission jobs; an administrator (ann) can grant it: proffer user change joe --may 'jobs'"
+        );
+    }
+
+    #[test]
+    fn everybody_may_run_as_nobody_and_as_their_own_user() {
+        let joe = Identity { unix_user: Some("joe".to_owned()), ..Identity::new(Kind::User, "joe") };
+        let may = |user: &str| joe.may(&Permission::RunAs(user.to_owned()));
+        assert_eq!((may("nobody"), may("joe"), may("root"), may("0")), (true, true, false, false));
+    }
+}

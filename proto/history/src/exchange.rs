@@ -1,0 +1,109 @@
+//! Copies entries between two databases.
+//!
+//! A cursor advances only after the entries are stored, so a failure repeats entries but never skips any.
+
+use crate::local::{Cursor, File};
+use crate::shared::{Shared, lock};
+use crate::{Entry, Error};
+
+pub(crate) const BATCH_ENTRIES_MAX: usize = 1000;
+/// A batch ends with the entry that reaches this size.
+pub(crate) const BATCH_BYTES_MAX: usize = 512 * 1024;
+/// One push or pull gives up after this many different answers about the peer's store.
+const STORE_CHANGES_MAX: usize = 8;
+
+/// Consecutive entries of one database.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Batch {
+    /// The random id that the database got at its creation.
+    pub store: String,
+    /// The entries, in the order in which the database stored them.
+    pub entries: Vec<Entry>,
+    /// The next read continues behind this position.
+    pub position: u64,
+}
+
+impl Batch {
+    /// A batch that is not full is the last one.
+    fn is_full(&self) -> bool {
+        self.entries.len() >= BATCH_ENTRIES_MAX
+            || self.entries.iter().map(Entry::bytes).sum::<usize>() >= BATCH_BYTES_MAX
+    }
+}
+
+/// The [`History`](crate::History) of another process. A different process may answer each call.
+///
+/// Implementations set their own timeouts. Errors are messages for people.
+pub trait Peer: Sync {
+    /// Calls [`History::receive`](crate::History::receive) on the other side.
+    fn receive(&self, from_store: &str, entries: Vec<Entry>) -> impl Future<Output = Result<String, String>> + Send;
+
+    /// Calls [`History::read`](crate::History::read) on the other side, and returns the whole batch.
+    fn read(
+        &self,
+        for_store: &str,
+        positions_of: &str,
+        after: u64,
+    ) -> impl Future<Output = Result<Batch, String>> + Send;
+}
+
+/// Sends the entries that the receiving store lacks. Returns the local position up to which it has them all.
+pub(crate) async fn push<Sent>(file: &File, send: impl Fn(Vec<Entry>) -> Sent) -> Result<u64, Error>
+where
+    Sent: Future<Output = Result<String, String>>,
+{
+    // A fixed goal ends the push even if new entries keep coming.
+    let goal = file.head().await?;
+    let mut store = send(Vec::new()).await.map_err(Error::Peer)?;
+    'stores: for _ in 0..STORE_CHANGES_MAX {
+        let mut position = file.cursor(Cursor::Pushed(&store)).await?;
+        let mut saved = Ok(());
+        while position < goal {
+            let batch = file.read(&store, position).await?;
+            if !batch.entries.is_empty() {
+                let receiver = send(batch.entries).await.map_err(Error::Peer)?;
+                if receiver != store {
+                    store = receiver;
+                    continue 'stores;
+                }
+            }
+            position = batch.position;
+            // A full disk cannot save the cursor, but it must not keep the remaining entries from leaving.
+            saved = file.set_cursor(Cursor::Pushed(&store), position).await;
+        }
+        return saved.map(|()| position);
+    }
+    Err(unstable_peer())
+}
+
+/// Fetches the entries that the local file lacks.
+pub(crate) async fn pull(shared: &Shared, peer: &impl Peer) -> Result<(), Error> {
+    let file = shared.local.open().await?;
+    let mut store = lock(&shared.last_pulled).clone();
+    let mut changes = 0;
+    while changes < STORE_CHANGES_MAX {
+        let after = file.cursor(Cursor::Pulled(&store)).await?;
+        let batch = peer.read(&file.store, &store, after).await.map_err(Error::Peer)?;
+        let is_last = !batch.is_full();
+        let Batch { store: sender, entries, mut position } = batch;
+        shared.receive(&sender, entries).await?;
+        if sender != store {
+            // Another store answered from its start. An earlier pull from it may have come further.
+            store = sender;
+            changes += 1;
+            lock(&shared.last_pulled).clone_from(&store);
+            if !is_last {
+                position = position.max(file.cursor(Cursor::Pulled(&store)).await?);
+            }
+        }
+        file.set_cursor(Cursor::Pulled(&store), position).await?;
+        if is_last {
+            return Ok(());
+        }
+    }
+    Err(unstable_peer())
+}
+
+fn unstable_peer() -> Error {
+    Error::Peer("the other side keeps changing its audit database".to_owned())
+}

@@ -1,0 +1,139 @@
+//! The handle through which a process uses its audit log.
+
+use std::fmt;
+use std::sync::Arc;
+
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use crate::shared::Shared;
+use crate::{Batch, Entry, Error, Filter, Peer, Settings, exchange, retention, spool, writer};
+
+/// The audit log of one process. Clones are cheap and share it.
+#[derive(Clone)]
+pub struct History {
+    shared: Arc<Shared>,
+    _tasks: Arc<Tasks>,
+}
+
+/// Ends the background tasks when the last handle is dropped.
+struct Tasks {
+    shared: Arc<Shared>,
+    _aborted_on_drop: JoinSet<()>,
+}
+
+impl Drop for Tasks {
+    fn drop(&mut self) {
+        // The writer is not aborted, so that it can write the last entries.
+        self.shared.queue.close();
+    }
+}
+
+impl History {
+    /// Starts the background tasks on the current tokio runtime. They end when the last clone is dropped.
+    ///
+    /// An existing file is opened at once. A missing file is created on first use with mode 0600, and missing
+    /// directories with mode 0700. Call [`flush`](Self::flush) before the process exits.
+    ///
+    /// # Errors
+    /// [`Error::Url`] if the PostgreSQL URL is malformed.
+    pub fn start(settings: Settings) -> Result<Self, Error> {
+        sqlx::any::install_default_drivers();
+        let shared = Arc::new(Shared::new(settings)?);
+        tokio::spawn(writer::run(shared.clone()));
+        let mut tasks = JoinSet::new();
+        tasks.spawn(retention::run(shared.clone()));
+        tasks.spawn(spool::run(shared.clone()));
+        Ok(Self { shared: shared.clone(), _tasks: Arc::new(Tasks { shared, _aborted_on_drop: tasks }) })
+    }
+
+    /// Queues an entry for the local file without waiting. Sets its id and time if they are missing.
+    ///
+    /// Up to 100,000 entries wait in memory. Further entries are dropped, and one entry reports their number.
+    pub fn record(&self, entry: Entry) {
+        self.shared.queue.record(entry);
+    }
+
+    /// Waits until all entries recorded so far are in the local file, or one attempt to write them has failed.
+    pub async fn flush(&self) {
+        self.shared.queue.flush().await;
+    }
+
+    /// Flushes, then returns matching entries ordered by time and id.
+    ///
+    /// With PostgreSQL, it sends pending entries and reads there. If PostgreSQL fails, it reads the local file.
+    ///
+    /// # Errors
+    /// The local file is needed and cannot be read, or a database has a newer schema.
+    pub async fn query(&self, filter: &Filter) -> Result<Vec<Entry>, Error> {
+        self.flush().await;
+        if let Some(postgres) = &self.shared.postgres {
+            match spool::query(&self.shared, postgres, filter).await {
+                Err(error @ Error::Database { .. }) => tracing::debug!(%error, "searching the local audit file"),
+                answer => return answer,
+            }
+        }
+        self.shared.local.open().await?.query(filter).await
+    }
+
+    /// Stores entries of the database `from_store` durably and returns this store's id. `entries` may be empty.
+    ///
+    /// Ignores entries that are already stored or older than [`Settings::keep`].
+    ///
+    /// # Errors
+    /// The local file cannot be opened or written. None of the entries is stored then.
+    pub async fn receive(&self, from_store: &str, entries: Vec<Entry>) -> Result<String, Error> {
+        self.shared.receive(from_store, entries).await
+    }
+
+    /// Returns the next entries in local insertion order, without those received from `for_store`.
+    ///
+    /// A batch holds at most 1,000 entries and about 512 KiB. It starts behind the position `after` if `positions_of`
+    /// is this store's id, and otherwise at the first entry.
+    ///
+    /// # Errors
+    /// The local file cannot be read.
+    pub async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch, Error> {
+        let file = self.shared.local.open().await?;
+        file.read(for_store, if positions_of == file.store { after } else { 0 }).await
+    }
+
+    /// Flushes, then sends every entry that the peer's store has not got yet.
+    ///
+    /// The first call to the peer has no entries and asks for its store id. Does nothing if there is no local file.
+    ///
+    /// # Errors
+    /// The peer or the local file failed. The next push continues where this one stopped.
+    pub async fn push(&self, peer: &impl Peer) -> Result<(), Error> {
+        self.flush().await;
+        if self.shared.local.exists() || self.shared.queue.waiting() > 0 {
+            let file = self.shared.local.open().await?;
+            exchange::push(file, |entries| peer.receive(&file.store, entries)).await?;
+        }
+        Ok(())
+    }
+
+    /// Fetches and stores every entry of the peer that this store has not got yet.
+    ///
+    /// # Errors
+    /// The peer or the local file failed. The next pull continues where this one stopped.
+    pub async fn pull(&self, peer: &impl Peer) -> Result<(), Error> {
+        exchange::pull(&self.shared, peer).await
+    }
+
+    /// Changes whenever entries were added to the local file. The value counts them since the start.
+    pub fn changes(&self) -> watch::Receiver<u64> {
+        self.shared.added.subscribe()
+    }
+
+    /// Says how many entries are waiting and why, while the local file or PostgreSQL fails.
+    pub fn trouble(&self) -> Option<String> {
+        self.shared.trouble()
+    }
+}
+
+impl fmt::Debug for History {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_tuple("History").field(&self.shared.settings).finish()
+    }
+}

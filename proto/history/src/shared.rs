@@ -1,0 +1,70 @@
+//! The state that the handles and the background tasks share.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::watch;
+
+use crate::local::Local;
+use crate::postgres::Postgres;
+use crate::queue::Queue;
+use crate::trouble::Trouble;
+use crate::{Entry, Error, Settings};
+
+pub(crate) struct Shared {
+    pub(crate) settings: Settings,
+    pub(crate) local: Local,
+    pub(crate) postgres: Option<Postgres>,
+    pub(crate) queue: Queue,
+    /// Number of entries added to the local file since the start.
+    pub(crate) added: watch::Sender<u64>,
+    pub(crate) local_trouble: Trouble,
+    pub(crate) postgres_trouble: Trouble,
+    /// Number of entries that PostgreSQL lacked at its last failure.
+    pub(crate) postgres_backlog: Mutex<u64>,
+    /// The store that answered the last pull. It will most likely answer the next one too.
+    pub(crate) last_pulled: Mutex<String>,
+}
+
+impl Shared {
+    pub(crate) fn new(settings: Settings) -> Result<Self, Error> {
+        Ok(Self {
+            local: Local::new(&settings.file),
+            postgres: settings.postgres.as_deref().map(Postgres::new).transpose()?,
+            queue: Queue::new(),
+            added: watch::Sender::new(0),
+            local_trouble: Trouble::new("the local file"),
+            postgres_trouble: Trouble::new("PostgreSQL"),
+            postgres_backlog: Mutex::default(),
+            last_pulled: Mutex::default(),
+            settings,
+        })
+    }
+
+    /// Stores entries of another database and returns the local store's id.
+    pub(crate) async fn receive(&self, from_store: &str, entries: Vec<Entry>) -> Result<String, Error> {
+        let file = self.local.open().await?;
+        if !entries.is_empty() {
+            let outcome = self.queue.deliver(from_store, entries).await;
+            outcome.map_err(|_| Error::database(&self.local.name, "the process is stopping"))??;
+        }
+        Ok(file.store.clone())
+    }
+
+    /// Waits until the local file exists, so that a process without entries does no background work.
+    pub(crate) async fn first_use(&self) {
+        if !self.local.exists() {
+            self.added.subscribe().wait_for(|added| *added > 0).await.ok();
+        }
+    }
+
+    pub(crate) fn trouble(&self) -> Option<String> {
+        let local = self.local_trouble.describe(self.queue.waiting(), self.queue.lost());
+        let postgres = self.postgres_trouble.describe(*lock(&self.postgres_backlog), 0);
+        [local, postgres].into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
+    }
+}
+
+/// Ignores poisoning, because a panic elsewhere must not stop the audit log.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

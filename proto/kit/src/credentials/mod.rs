@@ -1,0 +1,148 @@
+//! What a process shows to the servers of a cluster, and where it finds it.
+
+pub mod logins;
+
+use crate::tls::Keyring;
+use access::token::{self, Token};
+use std::{
+    env,
+    net::IpAddr,
+    sync::{Arc, PoisonError, RwLock},
+};
+
+/// The variable that names a file with a token.
+pub const FILE_VARIABLE: &str = "PROFFER_TOKEN_FILE";
+
+/// The value of `PROFFER_TOKEN` with which no credential is shown and no TLS is used.
+const NONE: &str = "none";
+
+/// A token or a certificate, with the authorities whose servers may see it. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Credential {
+    keyring: Arc<Keyring>,
+    token: Option<Token>,
+    origin: Arc<str>,
+}
+
+/// The ways in which a client tries to reach a server, in order.
+#[derive(Debug, Clone, Default)]
+pub struct Ways {
+    /// With TLS and each of these.
+    pub credentials: Vec<Credential>,
+    /// Then without TLS and without a credential, if this is true.
+    pub may_be_plain: bool,
+}
+
+/// The credential that a role has set for its whole process.
+static OWN: RwLock<Option<Credential>> = RwLock::new(None);
+
+impl Credential {
+    /// A token. `origin` says where it is from, for messages.
+    #[must_use]
+    pub fn of_token(token: Token, origin: &str) -> Self {
+        let keyring = Arc::new(Keyring::trusting(token.fingerprints.clone()));
+        Self { keyring, token: Some(token), origin: origin.into() }
+    }
+
+    /// The certificate in a keyring, whichever that holds at the time. With an empty keyring, there is no TLS.
+    #[must_use]
+    pub fn of_keyring(keyring: Arc<Keyring>, origin: &str) -> Self {
+        Self { keyring, token: None, origin: origin.into() }
+    }
+
+    /// Its certificate and authorities.
+    #[must_use]
+    pub fn keyring(&self) -> &Arc<Keyring> {
+        &self.keyring
+    }
+
+    /// Its token.
+    #[must_use]
+    pub fn token(&self) -> Option<&Token> {
+        self.token.as_ref()
+    }
+
+    /// Where it is from, for messages.
+    #[must_use]
+    pub fn origin(&self) -> &str {
+        &self.origin
+    }
+
+    /// The only way for a client that has this credential.
+    #[must_use]
+    pub fn ways(&self) -> Ways {
+        if self.keyring.is_empty() {
+            Ways::plain()
+        } else {
+            Ways { credentials: vec![self.clone()], may_be_plain: false }
+        }
+    }
+
+    /// Makes this the credential of all clients in this process. Roles do so: a server that others may use must never
+    /// act with the login of the user who started it.
+    pub fn adopt(self) {
+        *OWN.write().unwrap_or_else(PoisonError::into_inner) = Some(self);
+    }
+}
+
+impl Ways {
+    /// Without TLS and without a credential.
+    #[must_use]
+    pub fn plain() -> Self {
+        Self { credentials: Vec::new(), may_be_plain: true }
+    }
+
+    /// The ways to a host: with the credential of this process's role, `PROFFER_TOKEN` or `PROFFER_TOKEN_FILE`; or else
+    /// with the user's logins, and then with the credential of the task.
+    ///
+    /// Whoever has a credential talks to other machines only with TLS, so that nobody in between can turn it off.
+    ///
+    /// # Errors
+    /// A variable is set and has no token.
+    pub fn to(host: &str) -> Result<Self, String> {
+        if let Some(own) = &*OWN.read().unwrap_or_else(PoisonError::into_inner) {
+            return Ok(own.ways());
+        }
+        if let Some(given) = Self::given()? {
+            return Ok(given);
+        }
+        let is_local = is_loopback(host);
+        let logins = logins::all().into_iter().filter(|login| is_local || !login.is_local());
+        let credentials: Vec<Credential> = logins.map(|login| login.credential()).chain(of_task()).collect();
+        Ok(Self { may_be_plain: is_local || credentials.is_empty(), credentials })
+    }
+
+    fn given() -> Result<Option<Self>, String> {
+        let (origin, text) = match (variable(token::VARIABLE), variable(FILE_VARIABLE)) {
+            (Some(text), _) if text.trim().eq_ignore_ascii_case(NONE) => return Ok(Some(Self::plain())),
+            (Some(text), _) => (token::VARIABLE, text),
+            (None, Some(path)) => (FILE_VARIABLE, read(&path).map_err(|error| format!("{FILE_VARIABLE}: {error}"))?),
+            (None, None) => return Ok(None),
+        };
+        let token = text.parse().map_err(|error| format!("{origin}: {error}"))?;
+        Ok(Some(Credential::of_token(token, &format!("with the token in {origin}")).ways()))
+    }
+}
+
+/// The credential of the task to which this process belongs.
+#[must_use]
+pub fn of_task() -> Option<Credential> {
+    Some(Credential::of_token(variable(token::TASK_VARIABLE)?.parse().ok()?, "with the credential of this task"))
+}
+
+/// Whether a host is this machine by its very name.
+#[must_use]
+pub fn is_loopback(host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    address.is_ok_and(|address| address.to_canonical().is_loopback()) || host.eq_ignore_ascii_case("localhost")
+}
+
+fn variable(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// The start of a file, which may be a device without end.
+fn read(path: &str) -> std::io::Result<String> {
+    let file = std::fs::File::open(path)?;
+    std::io::read_to_string(std::io::Read::take(file, 4 * token::BYTES_MAX as u64))
+}

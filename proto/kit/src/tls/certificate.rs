@@ -1,0 +1,135 @@
+//! Reading certificates and keys.
+
+use super::PROVIDER;
+use access::{Kind, token::FINGERPRINT_DIGITS};
+use rustls::{
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+    server::ParsedCertificate,
+    sign::CertifiedKey,
+};
+use x509_parser::{prelude::FromDer, time::ASN1Time};
+
+/// What a certificate says its holder is: the organisational unit (OU) of its subject.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unit {
+    /// A master.
+    Master,
+    /// An agent.
+    Agent,
+    /// A service that runs a framework. Users' commands show their tokens to it.
+    Service,
+    /// A service that only reads, such as haproxy-gen.
+    Observer,
+}
+
+impl Unit {
+    /// Its text in a certificate.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Master => "proffer-master",
+            Self::Agent => "proffer-agent",
+            Self::Service => "proffer-service",
+            Self::Observer => "proffer-observer",
+        }
+    }
+
+    /// The kind of its holder's principal.
+    #[must_use]
+    pub const fn kind(self) -> Kind {
+        match self {
+            Self::Master => Kind::Master,
+            Self::Agent => Kind::Agent,
+            Self::Service | Self::Observer => Kind::Service,
+        }
+    }
+
+    fn named(name: &str) -> Option<Self> {
+        let all = [Self::Master, Self::Agent, Self::Service, Self::Observer];
+        all.into_iter().find(|unit| unit.name().eq_ignore_ascii_case(name))
+    }
+}
+
+/// What is written in a certificate. Nothing of it is checked.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Details {
+    /// What its holder is. None: it only vouches for host names.
+    pub unit: Option<Unit>,
+    /// The common name (CN) of its subject.
+    pub name: String,
+    /// When it becomes valid, in milliseconds since 1970.
+    pub begins_ms: u64,
+    /// When it expires, likewise.
+    pub expires_ms: u64,
+}
+
+/// Why certificates or a key cannot be used.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Unusable {
+    /// There is none.
+    #[error("it has no certificate in PEM format (-----BEGIN CERTIFICATE-----)")]
+    NoCertificate,
+    /// One is not whole.
+    #[error("a certificate in it is cut off or damaged")]
+    Damaged,
+    /// There is no key.
+    #[error("it has no whole private key in PEM format without a password")]
+    NoKey,
+    /// The key is of another certificate, or of an unknown sort.
+    #[error("the key cannot be used with the certificate: {0}")]
+    WrongKey(String),
+}
+
+/// What is written in a certificate. None: it is damaged.
+#[must_use]
+pub fn details(certificate: &CertificateDer<'_>) -> Option<Details> {
+    let (_, parsed) = x509_parser::certificate::X509Certificate::from_der(certificate).ok()?;
+    let subject = parsed.subject();
+    let milliseconds = |time: ASN1Time| u64::try_from(time.timestamp()).unwrap_or(0).saturating_mul(1000);
+    Some(Details {
+        unit: subject.iter_organizational_unit().find_map(|unit| Unit::named(unit.as_str().ok()?)),
+        name: subject.iter_common_name().find_map(|name| name.as_str().ok()).unwrap_or_default().to_owned(),
+        begins_ms: milliseconds(parsed.validity().not_before),
+        expires_ms: milliseconds(parsed.validity().not_after),
+    })
+}
+
+/// The fingerprint of a certificate's public key. None: the certificate is damaged.
+#[must_use]
+pub fn fingerprint(certificate: &CertificateDer<'_>) -> Option<String> {
+    let mut hash = crate::secrets::hash(ParsedCertificate::try_from(certificate).ok()?.subject_public_key_info());
+    hash.truncate(FINGERPRINT_DIGITS);
+    Some(hash)
+}
+
+/// The certificates in a PEM text, at least one.
+///
+/// # Errors
+/// There is none, or one is damaged.
+pub fn read(text: &str) -> Result<Vec<CertificateDer<'static>>, Unusable> {
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(tidy(text).as_bytes()).collect();
+    match all.map_err(|_| Unusable::Damaged)? {
+        all if all.is_empty() => Err(Unusable::NoCertificate),
+        all if all.iter().any(|one| details(one).is_none()) => Err(Unusable::Damaged),
+        all => Ok(all),
+    }
+}
+
+/// Certificates, the holder's first, together with the key in a PEM text.
+///
+/// # Errors
+/// The text has no key, or that of another certificate.
+pub fn with_key(chain: Vec<CertificateDer<'static>>, text: &str) -> Result<CertifiedKey, Unusable> {
+    let key = PrivateKeyDer::from_pem_slice(tidy(text).as_bytes()).map_err(|_| Unusable::NoKey)?;
+    CertifiedKey::from_der(chain, key, &PROVIDER).map_err(|error| match error {
+        rustls::Error::InconsistentKeys(_) => Unusable::WrongKey("it is the key of another one".to_owned()),
+        error => Unusable::WrongKey(error.to_string()),
+    })
+}
+
+/// Editors add byte order marks, indentation and other line endings.
+fn tidy(text: &str) -> String {
+    let lines =
+        text.split(['\r', '\n']).map(|line| line.trim_matches(|one: char| one.is_whitespace() || one == '\u{feff}'));
+    lines.filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
+}

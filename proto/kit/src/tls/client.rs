@@ -1,0 +1,179 @@
+//! The client's side of a handshake.
+
+use super::{Flaw, Keyring, OWN_CLIENT, PROVIDER, WITH_TOKEN, certificate::Unit, trust::Signed};
+use crate::credentials::Credential;
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, OtherError, SignatureScheme,
+    client::{
+        Resumption,
+        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+    },
+    crypto::verify_tls13_signature,
+    pki_types::{CertificateDer, ServerName, UnixTime},
+};
+use std::{error::Error, io, sync::Arc};
+use tokio::{io::AsyncWriteExt, net::TcpStream};
+use tokio_rustls::{TlsConnector, client::TlsStream};
+
+/// Which server a client wants to reach. Otherwise any agent could pose as a master and collect tokens.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Expected {
+    /// A master.
+    Master,
+    /// marathon-lite or the batch framework.
+    Framework,
+    /// Any part of the cluster.
+    Anybody,
+}
+
+/// Why a server is not accepted.
+#[derive(Debug, Clone, thiserror::Error)]
+enum Rejection {
+    #[error("the server's certificate {0}")]
+    Flawed(Flaw),
+    #[error("the server's certificate is that of a {}, not of a {}; check the address", .0.name(), .1.name())]
+    OtherRole(Unit, Unit),
+    #[error("the server's certificate names no role, such as OU=proffer-master")]
+    NoRole,
+}
+
+#[derive(Debug)]
+struct Verifier {
+    keyring: Arc<Keyring>,
+    expected: Expected,
+}
+
+impl Verifier {
+    fn check(&self, own: &CertificateDer<'_>, others: &[CertificateDer<'_>]) -> Result<(), Rejection> {
+        let signed = Signed::check(own, others, &self.keyring.trusted().borrow()).map_err(Rejection::Flawed)?;
+        signed.check_time().map_err(Rejection::Flawed)?;
+        match (signed.details.unit, self.expected) {
+            (Some(Unit::Master), _) | (Some(Unit::Service), Expected::Framework) | (Some(_), Expected::Anybody) => {
+                Ok(())
+            }
+            (Some(unit), Expected::Master) => Err(Rejection::OtherRole(unit, Unit::Master)),
+            (Some(unit), Expected::Framework) => Err(Rejection::OtherRole(unit, Unit::Service)),
+            (None, _) => Err(Rejection::NoRole),
+        }
+    }
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        self.check(own, others).map_err(|rejection| CertificateError::Other(OtherError(Arc::new(rejection))))?;
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Err(rustls::PeerIncompatible::Tls12NotOffered.into())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, certificate, signature, &PROVIDER.signature_verification_algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        PROVIDER.signature_verification_algorithms.supported_schemes()
+    }
+}
+
+/// The settings of a client that checks servers by a keyring, and shows its certificate if it has one.
+pub(crate) fn configuration(keyring: &Arc<Keyring>, expected: Expected, protocols: &[&[u8]]) -> ClientConfig {
+    let builder = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER));
+    let mut configuration = builder
+        .with_protocol_versions(&[&rustls::version::TLS13])
+        .expect("ring has TLS 1.3")
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(Verifier { keyring: Arc::clone(keyring), expected }))
+        .with_client_cert_resolver(Arc::clone(keyring) as _);
+    configuration.resumption = Resumption::disabled();
+    configuration.alpn_protocols = protocols.iter().chain([&OWN_CLIENT]).map(|protocol| protocol.to_vec()).collect();
+    configuration
+}
+
+/// Shakes hands for HTTP/2, and shows the credential once the server is checked.
+///
+/// # Errors
+/// The server is not accepted, or does not speak TLS. The message says what to do.
+pub async fn connect(
+    stream: TcpStream,
+    host: &str,
+    credential: &Credential,
+    expected: Expected,
+) -> io::Result<TlsStream<TcpStream>> {
+    let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
+    let name = name.unwrap_or(ServerName::IpAddress(stream.peer_addr()?.ip().into()));
+    let protocols: &[&[u8]] = if credential.token().is_some() { &[WITH_TOKEN, b"h2"] } else { &[b"h2"] };
+    let configuration = configuration(credential.keyring(), expected, protocols);
+    let connected = TlsConnector::from(Arc::new(configuration)).connect(name, stream).await;
+    let mut stream = connected.map_err(|error| io::Error::other(credential.failure(&error)))?;
+    if let Some(token) = credential.token().filter(|_| stream.get_ref().1.alpn_protocol() == Some(WITH_TOKEN)) {
+        let text = token.reveal();
+        let length = u16::try_from(text.len()).map_err(io::Error::other)?;
+        stream.write_all(&[&length.to_be_bytes(), text.as_bytes()].concat()).await?;
+    }
+    Ok(stream)
+}
+
+/// Why a handshake failed, and what to do.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub(crate) struct Failure {
+    message: String,
+    is_rejection: bool,
+}
+
+impl Credential {
+    /// Explains the error of a handshake with this credential.
+    pub(crate) fn failure(&self, error: &(dyn Error + 'static)) -> Failure {
+        let last = causes(error).last().unwrap_or(error);
+        let mut kinds = causes(error).filter_map(|cause| cause.downcast_ref::<io::Error>()).map(io::Error::kind);
+        let is_closed = kinds.any(|kind| matches!(kind, io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset));
+        let (why, is_rejection) = match last.downcast_ref::<rustls::Error>() {
+            Some(rustls::Error::InvalidCertificate(CertificateError::Other(rejection))) => {
+                (rejection.to_string(), true)
+            }
+            Some(rustls::Error::InvalidMessage(_)) => (NO_TLS.to_owned(), false),
+            _ if is_closed => (NO_TLS.to_owned(), false),
+            _ => return Failure { message: last.to_string(), is_rejection: false },
+        };
+        Failure { message: format!("{why} ({})", self.origin()), is_rejection }
+    }
+}
+
+/// Whether a connection failed because the server's certificate was not accepted, which waiting does not change.
+#[must_use]
+pub fn is_rejection(error: &(dyn Error + 'static)) -> bool {
+    causes(error).filter_map(|cause| cause.downcast_ref::<Failure>()).any(|failure| failure.is_rejection)
+}
+
+fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
+    std::iter::successors(Some(error), |error| inner(*error))
+}
+
+const NO_TLS: &str = "the server does not answer with TLS; it has not joined a secured cluster, or is still starting";
+
+/// An `io::Error` skips the error that it wraps when it is asked for its source.
+fn inner<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'static)> {
+    match error.downcast_ref::<io::Error>() {
+        Some(error) => error.get_ref().map(|wrapped| wrapped as _),
+        None => error.source(),
+    }
+}

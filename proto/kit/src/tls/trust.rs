@@ -1,0 +1,109 @@
+//! Checking that a chain of certificates leads to a trusted authority.
+
+use super::{
+    PROVIDER,
+    certificate::{Details, details, fingerprint},
+};
+use crate::moment;
+use rustls::{
+    CertificateError, RootCertStore,
+    client::verify_server_cert_signed_by_trust_anchor,
+    pki_types::{CertificateDer, UnixTime},
+    server::ParsedCertificate,
+};
+use std::time::Duration;
+
+/// The most certificates of a chain that are tried as its authority.
+const CHAIN_MAX: usize = 10;
+
+/// What is wrong with a certificate. It reads after "the certificate".
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Flaw {
+    /// It cannot be read.
+    #[error("is damaged")]
+    Damaged,
+    /// No trusted authority is in its chain.
+    #[error("is of another cluster or authority: none that is trusted here has signed it")]
+    Foreign,
+    /// Its chain does not hold.
+    #[error("is not valid: {0}")]
+    Invalid(String),
+    /// It is not valid yet. Times are in milliseconds since 1970.
+    #[error(
+        "is only valid from {}, and the clock of the machine that checks it says {}; set the clocks, for example with NTP",
+        moment::show(*.begins_ms), moment::show(*.now_ms)
+    )]
+    Early {
+        /// When it becomes valid.
+        begins_ms: u64,
+        /// The time here.
+        now_ms: u64,
+    },
+    /// It is not valid any more.
+    #[error(
+        "expired at {}, and the clock of the machine that checks it says {}; if that clock is right, \
+         `proffer ca recover` lets machines renew their certificates",
+        moment::show(*.expires_ms), moment::show(*.now_ms)
+    )]
+    Expired {
+        /// When it expired.
+        expires_ms: u64,
+        /// The time here.
+        now_ms: u64,
+    },
+}
+
+/// Checks that a chain, its holder's certificate first, leads to an authority with one of these fingerprints and is valid.
+///
+/// # Errors
+/// What is wrong with it.
+pub fn check(chain: &[CertificateDer<'_>], trusted: &[String]) -> Result<(), Flaw> {
+    let (own, others) = chain.split_first().ok_or(Flaw::Damaged)?;
+    Signed::check(own, others, trusted)?.check_time()
+}
+
+/// A certificate that a trusted authority signed. It may not be valid at present.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Signed {
+    pub(super) details: Details,
+    /// The fingerprint of the authority.
+    pub(super) authority: String,
+}
+
+impl Signed {
+    /// Checks that one of the other certificates is that of a trusted authority, and that the chain leads to it.
+    pub(super) fn check(
+        own: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        trusted: &[String],
+    ) -> Result<Self, Flaw> {
+        let details = details(own).ok_or(Flaw::Damaged)?;
+        let parsed = ParsedCertificate::try_from(own).map_err(|error| Flaw::Invalid(error.to_string()))?;
+        // The times are checked separately, because an expired certificate can still be renewed.
+        let valid = moment::now().min(details.expires_ms).max(details.begins_ms);
+        let valid = UnixTime::since_unix_epoch(Duration::from_millis(valid));
+        let algorithms = PROVIDER.signature_verification_algorithms.all;
+        let mut flaw = Flaw::Foreign;
+        for anchor in others.iter().take(CHAIN_MAX) {
+            let Some(authority) = fingerprint(anchor).filter(|one| trusted.contains(one)) else { continue };
+            let mut roots = RootCertStore::empty();
+            roots.add(anchor.clone()).map_err(|_| Flaw::Damaged)?;
+            match verify_server_cert_signed_by_trust_anchor(&parsed, &roots, others, valid, algorithms) {
+                Ok(()) => return Ok(Self { details, authority }),
+                Err(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {}
+                Err(error) => flaw = Flaw::Invalid(error.to_string()),
+            }
+        }
+        Err(flaw)
+    }
+
+    /// Checks that it is valid now.
+    pub(super) fn check_time(&self) -> Result<(), Flaw> {
+        let Details { begins_ms, expires_ms, .. } = self.details;
+        match moment::now() {
+            now_ms if now_ms < begins_ms => Err(Flaw::Early { begins_ms, now_ms }),
+            now_ms if now_ms >= expires_ms => Err(Flaw::Expired { expires_ms, now_ms }),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! What makes a role a member of a secured cluster: it joins with a token, keeps its certificate fresh, asks the leading
+//! master who its callers are, and hands its audit log over.
+//!
+//! A role that has not joined works too. It has no certificate and shows no credential, so it only listens on loopback
+//! or with `--insecure`.
+
+mod audit;
+mod enrol;
+mod follow;
+mod hosts;
+mod leader;
+mod member;
+mod operators;
+mod options;
+mod stored;
+mod verifier;
+pub mod wire;
+
+pub use member::{Member, Setup};
+pub use options::Options;
+pub use stored::{DIRECTORY, credential_in};
+
+use std::path::PathBuf;
+
+/// Why a role cannot become a member. The operator has to change something.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// A file with certificates or a key cannot be used.
+    #[error("{option}: {}: {why}", path.display())]
+    File {
+        /// The flag that names it, or its directory.
+        option: &'static str,
+        /// Which.
+        path: PathBuf,
+        /// What is wrong with it.
+        why: String,
+    },
+    /// The cluster does not admit it, or is not the one that it expects.
+    #[error("cannot join the cluster: {0}")]
+    Refused(String),
+    /// The address of the database is wrong.
+    #[error("--history")]
+    History(#[from] history::Error),
+}

@@ -1,0 +1,252 @@
+//! One role's membership.
+
+use crate::{
+    Error, Options, hosts,
+    leader::Leader,
+    operators::Given,
+    stored::{Files, State},
+    verifier::Answers,
+};
+use access::Kind;
+use coordination::Masters;
+use history::History;
+use kit::{
+    credentials::Credential,
+    gate::{Gate, Parts, Table, Verifier},
+    guard::GuardOptions,
+    shutdown::CancellationToken,
+    tls::{CertifiedKey, Keyring},
+};
+use std::{
+    fmt,
+    net::SocketAddr,
+    path::Path,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+use tokio::sync::{Notify, watch};
+use tonic::transport::Channel;
+
+/// The most entries in a role's own file of the audit log: about 3 GB.
+const ENTRIES_MAX: u64 = 10_000_000;
+
+/// What a role says about itself.
+#[derive(Debug, Clone)]
+pub struct Setup<'a> {
+    /// An agent, a master or a service.
+    pub kind: Kind,
+    /// Its flags.
+    pub options: &'a Options,
+    /// Its own directory. Credentials and the audit log are kept below it, once there are any.
+    pub directory: &'a Path,
+    /// Where the masters are. None: it cannot join.
+    pub masters: Option<Masters>,
+    /// Where it listens.
+    pub listen: SocketAddr,
+    /// The address or host name under which others find it, if the operator has named one.
+    pub advertise: Option<&'a str>,
+    /// Further names of it.
+    pub guard: &'a GuardOptions,
+    /// Whether callers without a credential may do everything.
+    pub is_insecure: bool,
+}
+
+/// One role's membership. Cheap to clone.
+#[derive(Clone)]
+pub struct Member(pub(crate) Arc<Inner>);
+
+pub(crate) struct Inner {
+    pub(crate) kind: Kind,
+    pub(crate) options: Options,
+    pub(crate) hosts: Vec<String>,
+    pub(crate) files: Files,
+    pub(crate) keyring: Arc<Keyring>,
+    pub(crate) leader: Leader,
+    pub(crate) history: History,
+    pub(crate) answers: Answers,
+    /// Wakes the renewal before its time.
+    pub(crate) renewal: Notify,
+    /// For an agent: how long after it has registered to wait before following.
+    pub(crate) linked: watch::Sender<Duration>,
+    is_insecure: bool,
+    held: Mutex<Held>,
+}
+
+/// What changes.
+#[derive(Clone, Default)]
+pub(crate) struct Held {
+    pub(crate) state: State,
+    /// The certificate from the cluster's authority.
+    pub(crate) issued: Option<Arc<CertifiedKey>>,
+    pub(crate) given: Option<Given>,
+    /// Whether a master has refused the certificate since it was issued.
+    pub(crate) is_refused: bool,
+}
+
+impl fmt::Debug for Member {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Member({})", self.held().state.principal)
+    }
+}
+
+impl Member {
+    /// Joins if the options say so, and stays a member until `stop`. A service's clients use its certificate from now on.
+    /// A first join waits for a master for as long as it takes, so run this until `stop`.
+    ///
+    /// # Errors
+    /// A file cannot be used, or the cluster refuses.
+    pub async fn start(setup: Setup<'_>, stop: &CancellationToken) -> Result<Self, Error> {
+        let member = Self::open(&setup)?;
+        if setup.kind == Kind::Service {
+            member.credential().adopt();
+        }
+        Box::pin(member.join()).await?;
+        tokio::spawn(stop.clone().run_until_cancelled_owned(member.clone().stay()));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(member.clone().reload()));
+        Ok(member)
+    }
+
+    /// Reads what the role has, without asking anybody.
+    ///
+    /// # Errors
+    /// A file cannot be used.
+    pub fn open(setup: &Setup<'_>) -> Result<Self, Error> {
+        let (options, files) = (setup.options.clone(), Files::below(setup.directory));
+        let (state, issued) = match files.state().and_then(|state| Ok((state, files.certificate()?))) {
+            Err(error) if options.join.is_some() => {
+                tracing::warn!("joining anew: {error}");
+                Default::default()
+            }
+            read => read?,
+        };
+        let given = Given::read(&options, setup.kind)?;
+        let (file, postgres) = (setup.directory.join("history/history.sqlite"), options.history.clone());
+        let history =
+            History::start(history::Settings { file, postgres, keep: options.keep(), entries_max: ENTRIES_MAX })?;
+        if setup.is_insecure {
+            tracing::warn!(
+                "--insecure: everybody who can reach {} may do everything without a credential",
+                setup.listen
+            );
+        }
+        let member = Self(Arc::new(Inner {
+            kind: setup.kind,
+            options,
+            hosts: hosts::of(setup),
+            files,
+            keyring: Arc::default(),
+            leader: Leader::new(setup.masters.clone()),
+            history,
+            answers: Answers::default(),
+            renewal: Notify::new(),
+            linked: watch::Sender::default(),
+            is_insecure: setup.is_insecure,
+            held: Mutex::default(),
+        }));
+        member.change(|held| *held = Held { state, issued, given, is_refused: false });
+        Ok(member)
+    }
+
+    /// Renews the certificate, follows the cluster and hands the audit log over, for ever.
+    pub async fn stay(self) {
+        tokio::join!(Box::pin(self.keep_renewing()), Box::pin(self.follow()), Box::pin(self.exchange_audit_log()));
+    }
+
+    /// Whether it has joined a cluster.
+    #[must_use]
+    pub fn has_joined(&self) -> bool {
+        !self.held().state.principal.is_empty()
+    }
+
+    /// Its principal. Empty: it has not joined.
+    #[must_use]
+    pub fn principal(&self) -> String {
+        self.held().state.principal.clone()
+    }
+
+    /// Whether it may listen where other machines reach it.
+    #[must_use]
+    pub fn may_be_public(&self) -> bool {
+        self.0.is_insecure || self.has_joined()
+    }
+
+    /// Whether programs on its machine need no credential.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        let held = self.held();
+        held.state.principal.is_empty() || held.state.is_open
+    }
+
+    /// `https` if its clients need a credential, otherwise `http`. For addresses that are shown to people.
+    #[must_use]
+    pub fn scheme(&self) -> &'static str {
+        if self.0.is_insecure || self.is_open() { "http" } else { "https" }
+    }
+
+    /// What it shows to other servers. Before it has joined, that is nothing.
+    #[must_use]
+    pub fn credential(&self) -> Credential {
+        Credential::of_keyring(Arc::clone(&self.0.keyring), "with this role's certificate")
+    }
+
+    /// A secret that all services with frameworks share and that is not in ZooKeeper. None: it has not joined, or runs
+    /// no framework.
+    #[must_use]
+    pub fn framework_key(&self) -> Option<Vec<u8>> {
+        hex::decode(&self.held().state.framework_key).ok().filter(|key| !key.is_empty())
+    }
+
+    /// Its audit log.
+    #[must_use]
+    pub fn history(&self) -> &History {
+        &self.0.history
+    }
+
+    /// The gate for a server with these routes. `server` names it in the audit log, such as `batch 10.0.0.5:8081`.
+    #[must_use]
+    pub fn gate(&self, table: Table, server: String) -> Gate {
+        self.gate_with(table, server, Arc::new(self.clone()))
+    }
+
+    /// The same for a server that can check credentials by itself.
+    #[must_use]
+    pub fn gate_with(&self, table: Table, server: String, verifier: Arc<dyn Verifier>) -> Gate {
+        let (keyring, history) = (Arc::clone(&self.0.keyring), self.0.history.clone());
+        let record = Box::new(move |event| history.record(crate::audit::entry(&server, event)));
+        Gate::new(Parts { keyring, verifier, table, is_insecure: self.0.is_insecure, record })
+    }
+
+    /// Says that an agent has registered over this channel, which saves it a connection of its own. It starts to follow
+    /// the cluster after `delay`, so that other agents can register first.
+    pub fn linked(&self, channel: Channel, delay: Duration) {
+        self.0.leader.remember(Some(channel));
+        self.0.linked.send_replace(delay);
+    }
+
+    /// Says that a master has refused the certificate. It asks for a new one, with its token if it has to.
+    pub fn refused(&self) {
+        if !std::mem::replace(&mut self.held().is_refused, true) {
+            self.0.renewal.notify_one();
+        }
+    }
+
+    pub(crate) fn held(&self) -> MutexGuard<'_, Held> {
+        self.0.held.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Changes what it holds, and puts that into the keyring.
+    pub(crate) fn change(&self, change: impl FnOnce(&mut Held)) {
+        let mut held = self.held();
+        change(&mut held);
+        let role = held.given.as_ref().filter(|given| given.names_role());
+        let mut trusted = held.state.fingerprints.clone();
+        let added =
+            role.iter().flat_map(|given| &given.fingerprints).filter(|one| !held.state.fingerprints.contains(one));
+        trusted.extend(added.cloned());
+        let certificate = |given: &Given| Arc::clone(&given.certificate);
+        self.0
+            .keyring
+            .hold(role.map(certificate).or_else(|| held.issued.clone()), held.given.as_ref().map(certificate));
+        self.0.keyring.trust(trusted);
+    }
+}

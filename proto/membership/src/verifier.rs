@@ -1,0 +1,156 @@
+//! Asks the leading master whose a credential is, and remembers the answers until it announces a change.
+
+use crate::{Member, wire};
+use access::Kind;
+use futures::{FutureExt, future::BoxFuture};
+use kit::{
+    gate::{Denial, Proof, Verified, Verifier},
+    moment,
+};
+use proffer_proto::v1::{IdentifyRequest, identify_request::Credential};
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
+use tokio::{sync::watch, time::timeout};
+
+/// How long an answer about a task counts. The master does not announce the ends of tasks.
+const TASK_FRESHNESS: Duration = Duration::from_secs(1);
+
+/// How long an answer about a task counts if no master can be asked.
+const TASK_STALENESS_MAX: Duration = Duration::from_secs(600);
+
+/// How long the master may take for a credential that is new here, and for one whose last answer can stand in.
+const PATIENCE: Duration = Duration::from_secs(10);
+const PATIENCE_IF_KNOWN: Duration = Duration::from_secs(1);
+
+/// With so many answers, those about tasks are forgotten.
+const ANSWERS_MAX: usize = 50_000;
+
+/// The master's answers about credentials that are valid.
+#[derive(Default)]
+pub(crate) struct Answers {
+    known: Mutex<Known>,
+    /// Counts the master's announcements.
+    generation: watch::Sender<u64>,
+}
+
+#[derive(Default)]
+struct Known {
+    /// By the hash of a token, or by principal.
+    answers: HashMap<String, Answer>,
+    /// Whether the master's announcements arrive.
+    is_following: bool,
+    /// When the master last failed to answer.
+    failed: Option<Instant>,
+}
+
+#[derive(Clone)]
+struct Answer {
+    verified: Verified,
+    generation: u64,
+    given: Instant,
+}
+
+impl Answers {
+    /// The master has announced a change. Says whether it was followed before.
+    pub(crate) fn renew(&self) -> bool {
+        let was_following = std::mem::replace(&mut self.known().is_following, true);
+        self.known().failed = None;
+        self.generation.send_modify(|generation| *generation += 1);
+        was_following
+    }
+
+    /// The master's announcements no longer arrive.
+    pub(crate) fn lose_touch(&self) {
+        self.known().is_following = false;
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The last answer, if it may stand in for a new one, and whether there is no need to ask.
+    fn recall(&self, key: &str) -> Option<(Verified, bool)> {
+        let known = self.known();
+        let Answer { verified, generation, given } = known.answers.get(key)?.clone();
+        let is_task = verified.identity.kind == Kind::Task;
+        if verified.expires_ms.is_some_and(|expires| expires <= moment::now())
+            || is_task && given.elapsed() > TASK_STALENESS_MAX
+        {
+            return None;
+        }
+        let is_fresh = known.is_following
+            && generation == *self.generation.borrow()
+            && (!is_task || given.elapsed() < TASK_FRESHNESS);
+        // While no master answers, not every request should wait for one.
+        Some((verified, is_fresh || known.failed.is_some_and(|failed| failed.elapsed() < PATIENCE)))
+    }
+
+    fn keep(&self, key: String, answer: Option<Answer>) {
+        let answers = &mut self.known().answers;
+        let Some(answer) = answer else { return drop(answers.remove(&key)) };
+        if answers.len() >= ANSWERS_MAX {
+            answers.retain(|_, answer| answer.verified.identity.kind != Kind::Task);
+        }
+        answers.insert(key, answer);
+    }
+}
+
+impl Member {
+    async fn identify(&self, proof: &Proof) -> Result<Verified, Denial> {
+        let (key, credential) = match proof {
+            Proof::Token(token) => (kit::secrets::hash(token.reveal()), Credential::Token(token.reveal())),
+            Proof::Certified(principal) => (principal.clone(), Credential::Certified(principal.clone())),
+        };
+        let answers = &self.0.answers;
+        let recalled = match answers.recall(&key) {
+            Some((verified, true)) => return Ok(verified),
+            recalled => recalled.map(|(verified, _)| verified),
+        };
+        let generation = *answers.generation.borrow();
+        let patience = if recalled.is_some() { PATIENCE_IF_KNOWN } else { PATIENCE };
+        let asked = timeout(patience, self.ask(credential)).await;
+        match asked.unwrap_or_else(|_| Err(Denial::Unavailable("no answer in time".to_owned()))) {
+            Err(Denial::Unavailable(why)) => {
+                // A task of an agent that has not returned to a new leader says nothing about the leader.
+                if !matches!(proof, Proof::Token(token) if token.kind == Kind::Task) {
+                    answers.known().failed = Some(Instant::now());
+                }
+                recalled.ok_or_else(|| Denial::Unavailable(format!("no master can check the credential now: {why}")))
+            }
+            answered => {
+                let verified = answered.as_ref().ok().cloned();
+                answers.keep(key, verified.map(|verified| Answer { verified, generation, given: Instant::now() }));
+                answered
+            }
+        }
+    }
+
+    async fn ask(&self, credential: Credential) -> Result<Verified, Denial> {
+        let (own, request) = (self.credential(), IdentifyRequest { credential: Some(credential) });
+        let answer = self.0.leader.call(&own, |mut client| {
+            let request = request.clone();
+            async move { client.identify(request).await }
+        });
+        let answer = answer.await.map_err(|status| Denial::Unavailable(status.message().to_owned()))?;
+        let identity = answer.identity.ok_or(Denial::Unauthenticated(answer.refusal))?;
+        let identity = wire::read_identity(identity).map_err(Denial::Unavailable)?;
+        Ok(Verified { identity: Arc::new(identity), expires_ms: answer.expires_ms })
+    }
+}
+
+impl Verifier for Member {
+    fn verify<'a>(&'a self, proof: &'a Proof, _: bool) -> BoxFuture<'a, Result<Verified, Denial>> {
+        self.identify(proof).boxed()
+    }
+
+    fn is_open(&self) -> bool {
+        Self::is_open(self)
+    }
+
+    fn changes(&self) -> watch::Receiver<u64> {
+        self.0.answers.generation.subscribe()
+    }
+}

@@ -1,0 +1,61 @@
+//! Identities and entries of the audit log, as they are sent.
+
+use access::{Identity, Kind, Limits, Permissions};
+use history::Entry;
+use proffer_proto::v1;
+use proto_types::{Principal, TaskKey};
+
+/// An identity as it is sent.
+#[must_use]
+pub fn identity(identity: &Identity) -> v1::Identity {
+    let Limits { calls, frameworks, streams, bytes } = identity.limits;
+    let [calls, frameworks, streams, bytes] = [calls, frameworks, streams, bytes].map(Some);
+    let task = identity.task.as_ref().map(|task| (task.framework.to_string(), task.task.to_string()));
+    let (framework_id, task_id) = task.unwrap_or_default();
+    v1::Identity {
+        principal: identity.principal.to_string(),
+        permissions: identity.permissions.to_string(),
+        unix_user: identity.unix_user.clone().unwrap_or_default(),
+        limits: Some(v1::PrincipalLimits { calls, frameworks, streams, bytes }),
+        framework_id,
+        task_id,
+        administrators: identity.administrators.clone(),
+    }
+}
+
+/// Reads an identity. Permissions that only later versions know are left out.
+pub(crate) fn read_identity(wire: v1::Identity) -> Result<Identity, String> {
+    let wrong = || format!("the master named the principal {:?}, which this version does not know", wire.principal);
+    let kind = wire.principal.split_once(':').and_then(|(kind, _)| Kind::named(kind)).ok_or_else(wrong)?;
+    let known = wire.permissions.split(',').filter_map(|word| word.parse().ok());
+    let limits = wire.limits.unwrap_or_default();
+    let task = wire.framework_id.parse().ok().zip(wire.task_id.parse().ok());
+    Ok(Identity {
+        principal: Principal::new(&wire.principal).map_err(|_| wrong())?,
+        kind,
+        permissions: known.fold(Permissions::default(), |all, more| all.with(&more)),
+        unix_user: Some(wire.unix_user).filter(|user| !user.is_empty()),
+        limits: Limits {
+            calls: limits.calls(),
+            frameworks: limits.frameworks(),
+            streams: limits.streams(),
+            bytes: limits.bytes(),
+        },
+        task: task.map(|(framework, task)| TaskKey { framework, task }),
+        administrators: wire.administrators,
+    })
+}
+
+/// An entry as it is sent.
+#[must_use]
+pub fn entry(entry: Entry) -> v1::AuditEntry {
+    let Entry { id, time_ms, server, principal, address, action, object, result, message, reporter } = entry;
+    v1::AuditEntry { id, time_ms, server, principal, address, action, object, result, message, reporter }
+}
+
+/// Reads an entry.
+#[must_use]
+pub fn read_entry(wire: v1::AuditEntry) -> Entry {
+    let v1::AuditEntry { id, time_ms, server, principal, address, action, object, result, message, reporter } = wire;
+    Entry { id, time_ms, server, principal, address, action, object, result, message, reporter }
+}
