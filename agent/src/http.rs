@@ -8,7 +8,10 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use kit::web::Problem;
+use kit::{
+    gate::{Need, Route, Table},
+    web::Problem,
+};
 use proto_types::Resources;
 use serde::Serialize;
 
@@ -54,6 +57,12 @@ struct ExecutorState {
     restarts: u32,
     tasks: usize,
     resources: String,
+}
+
+/// Who may call what on an agent's HTTP port.
+#[must_use]
+pub fn routes() -> Table {
+    Table::new(&[Route::new("GET", "/api/v1/state", Need::View)])
 }
 
 /// What answers.

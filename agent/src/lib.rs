@@ -20,6 +20,7 @@ mod files;
 mod gone;
 pub mod gpus;
 mod http;
+mod joining;
 pub mod journal;
 mod link;
 mod metrics;
@@ -34,5 +35,6 @@ mod start;
 mod terms;
 pub mod work_directory;
 
+pub use http::routes;
 pub use options::{Isolation, Options};
 pub use start::{AgentError, Running, run, start};

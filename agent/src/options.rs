@@ -64,6 +64,9 @@ pub struct Options {
     /// Allow unauthenticated access from other machines.
     #[arg(long)]
     pub insecure: bool,
+    /// How it joins a secured cluster.
+    #[command(flatten)]
+    pub membership: membership::Options,
     /// The host names that browsers may use.
     #[command(flatten)]
     pub guard: GuardOptions,

@@ -13,6 +13,7 @@ use crate::{
     },
     gone::Gone,
     gpus, http,
+    joining::Joining,
     journal::JournalError,
     link::{Connector, data::Files},
     model::Model,
@@ -32,6 +33,7 @@ use agent_executor::{
     layout::Layout,
 };
 use kit::{guard::Guard, shutdown::CancellationToken};
+use membership::Member;
 use proto_types::{
     AgentInfo, ResourceName,
     resources::{InvalidText, parse_attributes},
@@ -81,6 +83,9 @@ pub enum AgentError {
     /// There is no place for the socket for executors.
     #[error("cannot open the socket for executors")]
     Socket(#[source] io::Error),
+    /// It cannot join the cluster.
+    #[error(transparent)]
+    Membership(#[from] membership::Error),
     /// An address or a socket cannot be used.
     #[error(transparent)]
     Listen(#[from] kit::listen::Error),
@@ -124,6 +129,7 @@ pub struct Running {
     stop: CancellationToken,
     stop_tasks: bool,
     grace: Duration,
+    member: Member,
     _cores: Claim,
     gone: Gone,
     _socket: Socket,
@@ -137,7 +143,9 @@ pub struct Running {
 /// It cannot start, or an operator has given it up.
 pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), AgentError> {
     agent_executor::umask::set_usual();
-    let running = start(options).await?;
+    let Some(prepared) = shutdown.run_until_cancelled(prepare(&options)).await else { return Ok(()) };
+    let (directory, joining) = prepared?;
+    let running = begin(options, directory, joining).await?;
     let ended = tokio::select! {
         () = shutdown.cancelled() => Ok(()),
         error = running.given_up() => Err(error),
@@ -151,10 +159,22 @@ pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), Ag
 /// # Errors
 /// It cannot start.
 pub async fn start(options: Options) -> Result<Running, AgentError> {
-    check(&options)?;
+    let (directory, joining) = prepare(&options).await?;
+    begin(options, directory, joining).await
+}
+
+/// The part of a start that may wait for a master, and can be given up at any point.
+async fn prepare(options: &Options) -> Result<(WorkDirectory, Joining), AgentError> {
+    check(options)?;
     let directory = WorkDirectory::take(&options.dir)?;
-    let layout = directory.layout().clone();
-    let (listener, address) = kit::listen::tcp(options.listen, options.insecure).await?;
+    let joining = Joining::begin(options, directory.layout()).await?;
+    Ok((directory, joining))
+}
+
+async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> Result<Running, AgentError> {
+    let (layout, member) = (directory.layout().clone(), joining.member.clone());
+    // Until a certificate is there, the gate admits nobody from other machines.
+    let (listener, address) = kit::listen::tcp(options.listen, options.insecure || joining.is_secured()).await?;
     let scope = Scope::hold().await;
     let isolation = Isolation::detect(options.isolation.into()).map_err(AgentError::Isolation)?;
     let config = config(&options, &isolation, address, layout.root())?;
@@ -200,10 +220,12 @@ pub async fn start(options: Options) -> Result<Running, AgentError> {
     let engine = Engine::new(Settings { socket: Some(options.docker_socket), ..Settings::default() });
     tokio::spawn(stop.clone().run_until_cancelled_owned(container_gc::run(engine, owners, policy.interval)));
     let driver = tokio::spawn(terms.run(first, incoming));
-    let connector = Connector::new(options.masters, events.clone(), Files::new(layout, model.clone()), past);
-    tokio::spawn(link(connector, stop.clone(), gone.clone()));
+    let files = Files::new(layout, model.clone(), member.credential());
+    let connector = Connector::new(options.masters, member.clone(), options.join_anew, events.clone(), files, past);
+    tokio::spawn(link(joining, connector, stop.clone(), gone.clone()));
     let guard = Guard::new(&options.guard);
     tokio::spawn(kit::serve::serve(executors, guard.clone(), server::router(events.clone()), stop.clone()));
+    let guard = guard.with_gate(member.gate(http::routes(), format!("agent {address}")));
     tokio::spawn(kit::serve::serve(listener, guard, http::router(model.clone()), stop.clone()));
     Ok(Running {
         address,
@@ -214,6 +236,7 @@ pub async fn start(options: Options) -> Result<Running, AgentError> {
         stop,
         stop_tasks: options.stop_tasks,
         grace: options.kill_grace,
+        member,
         _cores: claim,
         gone,
         _socket: socket,
@@ -239,6 +262,7 @@ impl Running {
         let _ = self.driver.await;
         // It ends once it has written down all that ended.
         let _ = tokio::time::timeout(LAST_NOTES, self.collector).await;
+        self.member.history().flush().await;
     }
 
     /// Waits until an operator has given the agent up and nothing of it runs any more, however long its tasks take.
@@ -262,12 +286,16 @@ impl Running {
 }
 
 /// Keeps the link to the masters until the agent stops or an operator gives it up.
-async fn link(connector: Connector, stop: CancellationToken, gone: Gone) {
+async fn link(joining: Joining, connector: Connector, stop: CancellationToken, gone: Gone) {
+    let linking = async {
+        joining.finish(&stop).await;
+        connector.run().await;
+    };
     tokio::select! {
         biased;
         () = stop.cancelled() => {}
         _ = gone.comes() => {}
-        () = connector.run() => {}
+        () = linking => {}
     }
 }
 

@@ -17,22 +17,27 @@ mod compose;
 pub mod dns;
 mod driver;
 mod hosts;
+mod joining;
 mod memory;
 mod metrics;
 mod notices;
 mod once;
 mod options;
+mod redaction;
 pub mod source;
 mod status;
 mod web;
 
 pub use haproxy_gen_core::labels::LIST as LABELS;
+pub use joining::JoinError;
 pub use options::{Options, PROGRAM};
+pub use web::routes;
 
 use apply::{files::Files, haproxy::Haproxy, program::Program};
 use compose::Composer;
 use driver::{Driver, Parts};
 use kit::{guard::Guard, shutdown::CancellationToken};
+use membership::Member;
 use memory::Memory;
 use metrics::Metrics;
 use prometheus_client::registry::Registry;
@@ -66,9 +71,9 @@ pub enum Error {
     /// There is no HAProxy that will do.
     #[error("--haproxy")]
     Program(#[source] Cause),
-    /// It cannot speak HTTP to the source.
-    #[error("the HTTP client cannot be made")]
-    Http(#[source] reqwest::Error),
+    /// It cannot join the cluster.
+    #[error(transparent)]
+    Join(#[from] JoinError),
     /// There is no place for a configuration that is only looked at.
     #[error("a temporary directory cannot be made")]
     Scratch(#[source] io::Error),
@@ -92,7 +97,13 @@ impl Error {
     pub fn is_usage(&self) -> bool {
         matches!(
             self,
-            Self::Listen(_) | Self::Nameless | Self::Open(_) | Self::Directory(_) | Self::Name(_) | Self::Program(_)
+            Self::Listen(_)
+                | Self::Join(_)
+                | Self::Nameless
+                | Self::Open(_)
+                | Self::Directory(_)
+                | Self::Name(_)
+                | Self::Program(_)
         )
     }
 }
@@ -114,23 +125,48 @@ pub async fn find_program() -> Result<bool, Error> {
 ///
 /// # Errors
 /// If it cannot begin. What goes wrong later is told and set right, and ends nothing.
-pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
+pub async fn run(mut options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
     if options.speaker.is_nameless() {
         return Err(Error::Nameless);
     }
     let program = Program(options.haproxy.clone());
     let version = program.version().await.map_err(|error| Error::Program(error.into()))?;
     if options.dry_run {
-        return once::compare(&options, &program, stop).await;
+        return once::compare(options, &program, stop).await;
     }
+    if let Some(stats) = options.stats.filter(|stats| !stats.ip().is_loopback() && !options.insecure && !options.once) {
+        return Err(Error::Open(stats));
+    }
+    let Some(member) = options.applicant().join(&stop).await.map_err(with_own_flag)? else {
+        return if options.once { Err(Error::Stopped) } else { Ok(()) };
+    };
+    options.settle_stats(member.has_joined());
     if options.once {
         return once::write(&options, &program, stop).await;
     }
-    if !options.stats.ip().is_loopback() && !options.insecure {
-        return Err(Error::Open(options.stats));
+    tracing::info!(%version, directory = %options.dir.display(), "HAProxy is steered");
+    let served = Box::pin(serve(&options, program, &member, stop, ready)).await;
+    member.history().flush().await;
+    served
+}
+
+/// Names the flag for haproxy-gen's own certificate as it is called here.
+fn with_own_flag(mut error: JoinError) -> JoinError {
+    if let JoinError::Membership(membership::Error::File { option: option @ "--certificate", .. }) = &mut error {
+        *option = "--own-certificate";
     }
+    error
+}
+
+async fn serve(
+    options: &Options,
+    program: Program,
+    member: &Member,
+    stop: CancellationToken,
+    ready: impl FnOnce(SocketAddr),
+) -> Result<(), Error> {
     kit::limits::raise_open_files();
-    let (listener, own) = kit::listen::tcp(options.listen, options.insecure).await?;
+    let (listener, own) = kit::listen::tcp(options.listen, member.may_be_public()).await?;
     let files = Files::open(&options.dir).map_err(|error| Error::Directory(error.into()))?;
     let place = files.directory();
     if place.to_str().is_none_or(|place| place.contains([' ', '\t', '"', '\'', '#', '\\'])) {
@@ -146,14 +182,13 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let (shown, stop_streams) = (Arc::clone(&board), serving.clone());
     let asked = Asked { board: shown, files: files.clone(), master: haproxy.master().clone(), stop: stop_streams };
     let ends_serving = serving.clone().drop_guard();
-    let guard = Guard::new(&options.guard);
+    let guard = Guard::new(&options.guard).with_gate(member.gate(routes(), format!("haproxy-gen {own}")));
     let server = tokio::spawn(kit::serve::serve(listener, guard, web::router(asked, Arc::new(registry)), serving));
-    tracing::info!(%version, directory = %place.display(), "HAProxy is steered");
     ready(own);
     let driver = Driver::new(Parts {
-        composer: Composer::of(&options, own, &files, &memory),
-        snapshots: snapshots.map_err(Error::Http)?,
-        releases: source::release(&options.source, options.speaker.clone(), stop.child_token()).map_err(Error::Http)?,
+        composer: Composer::of(options, own, &files, &memory),
+        snapshots,
+        releases: source::release(&options.source, options.speaker.clone(), stop.child_token()),
         drain_timeout: options.drain_timeout(),
         reload_interval: options.reload_interval(),
         stop_haproxy: options.stop_haproxy,

@@ -1,7 +1,7 @@
 //! One look at the source, without a HAProxy that runs: the files are written, or what would change in them is told.
 
 use crate::{
-    Error, Options,
+    Error, JoinError, Options,
     apply::{files::Files, program::Program},
     compose::{Composed, Composer},
     driver::settle,
@@ -21,13 +21,17 @@ pub(crate) async fn write(options: &Options, program: &Program, stop: Cancellati
 }
 
 /// Prints what would change in the configuration.
-pub(crate) async fn compare(options: &Options, program: &Program, stop: CancellationToken) -> Result<(), Error> {
+pub(crate) async fn compare(mut options: Options, program: &Program, stop: CancellationToken) -> Result<(), Error> {
+    // It changes nothing, so it does not join. It borrows the certificate of the haproxy-gen in that directory.
+    let credential = membership::credential_in(&options.dir).map_err(JoinError::from)?;
+    options.settle_stats(credential.is_some());
+    credential.unwrap_or_else(source::no_credential).adopt();
     let scratch = tempfile::tempdir().map_err(Error::Scratch)?;
     let files = Files::open(scratch.path()).map_err(|error| Error::Directory(error.into()))?;
     let directory = options.dir.canonicalize().unwrap_or_else(|_| options.dir.clone());
     let text = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
     let memory = serde_json::from_str(&text(&directory.join("memory.json"))).unwrap_or_default();
-    let composed = compose(options, program, &files, &memory, stop).await?;
+    let composed = compose(&options, program, &files, &memory, stop).await?;
     // What HAProxy had a look at lies elsewhere, and is the same otherwise.
     let place = |path: &Path| path.display().to_string();
     let after = composed.rendered.config.replace(&place(files.directory()), &place(&directory));
@@ -49,7 +53,7 @@ async fn compose(
     stop: CancellationToken,
 ) -> Result<Composed, Error> {
     let metrics = SourceMetrics::default();
-    let mut snapshots = source::follow(&options.source, memory.verdicts(), metrics, stop).map_err(Error::Http)?;
+    let mut snapshots = source::follow(&options.source, memory.verdicts(), metrics, stop);
     let has_spoken = snapshots.wait_for(|snapshot| snapshot.apps.is_some() || snapshot.away.is_some()).await;
     let snapshot = has_spoken.map(|snapshot| (*snapshot).clone()).map_err(|_| Error::Stopped)?;
     let Some(apps) = &snapshot.apps else {

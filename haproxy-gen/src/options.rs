@@ -1,6 +1,9 @@
 //! What an operator may set.
 
-use crate::source::{SourceOptions, Speaker};
+use crate::{
+    joining::Applicant,
+    source::{SourceOptions, Speaker},
+};
 use clap::Args;
 use haproxy_gen_core::{
     labels::{BindAddress, OverrideLabels, Policy},
@@ -19,14 +22,25 @@ use std::{
 /// Where packages put HAProxy.
 pub const PROGRAM: &str = "/usr/sbin/haproxy";
 
+/// Where HAProxy's statistics page listens outside of secured clusters, if nobody says otherwise.
+const STATS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9090);
+
 /// How haproxy-gen runs.
 #[derive(Debug, Clone, Args)]
+// --certificate is taken: it names the certificates of virtual hosts.
+#[command(mut_arg("certificate", |flag| flag.long("own-certificate")))]
+#[command(mut_arg("key", |flag| flag.help("The private key of --own-certificate as PEM")))]
+#[command(mut_arg("ca", |flag| flag.help(
+    "The certificate of your own authority as PEM. With it, an --own-certificate with OU=proffer-service replaces the \
+     token and the cluster's certificate"
+)))]
 pub struct Options {
     #[command(flatten)]
     pub(crate) source: SourceOptions,
     #[command(flatten)]
     pub(crate) speaker: Speaker,
-    /// Directory for HAProxy's files: haproxy.cfg, maps, sockets and earlier configurations.
+    /// Directory for HAProxy's files: haproxy.cfg, maps, sockets and earlier configurations. Credentials and the
+    /// audit log are kept there too.
     #[arg(long, env = "PROFFER_HAPROXY_DIR", default_value = "proffer-haproxy", value_name = "DIRECTORY")]
     pub(crate) dir: PathBuf,
     /// HAProxy's program, version 2.6 or later.
@@ -49,12 +63,24 @@ pub struct Options {
     /// Listening address for status and metrics. Port 0 takes a free one.
     #[arg(long, env = "PROFFER_HAPROXY_LISTEN", default_value = "127.0.0.1:9092", value_name = "ADDRESS")]
     pub(crate) listen: SocketAddr,
-    /// Listening address of HAProxy's statistics page, which also answers /_haproxy_... requests.
-    #[arg(long, env = "PROFFER_HAPROXY_STATS", default_value = "127.0.0.1:9090", value_name = "ADDRESS")]
-    pub(crate) stats: SocketAddr,
-    /// Allow access to --listen and --stats from other machines.
+    /// Listening address of HAProxy's statistics page, which also answers /_haproxy_... requests. It asks for no
+    /// credential. Default: 127.0.0.1:9090, and none after joining a secured cluster.
+    #[arg(long, env = "PROFFER_HAPROXY_STATS", value_name = "ADDRESS")]
+    pub(crate) stats: Option<SocketAddr>,
+    /// Allow unauthenticated access to --listen and --stats from other machines.
     #[arg(long)]
     pub(crate) insecure: bool,
+    /// Master address, only used with a secured cluster: one or several separated by commas, or zk://...
+    #[arg(
+        long,
+        env = "PROFFER_MASTER",
+        hide_env_values = true,
+        default_value = "127.0.0.1:5050",
+        value_name = "HOST:PORT"
+    )]
+    master: String,
+    #[command(flatten)]
+    membership: membership::Options,
     #[command(flatten)]
     pub(crate) guard: GuardOptions,
     #[command(flatten)]
@@ -106,8 +132,8 @@ struct TrafficOptions {
     appid_port: u16,
     /// File with a certificate and its key, or a directory of such files, for virtual hosts without their own
     /// certificate.
-    #[arg(long, value_name = "FILE", value_delimiter = ',')]
-    certificate: Vec<PathBuf>,
+    #[arg(long = "certificate", value_name = "FILE", value_delimiter = ',')]
+    host_certificates: Vec<PathBuf>,
     /// Directory with templates that replace the built-in ones of the same names.
     #[arg(long, env = "PROFFER_HAPROXY_TEMPLATES", value_name = "DIRECTORY")]
     templates: Option<PathBuf>,
@@ -146,6 +172,27 @@ fn chosen(port: u16) -> Option<u16> {
 }
 
 impl Options {
+    /// The flags for joining.
+    pub(crate) fn applicant(&self) -> Applicant<'_> {
+        Applicant {
+            options: &self.membership,
+            directory: &self.dir,
+            master: &self.master,
+            listen: self.listen,
+            guard: &self.guard,
+            is_insecure: self.insecure,
+        }
+    }
+
+    /// Fills in the default of --stats. Every user of the machine can read that page, so a secured cluster has none.
+    pub(crate) fn settle_stats(&mut self, has_joined: bool) {
+        self.stats = self.stats.or((self.insecure || !has_joined).then_some(STATS));
+    }
+
+    fn stats_port(&self) -> u16 {
+        self.stats.map_or(0, |stats| stats.port())
+    }
+
     /// What shapes the model. `own` is where haproxy-gen itself listens.
     pub(crate) fn model(&self, own: SocketAddr) -> model::Options {
         let (services, traffic) = (&self.services, &self.traffic);
@@ -153,7 +200,7 @@ impl Options {
             true => OverrideLabels::Ignore,
             false => OverrideLabels::Refuse,
         };
-        let ports = [traffic.http_port, traffic.https_port, traffic.appid_port, self.stats.port(), own.port()];
+        let ports = [traffic.http_port, traffic.https_port, traffic.appid_port, self.stats_port(), own.port()];
         model::Options {
             groups: services.group.iter().cloned().collect(),
             strict: services.strict_mode,
@@ -181,12 +228,12 @@ impl Options {
             http_port: chosen(traffic.http_port),
             https_port: chosen(traffic.https_port),
             appid_port: chosen(traffic.appid_port),
-            stats_address: self.stats.ip().to_string(),
-            stats_port: chosen(self.stats.port()),
+            stats_address: self.stats.unwrap_or(STATS).ip().to_string(),
+            stats_port: chosen(self.stats_port()),
             // HAProxy divides address and port at the last colon and knows no brackets here.
             own_address: Some(format!("{}:{}", own.ip(), own.port())),
             stats_socket: Some(format!("{directory}/{runtime_socket}")),
-            certificates: traffic.certificate.iter().map(|path| path.display().to_string()).collect(),
+            certificates: traffic.host_certificates.iter().map(|path| path.display().to_string()).collect(),
             directory: directory.to_owned(),
             log: traffic.syslog.clone(),
             maxconn: traffic.maxconn,

@@ -3,18 +3,23 @@
 
 use crate::{
     apply::{files::Files, master::Master},
-    notices,
+    notices, redaction,
     status::Board,
 };
+use access::Permission;
 use axum::{
-    Json, Router,
+    Extension, Json, Router,
     extract::State,
     http::StatusCode,
     response::{IntoResponse, Response},
     routing::get,
 };
 use haproxy_gen_core::render::Map;
-use kit::{shutdown::CancellationToken, web::Problem};
+use kit::{
+    gate::{Caller, Need, Route, Table},
+    shutdown::CancellationToken,
+    web::Problem,
+};
 use prometheus_client::registry::Registry;
 use std::sync::Arc;
 
@@ -28,6 +33,22 @@ pub(crate) struct Asked {
     pub(crate) stop: CancellationToken,
 }
 
+/// Who may call what on haproxy-gen's HTTP port.
+#[must_use]
+pub fn routes() -> Table {
+    let page = |path| Route::new("GET", path, Need::View);
+    Table::new(&[
+        Route::new("GET", "/_haproxy_health_check", Need::Nothing),
+        page("/status"),
+        page("/_haproxy_status"),
+        page("/_haproxy_events").stream(),
+        page("/_haproxy_getconfig"),
+        page("/_haproxy_getvhostmap"),
+        page("/_haproxy_getappmap"),
+        page("/_haproxy_getpids"),
+    ])
+}
+
 /// All that can be asked.
 pub(crate) fn router(asked: Asked, metrics: Arc<Registry>) -> Router {
     let map = |map| get(move |State(asked): State<Asked>| async move { text(asked.files.read_map(map)) });
@@ -39,7 +60,7 @@ pub(crate) fn router(asked: Asked, metrics: Arc<Registry>) -> Router {
             get(|State(asked): State<Asked>| async move { notices::follow(&asked.board, asked.stop) }),
         )
         .route("/_haproxy_health_check", get(health))
-        .route("/_haproxy_getconfig", get(|State(asked): State<Asked>| async move { text(asked.files.read_config()) }))
+        .route("/_haproxy_getconfig", get(config))
         .route("/_haproxy_getvhostmap", map(Map::Domains))
         .route("/_haproxy_getappmap", map(Map::Apps))
         .route("/_haproxy_getpids", get(pids));
@@ -48,6 +69,15 @@ pub(crate) fn router(asked: Asked, metrics: Arc<Registry>) -> Router {
 
 async fn status(State(asked): State<Asked>) -> Response {
     Json(&*asked.board.read()).into_response()
+}
+
+/// The configuration, with its secrets only for operators.
+async fn config(State(asked): State<Asked>, Extension(caller): Extension<Caller>) -> Response {
+    let shown = |config: String| match caller.may(&Permission::Operate) {
+        true => config,
+        false => redaction::without_secrets(&config),
+    };
+    text(asked.files.read_config().map(|config| config.map(shown)))
 }
 
 async fn health(State(asked): State<Asked>) -> Response {

@@ -2,6 +2,7 @@
 
 use crate::{files, model::Model};
 use agent_executor::layout::Layout;
+use kit::credentials::Credential;
 use proffer_proto::v1::{AgentData, DataHeader, FileError, agent_data::Data, agent_service_client::AgentServiceClient};
 use proto_types::files::OpenData;
 use std::sync::Arc;
@@ -21,12 +22,13 @@ const CHUNKS_MAX: usize = 4;
 pub(crate) struct Files {
     layout: Layout,
     model: Model,
+    credential: Credential,
     streams: Arc<Semaphore>,
 }
 
 impl Files {
-    pub(crate) fn new(layout: Layout, model: Model) -> Self {
-        Self { layout, model, streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
+    pub(crate) fn new(layout: Layout, model: Model, credential: Credential) -> Self {
+        Self { layout, model, credential, streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
     }
 
     /// Opens a stream to the master and serves what it asked for.
@@ -45,7 +47,8 @@ impl Files {
     }
 
     async fn serve(&self, address: &str, open: OpenData) -> Result<(), String> {
-        let channel = kit::channel::tcp(address).await.map_err(|error| kit::exit::chain(&error))?;
+        let channel = kit::channel::to_master(address, &self.credential).await;
+        let channel = channel.map_err(|error| kit::exit::chain(&error))?;
         let (sender, receiver) = mpsc::channel(CHUNKS_MAX);
         let header = Data::Header(DataHeader { token: open.token });
         sender.send(AgentData { data: Some(header) }).await.map_err(|_| "the stream is closed")?;

@@ -8,6 +8,7 @@ use crate::{driver::Event, past::Past};
 use agent_core::{Closed, Input, LinkId};
 use coordination::{Detector, Masters};
 use data::Files;
+use membership::Member;
 use pace::Pace;
 use proffer_proto::{
     convert::{link::FromMaster, registration::PARTS_ACCEPTED, status},
@@ -23,7 +24,7 @@ use tokio::{
     time::timeout,
 };
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, Streaming};
+use tonic::{Code, Status, Streaming, transport::Channel};
 use tracing::{debug, info, warn};
 
 /// Batches of messages to the master that may wait. A master that lets more gather is too slow; the link is opened anew.
@@ -59,6 +60,8 @@ enum Ended {
     Elsewhere(String),
     /// The connection is gone or was never there.
     Broken(String),
+    /// One side does not accept the other's certificate, or the agent has none.
+    Unauthenticated(String),
     /// The agent ended it.
     Closed(Closed),
 }
@@ -68,6 +71,9 @@ pub(crate) struct Connector {
     masters: Vec<String>,
     /// Follows who leads, where ZooKeeper knows.
     detector: Option<Detector>,
+    member: Member,
+    /// Whether it joins as a new agent when it is marked as gone.
+    join_anew: bool,
     events: mpsc::Sender<Event>,
     files: Files,
     past: Past,
@@ -86,12 +92,19 @@ struct Attempts {
 }
 
 impl Connector {
-    pub(crate) fn new(masters: Masters, events: mpsc::Sender<Event>, files: Files, past: Past) -> Self {
+    pub(crate) fn new(
+        masters: Masters,
+        member: Member,
+        join_anew: bool,
+        events: mpsc::Sender<Event>,
+        files: Files,
+        past: Past,
+    ) -> Self {
         let (masters, detector) = match masters {
             Masters::Listed(masters) => (masters, None),
             Masters::Elected(address) => (Vec::new(), Some(Detector::sparing(address))),
         };
-        Self { masters, detector, events, files, past }
+        Self { masters, detector, member, join_anew, events, files, past }
     }
 
     /// Keeps a link to the leader, for ever.
@@ -166,7 +179,16 @@ impl Connector {
                 warn!(%address, "no link to the master: {why}");
             }
             Ended::Broken(why) => debug!(%address, "no link to the master: {why}"),
+            Ended::Unauthenticated(why) => {
+                warn!(%address, "the agent cannot register, and its tasks keep running: {why}");
+                self.member.refused();
+                return attempts.pace.wait_for_certificate();
+            }
             Ended::Closed(Closed::Refused { reason, message }) => {
+                if reason == RefusedReason::Gone && self.join_anew {
+                    // Its certificate is revoked, so the new agent needs another.
+                    self.member.refused();
+                }
                 warn!(%address, ?reason, "the master refused the agent: {message}");
                 if matches!(reason, RefusedReason::WrongCluster | RefusedReason::Invalid) {
                     return pace::IN_VAIN;
@@ -179,8 +201,9 @@ impl Connector {
 
     /// Opens a link and passes on what the master says, until it ends.
     async fn hold(&self, link: LinkId, address: &str, pace: &mut Pace) -> Ended {
-        let channel = match kit::channel::tcp(address).await {
+        let channel = match Box::pin(kit::channel::to_master(address, &self.member.credential())).await {
             Ok(channel) => channel,
+            Err(error) if kit::tls::is_rejection(&error) => return Ended::Unauthenticated(kit::exit::chain(&error)),
             Err(error) => return Ended::Broken(kit::exit::chain(&error)),
         };
         let (messages, outgoing) = mpsc::channel(BATCHES_MAX);
@@ -189,7 +212,7 @@ impl Connector {
         if self.events.send(Event::LinkOpened(link, LinkHandle { messages, close })).await.is_err() {
             return Ended::Broken("the agent stops".to_owned());
         }
-        let mut client = AgentServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        let mut client = AgentServiceClient::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
         let (answer, parts_accepted) = oneshot::channel();
         let opening = timeout(OPEN_TIMEOUT, client.link(sending::wire(ReceiverStream::new(outgoing), parts_accepted)));
         let mut incoming: Streaming<MasterMessage> = match opening.await {
@@ -214,7 +237,7 @@ impl Connector {
                     Err(_) => Ended::Broken("the master reads too slowly".to_owned()),
                 },
                 message = incoming.message() => match message {
-                    Ok(Some(message)) => match self.on_message((link, &speaker), address, message, pace).await {
+                    Ok(Some(message)) => match self.on_message((link, &speaker, &channel), address, message, pace).await {
                         Ok(pings) => silence = pings.map_or(silence, |interval| interval * 2),
                         Err(ended) => return ended,
                     },
@@ -228,7 +251,7 @@ impl Connector {
     /// Passes a message on. The answer is the time between the master's pings, if the message names it.
     async fn on_message(
         &self,
-        (link, speaker): (LinkId, &mpsc::WeakSender<Vec<FromAgent>>),
+        (link, speaker, channel): (LinkId, &mpsc::WeakSender<Vec<FromAgent>>, &Channel),
         address: &str,
         message: MasterMessage,
         pace: &mut Pace,
@@ -252,6 +275,9 @@ impl Connector {
                     pings = Some(*ping_interval);
                     info!(%address, agent = %id, %cluster, %epoch, "registered");
                     pace.admitted(address, *reconnect_within);
+                    if self.member.has_joined() {
+                        self.member.linked(channel.clone(), pace.following_delay(rand::random()));
+                    }
                     past_wanted = *past_tasks_max;
                 }
                 // The master ends the link with it, which may be seen before the core has judged it.
@@ -307,6 +333,7 @@ async fn found(detector: &Detector) -> String {
 fn ended_by(status: &Status) -> Ended {
     match status::read(status) {
         Some(status::Problem::NotLeader { leader: Some(leader) }) => Ended::Elsewhere(leader),
+        _ if status.code() == Code::Unauthenticated => Ended::Unauthenticated(status.message().to_owned()),
         _ => Ended::Broken(format!("{}: {}", status.code(), status.message())),
     }
 }

@@ -52,6 +52,16 @@ impl Pace {
         most.min(self.longest()).mul_f64(chance)
     }
 
+    /// How long to wait after a master has not accepted the certificate. A new one may be there soon.
+    pub(super) fn wait_for_certificate(&self) -> Duration {
+        Duration::from_secs(self.failures.into()).min(IN_VAIN)
+    }
+
+    /// How long after registering the agent starts to follow the cluster: when all others have registered too.
+    pub(super) fn following_delay(&self, chance: f64) -> Duration {
+        self.within.mul_f64(2.0 + 4.0 * chance)
+    }
+
     fn longest(&self) -> Duration {
         self.within.saturating_mul(LONGEST_FACTOR).clamp(LONGEST.0, LONGEST.1)
     }
@@ -100,6 +110,17 @@ mod tests {
         assert_eq!(pace.scatter("b:1", 0.5), Duration::from_secs(1));
         assert_eq!(pace.scatter("b:1", 0.5), Duration::ZERO, "it has waited");
         assert_eq!(pace.scatter("a:1", 0.25), Duration::from_millis(500));
+    }
+
+    #[test]
+    fn following_and_asking_again_leave_room_for_others() {
+        let mut pace = Pace::default();
+        pace.admitted("a:1", Duration::from_secs(2));
+        assert_eq!([0.0, 1.0].map(|chance| pace.following_delay(chance).as_secs()), [4, 12]);
+        pace.ended();
+        assert_eq!(pace.wait_for_certificate(), Duration::from_secs(1));
+        (0..20).for_each(|_| pace.ended());
+        assert_eq!(pace.wait_for_certificate(), IN_VAIN);
     }
 
     #[test]

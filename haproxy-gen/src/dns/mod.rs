@@ -23,8 +23,12 @@ mod web;
 
 pub use forward::Forward;
 pub use options::Options;
+pub use web::routes;
 
-use crate::source::{self, SourceMetrics};
+use crate::{
+    JoinError,
+    source::{self, SourceMetrics},
+};
 use answer::Authority;
 use forward::Forwarder;
 use haproxy_gen_core::dns::Zone;
@@ -57,9 +61,9 @@ pub enum Error {
     /// There can be no such master.
     #[error("--master")]
     Master(#[source] proffer_framework::Error),
-    /// It cannot speak HTTP to the source.
-    #[error("the HTTP client cannot be made")]
-    Http(#[source] reqwest::Error),
+    /// It cannot join the cluster.
+    #[error(transparent)]
+    Join(#[from] JoinError),
     /// No more questions come.
     #[error("questions cannot be received any more")]
     Deaf(#[source] NetError),
@@ -69,7 +73,7 @@ impl Error {
     /// Whether the command was asked for wrongly, rather than failing.
     #[must_use]
     pub fn is_usage(&self) -> bool {
-        matches!(self, Self::Listen(_) | Self::Names(_) | Self::Master(_))
+        matches!(self, Self::Listen(_) | Self::Join(_) | Self::Names(_) | Self::Master(_))
     }
 }
 
@@ -90,15 +94,15 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     kit::limits::raise_open_files();
     let names = options.names().map_err(Error::Names)?;
     let masters = MasterAddress::list(&options.master).map_err(Error::Master)?;
-    let (datagrams, connections, own) = kit::listen::udp_and_tcp(options.listen, options.insecure).await?;
+    let Some(member) = options.applicant().join(&stop).await? else { return Ok(()) };
+    let (datagrams, connections, own) = kit::listen::udp_and_tcp(options.listen, member.may_be_public()).await?;
     let http = SocketAddr::new(options.listen.ip(), options.http_port);
-    let (listener, http) = kit::listen::tcp(http, options.insecure).await?;
+    let (listener, http) = kit::listen::tcp(http, member.may_be_public()).await?;
 
     let mut registry = Registry::default();
     let measured = registry.sub_registry_with_prefix("dns");
     let (metrics, of_source) = (Metrics::register(measured), SourceMetrics::register(measured));
-    let snapshots =
-        source::follow(&options.source, BTreeMap::new(), of_source, stop.child_token()).map_err(Error::Http)?;
+    let snapshots = source::follow(&options.source, BTreeMap::new(), of_source, stop.child_token());
     let mut zone = Zone::new(names.clone());
     let outward = own.ip().is_unspecified().then(|| kit::listen::outward_address(own.ip())).flatten();
     zone.set_server(&[outward.unwrap_or(own.ip())]);
@@ -114,8 +118,8 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
         framework: options.framework_name.as_str().into(),
     };
     let serving = stop.child_token();
-    let (guard, routes) = (Guard::new(&options.guard), web::router(asked, Arc::new(registry)));
-    let web = tokio::spawn(kit::serve::serve(listener, guard, routes, serving.clone()));
+    let guard = Guard::new(&options.guard).with_gate(member.gate(routes(), format!("dns {http}")));
+    let web = tokio::spawn(kit::serve::serve(listener, guard, web::router(asked, Arc::new(registry)), serving.clone()));
     let forwarder = Arc::new(Forwarder::new(&options.forward, own));
     let mut server = Server::new(Handler { authority, forwarder: Arc::clone(&forwarder), metrics });
     server.register_socket(datagrams);
@@ -131,5 +135,6 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     // Whoever still waits for an answer asks another name server.
     let _ = server.shutdown_gracefully().await;
     let _ = web.await;
+    member.history().flush().await;
     ended
 }

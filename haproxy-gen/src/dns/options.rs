@@ -1,7 +1,7 @@
 //! What an operator may set.
 
 use super::Forward;
-use crate::source::SourceOptions;
+use crate::{joining::Applicant, source::SourceOptions};
 use clap::Args;
 use haproxy_gen_core::dns::DnsOptions;
 use kit::guard::GuardOptions;
@@ -14,7 +14,7 @@ pub struct Options {
     #[command(flatten)]
     pub(crate) source: SourceOptions,
     /// Master address for the names of agents, masters and schedulers: one or several separated by commas, or
-    /// zk://... Names of apps don't need it.
+    /// zk://... Names of apps only need it in a secured cluster.
     #[arg(
         long,
         env = "PROFFER_MASTER",
@@ -27,9 +27,14 @@ pub struct Options {
     /// CAP_NET_BIND_SERVICE.
     #[arg(long, env = "PROFFER_DNS_LISTEN", default_value = "127.0.0.1:8053", value_name = "ADDRESS")]
     pub(crate) listen: SocketAddr,
-    /// Allow access from other machines.
+    /// Allow unauthenticated access from other machines.
     #[arg(long)]
     pub(crate) insecure: bool,
+    /// Directory for credentials and the audit log. It is only created in a secured cluster.
+    #[arg(long, env = "PROFFER_DNS_DIR", default_value = "proffer-dns", value_name = "DIRECTORY")]
+    dir: PathBuf,
+    #[command(flatten)]
+    membership: membership::Options,
     #[command(flatten)]
     pub(crate) guard: GuardOptions,
     /// Port of metrics and of Mesos-DNS's HTTP API. Port 0 takes a free one.
@@ -67,6 +72,18 @@ fn ttl(text: &str) -> Result<Duration, String> {
 }
 
 impl Options {
+    /// The flags for joining.
+    pub(super) fn applicant(&self) -> Applicant<'_> {
+        Applicant {
+            options: &self.membership,
+            directory: &self.dir,
+            master: &self.master,
+            listen: self.listen,
+            guard: &self.guard,
+            is_insecure: self.insecure,
+        }
+    }
+
     /// How long answers may be kept, in seconds.
     pub(super) fn ttl_s(&self) -> u32 {
         u32::try_from(self.ttl.as_secs()).unwrap_or(u32::MAX)

@@ -10,6 +10,7 @@ use haproxy_gen_core::{
     dns::{Answer, Kind, Name, Record},
     source::App,
 };
+use kit::gate::{Need, Route, Table};
 use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc};
@@ -23,6 +24,21 @@ pub(super) struct Asked {
     pub(super) framework: Arc<str>,
     /// The base of the zone's serial numbers.
     pub(super) serial_base: u32,
+}
+
+/// Who may call what on the name server's HTTP port.
+#[must_use]
+pub fn routes() -> Table {
+    let paths = [
+        "/v1/version",
+        "/v1/config",
+        "/v1/hosts/{host}",
+        "/v1/hosts/{host}/ports",
+        "/v1/services/{service}",
+        "/v1/enumerate",
+        "/v1/axfr",
+    ];
+    Table::new(&paths.map(|path| Route::new("GET", path, Need::View)))
 }
 
 /// All that can be asked.

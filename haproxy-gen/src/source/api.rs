@@ -1,10 +1,15 @@
 //! Questions to Marathon's API.
 
 use super::{SourceOptions, releases::Speaker};
+use access::token::Token;
 use bytes::Bytes;
 use haproxy_gen_core::source::{AppId, EVENT_TYPES, Garbage, Reading, TaskId, read_app, read_apps};
-use kit::api_address::ApiAddress;
-use reqwest::{Client, Method, Response, StatusCode, header};
+use kit::{
+    api_address::ApiAddress,
+    credentials::Credential,
+    requests::{Failure, Sender},
+};
+use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, Url, header};
 use serde_json::Value;
 use std::{fmt::Write as _, sync::Arc, time::Duration};
 
@@ -28,7 +33,7 @@ const REDIRECTS_MAX: usize = 3;
 pub(super) enum Error {
     /// Nobody answers, or not to the end.
     #[error("{address} does not answer")]
-    Silent { address: ApiAddress, source: reqwest::Error },
+    Silent { address: ApiAddress, source: Failure },
     /// The answer is a refusal; an API says why, whatever else listens there may not.
     #[error("{address} answers with {status}{}", .why.as_ref().map(|why| format!(": {why}")).unwrap_or_default())]
     Refused { address: ApiAddress, status: StatusCode, why: Option<String> },
@@ -54,18 +59,25 @@ pub(super) struct Listing {
 /// A client of several instances, of which one is asked until it fails.
 #[derive(Debug, Clone)]
 pub(super) struct Api {
-    client: Client,
+    /// Shows the role's certificate, or the token in an address.
+    sender: Sender,
+    /// For a real Marathon, which has users and passwords of its own and knows nothing of the cluster's authority.
+    foreign: Sender,
     addresses: Arc<[ApiAddress]>,
     turn: usize,
 }
 
+/// What a client shows that has joined no cluster.
+pub(crate) fn no_credential() -> Credential {
+    Credential::of_keyring(Arc::default(), "without a credential")
+}
+
 impl Api {
-    pub(super) fn new(options: &SourceOptions) -> Result<Self, reqwest::Error> {
-        // Whoever was first has set the same.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+    pub(super) fn new(options: &SourceOptions) -> Self {
         let builder = || Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
-        let client = kit::servers::client(|| builder().connect_timeout(CONNECT_TIMEOUT))?;
-        Ok(Self { client, addresses: options.marathon.as_slice().into(), turn: 0 })
+        let sender = Sender::new(move || builder().connect_timeout(CONNECT_TIMEOUT));
+        let foreign = sender.clone().with(no_credential());
+        Self { sender, foreign, addresses: options.marathon.as_slice().into(), turn: 0 }
     }
 
     /// How many instances there are.
@@ -136,7 +148,20 @@ impl Api {
     }
 
     fn silent(&self, source: reqwest::Error) -> Error {
-        Error::Silent { address: self.address().clone(), source: source.without_url() }
+        Error::Silent { address: self.address().clone(), source: Failure::Broken(source.without_url()) }
+    }
+
+    fn unanswered(&self, failure: Failure) -> Error {
+        match failure {
+            Failure::Broken(source) => self.silent(source),
+            Failure::Unsent(_) => Error::Silent { address: self.address().clone(), source: failure },
+        }
+    }
+
+    fn sender_for(&self, url: &Url) -> &Sender {
+        let has_token = url.password().is_some_and(|password| password.parse::<Token>().is_ok());
+        let has_user = !url.username().is_empty() || url.password().is_some();
+        if has_user && !has_token { &self.foreign } else { &self.sender }
     }
 
     async fn get(&self, path: &str, limit: Option<Duration>, headers: &[(&str, &str)]) -> Result<Response, Error> {
@@ -153,15 +178,13 @@ impl Api {
         let address = self.address();
         let elsewhere = |why| Error::Redirect { address: address.clone(), why };
         let mut url = address.at(path).map_err(elsewhere)?;
+        let complete = |request: RequestBuilder| {
+            let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+            limit.into_iter().fold(request, RequestBuilder::timeout)
+        };
         for _ in 0..=REDIRECTS_MAX {
-            let mut request = self.client.request(method.clone(), url.clone());
-            for (name, value) in headers {
-                request = request.header(*name, *value);
-            }
-            if let Some(limit) = limit {
-                request = request.timeout(limit);
-            }
-            let answer = request.send().await.map_err(|source| self.silent(source))?;
+            let answer = self.sender_for(&url).send(&method, &url, complete).await;
+            let answer = answer.map_err(|failure| self.unanswered(failure))?;
             let status = answer.status();
             if status.is_success() {
                 return Ok(answer);

@@ -20,6 +20,7 @@ mod pause;
 mod questions;
 mod releases;
 
+pub(crate) use api::no_credential;
 pub use metrics::SourceMetrics;
 pub(crate) use pause::pauses;
 pub use releases::{Releases, Speaker, release};
@@ -39,7 +40,7 @@ const EVENTS_WAITING_MAX: usize = 1024;
 #[derive(Debug, Clone, Args)]
 pub struct SourceOptions {
     /// Address of marathon-lite or Marathon: [http://USER:PASSWORD@]HOST:PORT. If several are given, separated by
-    /// commas, the next one is used when one fails.
+    /// commas, the next one is used when one fails. The password may be a token of a secured cluster.
     #[arg(
         long,
         env = "PROFFER_MARATHON",
@@ -76,16 +77,14 @@ pub struct Snapshot {
 
 /// Follows the source until it is asked to stop or nobody watches any more. Begins with what was known of the tasks'
 /// health, so that a restart forgets nobody who is healthy.
-///
-/// # Errors
-/// If there can be no HTTP client.
+#[must_use]
 pub fn follow(
     options: &SourceOptions,
     healthy: BTreeMap<TaskId, bool>,
     metrics: SourceMetrics,
     stop: CancellationToken,
-) -> Result<watch::Receiver<Arc<Snapshot>>, reqwest::Error> {
-    let api = Api::new(options)?;
+) -> watch::Receiver<Arc<Snapshot>> {
+    let api = Api::new(options);
     let (tell, heard) = mpsc::channel(EVENTS_WAITING_MAX);
     let (sender, snapshots) = watch::channel(Arc::default());
     let follower = Follower::new(api.clone(), heard, healthy, options.resync, metrics, sender);
@@ -96,5 +95,5 @@ pub fn follow(
             () = follower.run() => {}
         }
     });
-    Ok(snapshots)
+    snapshots
 }

@@ -79,16 +79,14 @@ impl Releases {
 }
 
 /// Tells the source of tasks until it is asked to stop.
-///
-/// # Errors
-/// If there can be no HTTP client.
-pub fn release(options: &SourceOptions, speaker: Speaker, stop: CancellationToken) -> Result<Releases, reqwest::Error> {
-    let api = Api::new(options)?;
+#[must_use]
+pub fn release(options: &SourceOptions, speaker: Speaker, stop: CancellationToken) -> Releases {
+    let api = Api::new(options);
     let (sender, unused) = watch::channel(BTreeSet::new());
     let (tell_unknown, unknown) = mpsc::channel(UNKNOWN_MAX);
     let teller = Teller { api, speaker, told: BTreeMap::new(), refusal: None, unknown: tell_unknown };
     tokio::spawn(stop.run_until_cancelled_owned(teller.run(unused)));
-    Ok(Releases { unused: sender, unknown })
+    Releases { unused: sender, unknown }
 }
 
 /// Tells the source.

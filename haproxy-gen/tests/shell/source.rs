@@ -35,7 +35,7 @@ impl Watched {
         let marathon = sources.iter().map(|source| source.parse().expect("an address")).collect();
         let stop = CancellationToken::new();
         let options = SourceOptions { marathon, resync };
-        let snapshots = follow(&options, BTreeMap::new(), SourceMetrics::default(), stop.clone()).expect("a client");
+        let snapshots = follow(&options, BTreeMap::new(), SourceMetrics::default(), stop.clone());
         Self { snapshots, stop }
     }
 

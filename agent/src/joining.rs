@@ -1,0 +1,66 @@
+//! Becoming a member of a secured cluster, without leaving running tasks alone for long.
+
+use crate::Options;
+use access::Kind;
+use agent_executor::layout::Layout;
+use futures::future::BoxFuture;
+use kit::shutdown::CancellationToken;
+use membership::{Error, Member, Setup};
+use std::{fs, time::Duration};
+use tracing::{error, warn};
+
+/// How long executors that run already wait for their agent to get a certificate.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The agent's membership at its start.
+pub(crate) struct Joining {
+    pub(crate) member: Member,
+    /// The request for a certificate, if the start has stopped waiting for it.
+    pending: Option<BoxFuture<'static, Result<(), Error>>>,
+}
+
+impl Joining {
+    /// Joins if the options say so. Only an agent without executors waits for as long as that takes.
+    pub(crate) async fn begin(options: &Options, layout: &Layout) -> Result<Self, Error> {
+        let member = Member::open(&Setup {
+            kind: Kind::Agent,
+            options: &options.membership,
+            directory: layout.root(),
+            masters: Some(options.masters.clone()),
+            listen: options.listen,
+            advertise: options.hostname.as_deref(),
+            guard: &options.guard,
+            is_insecure: options.insecure,
+        })?;
+        let applicant = member.clone();
+        let mut request = Box::pin(async move { applicant.join().await });
+        let patience = if has_executors(layout) { PATIENCE } else { Duration::MAX };
+        if let Ok(joined) = tokio::time::timeout(patience, &mut request).await {
+            return joined.map(|()| Self { member, pending: None });
+        }
+        warn!("no master has issued a certificate yet; the agent looks after its tasks meanwhile");
+        Ok(Self { member, pending: Some(request) })
+    }
+
+    /// Whether the agent has joined a secured cluster, or is about to.
+    pub(crate) fn is_secured(&self) -> bool {
+        self.pending.is_some() || self.member.has_joined()
+    }
+
+    /// Waits for the certificate if it is still on its way, and keeps it fresh until `stop`.
+    pub(crate) async fn finish(self, stop: &CancellationToken) {
+        if let Some(request) = self.pending
+            && let Err(why) = request.await
+        {
+            error!("{}", kit::exit::chain(&why));
+        }
+        tokio::spawn(stop.clone().run_until_cancelled_owned(self.member.clone().stay()));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(self.member.reload()));
+    }
+}
+
+/// Whether an earlier process of the agent may have left executors running.
+fn has_executors(layout: &Layout) -> bool {
+    let mut frameworks = fs::read_dir(layout.runs()).into_iter().flatten().flatten();
+    frameworks.any(|framework| fs::read_dir(framework.path()).is_ok_and(|mut executors| executors.next().is_some()))
+}

@@ -1,0 +1,54 @@
+//! How haproxy-gen and the name server become members of a secured cluster.
+
+use access::Kind;
+use coordination::{InvalidMasters, Masters};
+use kit::{guard::GuardOptions, shutdown::CancellationToken};
+use membership::{Member, Setup};
+use std::{net::SocketAddr, path::Path};
+
+/// Stands in for a directory that cannot be entered: nothing is found below it, and nothing can be written.
+const NOWHERE: &str = "/dev/null";
+
+/// Why a role cannot join.
+#[derive(Debug, thiserror::Error)]
+pub enum JoinError {
+    /// There can be no such master.
+    #[error("--master")]
+    Master(#[source] InvalidMasters),
+    /// The cluster refuses, or a file cannot be used.
+    #[error(transparent)]
+    Membership(#[from] membership::Error),
+}
+
+/// The flags of a role that matter for joining.
+pub(crate) struct Applicant<'a> {
+    pub(crate) options: &'a membership::Options,
+    pub(crate) directory: &'a Path,
+    pub(crate) master: &'a str,
+    pub(crate) listen: SocketAddr,
+    pub(crate) guard: &'a GuardOptions,
+    pub(crate) is_insecure: bool,
+}
+
+impl Applicant<'_> {
+    /// Joins if the flags say so. None: it was stopped while it waited for a master.
+    pub(crate) async fn join(self, stop: &CancellationToken) -> Result<Option<Member>, JoinError> {
+        let has_credentials = self.directory.join(membership::DIRECTORY).try_exists();
+        let is_asked = self.options.join.is_some() || self.options.ca.is_some();
+        // Users of a real Marathon have no master, whatever PROFFER_MASTER says.
+        let masters = (is_asked || matches!(has_credentials, Ok(true))).then(|| self.master.parse::<Masters>());
+        // A role that keeps nothing may be started in a directory of another user.
+        let is_homeless = !is_asked && self.directory.try_exists().is_err();
+        let setup = Setup {
+            kind: Kind::Service,
+            options: self.options,
+            directory: if is_homeless { Path::new(NOWHERE) } else { self.directory },
+            masters: masters.transpose().map_err(JoinError::Master)?,
+            listen: self.listen,
+            advertise: None,
+            guard: self.guard,
+            is_insecure: self.is_insecure,
+        };
+        Ok(stop.run_until_cancelled(Box::pin(Member::start(setup, stop))).await.transpose()?)
+    }
+}
