@@ -4,6 +4,7 @@
 //! calls, what others say waits in a queue until the bell is rung.
 
 use crate::{api::Call, clock, homes, metrics::Metrics, probes::Probes, term::Term};
+use access::Identity;
 use coordination::objects::CommitError;
 use framework_durable::{Driver, Inbox, Keeper, Ticket};
 use kit::shutdown::CancellationToken;
@@ -45,6 +46,8 @@ pub(crate) const CALLBACKS_KEY: &str = "shell/callbacks";
 pub(crate) enum Message {
     /// A client wants something.
     Command {
+        /// Who.
+        caller: Arc<Identity>,
         /// What.
         command: Box<Command>,
         /// What is told if it is done.
@@ -267,11 +270,14 @@ impl MarathonDriver {
     fn on_message(&mut self, message: Message) {
         match message {
             Message::Input(input) => self.handle(input),
-            Message::Command { command, notice, answer } => {
+            Message::Command { caller, command, notice, answer } => {
                 self.next_request += 1;
                 let request = RequestId(self.next_request);
                 self.requests.insert(request, Waiting { notice, answer });
-                self.handle(Input::Command { request, command: *command });
+                self.handle(match caller.is_unchecked() {
+                    true => Input::Command { request, command: *command },
+                    false => Input::CommandOf { caller, request, command: *command },
+                });
             }
             Message::Keep { key, value, done } => {
                 let ticket = self.keeper.store(key.to_owned(), value.to_string().into_bytes());

@@ -27,12 +27,15 @@ mod probes;
 mod secrets;
 mod term;
 
+pub use api::routes;
 pub use options::{EventSubscriber, Options};
 
+use access::Kind;
 use api::Api;
 use coordination::{Address, Embedded, ObjectChange, Store, ZooKeeper};
 use framework_durable::{Seat, proxy::Proxy};
 use kit::{guard::Guard, shutdown::CancellationToken};
+use membership::{Member, Setup};
 use metrics::Metrics;
 use office::MarathonOffice;
 use std::{net::SocketAddr, sync::Arc};
@@ -49,6 +52,9 @@ pub enum Error {
     /// There are no secrets where they should be.
     #[error("--secrets-dir")]
     Secrets(#[source] std::io::Error),
+    /// It cannot join the cluster.
+    #[error(transparent)]
+    Join(#[from] membership::Error),
     /// It cannot lead.
     #[error(transparent)]
     Term(#[from] framework_durable::Error),
@@ -59,7 +65,7 @@ impl Error {
     #[must_use]
     pub fn is_usage(&self) -> bool {
         match self {
-            Self::Listen(_) | Self::Advertise(_) | Self::Secrets(_) => true,
+            Self::Listen(_) | Self::Advertise(_) | Self::Secrets(_) | Self::Join(_) => true,
             Self::Term(error) => error.is_usage(),
         }
     }
@@ -92,7 +98,11 @@ async fn run_on(
     let _ = rustls::crypto::ring::default_provider().install_default();
     let secrets =
         secrets::store(options.secrets_dir.as_deref(), options.secrets_env.as_deref()).map_err(Error::Secrets)?;
-    let (listener, bound) = kit::listen::tcp(options.listen, options.insecure).await?;
+    let Some(member) = stop.run_until_cancelled(Box::pin(Member::start(setup(&options), &stop))).await.transpose()?
+    else {
+        return Ok(());
+    };
+    let (listener, bound) = kit::listen::tcp(options.listen, member.may_be_public()).await?;
     let electors = options.zk.as_ref().map(Address::servers).unwrap_or_default();
     let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
     let seat = Arc::new(Seat::new(address.clone(), store.leader()));
@@ -102,16 +112,35 @@ async fn run_on(
         shown: Arc::new(options.shown(bound, &address)),
         metrics: registry,
         counts: Arc::clone(&metrics),
-        proxy: Arc::new(Proxy::new(kit::credentials::Credential::of_keyring(Arc::default(), ""))),
+        proxy: Arc::new(Proxy::new(member.credential())),
     };
     let serving = stop.child_token();
     let ends_serving = serving.clone().drop_guard();
     let origins = &options.access_control_allow_origin;
-    let guard = Guard::new(&options.guard).known_as(&address).with_origins(origins);
+    let gate = member.gate(routes(), format!("marathon {address}"));
+    let guard = Guard::new(&options.guard).known_as(&address).with_origins(origins).with_gate(gate);
     let server = tokio::spawn(kit::serve::serve(listener, guard, api::router(api), serving));
-    let office = MarathonOffice { options, secrets, seat, metrics };
-    framework_durable::hold(&office, store, &address, &stop, || ready(bound)).await?;
+    let office = MarathonOffice { options, member: member.clone(), secrets, seat, metrics };
+    let held = framework_durable::hold(&office, store, &address, &stop, || ready(bound)).await;
     drop(ends_serving);
-    let _ = server.await;
-    Ok(())
+    if held.is_ok() {
+        let _ = server.await;
+    }
+    member.history().flush().await;
+    Ok(held?)
+}
+
+/// What it says about itself when it joins.
+fn setup(options: &Options) -> Setup<'_> {
+    Setup {
+        kind: Kind::Service,
+        options: &options.membership,
+        directory: &options.dir,
+        // The framework says what is wrong with the address.
+        masters: options.master.parse().ok(),
+        listen: options.listen,
+        advertise: options.advertise.as_deref(),
+        guard: &options.guard,
+        is_insecure: options.insecure,
+    }
 }

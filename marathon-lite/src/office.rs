@@ -17,6 +17,7 @@ use marathon_lite_core::{
     events::LogLimits,
     scheduler::{Marathon, SecretStore},
 };
+use membership::Member;
 use proffer_framework::{Framework, Role};
 use std::sync::Arc;
 
@@ -27,6 +28,8 @@ const ID_NAME: &str = "framework-id";
 pub(crate) struct MarathonOffice {
     /// The settings.
     pub(crate) options: Options,
+    /// Its membership in the cluster.
+    pub(crate) member: Member,
     /// What apps may look up.
     pub(crate) secrets: SecretStore,
     /// Who leads, for those who answer.
@@ -96,7 +99,7 @@ impl MarathonOffice {
             .master(&options.master)
             .roles(roles.iter().map(Role::as_str))
             .failover_timeout(options.failover_timeout)
-            .webui_url(format!("http://{}", self.seat.address()))
+            .webui_url(format!("{}://{}", self.member.scheme(), self.seat.address()))
             .incarnation(epoch)
             .explicit_acknowledgements();
         if let Some(user) = &options.user {

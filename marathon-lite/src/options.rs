@@ -23,6 +23,9 @@ pub struct Options {
     /// Allow unauthenticated access from other machines.
     #[arg(long)]
     pub insecure: bool,
+    /// How it joins a secured cluster, and where its audit log goes.
+    #[command(flatten)]
+    pub membership: membership::Options,
     /// The host names that browsers may use.
     #[command(flatten)]
     pub guard: GuardOptions,
@@ -47,7 +50,7 @@ pub struct Options {
     /// ZooKeeper session timeout. The servers may enforce a minimum and maximum.
     #[arg(long, env = "PROFFER_MARATHON_ZK_SESSION_TIMEOUT", default_value = "10s", value_name = "TIME", value_parser = positive)]
     pub zk_session_timeout: Duration,
-    /// Directory for the apps' state. Not used with --zk.
+    /// Directory for the apps' state (not with --zk), this instance's certificate and its audit log.
     #[arg(long, env = "PROFFER_MARATHON_DIR", default_value = "proffer-marathon", value_name = "DIRECTORY")]
     pub dir: PathBuf,
     /// The framework's name.
@@ -56,7 +59,7 @@ pub struct Options {
     /// Default role of apps.
     #[arg(long, env = "PROFFER_MARATHON_ROLE", default_value = "*", value_name = "ROLE")]
     pub role: String,
-    /// Default user of apps. Default: the agent's user.
+    /// User of apps that name none and were sent without a credential. Default: the agent's user.
     #[arg(long, env = "PROFFER_MARATHON_USER", value_name = "USER")]
     pub user: Option<String>,
     /// Time that instances keep running while marathon-lite is down.
@@ -74,11 +77,12 @@ pub struct Options {
     /// Prefix of the variables that contain an app's ports.
     #[arg(long, env = "PROFFER_MARATHON_ENV_VARS_PREFIX", value_name = "PREFIX")]
     pub env_vars_prefix: Option<String>,
-    /// Directory of secrets for apps, with sources such as "file:NAME". Everybody who may deploy apps can read all of
-    /// them.
+    /// Directory of secrets for apps, with sources such as "file:NAME". Who may deploy to /shop can read those
+    /// below shop/.
     #[arg(long, env = "PROFFER_MARATHON_SECRETS_DIR", value_name = "DIRECTORY")]
     pub secrets_dir: Option<PathBuf>,
-    /// Prefix of marathon-lite's own variables that apps may use as secrets, with sources such as "env:NAME".
+    /// Prefix of marathon-lite's own variables that apps may use as secrets, with sources such as "env:NAME". That
+    /// needs the permission privileged.
     #[arg(long, env = "PROFFER_MARATHON_SECRETS_ENV", value_name = "PREFIX", value_parser = NonEmptyStringValueParser::new())]
     pub secrets_env: Option<String>,
     /// Maximum drain time of apps with HAPROXY_ labels. Instances keep serving until load balancers report that
@@ -178,7 +182,6 @@ impl Options {
             "mesos_role": self.role,
             "task_lost_expunge_initial_delay": 0,
             "task_lost_expunge_interval": 0,
-            "webui_url": format!("http://{address}"),
         });
         let set = [
             ("mesos_user", &self.user),

@@ -7,10 +7,11 @@ use crate::{
     driver::{CALLBACKS_KEY, Message, Notice},
     events::Events,
 };
+use access::Identity;
 use arc_swap::ArcSwap;
 use framework_durable::Inbox;
 use kit::shutdown::CancellationToken;
-use marathon_lite_core::scheduler::{Answer, Command, View};
+use marathon_lite_core::scheduler::{Answer, Command, Refused, View};
 use serde_json::Value;
 use std::{
     sync::Arc,
@@ -88,16 +89,21 @@ impl Term {
     /// Puts a command to the core and waits until what came of it is stored. `notice` is told if it is done.
     ///
     /// # Errors
-    /// Why it was not done; or that nobody knows yet.
-    pub(crate) async fn ask(&self, command: Command, notice: Option<Notice>) -> Result<Answer, Failure> {
+    /// Nobody knows yet what came of it.
+    pub(crate) async fn ask(
+        &self,
+        caller: Arc<Identity>,
+        command: Command,
+        notice: Option<Notice>,
+    ) -> Result<Result<Answer, Refused>, Failure> {
         let (answer, answered) = oneshot::channel();
         let ended =
             || Failure::unavailable("this instance stopped leading; whether it was done, the next leader knows");
         let asked = async {
-            if !self.inbox.put(Message::Command { command: Box::new(command), notice, answer }).await {
+            if !self.inbox.put(Message::Command { caller, command: Box::new(command), notice, answer }).await {
                 return Err(ended());
             }
-            Ok(answered.await.map_err(|_| ended())??)
+            answered.await.map_err(|_| ended())
         };
         timeout(self.patience, asked).await.unwrap_or_else(|_| {
             let patience = humantime::format_duration(self.patience);

@@ -19,7 +19,7 @@ pub(crate) struct MarathonOption {
         value_name = "HOST:PORT",
         env = "PROFFER_MARATHON",
         hide_env_values = true,
-        default_value = "127.0.0.1:8080",
+        default_value = crate::security::login::or(&crate::security::login::LOGIN.marathon, "127.0.0.1:8080"),
         value_delimiter = ','
     )]
     addresses: Vec<ApiAddress>,

@@ -88,7 +88,7 @@ impl Refusal {
                 let message = "the server at this address is not marathon-lite, or an older version; name another with --marathon";
                 Self::Other { status, message: message.to_owned() }
             }
-            (403 | 409, _) => Self::Other { status, message },
+            (401 | 403 | 409 | 429, _) if body["message"].is_string() => Self::Other { status, message },
             _ => Self::Other { status, message: format!("marathon-lite answers with status {status}: {message}") },
         }
     }
@@ -101,7 +101,7 @@ impl Refusal {
 
 impl Trouble for Refusal {
     fn is_passing(&self) -> bool {
-        matches!(self, Self::Unreachable { .. } | Self::Broken(_) | Self::Other { status: 502..=504, .. })
+        matches!(self, Self::Unreachable { .. } | Self::Broken(_) | Self::Other { status: 429 | 502..=504, .. })
     }
 }
 
@@ -159,6 +159,14 @@ fn plain(error: &str) -> String {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn only_a_limit_is_waited_out() {
+        for (status, is_passing) in [(401, false), (403, false), (429, true)] {
+            let refusal = Refusal::of(status, &json!({"message": "what to do"}));
+            assert_eq!((refusal.to_string().as_str(), refusal.is_passing()), ("what to do", is_passing));
+        }
+    }
 
     #[test]
     fn people_read_where_and_what() {

@@ -162,7 +162,10 @@ pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> 
             Err(Refusal::NotFound(_)) if !is_known => Look::default(),
             Err(Refusal::NotFound(_)) => bail!("what became of deployment {id} is not known any more"),
             Err(error) if error.is_passing() && heard.elapsed() < PATIENCE => {
-                shown.say("lost marathon-lite; trying to get it back");
+                match &error {
+                    Refusal::Other { status: 429, message } => shown.say(message),
+                    _ => shown.say("lost marathon-lite; trying to get it back"),
+                }
                 sleep(LOOK).await;
                 continue;
             }

@@ -27,6 +27,7 @@ pub mod launch;
 pub mod pods;
 pub mod run_spec;
 pub mod scheduler;
+pub mod scope;
 mod stored;
 pub mod support;
 pub mod validate;

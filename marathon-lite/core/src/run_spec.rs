@@ -9,7 +9,11 @@ use crate::{
     pods::PodDefinition,
 };
 use proto_types::{Labels, Scalar};
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 /// An app or a pod. Cheap to clone.
 #[derive(Debug, Clone, PartialEq)]
@@ -34,6 +38,29 @@ impl RunSpec {
             (Self::App(one), Self::App(other)) if Arc::ptr_eq(one, other) => true,
             (Self::Pod(one), Self::Pod(other)) if Arc::ptr_eq(one, other) => true,
             _ => self == other,
+        }
+    }
+
+    /// Whether the two differ in nothing but their versions and their number of instances.
+    pub(crate) fn runs_the_same_as(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::App(one), Self::App(other)) => {
+                let AppDefinition { instances, version, version_info, .. } = **other;
+                AppDefinition { instances, version, version_info, ..AppDefinition::clone(one) } == **other
+            }
+            (Self::Pod(one), Self::Pod(other)) => {
+                let PodDefinition { instances, version, version_info, .. } = **other;
+                PodDefinition { instances, version, version_info, ..PodDefinition::clone(one) } == **other
+            }
+            _ => false,
+        }
+    }
+
+    /// The sources of its secrets, by name.
+    pub(crate) fn secrets(&self) -> &BTreeMap<String, String> {
+        match self {
+            Self::App(app) => &app.secrets,
+            Self::Pod(pod) => &pod.secrets,
         }
     }
 

@@ -25,6 +25,8 @@ pub struct Support {
     pub local_port_max: u16,
     /// The top-level groups in which everything has the role that is called like the group. This comes from the groups.
     pub enforcing: OrdSet<String>,
+    /// The user of changed apps and pods that name none. This comes from the caller; none: they stay without one.
+    pub user: Option<String>,
 }
 
 impl Support {
@@ -53,6 +55,7 @@ impl Default for Support {
             local_port_min: 10_000,
             local_port_max: 20_000,
             enforcing: OrdSet::new(),
+            user: None,
         }
     }
 }

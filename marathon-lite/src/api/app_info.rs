@@ -1,6 +1,6 @@
 //! An app as `AppInfo`: what is wanted of it, and how it does.
 
-use super::{embeds::AppEmbed, task_info::TaskInfo};
+use super::{embeds::AppEmbed, sight::Seen, task_info::TaskInfo};
 use crate::clock;
 use imbl::OrdMap;
 use marathon_lite_core::{
@@ -19,7 +19,7 @@ pub(crate) struct AppInfo<'a> {
     /// Which.
     pub(crate) app: &'a AppDefinition,
     /// Where the rest is looked up.
-    pub(crate) view: &'a View,
+    pub(crate) view: &'a Seen,
     /// What is told.
     pub(crate) embed: AppEmbed,
     /// The role of apps that name none.
@@ -31,7 +31,7 @@ impl Serialize for AppInfo<'_> {
         let app = self.app;
         let instances = self.view.instances.get(&app.id);
         let mut out = serializer.serialize_map(None)?;
-        for (key, value) in app.render() {
+        for (key, value) in self.view.sight.app(app) {
             out.serialize_entry(&key, &value)?;
         }
         if self.embed.counts {

@@ -22,7 +22,7 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
     }
     let dry_run = call.query.flag("dryRun", false);
     let command = Command::Edit { edit: Edit::Apply(call.json()?), force: call.force(), dry_run };
-    match term.ask(command, Some(Notice::app(call))).await? {
+    match call.ask(term, command, Some(Notice::app(call))).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Planned(plan) => ok(&json!({"steps": render_steps(&plan.steps), "changes": changes(&plan)})),
         Answer::Killed(_) | Answer::Done => Err(unexpected()),

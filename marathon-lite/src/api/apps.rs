@@ -10,6 +10,7 @@ use super::{
     errors::Failure,
     kill,
     path::path_id,
+    sight::Seen,
     task_info::TaskInfo,
     unexpected,
 };
@@ -27,6 +28,8 @@ use std::sync::Arc;
 pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered {
     let parts = call.parts();
     let below = &parts[2..];
+    let readable = |app: &[&str]| call.readable(term, path_id(app)?);
+    let readable_group = |group: &[&str]| call.readable_group(term, path_id(group)?);
     match (call.method.as_str(), below) {
         ("GET", []) => list(api, term, call).await,
         ("POST", []) => create(term, call).await,
@@ -34,36 +37,42 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
         ("PATCH", []) => change_all(term, call, true, false).await,
         (_, []) => Err(Failure::method("GET, HEAD, POST, PUT, PATCH")),
         (_, [group @ .., "*", "tasks"]) => match call.method {
-            Method::GET => tasks_below(api, &term.view(), &path_id(group)?),
+            Method::GET => tasks_below(api, &call.view(term), &readable_group(group)?),
             _ => Err(Failure::method("GET, HEAD")),
         },
         (_, [group @ .., "*"]) => match call.method {
-            Method::GET => below_group(api, term, call, path_id(group)?).await,
+            Method::GET => below_group(api, term, call, readable_group(group)?).await,
             _ => Err(Failure::method("GET, HEAD")),
         },
         (method, [app @ .., "tasks"]) => match method {
-            "GET" => tasks(api, &term.view(), &path_id(app)?),
-            "DELETE" => kill::of_app(api, term, call, &path_id(app)?).await,
+            "GET" => tasks(api, &call.view(term), &readable(app)?),
+            "DELETE" => kill::of_app(api, term, call, &call.changeable(path_id(app)?)?).await,
             _ => Err(Failure::method("GET, HEAD, DELETE")),
         },
-        ("DELETE", [app @ .., "tasks", task]) => kill::one(api, term, call, &path_id(app)?, task).await,
+        ("DELETE", [app @ .., "tasks", task]) => {
+            kill::one(api, term, call, &call.changeable(path_id(app)?)?, task).await
+        }
         ("POST", [app @ .., "restart"]) => {
             let edit = Edit::RestartApp(path_id(app)?);
-            deploy(term, Command::Edit { edit, force: call.force(), dry_run: false }, None).await
+            deploy(term, call, Command::Edit { edit, force: call.force(), dry_run: false }, None).await
         }
         ("POST", _) => Err(Failure::method("GET, HEAD, PUT, PATCH, DELETE")),
-        ("GET", [app @ .., "versions"]) => versions(&term.view(), &path_id(app)?),
-        ("GET", [app @ .., "versions", version]) => match of_version(&term.view(), &path_id(app)?, version) {
+        ("GET", [app @ .., "versions"]) => versions(&call.view(term), &readable(app)?),
+        ("GET", [app @ .., "versions", version]) => {
+            let (id, view) = (path_id(app)?, call.view(term));
             // An app may live in a group called `versions`.
-            Err(refusal) => single(api, &term.view(), call, below).map_err(|_| refusal),
-            found => found,
-        },
-        ("GET", _) => single(api, &term.view(), call, below),
+            let found = of_version(&view, &id, version);
+            found.or_else(|refusal| {
+                let as_app = path_id(below).and_then(|id| single(api, &view, call, &id));
+                as_app.or_else(|_| call.readable(term, id).and(Err(refusal)))
+            })
+        }
+        ("GET", _) => single(api, &call.view(term), call, &readable(below)?),
         ("PUT", _) => change(term, call, path_id(below)?, call.query.flag("partialUpdate", true), true).await,
         ("PATCH", _) => change(term, call, path_id(below)?, true, false).await,
         ("DELETE", _) => {
             let (edit, force) = (Edit::DeleteApp(path_id(below)?), call.query.flag("force", true));
-            deploy(term, Command::Edit { edit, force, dry_run: false }, None).await
+            deploy(term, call, Command::Edit { edit, force, dry_run: false }, None).await
         }
         _ => Err(Failure::method("GET, HEAD, PUT, PATCH, DELETE")),
     }
@@ -112,7 +121,7 @@ impl Filter {
 
 async fn list(api: &Api, term: &Term, call: &Call) -> Answered {
     let (filter, embed) = (Filter::of(call)?, AppEmbed::LIST.asked(&call.query));
-    let (view, role) = (term.view(), api.shown.role.clone());
+    let (view, role) = (call.view(term), api.shown.role.clone());
     let known = call.headers.get(header::IF_NONE_MATCH).cloned();
     api.write(move || {
         let apps = view.root.apps().filter(|app| filter.matches(app));
@@ -124,7 +133,7 @@ async fn list(api: &Api, term: &Term, call: &Call) -> Answered {
 
 async fn below_group(api: &Api, term: &Term, call: &Call, group: PathId) -> Answered {
     let embed = AppEmbed::LIST.asked(&call.query);
-    let (view, role) = (term.view(), api.shown.role.clone());
+    let (view, role) = (call.view(term), api.shown.role.clone());
     api.write(move || {
         let info = |app| AppInfo { app, view: &view, embed, role: &role };
         ok(&Apps { name: "*", apps: view.root.apps_below(&group).map(|app| info(app)).collect() })
@@ -132,9 +141,8 @@ async fn below_group(api: &Api, term: &Term, call: &Call, group: PathId) -> Answ
     .await
 }
 
-fn single(api: &Api, view: &View, call: &Call, parts: &[&str]) -> Answered {
-    let id = path_id(parts)?;
-    let app = view.root.app(&id).ok_or_else(|| Failure::no_app(&id))?;
+fn single(api: &Api, view: &Seen, call: &Call, id: &PathId) -> Answered {
+    let app = view.root.app(id).ok_or_else(|| Failure::no_app(id))?;
     let embed = AppEmbed::SINGLE.asked(&call.query);
     let info = AppInfo { app, view, embed, role: &api.shown.role };
     ok(&json!({"app": serde_json::to_value(&info).unwrap_or_default()}))
@@ -164,18 +172,19 @@ fn versions(view: &View, id: &PathId) -> Answered {
     ok(&json!({"versions": versions}))
 }
 
-fn of_version(view: &View, id: &PathId, text: &str) -> Answered {
+fn of_version(view: &Seen, id: &PathId, text: &str) -> Answered {
     let version = timestamp(text)?;
     let app = view.app_versions.get(id).and_then(|versions| versions.get(&version));
     let app = app.or_else(|| view.root.app(id).filter(|app| app.version == version));
     let app = app.ok_or_else(|| Failure::not_found(format!("App '{id}' does not exist in version {version}")))?;
-    ok(&app.render())
+    ok(&view.sight.app(app))
 }
 
 async fn create(term: &Term, call: &Call) -> Answered {
     let edit = Edit::CreateApp(call.json()?);
     let command = Command::Edit { edit, force: call.force(), dry_run: false };
-    let Answer::Deployed { deployment, version, created } = term.ask(command, Some(Notice::app(call))).await? else {
+    let Answer::Deployed { deployment, version, created } = call.ask(term, command, Some(Notice::app(call))).await?
+    else {
         return Err(unexpected());
     };
     let Some(app) = created else { return deployment_result(StatusCode::CREATED, &deployment, version) };
@@ -191,18 +200,18 @@ async fn create(term: &Term, call: &Call) -> Answered {
 async fn change(term: &Term, call: &Call, id: PathId, partial: bool, create: bool) -> Answered {
     let edit = Edit::UpdateApp { id: id.clone(), body: call.json()?, partial, create };
     let command = Command::Edit { edit, force: call.force(), dry_run: false };
-    deploy(term, command, Some(Notice::app(call))).await
+    deploy(term, call, command, Some(Notice::app(call))).await
 }
 
 async fn change_all(term: &Term, call: &Call, partial: bool, create: bool) -> Answered {
     let edit = Edit::UpdateApps { body: call.json()?, partial, create };
     let command = Command::Edit { edit, force: call.force(), dry_run: false };
-    deploy(term, command, Some(Notice::app(call))).await
+    deploy(term, call, command, Some(Notice::app(call))).await
 }
 
 /// Has something deployed: 200, or 201 with where it is if that is new.
-async fn deploy(term: &Term, command: Command, notice: Option<Notice>) -> Answered {
-    match term.ask(command, notice).await? {
+async fn deploy(term: &Term, call: &Call, command: Command, notice: Option<Notice>) -> Answered {
+    match call.ask(term, command, notice).await? {
         Answer::Deployed { deployment, version, created: Some(app) } => {
             let response = deployment_result(StatusCode::CREATED, &deployment, version)?;
             Ok(with_header(response, header::LOCATION, app.id.as_str()))

@@ -1,12 +1,25 @@
 //! A request, read and taken apart; and how it is answered.
 
-use super::{accept, errors::Failure, query::Query};
+use super::{
+    Term, accept, audit,
+    errors::Failure,
+    query::Query,
+    sight::{Seen, Sight},
+};
+use crate::driver::Notice;
+use access::Forbidden;
 use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
-use marathon_lite_core::{app::Timestamp, deployment::DeploymentId, json};
+use kit::gate::Caller;
+use marathon_lite_core::{
+    app::{PathId, Timestamp},
+    deployment::DeploymentId,
+    json,
+    scheduler::{Answer, Command, Refused, deploys},
+};
 use serde::Serialize;
 use serde_json::Value;
 use std::hash::{DefaultHasher, Hasher};
@@ -34,6 +47,8 @@ pub(crate) struct Call {
     pub(crate) body: Bytes,
     /// Who asks, for events.
     pub(crate) client: String,
+    /// Who asks, for permissions and the audit log.
+    pub(crate) caller: Caller,
 }
 
 impl Call {
@@ -67,6 +82,64 @@ impl Call {
     pub(crate) fn force(&self) -> bool {
         self.query.flag("force", false)
     }
+
+    /// What the caller sees now.
+    pub(crate) fn view(&self, term: &Term) -> Seen {
+        Seen::of(&self.caller, term.view())
+    }
+
+    /// The id of an app or pod, if the caller may see it.
+    ///
+    /// # Errors
+    /// A 403, whether it exists or not.
+    pub(crate) fn readable(&self, term: &Term, id: PathId) -> Result<PathId, Failure> {
+        if Sight::of(&self.caller, &term.view()).shows(&id) { Ok(id) } else { Err(self.unseen(&id)) }
+    }
+
+    /// The id of a group, if the caller may see a part of it.
+    ///
+    /// # Errors
+    /// A 403, whether it exists or not.
+    pub(crate) fn readable_group(&self, term: &Term, id: PathId) -> Result<PathId, Failure> {
+        if Sight::of(&self.caller, &term.view()).shows_part_of(&id) { Ok(id) } else { Err(self.unseen(&id)) }
+    }
+
+    fn unseen(&self, id: &PathId) -> Failure {
+        self.caller.concerns(id);
+        self.refuse(self.caller.lacks(&"view"))
+    }
+
+    /// The id of an app or pod, if the caller may change it. This is for requests that may be answered without the core,
+    /// such as a kill where nothing runs.
+    ///
+    /// # Errors
+    /// A 403, whether it exists or not.
+    pub(crate) fn changeable(&self, id: PathId) -> Result<PathId, Failure> {
+        self.caller.concerns(&id);
+        deploys(&self.caller, &id).map(|()| id).map_err(|forbidden| self.refuse(forbidden))
+    }
+
+    /// A 403, which the audit log gets too.
+    pub(crate) fn refuse(&self, forbidden: Forbidden) -> Failure {
+        Refused::from(self.caller.refused(forbidden)).into()
+    }
+
+    /// Puts a command to the core in the caller's name. `notice` is told if it is done.
+    ///
+    /// # Errors
+    /// Why it was not done; or that nobody knows yet.
+    pub(crate) async fn ask(&self, term: &Term, command: Command, notice: Option<Notice>) -> Result<Answer, Failure> {
+        audit::describe(&self.caller, &command);
+        term.ask(self.caller.identity(), command, notice).await?.map_err(|refused| match refused {
+            Refused::Forbidden(forbidden) => self.refuse(forbidden),
+            other => other.into(),
+        })
+    }
+}
+
+/// How this caller reaches the servers, for addresses in answers.
+pub(crate) fn scheme(caller: &Caller) -> &'static str {
+    if caller.has_tls() { "https" } else { "http" }
 }
 
 /// An answer in JSON.

@@ -20,20 +20,22 @@ use serde_json::Value;
 pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
     match (call.method.as_str(), &call.parts()[2..]) {
         ("GET", []) if call.query.flag("ended", false) => {
-            ok(&term.view().ended.values().map(|one| progress::ended(one)).collect::<Vec<Value>>())
+            let view = call.view(term);
+            // One that reached beyond the caller's groups may be somebody else's. It is only shown to those who know its id.
+            let own = view.ended.values().filter(|one| view.sight.shows(&one.group));
+            ok(&own.map(|one| progress::ended(one)).collect::<Vec<Value>>())
         }
-        ("GET", []) => list(term),
+        ("GET", []) => list(&call.view(term)),
         (_, []) => Err(Failure::method("GET, HEAD")),
-        ("GET", [id]) => single(term, &DeploymentId((*id).to_owned())),
-        ("DELETE", [id]) => end(term, DeploymentId((*id).to_owned()), call.force()).await,
+        ("GET", [id]) => single(&call.view(term), &DeploymentId((*id).to_owned())),
+        ("DELETE", [id]) => end(term, call, DeploymentId((*id).to_owned())).await,
         (_, [_]) => Err(Failure::method("GET, HEAD, DELETE")),
         _ => Err(Failure::no_such_address()),
     }
 }
 
-fn list(term: &Term) -> Answered {
-    let view = term.view();
-    ok(&view.deployments.values().map(|one| render(one, &view)).collect::<Vec<Value>>())
+fn list(view: &View) -> Answered {
+    ok(&view.deployments.values().map(|one| render(one, view)).collect::<Vec<Value>>())
 }
 
 fn render(deployment: &Deployment, view: &View) -> Value {
@@ -45,12 +47,11 @@ fn render(deployment: &Deployment, view: &View) -> Value {
 }
 
 /// How far it is, or what became of it. Marathon does not tell.
-fn single(term: &Term, id: &DeploymentId) -> Answered {
-    let view = term.view();
+fn single(view: &View, id: &DeploymentId) -> Answered {
     if let Some(deployment) = view.deployments.get(id) {
-        let mut shown = render(deployment, &view);
+        let mut shown = render(deployment, view);
         shown["state"] = "running".into();
-        shown["progress"] = progress::progress(deployment, &view, clock::timestamp()).into();
+        shown["progress"] = progress::progress(deployment, view, clock::timestamp()).into();
         return ok(&shown);
     }
     let ended = view.ended.get(id);
@@ -62,11 +63,11 @@ fn missing(id: &DeploymentId) -> Failure {
 }
 
 /// With force it is only ended; without, another deployment sets back what it changed.
-async fn end(term: &Term, id: DeploymentId, force: bool) -> Answered {
+async fn end(term: &Term, call: &Call, id: DeploymentId) -> Answered {
     if !term.view().deployments.contains_key(&id) {
         return Err(missing(&id));
     }
-    match term.ask(Command::EndDeployment { id, revert: !force }, None).await? {
+    match call.ask(term, Command::EndDeployment { id, revert: !call.force() }, None).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Done => Ok(StatusCode::ACCEPTED.into_response()),
         Answer::Planned(_) | Answer::Killed(_) => Err(unexpected()),

@@ -33,7 +33,7 @@ pub(super) async fn answer(term: &Term, call: &Call, task: &str) -> Answered {
         let message = format!("balancer: must say which load balancer this is, in 1 to {NAME_MAX} bytes");
         return Err(Failure::argument(message));
     }
-    match term.ask(Command::TakenOut { task: task_id(task)?, balancer, balancers }, None).await? {
+    match call.ask(term, Command::TakenOut { task: task_id(task)?, balancer, balancers }, None).await? {
         Answer::Done => Ok(StatusCode::NO_CONTENT.into_response()),
         Answer::Deployed { .. } | Answer::Planned(_) | Answer::Killed(_) => Err(unexpected()),
     }

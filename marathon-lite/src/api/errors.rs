@@ -106,6 +106,7 @@ impl From<Refused> for Failure {
                 body: ErrorBody::locked(LOCKED, deployments.iter().map(|id| id.0.as_str())),
                 headers: Vec::new(),
             },
+            Refused::Forbidden(forbidden) => Self::new(StatusCode::FORBIDDEN, forbidden.0),
             Refused::TooManyDeployments => {
                 let message = "Max number of running deployments reached. Wait for some to finish, or cancel some.";
                 Self::new(StatusCode::FORBIDDEN, message)

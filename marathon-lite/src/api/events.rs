@@ -4,6 +4,8 @@ use super::{
     Term,
     call::{Answered, Call},
     errors::Failure,
+    seen_events,
+    sight::Sight,
 };
 use crate::{
     clock,
@@ -45,6 +47,7 @@ pub(crate) fn answer(term: &Arc<Term>, call: &Call, version: Version) -> Answere
     let subscriber = Subscriber {
         events,
         filter: Filter::new(call.query.all("event_type")),
+        sight: Sight::of(&call.caller, &term.view()),
         heartbeat,
         over: term.over(),
         greeting,
@@ -83,6 +86,7 @@ impl Drop for Attached {
 struct Subscriber {
     events: Reader,
     filter: Filter,
+    sight: Sight,
     heartbeat: Interval,
     over: CancellationToken,
     /// What it hears before any event.
@@ -117,7 +121,7 @@ impl Subscriber {
                 return Some(Bytes::from_static(TOO_SLOW.as_bytes()));
             };
             let wanted = told.iter().filter(|event| self.filter.wants(event.kind));
-            let frames: String = wanted.map(|event| event.frame.as_str()).collect();
+            let frames: String = wanted.filter_map(|event| seen_events::frame(event, &self.sight)).collect();
             if !frames.is_empty() {
                 return Some(frames.into());
             }

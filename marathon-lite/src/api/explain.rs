@@ -21,7 +21,7 @@ pub(crate) fn answer(term: &Term, call: &Call) -> Answered {
     if call.method != "GET" {
         return Err(Failure::method("GET, HEAD"));
     }
-    let (view, now) = (term.view(), clock::timestamp());
+    let (view, now) = (call.view(term), clock::timestamp());
     if call.segments.len() == 2 {
         let of_one = |spec: RunSpec| {
             let mut out = Map::new();
@@ -41,7 +41,7 @@ pub(crate) fn answer(term: &Term, call: &Call) -> Answered {
         let all = apps.chain(view.root.pods().cloned().map(RunSpec::Pod));
         return ok(&json!({"explanations": all.filter_map(of_one).collect::<Vec<_>>()}));
     }
-    let id = path_id(&call.parts()[2..])?;
+    let id = call.readable(term, path_id(&call.parts()[2..])?)?;
     let missing = || Failure::not_found(format!("App '{id}' does not exist"));
     ok(&render(&id, &view.explain(&id, now).ok_or_else(missing)?, now))
 }

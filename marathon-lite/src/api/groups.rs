@@ -7,7 +7,9 @@ use super::{
     embeds::{self, AppEmbed},
     errors::Failure,
     path::path_id,
-    pod_status, unexpected,
+    pod_status,
+    sight::Seen,
+    unexpected,
 };
 use axum::{
     http::{StatusCode, header},
@@ -27,19 +29,22 @@ use std::sync::Arc;
 pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered {
     let parts = call.parts();
     let below = &parts[2..];
+    let readable = |group: &[&str]| call.readable_group(term, path_id(group)?);
     match (call.method.as_str(), below) {
-        ("GET", [group @ .., "apps"]) => apps(api, &term.view(), call, &path_id(group)?),
-        ("GET", [group @ .., "versions"]) => versions(&term.view(), &path_id(group)?),
+        ("GET", [group @ .., "apps"]) => apps(api, &call.view(term), call, &readable(group)?),
+        ("GET", [group @ .., "versions"]) => versions(&call.view(term), &readable(group)?),
         ("GET", [group @ .., "versions", version]) => {
-            let (id, version) = (path_id(group)?, timestamp(version)?);
-            let view = term.view();
+            let (id, version) = (readable(group)?, timestamp(version)?);
+            let view = call.view(term);
             let root =
                 view.root_versions.get(&version).or_else(|| (view.root.version() == version).then_some(&view.root));
             let missing = || Failure::not_found(format!("Group '{id}' does not exist in version {version}"));
-            shown(api, &view, root.ok_or_else(missing)?, call, &id).map_err(|_| missing())
+            let root = root.ok_or_else(missing)?;
+            let part = view.sight.shown.as_ref().map(|shown| root.within(shown));
+            shown(api, &view, part.as_ref().unwrap_or(root), call, &id).map_err(|_| missing())
         }
         ("GET", _) => {
-            let (id, view, api) = (path_id(below)?, term.view(), api.clone());
+            let (id, view, api) = (readable(below)?, call.view(term), api.clone());
             let query = call.query.clone();
             let writer = api.clone();
             writer.write(move || render(&api, &view, &view.root, embeds::group(&query), &id)).await
@@ -55,7 +60,7 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
             let edit = Edit::UpdateGroup { id: path_id(below)?, body: call.json()? };
             deploy(term, edit, call, call.query.flag("dryRun", false), StatusCode::OK).await
         }
-        ("PATCH", _) => enforce_role(term, call, path_id(below)?).await,
+        ("PATCH", _) => enforce_role(term, call, call.changeable(path_id(below)?)?).await,
         ("DELETE", _) => deploy(term, Edit::DeleteGroup(path_id(below)?), call, false, StatusCode::OK).await,
         _ => Err(Failure::method("GET, HEAD, POST, PUT, PATCH, DELETE")),
     }
@@ -63,7 +68,7 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
 
 /// What apps and pods of a group are shown with.
 struct Shown<'a> {
-    view: &'a View,
+    view: &'a Seen,
     embed: AppEmbed,
     role: &'a str,
 }
@@ -79,18 +84,18 @@ impl Extras for Shown<'_> {
     }
 }
 
-fn shown(api: &Api, view: &View, root: &Root, call: &Call, id: &PathId) -> Answered {
+fn shown(api: &Api, view: &Seen, root: &Root, call: &Call, id: &PathId) -> Answered {
     render(api, view, root, embeds::group(&call.query), id)
 }
 
-fn render(api: &Api, view: &View, root: &Root, embed: (group::Embed, AppEmbed), id: &PathId) -> Answered {
+fn render(api: &Api, view: &Seen, root: &Root, embed: (group::Embed, AppEmbed), id: &PathId) -> Answered {
     let (parts, apps) = embed;
     let mut extras = Shown { view, embed: apps, role: &api.shown.role };
     let group = root.render_group(id, parts, &mut extras).ok_or_else(|| Failure::no_group(id))?;
     ok(&group)
 }
 
-fn apps(api: &Api, view: &View, call: &Call, id: &PathId) -> Answered {
+fn apps(api: &Api, view: &Seen, call: &Call, id: &PathId) -> Answered {
     view.root.group(id).ok_or_else(|| Failure::no_group(id))?;
     let embed = AppEmbed::LIST.asked(&call.query);
     let mut extras = Shown { view, embed, role: &api.shown.role };
@@ -115,7 +120,7 @@ async fn create(term: &Term, call: &Call, id: PathId) -> Answered {
 }
 
 async fn deploy(term: &Term, edit: Edit, call: &Call, dry_run: bool, status: StatusCode) -> Answered {
-    match term.ask(Command::Edit { edit, force: call.force(), dry_run }, None).await? {
+    match call.ask(term, Command::Edit { edit, force: call.force(), dry_run }, None).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(status, &deployment, version),
         Answer::Planned(plan) => ok(&json!({"steps": render_steps(&plan.steps)})),
         Answer::Killed(_) | Answer::Done => Err(unexpected()),
@@ -139,6 +144,6 @@ async fn enforce_role(term: &Term, call: &Call, id: PathId) -> Answered {
         Some(_) => return Err(Failure::invalid("/enforceRole", "must be true or false")),
     };
     let edit = Edit::UpdateGroup { id, body: json!({"enforceRole": enforces}) };
-    term.ask(Command::Edit { edit, force: call.force(), dry_run: false }, None).await?;
+    call.ask(term, Command::Edit { edit, force: call.force(), dry_run: false }, None).await?;
     Ok(StatusCode::OK.into_response())
 }

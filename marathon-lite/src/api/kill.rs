@@ -50,7 +50,7 @@ pub(super) async fn of_app(api: &Api, term: &Term, call: &Call, app: &PathId) ->
     let host = call.query.first("host").filter(|host| *host != "*");
     let wanted = all(view.instances.get(app)).filter(|instance| host.is_none_or(|host| instance.host == host));
     let ids = wanted.map(|instance| instance.id.clone()).collect();
-    match kill(term, how, ids).await? {
+    match kill(term, call, how, ids).await? {
         Outcome::Killed(killed) => ok(&json!({"tasks": shown(api, &view, &killed)})),
         Outcome::Answered(response) => Ok(response),
     }
@@ -64,7 +64,7 @@ pub(super) async fn one(api: &Api, term: &Term, call: &Call, app: &PathId, task:
     let missing = || Failure::not_found(format!("Task '{task}' does not exist"));
     let id = task_id(task)?;
     let instance = view.instances.get(app).and_then(|instances| instances.get(&id)).ok_or_else(missing)?;
-    match kill(term, how, vec![instance.id.clone()]).await? {
+    match kill(term, call, how, vec![instance.id.clone()]).await? {
         Outcome::Killed(killed) => {
             let tasks = shown(api, &view, &killed);
             ok(&json!({"task": tasks.into_iter().next().ok_or_else(missing)?}))
@@ -84,7 +84,7 @@ pub(super) async fn listed(api: &Api, term: &Term, call: &Call) -> Answered {
         app.and_then(|app| view.instances.get(&app)).is_some_and(|instances| instances.contains_key(id))
     };
     let ids = ids.into_iter().filter(known).collect();
-    match kill(term, how, ids).await? {
+    match kill(term, call, how, ids).await? {
         Outcome::Killed(killed) => ok(&json!({"tasks": shown(api, &view, &killed)})),
         Outcome::Answered(response) => Ok(response),
     }
@@ -116,11 +116,12 @@ enum Outcome {
     Answered(axum::response::Response),
 }
 
-async fn kill(term: &Term, how: How, ids: Vec<TaskId>) -> Result<Outcome, Failure> {
+async fn kill(term: &Term, call: &Call, how: How, ids: Vec<TaskId>) -> Result<Outcome, Failure> {
     if ids.is_empty() && !how.scale {
+        call.caller.changes_nothing();
         return Ok(Outcome::Killed(Vec::new()));
     }
-    match term.ask(how.command(ids), None).await? {
+    match call.ask(term, how.command(ids), None).await? {
         Answer::Killed(killed) => Ok(Outcome::Killed(killed)),
         Answer::Deployed { deployment, version, .. } => {
             deployment_result(StatusCode::OK, &deployment, version).map(Outcome::Answered)

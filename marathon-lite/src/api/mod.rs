@@ -7,6 +7,7 @@ mod accept;
 mod app_info;
 mod apply;
 mod apps;
+mod audit;
 mod call;
 mod deployments;
 mod drained;
@@ -23,6 +24,10 @@ mod pods;
 mod progress;
 mod query;
 mod queue;
+mod redact;
+mod routes;
+mod seen_events;
+mod sight;
 mod subscriptions;
 mod system;
 mod task_info;
@@ -33,6 +38,7 @@ mod tests;
 
 pub(crate) use call::Call;
 pub(crate) use errors::Failure;
+pub use routes::routes;
 
 use crate::{metrics::Metrics, term::Term};
 use axum::{
@@ -49,7 +55,7 @@ use framework_durable::{
     proxy::{FORWARDED_FOR, Leader, Proxy, who},
 };
 use futures::StreamExt;
-use kit::serve::Peer;
+use kit::{gate::Caller, serve::Peer};
 use prometheus_client::registry::Registry;
 use query::Query;
 use serde_json::Value;
@@ -118,14 +124,15 @@ pub(crate) fn router(api: Api) -> Router {
 async fn serve(State(api): State<Api>, request: Request) -> Response {
     let origin = request.headers().get(header::ORIGIN).cloned();
     let (parts, body) = request.into_parts();
+    let scheme = call::scheme(&Caller::of(&parts.extensions));
     let mut response = Box::pin(answer(&api, parts, body)).await.unwrap_or_else(Failure::into_response);
     api.counts.on_response(response.status());
-    decorate(&api, origin.as_ref(), response.headers_mut());
+    decorate(&api, scheme, origin.as_ref(), response.headers_mut());
     response
 }
 
 /// What stands in every answer.
-fn decorate(api: &Api, origin: Option<&HeaderValue>, headers: &mut HeaderMap) {
+fn decorate(api: &Api, scheme: &str, origin: Option<&HeaderValue>, headers: &mut HeaderMap) {
     let fixed = [
         (header::CACHE_CONTROL, "no-cache, no-store, must-revalidate"),
         (header::PRAGMA, "no-cache"),
@@ -137,7 +144,7 @@ fn decorate(api: &Api, origin: Option<&HeaderValue>, headers: &mut HeaderMap) {
         headers.insert(name, HeaderValue::from_static(value));
     }
     if api.seat.term().is_some()
-        && let Ok(leader) = HeaderValue::from_str(&format!("http://{}", api.seat.address()))
+        && let Ok(leader) = HeaderValue::from_str(&format!("{scheme}://{}", api.seat.address()))
     {
         headers.insert(LEADER, leader);
     }
@@ -148,7 +155,7 @@ fn decorate(api: &Api, origin: Option<&HeaderValue>, headers: &mut HeaderMap) {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
         let methods = HeaderValue::from_static("GET, POST, PUT, PATCH, DELETE, OPTIONS");
         headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, methods);
-        let allowed = HeaderValue::from_static("Accept, Content-Type, Last-Event-ID");
+        let allowed = HeaderValue::from_static("Accept, Authorization, Content-Type, Last-Event-ID");
         headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, allowed);
         headers.append(header::VARY, HeaderValue::from_static("Origin"));
     }
@@ -196,22 +203,15 @@ fn call_of(parts: &Parts) -> Call {
     // The server leaves the body of an answer to HEAD out.
     let method = if parts.method == Method::HEAD { Method::GET } else { parts.method.clone() };
     let uri = parts.uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string);
-    let mut segments = path::segments(parts.uri.path());
-    // Colons may follow the name at once: `/v2/pods::status`.
-    if let Some(asked) =
-        segments.get(1).and_then(|name| name.strip_prefix("pods")).filter(|rest| rest.starts_with("::"))
-    {
-        let asked = asked.to_owned();
-        segments.splice(1..2, ["pods".to_owned(), asked]);
-    }
     Call {
         method,
-        segments,
+        segments: path::of_request(parts.uri.path()),
         query: Query::parse(parts.uri.query().unwrap_or_default()),
         uri,
         headers: parts.headers.clone(),
         body: Bytes::new(),
         client: client(parts),
+        caller: Caller::of(&parts.extensions),
     }
 }
 

@@ -4,8 +4,21 @@ use super::errors::Failure;
 use marathon_lite_core::app::PathId;
 
 /// The parts of an address between its slashes, decoded. Doubled and trailing slashes make no parts.
-pub(crate) fn segments(path: &str) -> Vec<String> {
+fn segments(path: &str) -> Vec<String> {
     path.split('/').filter(|part| !part.is_empty()).map(|part| decode(part, false)).collect()
+}
+
+/// The parts of a request's path, as both the server and its gate see them.
+pub(crate) fn of_request(path: &str) -> Vec<String> {
+    let mut segments = segments(path);
+    // Colons may follow the name at once: `/v2/pods::status`.
+    if let Some(asked) =
+        segments.get(1).and_then(|name| name.strip_prefix("pods")).filter(|rest| rest.starts_with("::"))
+    {
+        let asked = asked.to_owned();
+        segments.splice(1..2, ["pods".to_owned(), asked]);
+    }
+    segments
 }
 
 /// The id that parts of an address spell.

@@ -1,6 +1,6 @@
 //! A pod as `PodStatus`: what is wanted of it, and how its instances do.
 
-use super::{app_info::all, task_info::Volumes};
+use super::{app_info::all, sight::Seen, task_info::Volumes};
 use marathon_lite_core::{
     app::Timestamp,
     instances::{Condition, Instance, TaskFailure},
@@ -12,14 +12,14 @@ use proto_types::TaskState;
 use serde_json::{Map, Value, json};
 
 /// How a pod does.
-pub(crate) fn status(pod: &PodDefinition, view: &View) -> Value {
+pub(crate) fn status(pod: &PodDefinition, view: &Seen) -> Value {
     let instances: Vec<&Instance> = all(view.instances.get(&pod.id)).collect();
     let stable = instances.iter().filter(|instance| state(pod, instance) == "STABLE").count();
     let state = if stable >= pod.instances as usize { "STABLE" } else { "DEGRADED" };
     let changed = instances.iter().map(|instance| since(instance)).max().unwrap_or(pod.version).to_string();
     json!({
         "id": pod.id.as_str(),
-        "spec": pod.render(),
+        "spec": view.sight.pod(pod),
         "status": state,
         "statusSince": changed,
         "instances": instances.iter().map(|one| instance(pod, one)).collect::<Vec<_>>(),

@@ -5,7 +5,9 @@ use super::{
     call::{Answered, Call, json_response, ok, timestamp, with_deployment, with_header},
     errors::Failure,
     path::path_id,
-    pod_status, unexpected,
+    pod_status,
+    sight::Seen,
+    unexpected,
 };
 use crate::driver::{Notice, RequestEvent};
 use axum::{
@@ -42,11 +44,11 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
     if id.is_root() {
         return match (method, asked) {
             ("GET", Asked::Itself) => {
-                let view = term.view();
-                ok(&view.root.pods().map(|pod| pod.render()).collect::<Vec<_>>())
+                let view = call.view(term);
+                ok(&view.root.pods().map(|pod| view.sight.pod(pod)).collect::<Vec<_>>())
             }
             ("GET", Asked::Status) => {
-                let view = term.view();
+                let view = call.view(term);
                 ok(&view.root.pods().map(|pod| pod_status::status(pod, &view)).collect::<Vec<_>>())
             }
             ("POST", Asked::Itself) => create(term, call).await,
@@ -55,17 +57,18 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
             _ => Err(Failure::no_such_address()),
         };
     }
+    let id = if method == "GET" { call.readable(term, id)? } else { call.changeable(id)? };
     match (method, asked) {
-        ("GET", Asked::Itself) => ok(&term.view().root.pod(&id).ok_or_else(|| Failure::no_pod(&id))?.render()),
+        ("GET", Asked::Itself) => shown(&call.view(term), &id, StatusCode::OK),
         ("PUT", Asked::Itself) => update(term, call, id).await,
         ("DELETE", Asked::Itself) => delete(term, call, id).await,
         (_, Asked::Itself) => Err(Failure::method("GET, HEAD, PUT, DELETE")),
         ("GET", Asked::Status) => {
-            let view = term.view();
+            let view = call.view(term);
             ok(&pod_status::status(view.root.pod(&id).ok_or_else(|| Failure::no_pod(&id))?, &view))
         }
-        ("GET", Asked::Versions) => versions(&term.view(), &id),
-        ("GET", Asked::Version(text)) => of_version(&term.view(), &id, text),
+        ("GET", Asked::Versions) => versions(&call.view(term), &id),
+        ("GET", Asked::Version(text)) => of_version(&call.view(term), &id, text),
         (_, Asked::Status | Asked::Versions | Asked::Version(_)) => Err(Failure::method("GET, HEAD")),
         ("DELETE", Asked::Instances) => kill(term, call, &id, &listed(call)?).await,
         ("DELETE", Asked::Instance(instance)) => kill_one(term, call, &id, instance).await,
@@ -94,7 +97,7 @@ fn versions(view: &View, id: &PathId) -> Answered {
     ok(&kept.keys().rev().map(ToString::to_string).collect::<Vec<_>>())
 }
 
-fn of_version(view: &View, id: &PathId, text: &str) -> Answered {
+fn of_version(view: &Seen, id: &PathId, text: &str) -> Answered {
     let version = timestamp(text)?;
     let pod = view.pod_versions.get(id).and_then(|versions| versions.get(&version));
     let pod = pod.or_else(|| view.root.pod(id).filter(|pod| pod.version == version));
@@ -102,7 +105,7 @@ fn of_version(view: &View, id: &PathId, text: &str) -> Answered {
         Some(_) => Failure::not_found(format!("Pod '{id}' does not exist in version {version}")),
         None => Failure::no_pod(id),
     };
-    ok(&pod.ok_or_else(missing)?.render())
+    ok(&view.sight.pod(pod.ok_or_else(missing)?))
 }
 
 async fn create(term: &Term, call: &Call) -> Answered {
@@ -110,19 +113,19 @@ async fn create(term: &Term, call: &Call) -> Answered {
     let id = body.get("id").and_then(Value::as_str).and_then(|text| PathId::parse(text).ok());
     let deployment = deploy(term, call, Edit::CreatePod(body), pod_created).await?;
     let id = id.ok_or_else(unexpected)?;
-    let response = shown(term, &id, StatusCode::CREATED)?;
+    let response = shown(&call.view(term), &id, StatusCode::CREATED)?;
     Ok(with_header(with_deployment(response, &deployment), header::LOCATION, &format!("/v2/pods{id}")))
 }
 
 async fn update(term: &Term, call: &Call, id: PathId) -> Answered {
     let edit = Edit::UpdatePod { id: id.clone(), body: call.json()? };
     let deployment = deploy(term, call, edit, pod_updated).await?;
-    Ok(with_deployment(shown(term, &id, StatusCode::OK)?, &deployment))
+    Ok(with_deployment(shown(&call.view(term), &id, StatusCode::OK)?, &deployment))
 }
 
 /// The pod as it is wanted now. What was stored before the answer is in what readers see.
-fn shown(term: &Term, id: &PathId, status: StatusCode) -> Answered {
-    json_response(status, &term.view().root.pod(id).ok_or_else(|| Failure::no_pod(id))?.render())
+fn shown(view: &Seen, id: &PathId, status: StatusCode) -> Answered {
+    json_response(status, &view.sight.pod(view.root.pod(id).ok_or_else(|| Failure::no_pod(id))?))
 }
 
 async fn delete(term: &Term, call: &Call, id: PathId) -> Answered {
@@ -134,7 +137,7 @@ async fn delete(term: &Term, call: &Call, id: PathId) -> Answered {
 
 async fn deploy(term: &Term, call: &Call, edit: Edit, event: RequestEvent) -> Result<DeploymentId, Failure> {
     let command = Command::Edit { edit, force: call.force(), dry_run: false };
-    match term.ask(command, Some(Notice::pod(call, event))).await? {
+    match call.ask(term, command, Some(Notice::pod(call, event))).await? {
         Answer::Deployed { deployment, .. } => Ok(deployment),
         _ => Err(unexpected()),
     }
@@ -173,7 +176,7 @@ async fn kill_known(term: &Term, call: &Call, id: &PathId, ids: &[TaskId]) -> Re
     }
     let wipe = call.query.flag("wipe", false);
     let command = Command::KillInstances { instances, scale: false, wipe, force: call.force() };
-    let Answer::Killed(killed) = term.ask(command, None).await? else { return Err(unexpected()) };
+    let Answer::Killed(killed) = call.ask(term, command, None).await? else { return Err(unexpected()) };
     let show = |instance: &Arc<Instance>| {
         json!({
             "instanceId": {"idString": instance.id.as_str()},

@@ -5,6 +5,7 @@ use super::{
     call::{Answered, Call, ok},
     errors::Failure,
     path::path_id,
+    sight::Sight,
 };
 use crate::clock;
 use axum::{http::StatusCode, response::IntoResponse};
@@ -25,17 +26,17 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
     match (call.method.as_str(), &call.parts()[2..]) {
         ("GET", []) => {
             let offers = call.query.all("embed").any(|name| name == "lastUnusedOffers");
-            let view = term.view();
-            let items: Vec<Value> = view.queue.values().map(|item| render(item, offers)).collect();
+            let view = call.view(term);
+            let items: Vec<Value> = view.queue.values().map(|item| render(item, offers, &view.sight)).collect();
             ok(&json!({"queue": items}))
         }
         (_, []) => Err(Failure::method("GET, HEAD")),
         ("DELETE", [app @ .., "delay"]) => {
-            let id = path_id(app)?;
+            let id = call.changeable(path_id(app)?)?;
             if !term.view().queue.contains_key(&id) {
                 return Err(Failure::not_found(format!("Application {id} not found in tasks queue.")));
             }
-            term.ask(Command::ResetDelay(id), None).await?;
+            call.ask(term, Command::ResetDelay(id), None).await?;
             Ok(StatusCode::NO_CONTENT.into_response())
         }
         (_, [.., "delay"]) => Err(Failure::method("DELETE")),
@@ -43,7 +44,7 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
     }
 }
 
-fn render(item: &QueueItem, offers: bool) -> Value {
+fn render(item: &QueueItem, offers: bool, sight: &Sight) -> Value {
     let mut summary = Map::new();
     summary.insert("processedOffersCount".into(), item.processed.into());
     summary.insert("unusedOffersCount".into(), item.unused.into());
@@ -56,8 +57,8 @@ fn render(item: &QueueItem, offers: bool) -> Value {
     summary.insert("rejectSummaryLaunchAttempt".into(), counts(&item.rejects_of_all_offers()));
     let mut out = Map::new();
     match &item.spec {
-        RunSpec::App(app) => out.insert("app".into(), app.render().into()),
-        RunSpec::Pod(pod) => out.insert("pod".into(), pod.render().into()),
+        RunSpec::App(app) => out.insert("app".into(), sight.app(app).into()),
+        RunSpec::Pod(pod) => out.insert("pod".into(), sight.pod(pod).into()),
     };
     let delay = item.delay(clock::timestamp());
     let seconds = u64::try_from(delay.as_millis().div_ceil(1000)).unwrap_or(u64::MAX);

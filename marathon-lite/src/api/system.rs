@@ -2,11 +2,12 @@
 
 use super::{
     Api, Term,
-    call::{Answered, Call, ok},
+    call::{Answered, Call, ok, scheme},
     errors::Failure,
     measured,
 };
 use crate::backup::{self, Orders};
+use access::Permissions;
 use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
@@ -39,9 +40,12 @@ pub(crate) fn info(api: &Api, term: &Term, call: &Call) -> Answered {
     if let Some(framework) = &term.view().framework {
         out.insert("frameworkId".into(), framework.as_str().into());
     }
-    out.insert("marathon_config".into(), shown.marathon_config.clone());
+    let mut config = shown.marathon_config.clone();
+    config["webui_url"] = format!("{}://{}", scheme(&call.caller), api.seat.address()).into();
+    out.insert("marathon_config".into(), config);
     out.insert("zookeeper_config".into(), shown.zookeeper_config.clone());
-    out.insert("http_config".into(), json!({"http_port": shown.http_port, "https_port": 0}));
+    let https_port = if call.caller.has_tls() { shown.http_port } else { 0 };
+    out.insert("http_config".into(), json!({"http_port": shown.http_port, "https_port": https_port}));
     ok(&Value::Object(out))
 }
 
@@ -57,6 +61,10 @@ pub(crate) async fn leader(api: &Api, term: &Term, call: &Call) -> Answered {
             };
             let orders = Orders { backup: path("backup")?, restore: path("restore")? };
             if orders != Orders::default() {
+                call.caller.does(if orders.restore.is_some() { "restore backup" } else { "write backup" });
+                call.caller.concerns(&call.uri);
+                // The files are anywhere on the leader's machine, and a backup may hold apps that run as root.
+                call.caller.require_all(&Permissions::all()).map_err(|forbidden| call.refuse(forbidden))?;
                 term.leave_orders(&orders).await?;
             }
             tracing::info!(client = call.client, "asked to lead no more");

@@ -24,7 +24,7 @@ use std::fmt::Write;
 pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     match (call.method.as_str(), &call.parts()[2..]) {
         ("GET", []) if call.accepts("text/plain") && !call.accepts("application/json") => {
-            let view = term.view();
+            let view = call.view(term);
             api.write(move || {
                 Ok(([(header::CONTENT_TYPE, "text/plain; charset=utf-8")], endpoints(&view)).into_response())
             })
@@ -32,7 +32,7 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
         }
         ("GET", []) => {
             let wanted = Wanted::of(call);
-            let (view, role) = (term.view(), api.shown.role.clone());
+            let (view, role) = (call.view(term), api.shown.role.clone());
             api.write(move || ok(&List { view: &view, wanted, role: &role })).await
         }
         (_, []) => Err(Failure::method("GET, HEAD")),

@@ -1,6 +1,7 @@
 //! Each resource against a hand-made view, and a driver that answers what it is told to.
 
 mod clients;
+mod permissions;
 mod resources;
 mod rules;
 mod standby;
@@ -13,6 +14,7 @@ use axum::{
     http::{HeaderMap, Method, Request, StatusCode},
 };
 use framework_durable::{Inbox, Seat, proxy::Proxy};
+use kit::gate::Caller;
 use marathon_lite_core::{
     app::{AppDefinition, HealthCheck, HealthProtocol, PathId, PortDefinition, ReadinessCheck, Timestamp, VersionInfo},
     deployment::{Action, ActionKind, Deployment, DeploymentId, Ended, Progress, Step, Successor},
@@ -39,6 +41,8 @@ struct World {
     api: Api,
     term: Arc<Term>,
     asked: Asked,
+    /// Who sends the requests.
+    caller: Caller,
 }
 
 /// An answer.
@@ -147,7 +151,14 @@ fn view() -> View {
     };
     let successor = Some(Successor { id: DeploymentId("d-1".into()), is_rollback: true });
     let why = Some("it was too slow".into());
-    let ended = Ended { id: DeploymentId("d-0".into()), version: at(1000), at: at(1500), failure: why, successor };
+    let ended = Ended {
+        id: DeploymentId("d-0".into()),
+        version: at(1000),
+        group: path("/shop"),
+        at: at(1500),
+        failure: why,
+        successor,
+    };
     let versions = [(at(1000), Arc::new(old)), (at(2000), Arc::new(web))].into_iter().collect();
     View {
         framework: Some(FrameworkId::new("F-1").unwrap()),
@@ -218,7 +229,12 @@ impl World {
         };
         let (counts, metrics) = Metrics::new(&seat);
         let proxy = Arc::new(Proxy::new(kit::credentials::Credential::of_keyring(Arc::default(), "")));
-        Self { api: Api { seat, shown: Arc::new(shown), metrics, counts, proxy }, term, asked }
+        Self {
+            api: Api { seat, shown: Arc::new(shown), metrics, counts, proxy },
+            term,
+            asked,
+            caller: Caller::unchecked(),
+        }
     }
 
     async fn get(&self, uri: &str) -> Got {
@@ -230,7 +246,7 @@ impl World {
     }
 
     async fn send(&self, method: Method, uri: &str, headers: &[(&str, &str)], body: &str) -> Got {
-        let mut request = Request::builder().method(method).uri(uri);
+        let mut request = Request::builder().method(method).uri(uri).extension(self.caller.clone());
         for (name, value) in headers {
             request = request.header(*name, *value);
         }

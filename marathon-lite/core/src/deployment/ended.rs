@@ -1,7 +1,7 @@
 //! What became of deployments.
 
 use super::DeploymentId;
-use crate::app::Timestamp;
+use crate::app::{PathId, Timestamp};
 
 /// A deployment that is over.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -10,6 +10,8 @@ pub struct Ended {
     pub id: DeploymentId,
     /// The version of the root that it led to.
     pub version: Timestamp,
+    /// The longest path that has all its apps and pods. It decides who sees this.
+    pub group: PathId,
     /// When it ended.
     pub at: Timestamp,
     /// Why it did not come to its end; none: all is as it wanted it.

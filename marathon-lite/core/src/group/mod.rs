@@ -11,6 +11,7 @@ mod root;
 mod service_ports;
 mod settle;
 mod update;
+mod users;
 mod versions;
 
 pub use changed::Changed;

@@ -4,6 +4,7 @@ use super::{Changed, Group, changed::changes, port_uses::PortUses, role_uses::Ro
 use crate::{
     app::{AppDefinition, PathId, Timestamp},
     pods::PodDefinition,
+    scope::Scope,
 };
 use imbl::{OrdMap, OrdSet};
 use std::{ops::Bound, sync::Arc};
@@ -37,6 +38,18 @@ impl Root {
             roles: RoleUses::default(),
             enforcing: OrdSet::new(),
         }
+    }
+
+    /// The part that is in a scope, with the groups above it. It is for reading: ports and roles are not counted.
+    #[must_use]
+    pub fn within(&self, scope: &Scope) -> Self {
+        let mut groups = scope.select(&self.groups);
+        for id in scope.ancestors().chain([PathId::root()]).filter(|id| !scope.contains(id)) {
+            let Some(group) = self.groups.get(&id) else { continue };
+            let above = Group { enforces_role: group.enforces_role, ..Group::new(id.clone(), group.version) };
+            groups.insert(id, Arc::new(above));
+        }
+        Self { apps: scope.select(&self.apps), pods: scope.select(&self.pods), groups, ..Self::new(self.version()) }
     }
 
     /// When anything last changed.

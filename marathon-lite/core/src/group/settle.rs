@@ -1,6 +1,6 @@
 //! What every change of the tree goes through before it is deployed.
 
-use super::{Root, service_ports, versions};
+use super::{Root, service_ports, users, versions};
 use crate::{
     app::Timestamp,
     json::{Refusal, Report},
@@ -10,12 +10,15 @@ use crate::{
     validate,
 };
 
-/// Gives changed apps their service ports and versions, and checks the tree.
+/// Gives changed apps their service ports, users and versions, and checks the tree.
 ///
 /// # Errors
 /// What is against the rules.
 pub fn settle(before: &Root, mut after: Root, version: Timestamp, support: &Support) -> Result<Root, Refusal> {
     service_ports::assign(before, &mut after, version, support)?;
+    if let Some(user) = &support.user {
+        users::assign(before, &mut after, version, user);
+    }
     versions::bump(before, &mut after, version);
     let report = Report::default();
     validate::root(before, &after, &report);

@@ -1,13 +1,15 @@
 //! What clients ask for.
 
-use super::{Answer, Body, Command, Edit, Marathon, Refused, RequestId, edit::Editor};
+use super::{Answer, Body, Command, Edit, Marathon, Refused, RequestId, authorise::Intent, edit::Editor};
 use crate::{
     app::PathId,
-    deployment::{DeploymentId, plan},
+    deployment::{DeploymentId, plan, revert},
     events,
     instances::Instance,
     run_spec::RunSpec,
+    support::Support,
 };
+use access::{Identity, NOBODY};
 use proto_types::TaskId;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,27 +17,35 @@ use std::{
 };
 
 impl Marathon {
-    pub(super) fn command(&mut self, request: RequestId, command: Command) {
-        let answer = match command {
-            Command::Edit { edit, force, dry_run } => self.edit(&edit, force, dry_run),
-            Command::KillInstances { instances, scale, wipe, force } => {
-                self.kill_instances(&instances, scale, wipe, force)
-            }
-            Command::TakenOut { task, balancer, balancers } => self.taken_out(&task, &balancer, balancers),
-            Command::EndDeployment { id, revert } => self.end_deployment(&id, revert),
-            Command::ResetDelay(app) => self.reset_delay(&app),
-        };
+    /// `caller` is none if the client needs no credential.
+    pub(super) fn command(&mut self, caller: Option<&Identity>, request: RequestId, command: Command) {
+        let answer = self.answer(caller, command);
         self.outbox.push(Body::Reply(request, answer));
     }
 
-    fn edit(&mut self, edit: &Edit, force: bool, dry_run: bool) -> Result<Answer, Refused> {
+    fn answer(&mut self, caller: Option<&Identity>, command: Command) -> Result<Answer, Refused> {
+        self.authorise(caller, Intent::Send(&command))?;
+        match command {
+            Command::Edit { edit, force, dry_run } => self.edit(caller, &edit, force, dry_run),
+            Command::KillInstances { instances, scale, wipe, force } => {
+                self.kill_instances(caller, &instances, scale, wipe, force)
+            }
+            Command::TakenOut { task, balancer, balancers } => self.taken_out(&task, &balancer, balancers),
+            Command::EndDeployment { id, revert } => self.end_deployment(caller, &id, revert),
+            Command::ResetDelay(app) => self.reset_delay(&app),
+        }
+    }
+
+    fn edit(&mut self, caller: Option<&Identity>, edit: &Edit, force: bool, dry_run: bool) -> Result<Answer, Refused> {
         if !dry_run && self.view.deployments.len() >= self.config.deployments_max {
             return Err(Refused::TooManyDeployments);
         }
         let version = self.next_version();
-        let support = self.config.support.within(&self.view.root);
+        let user = caller.map(|caller| caller.unix_user.as_deref().unwrap_or(NOBODY).to_owned());
+        let support = Support { user, ..self.config.support.within(&self.view.root) };
         let editor = Editor { view: &self.view, support: &support, version };
         let edited = editor.edit(edit)?;
+        self.authorise(caller, Intent::Deploy { target: &edited.root, force })?;
         if dry_run {
             let none = DeploymentId(String::new());
             let plan = plan(&self.view.root, &edited.root, &BTreeSet::new(), none, version);
@@ -56,7 +66,14 @@ impl Marathon {
     }
 
     /// Kills instances, and with `scale` has their apps want so many fewer.
-    fn kill_instances(&mut self, ids: &[TaskId], scale: bool, wipe: bool, force: bool) -> Result<Answer, Refused> {
+    fn kill_instances(
+        &mut self,
+        caller: Option<&Identity>,
+        ids: &[TaskId],
+        scale: bool,
+        wipe: bool,
+        force: bool,
+    ) -> Result<Answer, Refused> {
         // Those that ended since the client saw them are no mistake of its.
         let found: Vec<Arc<Instance>> = ids.iter().filter_map(|id| self.instances.of_task(id).cloned()).collect();
         let answer = if scale {
@@ -73,6 +90,7 @@ impl Marathon {
             let version = self.next_version();
             let editor = Editor { view: &self.view, support: &self.config.support, version };
             let root = editor.scaled(counts)?;
+            self.authorise(caller, Intent::Deploy { target: &root, force })?;
             Answer::Deployed { deployment: self.deploy(root, force, false)?, version, created: None }
         } else {
             Answer::Killed(found.clone())
@@ -101,7 +119,7 @@ impl Marathon {
         Ok(Answer::Done)
     }
 
-    fn end_deployment(&mut self, id: &DeploymentId, back: bool) -> Result<Answer, Refused> {
+    fn end_deployment(&mut self, caller: Option<&Identity>, id: &DeploymentId, back: bool) -> Result<Answer, Refused> {
         let missing = || Refused::NotFound(format!("DeploymentPlan {id} does not exist"));
         let deployment = self.view.deployments.get(id).cloned().ok_or_else(missing)?;
         if !back {
@@ -109,6 +127,8 @@ impl Marathon {
             return Ok(Answer::Done);
         }
         let version = self.next_version();
+        let target = revert(&self.view.root, &deployment, version);
+        self.authorise(caller, Intent::Deploy { target: &target, force: true })?;
         Ok(Answer::Deployed { deployment: self.take_back(&deployment)?, version, created: None })
     }
 

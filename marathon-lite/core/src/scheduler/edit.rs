@@ -120,12 +120,13 @@ impl Editor<'_> {
         Ok(Edited { created: Some(self.as_sent(app, &edited.root)), ..edited })
     }
 
-    /// The app as its sender knows it, with the versions that it got: Marathon answers before ports are given out.
+    /// The app as its sender knows it, with the versions and the user that it got: Marathon answers before ports are given out.
     fn as_sent(&self, app: AppDefinition, root: &Root) -> Arc<AppDefinition> {
         let settled = root.app(&app.id);
         let version = settled.map_or(self.version, |settled| settled.version);
         let version_info = settled.map_or(app.version_info, |settled| settled.version_info);
-        Arc::new(AppDefinition { version, version_info, ..app })
+        let user = settled.and_then(|settled| settled.user.clone());
+        Arc::new(AppDefinition { user, version, version_info, ..app })
     }
 
     fn update_app(&self, id: &PathId, body: &Value, partial: bool, create: bool) -> Result<Edited, Refused> {

@@ -9,6 +9,7 @@ use crate::{
     instances::Instance,
     json::Refusal,
 };
+use access::Forbidden;
 use durable_core::Deed;
 use proto_types::{
     AgentId, KillPolicy, OfferId, ReservationId, ReservationInfo, Role, TaskId, TaskStatus, reconcile::Query,
@@ -86,6 +87,14 @@ pub enum Refused {
     Locked(Vec<DeploymentId>),
     /// Too many deployments are under way.
     TooManyDeployments,
+    /// The caller lacks a permission.
+    Forbidden(Forbidden),
+}
+
+impl From<Forbidden> for Refused {
+    fn from(forbidden: Forbidden) -> Self {
+        Self::Forbidden(forbidden)
+    }
 }
 
 impl Deed for Body {

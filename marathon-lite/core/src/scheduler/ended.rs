@@ -4,7 +4,11 @@ use super::{
     Marathon,
     stored::{self, Key},
 };
-use crate::deployment::{Deployment, DeploymentId, Ended, Successor};
+use crate::{
+    app::PathId,
+    deployment::{Deployment, DeploymentId, Ended, Successor},
+    scope::is_within,
+};
 use std::sync::Arc;
 
 /// So many are remembered; the oldest go first.
@@ -21,6 +25,7 @@ impl Marathon {
         self.put_end(Ended {
             id: deployment.id.clone(),
             version: deployment.version,
+            group: common_path(deployment),
             at: self.wall(),
             failure: failure.map(str::to_owned),
             successor,
@@ -45,4 +50,11 @@ impl Marathon {
         self.outbox.put(&Key::Ended(ended.id.clone()), stored::ended(&ended));
         self.view.ended.insert(ended.id.clone(), Arc::new(ended));
     }
+}
+
+/// The longest path that has all apps and pods of a deployment.
+fn common_path(deployment: &Deployment) -> PathId {
+    let first = deployment.actions().next().map(|action| action.id.clone());
+    let has_all = |path: &PathId| deployment.actions().all(|action| is_within(&action.id, path));
+    std::iter::successors(first, PathId::parent).find(has_all).unwrap_or_else(PathId::root)
 }

@@ -1,8 +1,10 @@
 //! What marathon-lite reacts to.
 
 use crate::{app::PathId, deployment::DeploymentId, health::ProbeResult, homes::Word};
+use access::Identity;
 use proto_types::{AgentId, FrameworkId, Offer, OfferId, Rejection, ReservationId, TaskId, TaskStatus};
 use serde_json::Value;
+use std::sync::Arc;
 
 /// Names a request until it is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -11,8 +13,17 @@ pub struct RequestId(pub u64);
 /// What happens.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
-    /// A client wants something; it is answered with [`super::Body::Reply`].
+    /// A client that needs no credential wants something; it is answered with [`super::Body::Reply`].
     Command {
+        /// Which request.
+        request: RequestId,
+        /// What.
+        command: Command,
+    },
+    /// The same from a client whose permissions count.
+    CommandOf {
+        /// Who.
+        caller: Arc<Identity>,
         /// Which request.
         request: RequestId,
         /// What.

@@ -68,7 +68,8 @@ impl Machine for Marathon {
         self.now = now;
         let is_tick = matches!(input, Input::Tick);
         match input {
-            Input::Command { request, command } => self.command(request, command),
+            Input::Command { request, command } => self.command(None, request, command),
+            Input::CommandOf { caller, request, command } => self.command(Some(&caller), request, command),
             Input::Subscribed { framework, resumed } => self.on_subscribed(framework, resumed),
             Input::Disconnected => self.on_disconnected(),
             Input::Offers(offers) => self.on_offers(offers),

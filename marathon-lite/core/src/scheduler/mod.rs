@@ -9,6 +9,7 @@
 //! ```
 
 mod apply;
+mod authorise;
 mod command;
 mod config;
 mod deploy;
@@ -22,6 +23,7 @@ mod homes;
 mod ids;
 mod input;
 mod marathon;
+mod named;
 mod offers;
 mod recover;
 mod reports;
@@ -33,10 +35,12 @@ mod tend;
 mod unheard;
 mod view;
 
+pub use authorise::deploys;
 pub use config::{Config, SecretStore, VERSIONS_KEPT};
 pub use effect::{Answer, Body, Refused};
 pub use explain::Explanation;
 pub use input::{Command, Edit, Input, RequestId};
 pub use marathon::Marathon;
+pub use named::Named;
 pub use recover::Unreadable;
 pub use view::View;

@@ -2,12 +2,13 @@
 
 use crate::{
     app::{AppDefinition, PathId, Timestamp},
-    deployment::{Deployment, DeploymentId, Ended, Lock},
+    deployment::{Deployment, DeploymentId, Ended, Lock, Step},
     group::Root,
     instances::{Instance, Restarts, RunProgress, TaskFailure},
     launch::QueueItem,
     pods::PodDefinition,
     run_spec::RunSpec,
+    scope::Scope,
 };
 use imbl::OrdMap;
 use proto_types::{FrameworkId, TaskId};
@@ -45,6 +46,29 @@ pub struct View {
 }
 
 impl View {
+    /// The part that is in a scope. Earlier versions of the root stay whole, because few requests read one: see
+    /// [`Root::within`].
+    #[must_use]
+    pub fn within(&self, scope: &Scope) -> Self {
+        let deployments = self.deployments.iter().filter_map(|(id, one)| Some((id.clone(), part_of(one, scope)?)));
+        let ended = self.ended.iter().filter(|(_, ended)| scope.touches(&ended.group));
+        Self {
+            root: self.root.within(scope),
+            framework: self.framework.clone(),
+            instances: scope.select(&self.instances),
+            deployments: deployments.collect(),
+            locks: scope.select(&self.locks),
+            ended: ended.map(|(id, ended)| (id.clone(), Arc::clone(ended))).collect(),
+            queue: scope.select(&self.queue),
+            failures: scope.select(&self.failures),
+            restarts: scope.select(&self.restarts),
+            runs: scope.select(&self.runs),
+            app_versions: scope.select(&self.app_versions),
+            pod_versions: scope.select(&self.pod_versions),
+            root_versions: self.root_versions.clone(),
+        }
+    }
+
     /// The deployment that is changing an app or pod, if any.
     #[must_use]
     pub fn deployment_of(&self, id: &PathId) -> Option<&Arc<Deployment>> {
@@ -59,4 +83,12 @@ impl View {
             app().or_else(|| self.pod_versions.get(&instance.app)?.get(&version).cloned().map(RunSpec::Pod))
         })
     }
+}
+
+/// A deployment with only its actions in a scope; none: it has none there. Its steps keep their numbers.
+fn part_of(deployment: &Deployment, scope: &Scope) -> Option<Arc<Deployment>> {
+    let own =
+        |step: &Step| Step { actions: step.actions.iter().filter(|one| scope.contains(&one.id)).cloned().collect() };
+    let part = || Deployment { steps: deployment.steps.iter().map(own).collect(), ..deployment.clone() };
+    deployment.actions().any(|action| scope.contains(&action.id)).then(|| Arc::new(part()))
 }

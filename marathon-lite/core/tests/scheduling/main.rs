@@ -9,6 +9,7 @@ mod failures;
 mod homes;
 mod large;
 mod limits;
+mod permissions;
 mod requests;
 mod resident_pods;
 mod roles;

@@ -1,6 +1,7 @@
 //! Marathon with all around it.
 
 use crate::cluster::{Cluster, Told};
+use access::Identity;
 use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
 use marathon_lite_core::{
     app::PathId,
@@ -41,6 +42,8 @@ pub(crate) struct World {
     effects: VecDeque<Effect<Body>>,
     answers: BTreeMap<RequestId, Result<Answer, Refused>>,
     requests: u64,
+    /// Who asks; none: somebody who needs no credential.
+    pub(crate) caller: Option<Identity>,
     /// After so many effects the leader dies; none: never.
     pub(crate) crash_after: Option<u64>,
     pub(crate) crashes: u64,
@@ -75,6 +78,7 @@ impl World {
             effects: VecDeque::new(),
             answers: BTreeMap::new(),
             requests: 0,
+            caller: None,
             crash_after: None,
             crashes: 0,
             dies_too: None,
@@ -232,7 +236,10 @@ impl World {
     pub(crate) fn ask(&mut self, command: Command) -> RequestId {
         self.requests += 1;
         let request = RequestId(self.requests);
-        self.input(Input::Command { request, command });
+        self.input(match self.caller.clone() {
+            Some(caller) => Input::CommandOf { caller: Arc::new(caller), request, command },
+            None => Input::Command { request, command },
+        });
         request
     }
 

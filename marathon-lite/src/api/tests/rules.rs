@@ -89,7 +89,10 @@ async fn stream(world: &World, uri: &str, last: Option<&str>) -> (HeaderMap, imp
     if let Some(last) = last {
         request = request.header("last-event-id", last);
     }
-    let response = router(world.api.clone()).oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
+    let response = router(world.api.clone())
+        .oneshot(request.extension(Caller::unchecked()).body(Body::empty()).unwrap())
+        .await
+        .unwrap();
     assert_eq!(response.status(), 200);
     let (parts, body) = response.into_parts();
     let pieces = body.into_data_stream().map(|piece| String::from_utf8(piece.unwrap().to_vec()).unwrap());

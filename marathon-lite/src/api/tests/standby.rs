@@ -26,7 +26,7 @@ fn standby(leader: &str) -> World {
 async fn serve(world: &World) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let router = router(world.api.clone());
+    let router = router(world.api.clone()).layer(axum::Extension(Caller::unchecked()));
     tokio::spawn(async move { axum::serve(listener, router).await });
     address
 }

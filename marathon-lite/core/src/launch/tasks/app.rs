@@ -3,7 +3,7 @@
 use super::{
     Circumstances,
     command::{self, Run},
-    container, health, port, secrets,
+    container, health, port, secrets, task_labels,
 };
 use crate::{
     app::{AppDefinition, Place},
@@ -59,7 +59,7 @@ pub(super) fn task(
         health_check: health::of_app(app, &ports),
         kill_policy: app.kill_policy(),
         max_completion_time: None,
-        labels: app.labels.clone(),
+        labels: task_labels(app.labels.clone(), &app.id),
         data: Vec::new(),
         discovery: Some(Discovery {
             name: app.id.host_name(),

@@ -12,12 +12,13 @@ mod sharing;
 
 use super::{NewInstance, Settings, lot::Lot, needs::Needs, portion, ports};
 use crate::{
-    app::{AppResources, Timestamp},
+    app::{AppResources, PathId, Timestamp},
     homes::Home,
     instances::Instance,
     run_spec::RunSpec,
 };
-use proto_types::{Resources, TaskId};
+use access::tasks::{OWNER_LABEL, PATH_LABEL};
+use proto_types::{Labels, Resources, TaskId};
 use std::sync::Arc;
 
 pub(crate) use sample::sample_tasks;
@@ -85,6 +86,13 @@ fn with_tasks(
             Ok(NewInstance { instance, tasks, group: true })
         }
     }
+}
+
+/// The labels of a task. The master decides by two of them who may read its files, so a definition cannot set those.
+fn task_labels(mut labels: Labels, path: &PathId) -> Labels {
+    labels.remove(OWNER_LABEL);
+    labels.insert(PATH_LABEL.to_owned(), path.to_string());
+    labels
 }
 
 /// The instance, without its ports and tasks.

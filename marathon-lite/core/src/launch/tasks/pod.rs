@@ -5,6 +5,7 @@ use super::{
     command::{self, Run},
     container, health, port, secrets,
     sharing::{self, Shared},
+    task_labels,
 };
 use crate::{
     app::TaskPort,
@@ -103,7 +104,7 @@ fn task(
         health_check: container.health_check.as_ref().and_then(|check| health::of_container(check, ports)),
         kill_policy: KillPolicy { grace: container.kill_grace, ..pod.kill_policy() },
         max_completion_time: None,
-        labels,
+        labels: task_labels(labels, &pod.id),
         data: Vec::new(),
         discovery: Some(Discovery {
             name: pod.id.host_name(),

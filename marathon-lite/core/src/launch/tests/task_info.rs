@@ -32,7 +32,8 @@ fn docker(task: &TaskInfo) -> &Docker {
 #[test]
 fn a_process_gets_all_that_its_app_says() {
     let spec = app_spec(json!({
-        "id": "/shop/web", "cmd": "exec server", "cpus": 0.5, "mem": 64, "user": "www", "labels": {"a": "b"},
+        "id": "/shop/web", "cmd": "exec server", "cpus": 0.5, "mem": 64, "user": "www",
+        "labels": {"a": "b", "proffer.path": "/bank", "proffer.owner": "ann"},
         "env": {"X": "1", "P": {"secret": "pw"}}, "secrets": {"pw": {"source": "/s/pw"}},
         "fetch": [{"uri": "http://h/a.tgz", "cache": true, "destPath": "a"}], "taskKillGracePeriodSeconds": 7,
         "portDefinitions": [{"port": 0, "name": "http"}, {"port": 0, "protocol": "udp,tcp", "name": "dns"}],
@@ -60,7 +61,7 @@ fn a_process_gets_all_that_its_app_says() {
         ("http://h/a.tgz", true, true, Some("a"))
     );
     assert_eq!((task.kill_policy.grace, task.container.is_none()), (Some(Duration::from_secs(7)), true));
-    assert_eq!(task.labels, [("a".to_owned(), "b".to_owned())].into());
+    assert_eq!(task.labels, [("a".into(), "b".into()), ("proffer.path".into(), "/shop/web".into())].into());
     let check = task.health_check.as_ref().unwrap();
     assert_eq!(check.probe, Probe::Http { scheme: "http".into(), port: second, path: "/x".into() });
     assert_eq!(
