@@ -15,7 +15,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 pub(crate) struct Options {
     #[command(flatten)]
     batch: BatchOption,
-    /// User to submit for, which decides the fair share. Default: the current user.
+    /// User to submit for, which decides the fair share. Default: you.
     #[arg(long)]
     user: Option<String>,
     #[command(flatten)]

@@ -9,11 +9,13 @@
 mod agents;
 mod api;
 mod driver;
+mod keys;
 mod metrics;
 mod office;
 mod options;
 mod term;
 
+pub use api::routes;
 pub use batch_steps as step;
 pub use options::Options;
 
@@ -21,6 +23,7 @@ use api::Api;
 use coordination::{Address, Embedded, ObjectChange, Store, ZooKeeper};
 use framework_durable::{Seat, proxy::Proxy};
 use kit::{guard::Guard, shutdown::CancellationToken};
+use membership::{Member, Setup};
 use metrics::Metrics;
 use office::BatchOffice;
 use std::{net::SocketAddr, sync::Arc};
@@ -34,6 +37,9 @@ pub enum Error {
     /// Others could not reach it.
     #[error(transparent)]
     Advertise(#[from] kit::advertise::Error),
+    /// It cannot join the cluster.
+    #[error(transparent)]
+    Membership(#[from] membership::Error),
     /// It cannot lead.
     #[error(transparent)]
     Term(#[from] framework_durable::Error),
@@ -44,7 +50,7 @@ impl Error {
     #[must_use]
     pub fn is_usage(&self) -> bool {
         match self {
-            Self::Listen(_) | Self::Advertise(_) => true,
+            Self::Listen(_) | Self::Advertise(_) | Self::Membership(_) => true,
             Self::Term(error) => error.is_usage(),
         }
     }
@@ -54,7 +60,7 @@ impl Error {
 /// others on the store there. `ready` hears the address once it leads, or at once where others may.
 ///
 /// # Errors
-/// If it cannot listen, its store cannot be used, or the framework cannot run.
+/// If it cannot join or listen, its store cannot be used, or the framework cannot run.
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
     match options.zk.clone() {
         None => run_on(&Embedded::objects(options.dir.clone()), options, stop, ready).await,
@@ -74,7 +80,11 @@ async fn run_on(
     kit::limits::raise_open_files();
     // Whoever was first has set the same.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let (listener, bound) = kit::listen::tcp(options.listen, options.insecure).await?;
+    let Some(member) = stop.run_until_cancelled(Box::pin(Member::start(setup(&options), &stop))).await.transpose()?
+    else {
+        return Ok(());
+    };
+    let (listener, bound) = kit::listen::tcp(options.listen, member.may_be_public()).await?;
     let socket = kit::local::listen(bound).inspect_err(|error| {
         tracing::warn!(%error, "cannot listen on the Unix socket, so users of this machine are not identified");
     });
@@ -82,19 +92,35 @@ async fn run_on(
     let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
     let seat = Arc::new(Seat::new(address.clone(), store.leader()));
     let (metrics, registry) = Metrics::new(&seat);
-    let proxy = Arc::new(Proxy::new(kit::credentials::Credential::of_keyring(Arc::default(), "")));
+    let proxy = Arc::new(Proxy::new(member.credential()));
     let api = Api { seat: Arc::clone(&seat), proxy, metrics: registry };
     let serving = stop.child_token();
     let ends_serving = serving.clone().drop_guard();
-    let guard = Guard::new(&options.guard).known_as(&address);
+    let guard =
+        Guard::new(&options.guard).known_as(&address).with_gate(member.gate(routes(), format!("batch {address}")));
     let router = api::router(api);
     let serve = |listener| tokio::spawn(kit::serve::serve(listener, guard.clone(), router.clone(), serving.clone()));
     let servers: Vec<_> = socket.into_iter().chain([listener]).map(serve).collect();
-    let office = BatchOffice { options, seat, metrics };
-    framework_durable::hold(&office, store, &address, &stop, || ready(bound)).await?;
+    let office = BatchOffice { options, seat, member, metrics };
+    let held = framework_durable::hold(&office, store, &address, &stop, || ready(bound)).await;
     drop(ends_serving);
-    for server in servers {
+    for server in servers.into_iter().filter(|_| held.is_ok()) {
         let _ = server.await;
     }
-    Ok(())
+    office.member.history().flush().await;
+    Ok(held?)
+}
+
+fn setup(options: &Options) -> Setup<'_> {
+    Setup {
+        kind: access::Kind::Service,
+        options: &options.membership,
+        directory: &options.dir,
+        // The framework reports a wrong address.
+        masters: options.master.parse().ok(),
+        listen: options.listen,
+        advertise: options.advertise.as_deref(),
+        guard: &options.guard,
+        is_insecure: options.insecure,
+    }
 }

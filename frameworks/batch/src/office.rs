@@ -5,6 +5,7 @@ use batch_core::Batch;
 use coordination::Objects;
 use durable_core::Machine;
 use framework_durable::{Error, Inbox, Keeper, Office, Seat};
+use membership::Member;
 use proffer_framework::{Framework, MasterAddress, operator::Operator};
 use std::sync::Arc;
 
@@ -17,6 +18,8 @@ pub(crate) struct BatchOffice {
     pub(crate) options: Options,
     /// Who leads, for those who answer.
     pub(crate) seat: Arc<Seat<Term>>,
+    /// Its membership in the cluster.
+    pub(crate) member: Member,
     /// What is measured.
     pub(crate) metrics: Arc<Metrics>,
 }
@@ -29,11 +32,13 @@ impl Office for BatchOffice {
         let framework = self.framework(objects.epoch().0)?;
         let stored: Vec<(String, Vec<u8>)> =
             objects.list("").map(|(key, object)| (key.to_owned(), object.value.to_vec())).collect();
-        let core = Batch::recover(self.options.core(self.seat.address()), stored, framework_durable::now())
+        let config = self.options.core(self.seat.address(), &self.member);
+        let derive_key = Arc::clone(&config.derive_key);
+        let core = Batch::recover(config, stored, framework_durable::now())
             .map_err(|error| Error::Stored(error.to_string()))?;
         let (inbox, messages) = Inbox::new(framework.handle());
         let agents = Agents::new(Operator::of(MasterAddress::list(&self.options.master).map_err(Error::Framework)?));
-        let term = Arc::new(Term::new(core.view(), inbox.clone(), framework.handle(), agents));
+        let term = Arc::new(Term::new(core.view(), inbox.clone(), framework.handle(), agents, derive_key));
         let keeper = Keeper::new(core, objects, framework.handle());
         let driver = BatchDriver::new(keeper, Arc::clone(&term), messages);
         self.seat.take(term);
@@ -55,7 +60,7 @@ impl BatchOffice {
             .master(&options.master)
             .roles([&options.role])
             .failover_timeout(options.failover_timeout)
-            .webui_url(format!("http://{}", self.seat.address()))
+            .webui_url(format!("{}://{}", self.member.scheme(), self.seat.address()))
             .incarnation(epoch)
             .explicit_acknowledgements();
         let builder = match &options.zk {

@@ -1,9 +1,11 @@
 //! What an operator may set.
 
+use crate::keys;
 use batch_core::Config;
 use clap::Args;
 use coordination::Address;
 use kit::guard::GuardOptions;
+use membership::Member;
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 /// How the batch framework runs.
@@ -15,6 +17,9 @@ pub struct Options {
     /// Allow unauthenticated access from other machines.
     #[arg(long)]
     pub insecure: bool,
+    /// How it joins a secured cluster.
+    #[command(flatten)]
+    pub membership: membership::Options,
     /// The host names that browsers may use.
     #[command(flatten)]
     pub guard: GuardOptions,
@@ -39,7 +44,7 @@ pub struct Options {
     /// ZooKeeper session timeout. The servers may enforce a minimum and maximum.
     #[arg(long, env = "PROFFER_BATCH_ZK_SESSION_TIMEOUT", default_value = "10s", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub zk_session_timeout: Duration,
-    /// Directory for the jobs' state. Not used with --zk.
+    /// Directory for the credentials, the audit log and, without --zk, the jobs' state.
     #[arg(long, env = "PROFFER_BATCH_DIR", default_value = "proffer-batch", value_name = "DIRECTORY")]
     pub dir: PathBuf,
     /// The framework's name.
@@ -64,12 +69,13 @@ pub struct Options {
 
 impl Options {
     /// What the core is told.
-    pub(crate) fn core(&self, address: &str) -> Config {
-        let key = || format!("{:032x}", rand::random::<u128>());
+    pub(crate) fn core(&self, address: &str, member: &Member) -> Config {
+        let drawer = member.clone();
         Config {
             lost_after: self.lost_after,
             keep: self.keep,
-            key: Arc::new(key),
+            key: Arc::new(move || keys::draw(&drawer)),
+            derive_key: keys::deriver(member.clone()),
             address: address.to_owned(),
             ..Config::default()
         }

@@ -1,7 +1,7 @@
 //! A term of leadership, as those see it who answer requests.
 
 use crate::{agents::Agents, api::Failure, driver::Message};
-use batch_core::{Answer, Command, View};
+use batch_core::{Answer, Command, DeriveKey, View};
 use framework_durable::Inbox;
 use proffer_framework::Handle;
 use std::{sync::Arc, time::Duration};
@@ -17,6 +17,8 @@ const PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) struct Term {
     /// The cluster's agents.
     pub(crate) agents: Agents,
+    /// Makes the keys that clients get for steps.
+    pub(crate) derive_key: DeriveKey,
     view: watch::Sender<Arc<View>>,
     inbox: Inbox<Message>,
     framework: Handle,
@@ -24,8 +26,14 @@ pub(crate) struct Term {
 
 impl Term {
     /// A term that begins with this view.
-    pub(crate) fn new(view: View, inbox: Inbox<Message>, framework: Handle, agents: Agents) -> Self {
-        Self { agents, view: watch::Sender::new(Arc::new(view)), inbox, framework }
+    pub(crate) fn new(
+        view: View,
+        inbox: Inbox<Message>,
+        framework: Handle,
+        agents: Agents,
+        derive_key: DeriveKey,
+    ) -> Self {
+        Self { agents, derive_key, view: watch::Sender::new(Arc::new(view)), inbox, framework }
     }
 
     /// What is, as stored.

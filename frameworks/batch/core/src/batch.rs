@@ -18,6 +18,9 @@ const HELD_LOOK: Duration = Duration::from_secs(1);
 /// So many commands between two ticks may be served from offers that are held.
 const COMMANDS_PROMPT: u32 = 5;
 
+/// Turns the stored key of an attempt into the one that its tasks and its owner get.
+pub type DeriveKey = Arc<dyn Fn(&str) -> String + Send + Sync>;
+
 /// What can be set.
 #[derive(Clone)]
 pub struct Config {
@@ -31,6 +34,8 @@ pub struct Config {
     pub reconcile_every: Duration,
     /// Draws a key by which the tasks of one attempt know each other.
     pub key: Arc<dyn Fn() -> String + Send + Sync>,
+    /// Makes the key that tasks get from the one that is drawn and stored.
+    pub derive_key: DeriveKey,
     /// The address at which jobs reach the framework.
     pub address: String,
 }
@@ -96,6 +101,7 @@ impl Default for Config {
             keep_max: 200_000,
             reconcile_every: Duration::from_secs(600),
             key: Arc::new(String::new),
+            derive_key: Arc::new(str::to_owned),
             address: String::new(),
         }
     }

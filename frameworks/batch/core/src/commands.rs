@@ -2,6 +2,7 @@
 
 use crate::{
     Answer, Batch, Cancelled, Command, ElementId, Ending, Job, JobId, Phase, Refused, Spec,
+    slurm::is_credential,
     spec::{Array, Dependencies, Dependency, InvalidSpec},
 };
 use std::sync::Arc;
@@ -30,7 +31,7 @@ impl Batch {
         match command {
             Command::As { caller, mut command } => {
                 self.authorise(&caller, &mut command)?;
-                self.command_of(Some(caller.uid), *command)
+                self.command_of(caller.uid(), *command)
             }
             Command::Submit { user, spec } => self.submit(user, *spec),
             Command::Cancel { job, elements } => match self.meant(job, elements) {
@@ -54,6 +55,7 @@ impl Batch {
         if user.is_empty() || user.len() > USER_BYTES_MAX || user.contains(['/', '\0']) {
             return Err(invalid("user", "must have 1 to 128 bytes, and no slash"));
         }
+        spec.environment.retain(|name, _| !is_credential(name));
         spec.admit_further_hosts();
         self.check_dependencies(&mut spec.dependency)?;
         crate::tasks::check_size(&user, &spec)?;

@@ -33,7 +33,8 @@ pub struct Element {
     /// How many attempts never reached an agent.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub unstarted: u32,
-    /// The key that admits a process to the agents of the last attempt. Empty if no task starts others.
+    /// The key that admits a process to the agents of the last attempt, or what that key is derived from. Empty if no
+    /// task starts others.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub key: String,
     /// What the last attempt has used. None until it has ended, and on agents without cgroups.

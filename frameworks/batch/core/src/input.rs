@@ -46,9 +46,9 @@ pub enum Input {
 /// What a client wants.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Command {
-    /// Carry out a command if this user may give it. Other commands come from clients that nobody has identified.
+    /// Carry out a command if this caller may give it. Other commands come from clients that nobody has identified.
     As {
-        /// The user.
+        /// The caller.
         caller: Caller,
         /// The command.
         command: Box<Command>,

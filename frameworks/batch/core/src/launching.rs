@@ -80,7 +80,8 @@ impl Batch {
             is_successor: first.is_some(),
             ..Element::new(self.now.wall.0)
         };
-        let attempt = Attempt { job, id, element: &element, seats, address: &self.config.address };
+        let key = (self.config.derive_key)(&element.key);
+        let attempt = Attempt { job, id, element: &element, seats, address: &self.config.address, key: &key };
         let mut last = None;
         for (mut task, index) in attempt.tasks().zip(at) {
             if let Some(first) = first {

@@ -1,6 +1,9 @@
 //! Answers for clients that submit a job and wait for it.
 
-use crate::{End, Job, JobId, Outcome, slurm::Variables};
+use crate::{
+    Caller, DeriveKey, Element, End, Job, JobId, Outcome, Refused, View,
+    slurm::{STEP_KEY, Variables},
+};
 use serde::{Deserialize, Serialize};
 
 /// The answer to a submission.
@@ -36,19 +39,39 @@ pub enum Progress {
     },
 }
 
+impl View {
+    /// The progress of a job or of one element, as far as the caller may know it. Without `derive_key`, it has no key.
+    ///
+    /// # Errors
+    /// There is no such job, or the caller may not see it.
+    pub fn progress(
+        &self,
+        caller: &Caller,
+        number: JobId,
+        derive_key: Option<&DeriveKey>,
+    ) -> Result<Progress, Refused> {
+        caller.require_lists(self)?;
+        let (job, index) = self.resolve(number).ok_or(Refused::NotFound(number))?;
+        caller.require_sight(self, job)?;
+        Ok(job.progress(index, |index, element| {
+            let is_shown = !caller.only_views(self, job);
+            let options = job.spec.environment.iter().filter(|(name, _)| is_shown && name.starts_with("SLURM_"));
+            let options = options.map(|(name, value)| (name.clone(), value.clone()));
+            let key = derive_key.filter(|_| caller.may_start_steps(self, job)).map(|derive| derive(&element.key));
+            options.chain(job.variables(index, element)).chain(key.map(|key| (STEP_KEY.to_owned(), key))).collect()
+        }))
+    }
+}
+
 impl Job {
-    /// The progress of the job, or of one element.
-    #[must_use]
-    pub fn progress(&self, index: Option<u32>) -> Progress {
+    fn progress(&self, index: Option<u32>, variables: impl FnOnce(u32, &Element) -> Variables) -> Progress {
         let index = index.or(self.spec.array.is_none().then_some(0));
         let element = index.and_then(|index| self.elements.get(&index));
         match index.zip(element) {
             Some((_, element)) if element.outcome().is_some() => self.over(element.outcome(), element.end.iter()),
             Some((index, element)) if element.is_active() && element.running_ms.is_some() => {
-                let options = self.spec.environment.iter().filter(|(name, _)| name.starts_with("SLURM_"));
-                let all =
-                    options.map(|(name, value)| (name.clone(), value.clone())).chain(self.variables(index, element));
-                Progress::Running { variables: all.filter(|_| self.spec.slurm.is_some()).collect() }
+                let variables = self.spec.slurm.as_ref().map(|_| variables(index, element));
+                Progress::Running { variables: variables.unwrap_or_default() }
             }
             _ if self.is_over() => self.over(self.outcome(), self.elements.values().flat_map(|element| &element.end)),
             _ => Progress::Waiting,

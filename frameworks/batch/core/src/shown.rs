@@ -1,6 +1,9 @@
 //! Jobs as clients see them: what the server writes and the command line reads.
 
-use crate::{Element, ElementId, End, Job, JobId, Phase, RankId, Spec, Tally, View, element::is_zero, slurm::Slurm};
+use crate::{
+    Caller, Element, ElementId, End, Job, JobId, Phase, RankId, Refused, Spec, Tally, View, element::is_zero,
+    slurm::Slurm,
+};
 use proto_types::Now;
 use serde::{Deserialize, Serialize};
 
@@ -130,22 +133,34 @@ impl View {
         }
     }
 
-    /// Everything that is known of a job; none: there is none of this number.
-    #[must_use]
-    pub fn detail(&self, id: JobId, now: Now) -> Option<JobDetail> {
-        let job = self.jobs.get(&id)?;
+    /// Everything that the caller may know of a job.
+    ///
+    /// # Errors
+    /// There is no job of this number, or the caller may not see it.
+    pub fn detail(&self, caller: &Caller, id: JobId, now: Now) -> Result<JobDetail, Refused> {
+        let brief = self.brief(caller, id, now)?;
+        let job = &self.jobs[&id];
         let runs = job.elements.iter().map(|(index, element)| run(job, *index, element)).collect();
-        Some(JobDetail { runs, ..self.brief(id, now)? })
+        Ok(JobDetail { runs, ..brief })
     }
 
     /// The same without its runs.
-    #[must_use]
-    pub fn brief(&self, id: JobId, now: Now) -> Option<JobDetail> {
-        let job = self.jobs.get(&id)?;
-        Some(JobDetail {
+    ///
+    /// # Errors
+    /// As for [`View::detail`].
+    pub fn brief(&self, caller: &Caller, id: JobId, now: Now) -> Result<JobDetail, Refused> {
+        caller.require_lists(self)?;
+        let job = self.jobs.get(&id).ok_or(Refused::NotFound(id))?;
+        caller.require_sight(self, job)?;
+        let mut spec = Spec { slurm: None, ..(*job.spec).clone() };
+        if !caller.controls(self, job) {
+            spec.environment.clear();
+        }
+        spec.script.take_if(|_| caller.only_views(self, job));
+        Ok(JobDetail {
             job: self.show(job, now),
             framework: self.framework.as_ref().map(ToString::to_string).unwrap_or_default(),
-            spec: Spec { slurm: None, ..(*job.spec).clone() },
+            spec,
             slurm: job.spec.slurm.clone(),
             runs: Vec::new(),
         })

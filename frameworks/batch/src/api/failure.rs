@@ -1,7 +1,8 @@
 //! Why a request was not done, as clients are told.
 
+use access::Forbidden;
 use axum::{
-    Json,
+    Extension, Json,
     http::StatusCode,
     response::{IntoResponse, Response},
 };
@@ -52,6 +53,7 @@ impl IntoResponse for Failure {
         if let Some(field) = self.field {
             body["field"] = field.into();
         }
-        (self.status, Json(body)).into_response()
+        let refusal = (self.status == StatusCode::FORBIDDEN).then_some(Extension(Forbidden(self.message)));
+        (self.status, refusal, Json(body)).into_response()
     }
 }

@@ -1,6 +1,6 @@
 //! Jobs: listed, shown, submitted and changed.
 
-use super::{Failure, caller::Identified, progress::outlook};
+use super::{Failure, audit, caller::Identified, progress::outlook};
 use crate::term::Term;
 use axum::{
     Extension, Json,
@@ -21,8 +21,8 @@ const IMPOSSIBLE: &str = "impossible";
 /// So many different needs of jobs in one list are looked into: each time the master looks at all agents.
 const EXPLAINED_MAX: usize = 8;
 
-type Leading = Extension<Arc<Term>>;
-type Answered = Result<Json<Value>, Failure>;
+pub(super) type Leading = Extension<Arc<Term>>;
+pub(super) type Answered = Result<Json<Value>, Failure>;
 
 /// Which jobs are listed.
 #[derive(Debug, Default, Deserialize)]
@@ -73,18 +73,24 @@ fn anonymous() -> String {
     ANONYMOUS.to_owned()
 }
 
-pub(crate) async fn list(Extension(term): Leading, Query(filter): Query<Filter>) -> Json<Vec<ShownJob>> {
+pub(crate) async fn list(
+    Extension(term): Leading,
+    Identified(caller): Identified,
+    Query(filter): Query<Filter>,
+) -> Result<Json<Vec<ShownJob>>, Failure> {
     let (view, now) = (term.view(), now());
+    caller.require_lists(&view)?;
     let is_wanted = |job: &Job| {
         (filter.all || filter.state.is_some() || !job.is_over())
             && filter.user.as_ref().is_none_or(|user| *user == job.user)
             && filter.name.as_ref().is_none_or(|name| name == job.spec.title())
+            && caller.sees(&view, job)
     };
     let shown = view.jobs.values().filter(|job| is_wanted(job)).map(|job| view.show(job, now));
     let in_state = |job: &ShownJob| filter.state.as_ref().is_none_or(|state| state.eq_ignore_ascii_case(&job.state));
     let mut jobs: Vec<ShownJob> = shown.filter(in_state).collect();
     name_impossible(&term, &view, &mut jobs).await;
-    Json(jobs)
+    Ok(Json(jobs))
 }
 
 /// Says of jobs that no agent is large enough for them.
@@ -119,17 +125,13 @@ async fn name_impossible(term: &Term, view: &View, jobs: &mut [ShownJob]) {
 
 pub(crate) async fn show(
     Extension(term): Leading,
-    caller: Identified,
+    Identified(caller): Identified,
     Path(id): Path<JobId>,
     Query(Detail { brief }): Query<Detail>,
 ) -> Result<Json<JobDetail>, Failure> {
     let view = term.view();
     let is_brief = brief && view.jobs.get(&id).is_some_and(|job| !job.is_over());
-    let detail = if is_brief { view.brief(id, now()) } else { view.detail(id, now()) };
-    let mut detail = detail.ok_or(batch_core::Refused::NotFound(id))?;
-    if view.jobs.get(&id).is_some_and(|job| caller.is_stranger_to(job)) {
-        detail.spec.environment.clear();
-    }
+    let mut detail = if is_brief { view.brief(&caller, id, now())? } else { view.detail(&caller, id, now())? };
     if let Some(why) = detail.job.why.as_mut().filter(|_| !is_brief)
         && let Some(numbers) = explain(&term, &view, id).await
     {
@@ -170,6 +172,7 @@ async fn explain(term: &Term, view: &View, id: JobId) -> Option<Numbers> {
 pub(crate) async fn submit(
     Extension(term): Leading,
     caller: Identified,
+    Extension(audited): Extension<kit::gate::Caller>,
     Query(Submitter { user }): Query<Submitter>,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<(StatusCode, Json<Submitted>), Failure> {
@@ -180,6 +183,7 @@ pub(crate) async fn submit(
     let spec: Spec = read(&body, "job")?;
     match term.ask(caller.gives(Command::Submit { user, spec: Box::new(spec) })).await? {
         Answer::Submitted(id) => {
+            audit::concerns(&audited, id);
             let job = term.view().jobs.get(&id).cloned();
             let answer = match job {
                 Some(job) => outlook(&term, &job).await,
@@ -235,16 +239,12 @@ pub(crate) async fn update(
     change(&term, caller.gives(Command::Update { job, update: read(&body, "update")? })).await
 }
 
-pub(crate) async fn record_steps(Extension(term): Leading, Path(job): Path<JobId>, body: Bytes) -> Answered {
-    change(&term, Command::RecordSteps { job, report: read(&body, "report of steps")? }).await
-}
-
-fn read<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Failure> {
+pub(super) fn read<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Failure> {
     serde_json::from_slice(body)
         .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is no {what}: {error}")))
 }
 
-async fn change(term: &Term, command: Command) -> Answered {
+pub(super) async fn change(term: &Term, command: Command) -> Answered {
     match term.ask(command).await? {
         Answer::Done(elements) => Ok(Json(json!({ "elements": elements }))),
         Answer::Submitted(id) => Ok(Json(json!({ "id": id }))),

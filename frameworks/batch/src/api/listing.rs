@@ -1,6 +1,6 @@
 //! Lists jobs and agents for Slurm's commands.
 
-use super::Failure;
+use super::{Failure, caller::Identified};
 use crate::{agents::Agent, term::Term};
 use axum::{
     Extension, Json,
@@ -29,22 +29,31 @@ const NODES_PATIENCE: Duration = Duration::from_secs(10);
 
 pub(crate) async fn jobs(
     Extension(term): Extension<Arc<Term>>,
+    Identified(caller): Identified,
     body: Result<Json<Selection>, JsonRejection>,
 ) -> Result<Response, Failure> {
+    caller.require_lists(&term.view())?;
     let Json(selection) = body.map_err(|refusal| Failure::new(refusal.status(), refusal.body_text()))?;
     let agents =
         timeout(JOBS_PATIENCE, term.agents.list(AGENTS_AGE)).await.ok().and_then(Result::ok).unwrap_or_default();
     let view = term.view();
+    for (job, _) in selection.jobs.iter().filter_map(|target| view.resolve(target.number)) {
+        caller.require_sight(&view, job)?;
+    }
     // A long list must not delay the scheduler.
     let listed = spawn_blocking(move || {
         let agents: Vec<_> = agents.iter().map(|agent| &agent.info).collect();
-        view.list(&selection, &agents, now()).map(|listing| Json(listing).into_response())
+        view.list(&caller, &selection, &agents, now()).map(|listing| Json(listing).into_response())
     });
     let answer = listed.await.map_err(|error| Failure::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
     answer.map_err(|error| Failure::new(StatusCode::BAD_REQUEST, error.to_string()))
 }
 
-pub(crate) async fn nodes(Extension(term): Extension<Arc<Term>>) -> Result<Json<Vec<Node>>, Failure> {
+pub(crate) async fn nodes(
+    Extension(term): Extension<Arc<Term>>,
+    Identified(caller): Identified,
+) -> Result<Json<Vec<Node>>, Failure> {
+    caller.require_lists(&term.view())?;
     let failed = |why: String| Failure::unavailable(format!("cannot get the agents from a master: {why}"));
     let answer =
         timeout(NODES_PATIENCE, term.agents.list(Duration::ZERO)).await.map_err(|late| failed(late.to_string()))?;

@@ -1,15 +1,19 @@
-//! The REST API: JSON below `/v1/jobs` and at `/v1/nodes`.
+//! The REST API: JSON below `/v1/jobs`, and at `/v1/nodes` and `/v1/caller`.
 //!
 //! Reads are answered from the view that the driver published last. Everything else is put to the driver and answered once
 //! it is stored. A standby passes requests on to the leader.
 
+mod audit;
 mod caller;
 mod failure;
 mod jobs;
 mod listing;
 mod progress;
+mod routes;
+mod steps;
 
 pub(crate) use failure::Failure;
+pub use routes::routes;
 
 use crate::term::Term;
 use axum::{
@@ -49,13 +53,15 @@ pub(crate) fn router(api: Api) -> Router {
         .route("/v1/jobs/{id}/release", post(jobs::release))
         .route("/v1/jobs/{id}/requeue", post(jobs::requeue))
         .route("/v1/jobs/{id}/priority", post(jobs::prioritise))
-        .route("/v1/jobs/{id}/steps", post(jobs::record_steps))
+        .route("/v1/jobs/{id}/steps", post(steps::record))
         .route("/v1/jobs/{id}/update", post(jobs::update))
         .route("/v1/nodes", get(listing::nodes))
         .route_layer(middleware::from_fn_with_state(api.clone(), lead))
-        .route_layer(middleware::from_fn(caller::identify));
+        .route_layer(middleware::from_fn(caller::identify))
+        .route_layer(middleware::from_fn(audit::describe));
     Router::new()
         .merge(led)
+        .route("/v1/caller", get(caller::recognise))
         .route("/health", get(async || "ok\n"))
         .route("/metrics", get(metrics))
         .fallback(async || Failure::new(StatusCode::NOT_FOUND, "there is nothing at this address; see /v1/jobs"))

@@ -6,7 +6,7 @@ use axum::{
     Extension, Json,
     extract::{Path, Query},
 };
-use batch_core::{Job, JobId, Progress, Refused, Submitted, slurm::STEP_KEY};
+use batch_core::{Job, JobId, Progress, Submitted};
 use serde::Deserialize;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -44,23 +44,18 @@ enum Until {
 
 pub(crate) async fn wait(
     Extension(term): Extension<Arc<Term>>,
-    caller: Identified,
+    Identified(caller): Identified,
     Path(id): Path<JobId>,
     Query(Awaited { until }): Query<Awaited>,
 ) -> Result<Json<Progress>, Failure> {
     let (mut views, start) = (term.views(), Instant::now());
+    // A client that waits for the end starts no steps.
+    let derive_key = (!matches!(until, Until::Over)).then(|| Arc::clone(&term.derive_key));
     // The wait ends with the term, which this request must not keep alive.
     drop(term);
     loop {
         let view = Arc::clone(&views.borrow_and_update());
-        let (job, index) = view.resolve(id).ok_or(Refused::NotFound(id))?;
-        let mut progress = job.progress(index);
-        // A client that waits for the end starts no steps.
-        if let Progress::Running { variables } = &mut progress
-            && (matches!(until, Until::Over) || caller.is_stranger_to(job))
-        {
-            variables.remove(STEP_KEY);
-        }
+        let progress = view.progress(&caller, id, derive_key.as_ref())?;
         let is_reached = matches!(
             (until, &progress),
             (Until::Now, _) | (_, Progress::Over { .. }) | (Until::Running, Progress::Running { .. })

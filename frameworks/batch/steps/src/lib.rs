@@ -20,6 +20,7 @@ pub mod orders;
 mod shell;
 pub mod step;
 mod supervisor;
+mod tls;
 mod wire;
 
 pub use hosts::{Allocation, Host};

@@ -53,7 +53,9 @@ pub(super) async fn write(to: &mut (impl AsyncWrite + Unpin), kind: Kind, bytes:
     piece.push(kind as u8);
     piece.extend(length.to_be_bytes());
     piece.extend(bytes);
-    to.write_all(&piece).await
+    to.write_all(&piece).await?;
+    // TLS keeps what the socket did not take at once.
+    to.flush().await
 }
 
 /// Writes a piece of JSON.

@@ -13,7 +13,6 @@ use batch_core::{
     Update,
     listing::{Reason, Selection, State},
 };
-use nix::unistd::Uid;
 use reqwest::Method;
 use serde_json::Value;
 
@@ -54,7 +53,7 @@ async fn listed(client: &BatchClient, words: &[String]) -> Result<Vec<Id>, Failu
         match word.split_once('=').map(|(name, value)| (keyword(name, &["jobid", "jobname", "name"]), value)) {
             Some((Some("jobid"), ids)) => lists.push(ids.to_owned()),
             Some((Some(_), name)) => {
-                let (users, states) = (users::selected(&[], !Uid::current().is_root()), Some(State::LIVE.to_vec()));
+                let (users, states) = (users::usual(client).await?, Some(State::LIVE.to_vec()));
                 let selection = Selection { names: [name.to_owned()].into(), users, states, ..Selection::default() };
                 lists.extend(entry::fetch(client, &selection).await?.iter().map(|job| job.row.job.to_string()));
             }

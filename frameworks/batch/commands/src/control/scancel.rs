@@ -16,7 +16,7 @@ use batch_core::{
 };
 use batch_steps::orders::Reach;
 use clap::Parser;
-use nix::{sys::signal::Signal, unistd::Uid};
+use nix::sys::signal::Signal;
 use reqwest::Method;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -104,7 +104,7 @@ impl Options {
         selection.states.get_or_insert(State::LIVE.to_vec()).retain(|state| State::LIVE.contains(state));
         // In Slurm, `scancel --name test` cannot hit the jobs of other users.
         if ids.is_empty() && selection.users.is_empty() {
-            selection.users = users::selected(&[], !Uid::current().is_root());
+            selection.users = users::usual(client).await?;
         }
         entry::fetch(client, &selection).await
     }

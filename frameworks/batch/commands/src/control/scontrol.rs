@@ -84,9 +84,11 @@ async fn write_script(client: &BatchClient, words: &[String]) -> Result<(), Fail
     };
     let failed = |why| plain_failure(format!("job script retrieval failed: {why}"));
     let target: Target = id.parse().map_err(|_| failed(INVALID_JOB))?;
-    let job = entry::find(client, &target).await?.pop().ok_or_else(|| failed(INVALID_JOB))?.row.job;
+    let found = entry::find(client, &target).await?.pop().ok_or_else(|| failed(INVALID_JOB))?;
+    let (job, why) =
+        (found.row.job, if found.request.script { "Access/permission denied" } else { "the job has no script" });
     let detail: JobDetail = client.get(&[&job.to_string()], &[("brief", "true".to_owned())]).await?;
-    let script = detail.spec.script.ok_or_else(|| failed("the job has no script"))?;
+    let script = detail.spec.script.ok_or_else(|| failed(why))?;
     let file = words.get(2).cloned().unwrap_or_else(|| format!("slurm-{}.sh", target.number));
     if file == "-" {
         return print(&script);

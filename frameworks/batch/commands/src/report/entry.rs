@@ -31,7 +31,8 @@ pub(crate) struct Entry {
 
 /// Asks the framework for a listing.
 pub(super) async fn listing(client: &BatchClient, selection: &Selection) -> Result<Listing, Failure> {
-    let body = serde_json::to_value(selection).unwrap_or_default();
+    let users = super::users::as_owners(client, selection.users.clone()).await?;
+    let body = serde_json::to_value(Selection { users, ..selection.clone() }).unwrap_or_default();
     client.ask(Method::POST, &["listing"], &[], Some(&body)).await.map_err(outdated)
 }
 

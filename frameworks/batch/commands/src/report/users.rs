@@ -1,8 +1,8 @@
 //! Users and groups as this machine knows them. Jobs only record their owner's name.
 
 use super::arguments::items;
-use crate::submission::whoami;
-use batch_core::ANONYMOUS;
+use crate::{BatchClient, Refusal, submission::whoami};
+use batch_core::{ANONYMOUS, Recognition};
 use nix::unistd::{Gid, Group, Uid, User};
 use std::{
     cell::RefCell,
@@ -41,4 +41,28 @@ pub(crate) fn selected(lists: &[String], me: bool) -> BTreeSet<String> {
     }
     let by_uid = |word: &str| User::from_uid(Uid::from_raw(word.parse().ok()?)).ok().flatten();
     items(lists).into_iter().map(|word| by_uid(&word).map_or(word, |user| user.name)).collect()
+}
+
+/// The owners that a command means if it names none: the caller, or everybody for root where no credential is needed.
+pub(crate) async fn usual(client: &BatchClient) -> Result<BTreeSet<String>, Refusal> {
+    let is_root = Uid::current().is_root() && client.recognition().await? == Recognition::Unchecked;
+    Ok(selected(&[], !is_root))
+}
+
+/// Replaces the caller's Unix name by the owner of the caller's jobs, which differs on a secured cluster.
+pub(super) async fn as_owners(client: &BatchClient, mut users: BTreeSet<String>) -> Result<BTreeSet<String>, Refusal> {
+    if users.is_empty() {
+        return Ok(users);
+    }
+    let owner = match client.recognition().await? {
+        Recognition::Known { owner, .. } => Some(owner),
+        Recognition::Task => std::env::var("PROFFER_JOB_USER").ok(),
+        Recognition::Unchecked | Recognition::Stranger => None,
+    };
+    let own = selected(&[], true);
+    if let Some(owner) = owner.filter(|_| own.is_subset(&users)) {
+        users.retain(|user| !own.contains(user));
+        users.insert(owner);
+    }
+    Ok(users)
 }

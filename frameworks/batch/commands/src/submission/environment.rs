@@ -36,6 +36,9 @@ const OF_A_JOB: [&str; 25] = [
     "MESOS_SANDBOX",
 ];
 
+/// The variables that describe the submitter. A job that runs as another user gets that user's.
+pub(super) const OF_THE_USER: [&str; 3] = ["HOME", "USER", "LOGNAME"];
+
 /// Options that a job finds in variables, if they were given.
 const REPEATED: [(&str, &str); 10] = [
     ("ntasks-per-node", "SLURM_NTASKS_PER_NODE"),
@@ -120,7 +123,7 @@ fn for_slurm(spec: &Spec, options: &JobOptions, own: &Variables) -> Result<Varia
     let list = if spec.script.is_some() { options.text("export").unwrap_or("ALL") } else { "" };
     let is_other_user = options.text("run-as").is_some() && spec.run_as != whoami();
     let mut variables = exported(list, own, |name| match name {
-        "HOME" | "USER" | "LOGNAME" => !is_other_user,
+        _ if OF_THE_USER.contains(&name) => !is_other_user,
         // On an agent, loopback is another machine. The framework tells the job its address.
         "PROFFER_BATCH" => own[name].split(',').any(|one| !one.contains("127.0.0.1") && !one.contains("localhost")),
         _ => !describes_job(name),

@@ -15,7 +15,10 @@ use crate::{
     BatchClient, Failure, JobOptions, Refusal,
     options::{Origin, Tool, directives},
 };
-use batch_core::{ANONYMOUS, JobId, Spec, Starts, Submitted, slurm::Variables};
+use batch_core::{
+    ANONYMOUS, JobId, Recognition, Spec, Starts, Submitted,
+    slurm::{Variables, is_credential},
+};
 use batch_steps::inherited;
 use nix::unistd::{Uid, User};
 use reqwest::Method;
@@ -81,6 +84,10 @@ impl Submission {
         }
         add_command(&mut spec, words);
         let mut notes = ignored(&spec, &options)?.into_iter().collect::<Vec<_>>();
+        let tokens = spec.environment.extract_if(.., |name, _| is_credential(name));
+        notes.extend(
+            tokens.map(|(name, _)| format!("{name} is not passed to the job, because its variables are stored")),
+        );
         notes.extend(
             head.foreign.iter().map(|mark| format!("{mark} lines are ignored; write their options in #SBATCH lines")),
         );
@@ -102,13 +109,30 @@ impl Submission {
     /// # Errors
     /// The framework cannot be reached, or rejects the job.
     pub async fn submit(&self, client: &BatchClient, user: Option<String>, command: &str) -> Result<JobId, Refusal> {
-        let user = user.or_else(whoami).unwrap_or_else(|| ANONYMOUS.to_owned());
-        let body = serde_json::to_value(&self.spec).unwrap_or_default();
+        let (user, body) = match client.recognition().await? {
+            Recognition::Known { owner, unix_user } => {
+                (user.or(Some(owner)), serde_json::to_value(self.mapped_to(unix_user)))
+            }
+            _ => (user.or_else(whoami), serde_json::to_value(&self.spec)),
+        };
+        let (user, body) = (user.unwrap_or_else(|| ANONYMOUS.to_owned()), body.unwrap_or_default());
         let Submitted { id, warning, hosts } = client.ask(Method::POST, &[], &[("user", user)], Some(&body)).await?;
         let directory = self.spec.directory.as_deref().filter(|_| self.spec.slurm.is_some());
         let unshared = directory.and_then(|directory| files::warning(Path::new(directory), &hosts));
         self.print_notes(command, warning.into_iter().chain(unshared));
         Ok(id)
+    }
+
+    /// The job of a submitter whom a secured cluster maps to this Unix user.
+    fn mapped_to(&self, unix_user: Option<String>) -> Spec {
+        let mut spec = self.spec.clone();
+        if self.options.text("run-as").is_none() && spec.run_as != unix_user {
+            if spec.slurm.is_some() {
+                spec.environment.retain(|name, _| !environment::OF_THE_USER.contains(&name.as_str()));
+            }
+            spec.run_as = unix_user;
+        }
+        spec
     }
 
     fn print_notes(&self, command: &str, more: impl IntoIterator<Item = String>) {

@@ -92,6 +92,23 @@ fn a_job_that_submits_another_passes_on_only_the_users_variables() {
 }
 
 #[test]
+fn tokens_stay_behind_even_if_they_are_named() {
+    let own = [("PROFFER_TOKEN", "secret"), ("PROFFER_TASK_TOKEN", "secret"), ("PROFFER_AGENT_JOIN", "secret")];
+    for (line, notes) in [("--export=ALL", 0), ("--export=PROFFER_TOKEN,PROFFER_TASK_TOKEN,PROFFER_AGENT_JOIN", 3)] {
+        let job = sbatch(line, "", &own).unwrap();
+        assert!(job.spec.environment.values().all(|value| value != "secret"), "{line}");
+        assert_eq!(job.notes.len(), notes, "{line}");
+    }
+}
+
+#[test]
+fn a_mapped_user_replaces_the_local_one_unless_one_is_named() {
+    let mapped = |line| sbatch(line, "", &[("HOME", "/here")]).unwrap().mapped_to(Some("mapped".to_owned()));
+    assert_eq!((mapped("").run_as.as_deref(), mapped("").environment.get("HOME")), (Some("mapped"), None));
+    assert_eq!(mapped("--run-as named").run_as.as_deref(), Some("named"));
+}
+
+#[test]
 fn options_are_honoured_noted_or_rejected() {
     let notes = sbatch("-p main --mail-type=END", "#PBS -l nodes=2", &[]).unwrap().notes;
     assert!(notes[0].ends_with("here: --mail-type") && notes[1].starts_with("#PBS"), "{notes:?}");

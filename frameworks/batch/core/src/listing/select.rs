@@ -1,7 +1,7 @@
 //! Finds the rows of a selection.
 
 use super::{Listing, Part, Reason, Row, Selection, State, describe, ranges, selection::times, state::retry_ms};
-use crate::{Element, Job, JobId, View, placing::Shape};
+use crate::{Caller, Element, Job, JobId, View, placing::Shape};
 use proto_types::{AgentInfo, Now};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,18 +31,24 @@ struct Lister<'a> {
 }
 
 impl View {
-    /// Lists the selected jobs. `agents` tell which jobs can never start, and may be empty.
+    /// Lists the selected jobs that the caller sees. `agents` tell which jobs can never start, and may be empty.
     ///
     /// # Errors
     /// The selection is too large.
-    pub fn list(&self, selection: &Selection, agents: &[&AgentInfo], now: Now) -> Result<Listing, TooManyRows> {
+    pub fn list(
+        &self,
+        caller: &Caller,
+        selection: &Selection,
+        agents: &[&AgentInfo],
+        now: Now,
+    ) -> Result<Listing, TooManyRows> {
         let listing = Listing { now_ms: now.wall.0, ..Listing::default() };
         let mut lister =
             Lister { view: self, selection, agents, now, misfits: BTreeMap::new(), explanation: None, listing };
         if selection.jobs.is_empty() {
-            self.jobs.values().try_for_each(|job| lister.add_job(job, None))?;
+            self.jobs.values().filter(|job| caller.sees(self, job)).try_for_each(|job| lister.add_job(job, None))?;
         }
-        for (id, indices) in lister.named()? {
+        for (id, indices) in lister.named()?.into_iter().filter(|(id, _)| caller.sees(self, &self.jobs[id])) {
             lister.add_job(&self.jobs[&id], indices)?;
         }
         Ok(lister.listing)

@@ -11,4 +11,4 @@ pub use briefing::{BRIEFING, Briefing, Capacity, EXPORTED, SCRIPT, Script};
 pub use pattern::Particulars;
 pub use settings::{CLUSTER, GpuSpread, Inherited, Memory, PARTITION, Slurm, Warning};
 pub use steps::{STEP_TEXT_MAX, STEPS_MAX, StepRecord, StepReport, StepResult};
-pub use variables::{STEP_GRACE, STEP_HOSTS, STEP_KEY, SUPERVISED, Variables, repeated};
+pub use variables::{SECURED_KEY, STEP_GRACE, STEP_HOSTS, STEP_KEY, SUPERVISED, Variables, is_credential, repeated};

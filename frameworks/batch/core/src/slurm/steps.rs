@@ -64,7 +64,8 @@ impl Batch {
         }
         let (job, index) = self.view.resolve(number).ok_or(Refused::NotFound(number))?;
         let id = ElementId { job: job.id, index: index.unwrap_or(0) };
-        let element = self.element(id).filter(|element| element.is_active() && !key.is_empty() && element.key == key);
+        let has_key = |element: &Element| !key.is_empty() && (self.config.derive_key)(&element.key) == key;
+        let element = self.element(id).filter(|element| element.is_active() && has_key(element));
         let element = element.ok_or_else(|| Refused::Forbidden(format!("job {number} does not run with this key")))?;
         self.show_element(id, Element { steps, ..element.clone() });
         Ok(Answer::Done(1))

@@ -2,6 +2,7 @@
 
 use super::{CLUSTER, PARTITION};
 use crate::{Element, Job, Rank};
+use access::token;
 use std::collections::BTreeMap;
 
 /// An environment.
@@ -13,11 +14,20 @@ pub const STEP_HOSTS: &str = "PROFFER_STEP_HOSTS";
 /// The variable with the key that admits a process to a job's agents.
 pub const STEP_KEY: &str = "PROFFER_STEP_KEY";
 
+/// How a key begins if the job's ports only speak TLS.
+pub const SECURED_KEY: &str = "tls-";
+
 /// The variable that is set if all agents of a job have a supervisor.
 pub const SUPERVISED: &str = "PROFFER_SUPERVISED";
 
 /// The variable with the job's seconds between SIGTERM and SIGKILL.
 pub const STEP_GRACE: &str = "PROFFER_STEP_GRACE";
+
+/// Whether a variable holds a token. Jobs and steps never take those along: they are stored, and may run as another user.
+#[must_use]
+pub fn is_credential(name: &str) -> bool {
+    [token::VARIABLE, token::TASK_VARIABLE].contains(&name) || (name.starts_with("PROFFER_") && name.ends_with("_JOIN"))
+}
 
 /// Counts per agent as Slurm writes them: `4(x3),2`.
 pub fn repeated(counts: impl IntoIterator<Item = u32>) -> String {
@@ -30,7 +40,7 @@ pub fn repeated(counts: impl IntoIterator<Item = u32>) -> String {
 }
 
 impl Job {
-    /// The variables of an element's last attempt that are the same on all its agents.
+    /// The variables of an element's last attempt that are the same on all its agents, without its key.
     #[must_use]
     pub fn variables(&self, index: u32, element: &Element) -> Variables {
         let ranks = &element.ranks;
@@ -56,7 +66,6 @@ impl Job {
             ("PROFFER_JOB_ID", self.title(index)),
             ("PROFFER_NTASKS", ranks.iter().map(|rank| rank.slots).sum::<u32>().to_string()),
             ("PROFFER_RESTART_COUNT", element.restarts().to_string()),
-            (STEP_KEY, element.key.clone()),
             (SUPERVISED, "1".to_owned()),
         ];
         let address = |rank: &Rank| format!("{}:{}:{}", rank.host, rank.port.unwrap_or_default(), self.tasks_at(rank));

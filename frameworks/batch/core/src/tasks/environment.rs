@@ -40,7 +40,7 @@ pub(super) fn environment(attempt: &Attempt<'_>, rank: u32) -> BTreeMap<String, 
         let address = |seat: &super::Seat| format!("{}:{}:{}", seat.host, seat.port.unwrap_or_default(), seat.slots);
         let steps: Vec<String> = seats.iter().map(address).collect();
         environment.insert(STEP_HOSTS.to_owned(), steps.join(","));
-        environment.insert(STEP_KEY.to_owned(), attempt.element.key.clone());
+        environment.insert(STEP_KEY.to_owned(), attempt.key.to_owned());
     }
     // What the user says wins, but a script is what the job is.
     environment.extend(spec.environment.clone());

@@ -7,7 +7,8 @@ mod supervised;
 
 pub(crate) use size::check_size;
 
-use crate::{Element, ElementId, Job, Rank, RankId};
+use crate::{ANONYMOUS, Element, ElementId, Job, Rank, RankId};
+use access::tasks::OWNER_LABEL;
 use proto_types::{
     KillPolicy, ResourceName, Resources, TaskInfo,
     container::{Container, Docker},
@@ -48,6 +49,8 @@ pub(crate) struct Attempt<'a> {
     pub(crate) seats: &'a [Seat],
     /// The address at which jobs reach the framework.
     pub(crate) address: &'a str,
+    /// The key that admits a process to its agents.
+    pub(crate) key: &'a str,
 }
 
 impl Attempt<'_> {
@@ -79,10 +82,15 @@ impl Attempt<'_> {
             health_check: None,
             kill_policy: KillPolicy { drain: None, grace },
             max_completion_time: spec.time_limit(),
-            labels: BTreeMap::from([("job".to_owned(), self.job.id.to_string())]),
+            labels: self.labels(),
             data: Vec::new(),
             discovery: None,
         }
+    }
+
+    fn labels(&self) -> BTreeMap<String, String> {
+        let owner = (self.job.user != ANONYMOUS).then(|| (OWNER_LABEL.to_owned(), self.job.user.clone()));
+        owner.into_iter().chain([("job".to_owned(), self.job.id.to_string())]).collect()
     }
 
     /// What people call its element: `12`, or `12_3` with an array.

@@ -19,7 +19,8 @@ pub(crate) fn check_size(user: &str, spec: &Spec) -> Result<(), InvalidSpec> {
     let seat = Seat { node: 0, host: String::new(), slots: spec.tasks(), resources: spec.resources(), port: None };
     let (id, element) =
         (ElementId { job: job.id, index: 0 }, &Element { ranks: vec![seat.rank(String::new())], ..Element::new(0) });
-    let task = Attempt { job: &job, id, element, seats: std::slice::from_ref(&seat), address: "" }.task(0, &seat);
+    let task =
+        Attempt { job: &job, id, element, seats: std::slice::from_ref(&seat), address: "", key: "" }.task(0, &seat);
     let check = |field, what: &str, bytes: usize, limit: usize| {
         let message = || format!("{what} has {bytes} bytes, and the limit is {limit}; put large data into a file");
         if bytes > limit { Err(InvalidSpec { field, message: message() }) } else { Ok(()) }

@@ -23,7 +23,7 @@ pub(super) fn command(attempt: &Attempt<'_>, slurm: &Slurm, node: u32) -> Comman
     }
     let own = [
         (BRIEFING, serde_json::to_string(&briefing).unwrap_or_else(|_| unreachable!("it only has texts and integers"))),
-        (STEP_KEY, element.key.clone()),
+        (STEP_KEY, attempt.key.to_owned()),
         ("PROFFER_BATCH", attempt.address.to_owned()),
         ("SLURM_CPUS_ON_NODE", element.ranks[node as usize].capacity().cpus.to_string()),
     ];

@@ -14,8 +14,10 @@ fn tasks(spec: &str, seats: &[(u32, &str, u32)]) -> Vec<Arc<TaskInfo>> {
         port: Some(9),
     };
     let seats: Vec<Seat> = seats.iter().map(seat).collect();
-    let element = &Element { attempt: 1, key: "k".to_owned(), ..Element::new(0) };
-    Attempt { job: &job, id: ElementId { job: job.id, index }, element, seats: &seats, address: "" }.tasks().collect()
+    let element = &Element { attempt: 1, ..Element::new(0) };
+    Attempt { job: &job, id: ElementId { job: job.id, index }, element, seats: &seats, address: "", key: "k" }
+        .tasks()
+        .collect()
 }
 
 fn shown(tasks: &[Arc<TaskInfo>], names: &[&str]) -> Vec<String> {

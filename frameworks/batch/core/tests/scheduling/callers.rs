@@ -1,10 +1,10 @@
 //! What identified users may do.
 
 use crate::world::World;
-use batch_core::{Answer, Caller, Command, JobId, Refused};
+use batch_core::{Answer, Caller, Command, JobId, Refused, UnixUser};
 
 fn ask(world: &mut World, name: &str, command: Command) -> Result<Answer, Refused> {
-    let caller = Caller { name: name.to_owned(), uid: 7, is_operator: name == "root" };
+    let caller = Caller::Local(UnixUser { name: name.to_owned(), uid: 7, is_operator: name == "root" });
     world.ask(Command::As { caller, command: Box::new(command) })
 }
 

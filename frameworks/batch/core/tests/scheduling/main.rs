@@ -5,6 +5,7 @@ mod callers;
 mod crashes;
 mod ends;
 mod limits;
+mod permissions;
 mod slurm;
 mod successors;
 mod world;

@@ -31,7 +31,7 @@ fn finish(world: &mut World) -> usize {
 fn short_elements_get_successors_and_run_once() {
     let (mut world, job) = after_short_elements(ARRAY);
     assert!(!world.waiting().is_empty());
-    let listing = world.view().list(&Selection::default(), &[], world.now).unwrap();
+    let listing = world.view().list(&batch_core::Caller::Unknown, &Selection::default(), &[], world.now).unwrap();
     assert_eq!(listing.rows.iter().filter(|row| row.state == State::Running).count(), 2);
     assert_eq!((finish(&mut world), world.outcome(job)), (200, "COMPLETED"));
 }

@@ -10,7 +10,7 @@ use std::{
 };
 
 /// Variables of the supervisor that differ from agent to agent.
-const LOCAL: [&str; 15] = [
+const LOCAL: [&str; 16] = [
     "CUDA_DEVICE_ORDER",
     "CUDA_VISIBLE_DEVICES",
     "MESOS_SANDBOX",
@@ -25,6 +25,7 @@ const LOCAL: [&str; 15] = [
     "PROFFER_PROGRAM",
     "PROFFER_SANDBOX",
     "PROFFER_TASK_ID",
+    "PROFFER_TASK_TOKEN",
     "SLURM_CPUS_ON_NODE",
 ];
 

@@ -1,16 +1,24 @@
 //! Records the job's steps, and reports them to the batch framework. No step waits for that.
 
 use super::{Supervisor, environment::Site};
-use crate::orders::{Grant, Wish};
+use crate::{
+    link,
+    orders::{Grant, Wish},
+};
 use batch_core::{
     listing::ranges,
     slurm::{STEP_TEXT_MAX, STEPS_MAX, StepRecord, StepReport, StepResult},
 };
-use kit::{api_address::ApiAddress, servers::Servers};
+use kit::{
+    api_address::ApiAddress,
+    credentials::{self, Credential},
+    servers::Servers,
+};
 use reqwest::Method;
 use std::{
     collections::BTreeMap,
     convert::Infallible,
+    sync::Arc,
     time::{Duration, SystemTime},
 };
 use tokio::time::{sleep, timeout};
@@ -97,7 +105,13 @@ impl Supervisor {
 async fn send(site: &Site, report: &StepReport) -> Option<()> {
     let address: ApiAddress = site.variable("PROFFER_BATCH").parse().ok()?;
     let url = address.at(&format!("/v1/jobs/{}/steps", site.variable("SLURM_JOB_ID"))).ok()?;
-    let (servers, body) = (Servers::at(vec![address]).ok()?, serde_json::to_value(report).ok()?);
+    // The framework that started a job without a secured key had not joined, and may still have no TLS.
+    let credential = if link::is_secured(&report.key) {
+        credentials::of_task()?
+    } else {
+        Credential::of_keyring(Arc::default(), "")
+    };
+    let (servers, body) = (Servers::at(vec![address]).ok()?.with(credential), serde_json::to_value(report).ok()?);
     servers.ask(&Method::POST, |_| url.clone(), Some(&body)).await.ok().map(drop)
 }
 

@@ -2,8 +2,9 @@
 
 use super::{Supervisor, task, usage};
 use crate::{
-    link::{self, Link},
+    link::{self, Link, Plain},
     orders::{Order, Stream, Task, Wish},
+    tls,
     wire::{self, Kind, Request},
 };
 use std::{
@@ -16,6 +17,7 @@ use tokio::{
     net::{TcpListener, UnixListener},
     time::{sleep, timeout},
 };
+use tokio_util::either::Either;
 
 /// Time that a client has to send its request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -23,13 +25,13 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause after a failure that may pass, such as a taken port or too many open files.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Serves processes of this machine.
+/// Serves the processes of the job's user on this machine.
 pub(super) fn listen_locally(supervisor: &Arc<Supervisor>, node: usize) -> io::Result<()> {
     let (listener, supervisor) =
         (UnixListener::bind(link::socket_name(&supervisor.key, node))?, Arc::clone(supervisor));
     tokio::spawn(async move {
         loop {
-            admit(&supervisor, listener.accept().await.map(|(stream, _)| Link::Left(stream))).await;
+            admit(&supervisor, listener.accept().await.map(|(stream, _)| Plain::Left(stream))).await;
         }
     });
     Ok(())
@@ -67,19 +69,32 @@ async fn bind(host: &str, port: u16, is_alone: bool) -> io::Result<TcpListener> 
     }
 }
 
-async fn admit(supervisor: &Arc<Supervisor>, accepted: io::Result<Link>) {
+async fn admit(supervisor: &Arc<Supervisor>, accepted: io::Result<Plain>) {
     let own = Arc::clone(supervisor);
     match accepted {
-        Ok(link) => drop(supervisor.connections.spawn(async move {
-            if let Err(error) = answer(&own, link).await {
-                eprintln!("a step broke off: {error}");
+        // Clients of other users see that too, and go through the port.
+        Ok(Plain::Left(stream)) if !link::is_own_user(&stream) => {}
+        // Until the handshake is done, a client can neither delay the job's end nor write to its log.
+        Ok(Plain::Right(stream)) if link::is_secured(&supervisor.key) => drop(tokio::spawn(async move {
+            if let Ok(Ok(encrypted)) = timeout(REQUEST_TIMEOUT, tls::accept(stream, &own.key)).await {
+                attend(&own, Either::Right(encrypted));
             }
         })),
+        Ok(plain) => attend(supervisor, Either::Left(plain)),
         Err(error) => {
             eprintln!("cannot accept: {error}");
             sleep(PAUSE).await;
         }
     }
+}
+
+fn attend(supervisor: &Arc<Supervisor>, link: Link) {
+    let own = Arc::clone(supervisor);
+    supervisor.connections.spawn(async move {
+        if let Err(error) = answer(&own, link).await {
+            eprintln!("a step broke off: {error}");
+        }
+    });
 }
 
 async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {

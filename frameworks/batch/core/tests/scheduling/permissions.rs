@@ -1,0 +1,126 @@
+//! What the callers of a secured cluster may do.
+
+use crate::world::World;
+use access::{Identity, Kind, tasks::OWNER_LABEL};
+use batch_core::{
+    Answer, Caller, Command, DeriveKey, JobId, Progress, Refused, Update, listing::Selection, slurm::STEP_KEY,
+};
+use proto_types::{FrameworkId, TaskId, TaskKey};
+use std::sync::Arc;
+
+const SCRIPT: &str = r##"{"script": "#!/bin/sh", "slurm": {}, "environment": {"SLURM_X": "1", "PROFFER_TOKEN": "t"}}"##;
+
+/// A user whose Unix user has the same name with a prefix.
+fn user(name: &str, permissions: &str) -> Caller {
+    let (permissions, unix_user) = (permissions.parse().unwrap(), Some(format!("unix-{name}")));
+    Caller::Checked(Arc::new(Identity { permissions, unix_user, ..Identity::new(Kind::User, name) }))
+}
+
+fn task(framework: &str, task: &str) -> Caller {
+    let key = TaskKey { framework: FrameworkId::new(framework).unwrap(), task: TaskId::new(task).unwrap() };
+    Caller::Checked(Arc::new(Identity::of_task(key)))
+}
+
+fn ask(world: &mut World, caller: &Caller, command: Command) -> Result<Answer, Refused> {
+    world.ask(Command::As { caller: caller.clone(), command: Box::new(command) })
+}
+
+fn submit(user: &str, spec: &str) -> Command {
+    Command::Submit { user: user.to_owned(), spec: serde_json::from_str(spec).unwrap() }
+}
+
+#[track_caller]
+fn assert_lacks(world: &mut World, caller: &Caller, command: Command, permission: &str) {
+    let answer = ask(world, caller, command);
+    let wanted = format!("lacks the permission {permission};");
+    assert!(matches!(&answer, Err(Refused::Forbidden(why)) if why.contains(&wanted)), "{answer:?}");
+}
+
+/// Job 1 of ann and job 2 of bob, which both run.
+fn with_two_jobs() -> World {
+    let mut world = World::new(&[("n1", "cpus:4;mem:4096;ports:[31000-31009]")]);
+    for name in ["ann", "bob"] {
+        ask(&mut world, &user(name, "jobs"), submit("anonymous", SCRIPT)).unwrap();
+    }
+    world.pass(2);
+    world
+}
+
+#[test]
+fn a_job_gets_its_submitters_names_and_no_token() {
+    let mut world = with_two_jobs();
+    let job = world.job(JobId(1));
+    assert_eq!((job.user.as_str(), job.spec.run_as.as_deref()), ("ann", Some("unix-ann")));
+    assert_eq!(job.spec.environment.keys().collect::<Vec<_>>(), ["SLURM_X"]);
+    let task = &world.tasks.values().next().unwrap().info;
+    assert_eq!((task.labels[OWNER_LABEL].as_str(), task.command.user.as_deref()), ("ann", Some("unix-ann")));
+    ask(&mut world, &user("op", "operator"), submit("ann", r#"{"docker": "image"}"#)).unwrap();
+    let job = world.job(JobId(3));
+    assert_eq!((job.user.as_str(), job.spec.run_as.as_deref()), ("ann", Some("unix-op")));
+}
+
+#[test]
+fn a_submission_needs_the_permissions_for_all_that_it_asks() {
+    let (mut world, ann) = (with_two_jobs(), user("ann", "jobs"));
+    for caller in [user("ann", "view"), task("f", "1.1.0")] {
+        assert_lacks(&mut world, &caller, submit("anonymous", SCRIPT), "jobs");
+    }
+    assert_lacks(&mut world, &ann, submit("bob", SCRIPT), "jobs:all");
+    for (spec, permission) in [
+        (r#"{"docker": "image", "run_as": "root"}"#, "run-as:root"),
+        (r#"{"command": ["a"], "priority": 1}"#, "jobs:all"),
+        (r#"{"command": ["a"], "dependency": "afterok:2"}"#, "view"),
+    ] {
+        assert_lacks(&mut world, &ann, submit("ann", spec), permission);
+    }
+    ask(&mut world, &ann, submit("ann", r#"{"command": ["a"], "dependency": "afterok:1", "priority": -1}"#)).unwrap();
+}
+
+#[test]
+fn owners_and_tasks_only_change_their_own_job() {
+    let (mut world, job) = (with_two_jobs(), JobId(1));
+    for caller in [user("bob", "developer"), task("f", "2.1.0"), task("other", "1.1.0")] {
+        assert_lacks(&mut world, &caller, Command::Cancel { job, elements: None }, "jobs:all");
+    }
+    for caller in [user("ann", "jobs"), task("f", "1.1.0")] {
+        ask(&mut world, &caller, Command::Prioritise { job, priority: -1 }).unwrap();
+        assert_lacks(&mut world, &caller, Command::Prioritise { job, priority: 0 }, "jobs:all");
+    }
+    ask(&mut world, &task("f", "1.1.0"), Command::Requeue { job, elements: None }).unwrap();
+}
+
+#[test]
+fn nobody_acts_as_a_unix_user_without_the_permission() {
+    let (mut world, operator) = (with_two_jobs(), user("op", "operator"));
+    let update = Box::new(Update { name: Some("../.profile".to_owned()), ..Update::default() });
+    assert_lacks(&mut world, &operator, Command::Update { job: JobId(1), update }, "run-as:unix-ann");
+    ask(&mut world, &operator, Command::Requeue { job: JobId(1), elements: None }).unwrap();
+    let job = world.submit("ann", r#"{"command": ["a"]}"#);
+    assert_lacks(&mut world, &user("ann", "jobs"), Command::Requeue { job, elements: None }, "run-as:root");
+}
+
+#[test]
+fn each_caller_sees_its_part() {
+    let world = with_two_jobs();
+    let (view, derive): (_, DeriveKey) = (world.view(), Arc::new(|_| "derived".to_owned()));
+    // The number of rows, and of job 1: the script, the environment, the options and the key.
+    let seen = |caller: Caller| {
+        let rows = view.list(&caller, &Selection::default(), &[], world.now).unwrap().rows.len();
+        let spec = view.detail(&caller, JobId(1), world.now).ok().map(|detail| detail.spec);
+        let progress = view.progress(&caller, JobId(1), Some(&derive)).ok();
+        assert_eq!(spec.is_some(), progress.is_some());
+        let parts = spec.zip(progress).map(|(spec, progress)| {
+            let Progress::Running { variables } = progress else { panic!("{progress:?}") };
+            let has_key = variables.get(STEP_KEY).is_some_and(|key| key == "derived");
+            [spec.script.is_some(), !spec.environment.is_empty(), variables.contains_key("SLURM_X"), has_key]
+        });
+        (rows, parts)
+    };
+    assert_eq!(seen(user("ann", "jobs")), (1, Some([true; 4])));
+    assert_eq!(seen(task("f", "1.1.0")), (1, Some([true; 4])));
+    assert_eq!(seen(user("bob", "jobs")), (1, None));
+    assert_eq!(seen(task("other", "1.1.0")), (0, None));
+    assert_eq!(seen(user("bob", "developer")), (2, Some([false; 4])));
+    assert_eq!(seen(user("op", "operator")), (2, Some([true, true, true, false])));
+    assert_eq!(seen(user("admin", "administrator")), (2, Some([true; 4])));
+}

@@ -1,0 +1,26 @@
+//! Who may call which route, and what the audit log calls it.
+
+use kit::gate::{Need, Route, Table};
+
+/// All routes of the batch framework. The core decides which jobs a caller may see and change.
+#[must_use]
+pub fn routes() -> Table {
+    Table::new(&[
+        // It only repeats what the client has shown.
+        Route::new("GET", "/v1/caller", Need::Nothing),
+        Route::new("GET", "/v1/jobs", Need::Caller),
+        Route::new("POST", "/v1/jobs", Need::Caller).changes("submit job"),
+        Route::new("POST", "/v1/jobs/listing", Need::Caller),
+        Route::new("GET", "/v1/jobs/{id}", Need::Caller),
+        Route::new("DELETE", "/v1/jobs/{id}", Need::Caller).changes("cancel job"),
+        Route::new("GET", "/v1/jobs/{id}/progress", Need::Caller).stream(),
+        Route::new("POST", "/v1/jobs/{id}/hold", Need::Caller).changes("hold job"),
+        Route::new("POST", "/v1/jobs/{id}/release", Need::Caller).changes("release job"),
+        Route::new("POST", "/v1/jobs/{id}/requeue", Need::Caller).changes("requeue job"),
+        Route::new("POST", "/v1/jobs/{id}/priority", Need::Caller).changes("change priority of job"),
+        Route::new("POST", "/v1/jobs/{id}/update", Need::Caller).changes("update job"),
+        // A report has the job's key, and a job that started before the cluster was secured has nothing else.
+        Route::new("POST", "/v1/jobs/{id}/steps", Need::Nothing),
+        Route::new("GET", "/v1/nodes", Need::Caller),
+    ])
+}

@@ -1,0 +1,29 @@
+//! Takes the reports of steps from the supervisors of jobs.
+
+use super::{
+    Failure,
+    jobs::{Answered, Leading, change, read},
+};
+use axum::{Extension, body::Bytes, extract::Path, http::StatusCode};
+use batch_core::{Command, JobId, Recognition, View, slurm::StepReport};
+
+pub(crate) async fn record(
+    Extension(term): Leading,
+    Extension(caller): Extension<kit::gate::Caller>,
+    Path(job): Path<JobId>,
+    body: Bytes,
+) -> Answered {
+    let report: Result<StepReport, Failure> = read(&body, "report of steps");
+    let is_proved = |report: &StepReport| has_stored_key(&term.view(), job, &report.key);
+    // Strangers must neither learn which jobs exist nor keep the core busy.
+    if Recognition::from(&*caller) == Recognition::Stranger && !report.as_ref().is_ok_and(is_proved) {
+        return Err(Failure::new(StatusCode::UNAUTHORIZED, "a report of steps needs the credential of the job's task"));
+    }
+    change(&term, Command::RecordSteps { job, report: report? }).await
+}
+
+/// Whether a job has this key in the store. Only those that started before the framework joined know that one.
+fn has_stored_key(view: &View, number: JobId, key: &str) -> bool {
+    let element = view.resolve(number).and_then(|(job, index)| job.elements.get(&index.unwrap_or(0)));
+    !key.is_empty() && element.is_some_and(|element| element.key == key)
+}
