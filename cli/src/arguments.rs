@@ -1,8 +1,8 @@
 //! What may stand on the command line.
 
 use crate::{
-    completions, demo, files, job, kill, lists, logs, maintenance, map, role, roles, run, services, slurm, teardown,
-    up, why,
+    completions, demo, files, job, kill, lists, logs, maintenance, map, role, roles, run, security, services, slurm,
+    status, teardown, up, why,
 };
 use clap::{CommandFactory, Parser, Subcommand};
 
@@ -39,6 +39,8 @@ pub(crate) enum Command {
     Pod(services::pod::Options),
     /// Follow deployments, and roll them back.
     Deployment(services::deployment::Options),
+    /// Show the state of the cluster, and warn of what needs attention.
+    Status(status::Options),
     /// List the agents.
     Agents(lists::ListOptions),
     /// List the frameworks.
@@ -63,6 +65,23 @@ pub(crate) enum Command {
     Maintenance(maintenance::Options),
     /// Remove a framework permanently and kill its tasks.
     Teardown(teardown::Options),
+    /// Create and withdraw tokens for agents, masters, services and users.
+    #[command(subcommand)]
+    Token(security::token::Action),
+    /// Manage users and their permissions.
+    #[command(subcommand)]
+    User(Box<security::user::Action>),
+    /// Store your token for a cluster, which all commands and programs then use.
+    Login(security::login::Options),
+    /// Remove your latest login.
+    Logout,
+    /// Show who you are to the cluster, and what you may do.
+    Whoami(security::login::WhoAmI),
+    /// Show, replace or recover the cluster's certificate authority.
+    #[command(subcommand)]
+    Ca(security::authority::Action),
+    /// Show who changed what, and who was refused.
+    Audit(security::audit::Options),
     /// Run a master.
     Master(Box<roles::MasterRole>),
     /// Run an agent, or take agents out of service and back.

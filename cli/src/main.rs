@@ -25,8 +25,10 @@ mod reservation;
 mod role;
 mod roles;
 mod run;
+mod security;
 mod services;
 mod slurm;
+mod status;
 mod subject;
 mod teardown;
 mod up;
@@ -130,6 +132,14 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Role(options) => role::run(options).await,
         Command::Maintenance(options) => maintenance::run(options).await,
         Command::Teardown(options) => teardown::run(options).await,
+        Command::Status(options) => status::run(options).await,
+        Command::Token(action) => security::token::run(action).await,
+        Command::User(action) => security::user::run(*action).await,
+        Command::Login(options) => security::login::login(options).await,
+        Command::Logout => security::login::logout(),
+        Command::Whoami(options) => security::login::who_am_i(options).await,
+        Command::Ca(action) => security::authority::run(action).await,
+        Command::Audit(options) => security::audit::run(options).await,
         Command::Completions(options) => Ok(completions::run(&options)),
     }
 }

@@ -1,5 +1,6 @@
 //! Which cluster a client command talks to.
 
+use crate::security::login::{LOGIN, or};
 use clap::Args;
 use proffer_framework::{MasterAddress, operator::Operator};
 
@@ -7,13 +8,13 @@ use proffer_framework::{MasterAddress, operator::Operator};
 #[derive(Debug, Clone, Args)]
 pub(crate) struct MasterOption {
     /// Master address. Any master works, also several separated by commas: the leader is found through it. Or the
-    /// ZooKeeper address: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
+    /// ZooKeeper address: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH. Default: that of your latest login.
     #[arg(
         long = "master",
         value_name = "HOST:PORT",
         env = "PROFFER_MASTER",
         hide_env_values = true,
-        default_value = "127.0.0.1:5050",
+        default_value = or(&LOGIN.master, "127.0.0.1:5050"),
         value_parser = masters
     )]
     pub(crate) masters: Masters,

@@ -94,7 +94,7 @@ impl Handle {
     }
 
     /// What callers of a master that does not lead hear.
-    fn not_leader(&self) -> Status {
+    pub(crate) fn not_leader(&self) -> Status {
         status::not_leader(self.leader().as_deref())
     }
 

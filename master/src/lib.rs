@@ -17,28 +17,30 @@ mod http;
 mod lists;
 mod metrics;
 mod notices;
+mod office;
 mod options;
 mod outbox;
 mod queue;
 mod read_model;
 mod registry;
+mod routes;
 mod rpc;
+mod security;
 mod weights;
 
 pub use adopt::{Adopt, adopt};
 pub use options::Options;
+pub use routes::routes;
+pub use security::Error as SecurityError;
 
-use coordination::{Address, Candidate, Embedded, Fate, Store, Term, ZooKeeper};
-use driver::Driver;
+use coordination::{Address, Embedded, Masters, Store, ZooKeeper};
 use handle::Handle;
 use kit::{guard::Guard, shutdown::CancellationToken};
+use membership::{Member, Setup};
 use metrics::Metrics;
-use read_model::ReadModel;
-use std::{net::SocketAddr, sync::Arc, time::Duration};
-
-/// Before the registry is tried again, if it could not be opened after a term: so that a disk that stays full does not
-/// keep the machine busy.
-const PAUSE: Duration = Duration::from_secs(1);
+use office::Office;
+use security::{Policy, Security};
+use std::{net::SocketAddr, sync::Arc};
 
 /// Why a master cannot run.
 #[derive(Debug, thiserror::Error)]
@@ -49,6 +51,9 @@ pub enum Error {
     /// Others could not reach it.
     #[error(transparent)]
     Advertise(#[from] kit::advertise::Error),
+    /// It cannot join the cluster, or may not lead it.
+    #[error(transparent)]
+    Security(#[from] SecurityError),
     /// Its log cannot be used.
     #[error("{option}: the registry cannot be opened")]
     Registry {
@@ -76,7 +81,7 @@ impl Error {
     /// Whether the command was asked for wrongly, rather than failing.
     #[must_use]
     pub fn is_usage(&self) -> bool {
-        matches!(self, Self::Listen(_) | Self::Advertise(_) | Self::Registry { .. })
+        matches!(self, Self::Listen(_) | Self::Advertise(_) | Self::Security(_) | Self::Registry { .. })
     }
 }
 
@@ -106,76 +111,52 @@ pub async fn run_on(
     ready: impl FnOnce(SocketAddr),
 ) -> Result<(), Error> {
     kit::limits::raise_open_files();
-    let (listener, bound) = kit::listen::tcp(options.listen, options.insecure).await?;
+    // Without --insecure it asks for credentials wherever other machines can reach it.
+    let (listener, bound) = kit::listen::tcp(options.listen, true).await?;
     let electors = options.zk.as_ref().map(Address::servers).unwrap_or_default();
     let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
-    let leader = store.leader();
-    let (mut ready, elected) = (Some(ready), leader.is_some());
-    let handle = Arc::new(Handle::new(leader, address.clone()));
+    let Some(member) = stop.run_until_cancelled(Box::pin(join(&options, &address))).await else { return Ok(()) };
+    let member = member.map_err(SecurityError::Member)?;
+    let handle = Arc::new(Handle::new(store.leader(), address.clone()));
+    let security = Arc::new(Security::new(member.clone(), Policy::of(&options), Arc::clone(&handle)));
     let metrics = Arc::new(Metrics::new(&handle));
-    let (services, names) = rpc::services(&handle);
-    let routes = http::router(&handle, metrics.registry());
-    let (router, health) = kit::web::with_grpc(services, &names, routes).map_err(Error::Reflection)?;
+    let (services, names) = rpc::services(&handle, &security);
+    let pages = http::router(&handle, metrics.registry());
+    let (router, health) = kit::web::with_grpc(services, &names, pages).map_err(Error::Reflection)?;
     let serving = stop.child_token();
     let ends_serving = serving.clone().drop_guard();
-    let guard = Guard::new(&options.guard).known_as(&address);
+    let gate = member.gate_with(routes(), format!("master {address}"), Arc::clone(&security) as _);
+    let guard = Guard::new(&options.guard).known_as(&address).with_gate(gate);
+    tokio::spawn(serving.clone().run_until_cancelled_owned(member.clone().reload()));
     let server = tokio::spawn(kit::serve::serve(listener, guard, router, serving));
-    if elected && let Some(ready) = ready.take() {
-        tracing::info!(%address, "standing by");
-        ready(bound);
-    }
-    let mut candidate = Candidate { address: address.clone(), ..Candidate::default() };
-    while let Some(begun) = stop.run_until_cancelled(store.begin(candidate.clone())).await {
-        let term = match begun {
-            Err(error) if candidate.cluster.is_some() && error.is_passing() => {
-                let why = kit::exit::chain(&error);
-                tracing::error!(%why, "the registry cannot be opened; nobody leads until it can, and what runs runs on");
-                stop.run_until_cancelled(tokio::time::sleep(PAUSE)).await;
-                continue;
-            }
-            begun => begun.map_err(|source| cannot_begin(&candidate, elected, source))?,
-        };
-        // From now on another cluster's log, or an empty one, is somebody's mistake.
-        candidate.cluster = Some(term.cluster.clone());
-        let driver = take_office(&options, term, &address, &handle, &metrics);
-        health.set(true).await;
-        if let Some(ready) = ready.take() {
-            ready(bound);
-        }
-        let ended = lead(driver, stop.clone()).await;
-        handle.step_down();
-        health.set(false).await;
-        let Err(fate) = ended else { break };
-        if let Fate::Outranked(seen) = fate {
-            candidate.above = candidate.above.max(Some(seen));
-        }
-        tracing::warn!(why = %kit::exit::chain(&fate), "the term is over; standing by");
-    }
+    let office = Office { options, address, handle, security, metrics, health, stop };
+    let held = Box::pin(office.hold(store, || ready(bound))).await;
     drop(ends_serving);
     let _ = server.await;
-    Ok(())
+    member.history().flush().await;
+    held
 }
 
-fn take_office(options: &Options, term: Term, address: &str, handle: &Handle, metrics: &Arc<Metrics>) -> Driver {
-    tracing::info!(cluster = %term.cluster, epoch = %term.epoch, %address, "leading");
-    metrics.terms.inc();
-    let model = ReadModel::new(term.cluster.clone(), term.epoch, address.to_owned());
-    let (driver, inputs) = Driver::new(options, term, Arc::clone(&model), Arc::clone(metrics));
-    handle.lead(inputs, model);
-    driver
-}
-
-fn cannot_begin(candidate: &Candidate, elected: bool, source: coordination::Error) -> Error {
-    match candidate.cluster {
-        Some(_) => Error::Lost(source),
-        None => Error::Registry { option: if elected { "--zk" } else { "--dir" }, source },
+/// Reads the master's credentials, and joins the cluster if it is told to.
+async fn join(options: &Options, address: &str) -> Result<Member, membership::Error> {
+    let member = Member::open(&Setup {
+        kind: access::Kind::Master,
+        options: &options.membership,
+        directory: &options.dir,
+        masters: options.zk.clone().map(Masters::Elected),
+        listen: options.listen,
+        advertise: Some(address),
+        guard: &options.guard,
+        is_insecure: options.insecure,
+    })?;
+    // One that has joined renews its certificate later: it may be the only master that is left.
+    if options.membership.join.is_some() && !member.has_joined() {
+        if options.zk.is_none() {
+            return Err(membership::Error::Refused(
+                "further masters are elected through ZooKeeper; add --zk".to_owned(),
+            ));
+        }
+        member.join().await?;
     }
-}
-
-/// Runs the driver as a task of its own: beside the streams it serves, where a message between the two wakes no thread.
-async fn lead(driver: Driver, stop: CancellationToken) -> Result<(), Fate> {
-    match tokio::spawn(async move { driver.run(&stop).await }).await {
-        Ok(ended) => ended,
-        Err(failed) => std::panic::resume_unwind(failed.into_panic()),
-    }
+    Ok(member)
 }

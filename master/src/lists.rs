@@ -3,6 +3,7 @@
 use crate::{
     read_model::{ListError, Page, PageRequest, ReadModel, Snapshot},
     rpc::{agent_record, framework_record, role_record, task_record},
+    security::Sight,
 };
 use imbl::OrdMap;
 use master_core::effect::{AgentStanding, TaskView};
@@ -11,9 +12,9 @@ use prost::Message;
 use proto_types::{AgentId, FrameworkId, OfferId, Role, TaskId, TaskKey};
 use std::{ops::Bound, str::FromStr, sync::Arc, time::UNIX_EPOCH};
 
-/// The cluster as a whole.
-pub(crate) fn cluster(model: &ReadModel) -> v1::Cluster {
-    let snapshot = model.snapshot();
+/// The cluster as a whole. Without `view`, all its numbers are 0.
+pub(crate) fn cluster(model: &ReadModel, sight: &Sight) -> v1::Cluster {
+    let snapshot = if sight.is_complete() { model.snapshot() } else { Arc::default() };
     let counts = &snapshot.counts;
     let standing = |standing| narrow(counts.agents.get(&standing).copied().unwrap_or(0));
     let elected = model.elected.duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -41,26 +42,53 @@ fn narrow(count: u64) -> u32 {
 }
 
 /// A page of agents.
-pub(crate) fn agents(model: &ReadModel, page: &PageRequest) -> Result<v1::ListAgentsResponse, ListError> {
-    let page = list(model, page, |s| &s.agents, |text| AgentId::new(text).ok(), agent_record)?;
+pub(crate) fn agents(
+    model: &ReadModel,
+    sight: &Sight,
+    page: &PageRequest,
+) -> Result<v1::ListAgentsResponse, ListError> {
+    let page = list(model, page, |s| &s.agents, |text| AgentId::new(text).ok(), agent_record, |_| sight.is_complete())?;
     Ok(v1::ListAgentsResponse { agents: page.items, next_page_token: page.next })
 }
 
 /// A page of frameworks.
-pub(crate) fn frameworks(model: &ReadModel, page: &PageRequest) -> Result<v1::ListFrameworksResponse, ListError> {
-    let page = list(model, page, |s| &s.frameworks, |text| FrameworkId::new(text).ok(), framework_record)?;
+pub(crate) fn frameworks(
+    model: &ReadModel,
+    sight: &Sight,
+    page: &PageRequest,
+) -> Result<v1::ListFrameworksResponse, ListError> {
+    let page = list(
+        model,
+        page,
+        |s| &s.frameworks,
+        |text| FrameworkId::new(text).ok(),
+        framework_record,
+        |one| sight.framework(one),
+    )?;
     Ok(v1::ListFrameworksResponse { frameworks: page.items, next_page_token: page.next })
 }
 
 /// A page of offers.
-pub(crate) fn offers(model: &ReadModel, page: &PageRequest) -> Result<v1::ListOffersResponse, ListError> {
-    let page = list(model, page, |s| &s.offers, |text| OfferId::new(text).ok(), |_, offer| offer.into())?;
+pub(crate) fn offers(
+    model: &ReadModel,
+    sight: &Sight,
+    page: &PageRequest,
+) -> Result<v1::ListOffersResponse, ListError> {
+    let page = list(
+        model,
+        page,
+        |s| &s.offers,
+        |text| OfferId::new(text).ok(),
+        |_, offer| offer.into(),
+        |one| sight.offer(one),
+    )?;
     Ok(v1::ListOffersResponse { offers: page.items, next_page_token: page.next })
 }
 
 /// A page of roles.
-pub(crate) fn roles(model: &ReadModel, page: &PageRequest) -> Result<v1::ListRolesResponse, ListError> {
-    let page = list(model, page, |s| &s.roles, |text| Role::stored(text).ok(), role_record)?;
+pub(crate) fn roles(model: &ReadModel, sight: &Sight, page: &PageRequest) -> Result<v1::ListRolesResponse, ListError> {
+    let page =
+        list(model, page, |s| &s.roles, |text| Role::stored(text).ok(), role_record, |one| sight.role(&one.role))?;
     Ok(v1::ListRolesResponse { roles: page.items, next_page_token: page.next })
 }
 
@@ -68,6 +96,7 @@ pub(crate) fn roles(model: &ReadModel, page: &PageRequest) -> Result<v1::ListRol
 /// one is named.
 pub(crate) fn tasks(
     model: &ReadModel,
+    sight: &Sight,
     page: &PageRequest,
     request: &v1::ListTasksRequest,
 ) -> Result<v1::ListTasksResponse, ListError> {
@@ -87,7 +116,9 @@ pub(crate) fn tasks(
             && !(request.active_only && view.latest.state.is_terminal())
     };
     let within = |key: &&TaskKey| framework.as_ref().is_none_or(|framework| *framework == key.framework);
-    let record = |(key, view): (_, &Arc<TaskView>)| wanted(&key, view).then(|| (key, task_record(key, view)));
+    let record = |(key, view): (_, &Arc<TaskView>)| {
+        wanted(&key, view).then(|| (key, task_record(key, view))).filter(|(_, task)| sight.task(task))
+    };
     let stamp = (model.epoch, snapshot.version);
     let filled = match &agent {
         Some(agent) if framework.is_none() => {
@@ -139,6 +170,7 @@ fn list<K, V, R>(
     of: impl Fn(&Snapshot) -> &OrdMap<K, Arc<V>>,
     parse: impl Fn(&str) -> Option<K>,
     record: impl Fn(&K, &V) -> R,
+    is_seen: impl Fn(&R) -> bool,
 ) -> Result<Page<R>, ListError>
 where
     K: Ord + Clone + ToString,
@@ -147,7 +179,7 @@ where
     let snapshot = model.page(page)?;
     let begin = page.begin(Bound::Unbounded, parse)?;
     let records = of(&snapshot).range((begin, Bound::Unbounded)).map(|(key, view)| (key, record(key, view)));
-    let filled = page.fill((model.epoch, snapshot.version), records);
+    let filled = page.fill((model.epoch, snapshot.version), records.filter(|(_, record)| is_seen(record)));
     Ok(kept(model, &snapshot, filled))
 }
 

@@ -14,6 +14,15 @@ pub struct Options {
     /// Allow unauthenticated access from other machines.
     #[arg(long)]
     pub insecure: bool,
+    /// Ask for credentials also on a loopback address. On any other address, this is the default.
+    #[arg(long, conflicts_with = "insecure")]
+    pub secure: bool,
+    /// Joining a secured cluster, certificates and the audit log.
+    #[command(flatten)]
+    pub membership: membership::Options,
+    /// Time for which the certificates of machines are valid. They are renewed after half of it.
+    #[arg(long, default_value = "30days", value_name = "TIME", value_parser = lifetime)]
+    pub certificate_lifetime: Duration,
     /// The host names that browsers may use.
     #[command(flatten)]
     pub guard: GuardOptions,
@@ -28,7 +37,7 @@ pub struct Options {
     /// ZooKeeper session timeout. The servers may enforce a minimum and maximum.
     #[arg(long, env = "PROFFER_ZK_SESSION_TIMEOUT", default_value = "10s", value_name = "TIME", value_parser = positive)]
     pub zk_session_timeout: Duration,
-    /// Directory for the registry. Not used with --zk.
+    /// Directory for the master's credentials and the audit log, and without --zk for the registry.
     #[arg(long, env = "PROFFER_MASTER_DIR", default_value = "proffer-master", value_name = "DIRECTORY")]
     pub dir: PathBuf,
     /// Time after which an unanswered offer expires.
@@ -73,6 +82,13 @@ impl Options {
 
 /// The shortest time between things that are done again and again: the core looks at its timers no more often.
 const TIME_MIN: Duration = master_core::config::TICK;
+
+/// Certificates count in seconds, and must not outlast their authority.
+fn lifetime(text: &str) -> Result<Duration, String> {
+    let time = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    let is_allowed = (4..=366 * 24 * 3600).contains(&time.as_secs());
+    is_allowed.then_some(time).ok_or_else(|| "must be between 4s and 1year".to_owned())
+}
 
 fn positive(text: &str) -> Result<Duration, String> {
     let time = humantime::parse_duration(text).map_err(|error| error.to_string())?;

@@ -6,9 +6,11 @@ use super::{
     layout::{Layout, Plan},
     role::Role,
     start::{last_words, start},
+    tokens::{Tokens, credential},
 };
-use crate::{interrupts::Interrupts, services::client::Marathon, usage};
+use crate::{interrupts::Interrupts, usage};
 use anyhow::{Context, Result, bail};
+use kit::{api_address::ApiAddress, servers::Servers};
 use nix::sys::signal::Signal;
 use proffer_framework::operator::Operator;
 use std::time::Duration;
@@ -30,12 +32,17 @@ const RESTART_WAIT: Duration = Duration::from_secs(1);
 pub(crate) struct Cluster {
     layout: Layout,
     family: Family,
+    tokens: Tokens,
 }
 
 impl Cluster {
     /// Makes the directories; nothing runs yet.
     pub(crate) async fn prepare(plan: Plan) -> Result<Self> {
-        Ok(Self { layout: Layout::prepare(plan).await?, family: Family::found().context("adopt orphans")? })
+        Ok(Self {
+            layout: Layout::prepare(plan).await?,
+            family: Family::found().context("adopt orphans")?,
+            tokens: Tokens::default(),
+        })
     }
 
     /// Where its parts are.
@@ -45,13 +52,38 @@ impl Cluster {
 
     /// Starts all processes and waits until all agents are registered and services can run.
     pub(crate) async fn start(&mut self) -> Result<()> {
-        for role in self.layout.roles() {
-            self.start_role(role)?;
-        }
-        let agents = self.layout.agents().len();
-        let marathon = Marathon::at(&self.layout.marathon)?;
+        let is_first = |role: &Role| matches!(role, Role::ZooKeeper(_) | Role::Master(0));
+        let (first, others): (Vec<Role>, Vec<Role>) = self.layout.roles().into_iter().partition(is_first);
         let deadline = Instant::now() + START_PATIENCE;
-        let mut operator = Operator::new(self.layout.address.clone());
+        first.into_iter().try_for_each(|role| self.start_role(role))?;
+        self.tokens = self.create_tokens(deadline).await?;
+        others.into_iter().try_for_each(|role| self.start_role(role))?;
+        self.wait_until_complete(deadline).await
+    }
+
+    async fn create_tokens(&mut self, deadline: Instant) -> Result<Tokens> {
+        loop {
+            let create = async {
+                sleep(LOOK).await;
+                Tokens::create(&self.layout).await
+            };
+            let ended = tokio::select! {
+                ended = self.family.ended() => ended,
+                created = Box::pin(create) => match created {
+                    Err(error) if error.is_passing() && Instant::now() < deadline => continue,
+                    created => return created.with_context(|| format!("the master said last: {}", self.last_words(Role::Master(0)))),
+                },
+            };
+            self.miss(&ended)?;
+        }
+    }
+
+    async fn wait_until_complete(&mut self, deadline: Instant) -> Result<()> {
+        let (agents, credential) = (self.layout.agents().len(), credential(&self.layout));
+        let address: ApiAddress = self.layout.marathon.parse().map_err(usage)?;
+        let info = address.at("/v2/info").map_err(usage)?;
+        let marathon = Servers::at(vec![address])?.with(credential.clone());
+        let mut operator = Operator::new(self.layout.address.clone()).with_credential(credential);
         loop {
             tokio::select! {
                 ended = self.family.ended() => self.miss(&ended)?,
@@ -60,7 +92,12 @@ impl Cluster {
             let registered = operator.cluster().await.map_or(0, |cluster| cluster.agents_connected) as usize;
             let is_complete = registered >= agents;
             // It has an id once it is subscribed.
-            if is_complete && marathon.get("info").await.is_ok_and(|info| info["frameworkId"].is_string()) {
+            if is_complete
+                && marathon
+                    .ask(&reqwest::Method::GET, |_| info.clone(), None)
+                    .await
+                    .is_ok_and(|info| info.json()["frameworkId"].is_string())
+            {
                 return Ok(());
             }
             if Instant::now() >= deadline {
@@ -124,6 +161,10 @@ impl Cluster {
         }
         self.family.kill_all(KILL_PATIENCE).await;
         containers::remove(&self.layout.directory).await;
+        if self.layout.is_temporary() {
+            // A login that stays would only be tried in vain.
+            let _ = kit::credentials::logins::remove(&credential(&self.layout).keyring().trusted().borrow());
+        }
     }
 
     async fn end_politely(&mut self) {
@@ -144,7 +185,8 @@ impl Cluster {
 
     fn start_role(&mut self, role: Role) -> Result<()> {
         let (program, arguments) = self.layout.command(role)?;
-        let environment = self.layout.environment(role);
+        let mut environment = self.layout.environment(role);
+        environment.extend(self.tokens.variable(role));
         let pid = start(&role.to_string(), &self.layout.directory, &program, &arguments, &environment)?;
         self.family.add(pid, role);
         Ok(())

@@ -7,7 +7,7 @@ use super::{
     start::this_program,
     zookeeper::Ensemble,
 };
-use crate::usage;
+use crate::{security::login::LOGIN, usage};
 use anyhow::{Context, Result};
 use proffer_framework::MasterAddress;
 use std::path::PathBuf;
@@ -63,7 +63,7 @@ pub(crate) struct Layout {
     /// Where they keep their state, each in a directory of its name.
     pub(crate) directory: PathBuf,
     /// Removed when this is dropped.
-    _temporary: Option<TempDir>,
+    temporary: Option<TempDir>,
     /// For agents and clients.
     pub(crate) address: MasterAddress,
     /// Where masters listen.
@@ -124,22 +124,27 @@ impl Layout {
         };
         let address = address.parse::<MasterAddress>().map_err(|error| usage(format!("--zk: {error}")))?;
         let resources = shares(plan.agents, &directory)?;
-        Ok(Self { directory, _temporary: temporary, address, masters, marathon, batch, http, dns, ensemble, resources })
+        Ok(Self { directory, temporary, address, masters, marathon, batch, http, dns, ensemble, resources })
+    }
+
+    /// Whether nothing of the cluster is kept.
+    pub(super) fn is_temporary(&self) -> bool {
+        self.temporary.is_some()
     }
 
     /// Whether clients find the master without being told where it is.
     pub(super) fn has_usual_master(&self) -> bool {
-        self.address.as_str() == local(MASTER_PORT)
+        LOGIN.master.is_empty() && self.address.as_str() == local(MASTER_PORT)
     }
 
     /// Whether clients find marathon-lite without being told where it is.
     pub(super) fn has_usual_marathon(&self) -> bool {
-        self.marathon == local(MARATHON_PORT)
+        LOGIN.marathon.is_empty() && self.marathon == local(MARATHON_PORT)
     }
 
     /// Whether clients find the batch framework without being told where it is.
     pub(super) fn has_usual_batch(&self) -> bool {
-        self.batch == local(BATCH_PORT)
+        LOGIN.batch.is_empty() && self.batch == local(BATCH_PORT)
     }
 
     /// The agents' names, hostnames and resources.
@@ -196,10 +201,10 @@ impl Layout {
             }
             Role::Dns => {
                 let listen = local(self.dns);
-                words(&["dns", "--marathon", marathon, "--listen", &listen, "--http-port", "0"])
+                words(&["dns", "--marathon", marathon, "--listen", &listen, "--http-port", "0", "--dir", &home])
             }
         };
-        let asks_masters = matches!(role, Role::Agent(_) | Role::Marathon | Role::Batch | Role::Dns);
+        let asks_masters = matches!(role, Role::Agent(_) | Role::Marathon | Role::Batch | Role::Dns | Role::HaproxyGen);
         if asks_masters && self.election().is_none() {
             arguments.extend(words(&["--master", self.address.as_str()]));
         }

@@ -8,6 +8,7 @@ mod ports;
 mod role;
 mod shares;
 mod start;
+mod tokens;
 mod zookeeper;
 
 use crate::{interrupts::Interrupts, usage};
@@ -127,6 +128,7 @@ fn welcome(layout: &Layout) -> String {
     let slurm = crate::slurm::link(&layout.directory.join("bin"));
     let slurm = slurm.map_or_else(|error| format!("{error:#}"), |export| format!("{export} {jobs}"));
     let _ = writeln!(text, "for sbatch and squeue:  {}", slurm.trim_end());
+    let _ = writeln!(text, "To ask for credentials: {master}proffer user add NAME --may developer");
     text.push_str("Ctrl-C ends all of it, running tasks included.");
     text
 }

@@ -6,16 +6,17 @@ use crate::{
     handle::Handle,
     lists,
     read_model::{ListError, PageRequest, ReadModel},
+    security::Sight,
 };
 use axum::{
-    Json, Router,
+    Extension, Json, Router,
     extract::{Query, Request, State, rejection::QueryRejection},
     http::StatusCode,
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Redirect, Response},
     routing::get,
 };
-use kit::web::Problem;
+use kit::{gate::Caller, web::Problem};
 use proffer_proto::{json, v1};
 use prometheus_client::registry::Registry;
 use serde::Deserialize;
@@ -42,7 +43,8 @@ async fn redirect(State(handle): State<Arc<Handle>>, request: Request, next: Nex
     match handle.leader() {
         Some(leader) if !handle.leads() => {
             let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
-            Redirect::temporary(&format!("http://{leader}{path}")).into_response()
+            let scheme = if Caller::of(request.extensions()).has_tls() { "https" } else { "http" };
+            Redirect::temporary(&format!("{scheme}://{leader}{path}")).into_response()
         }
         _ => next.run(request).await,
     }
@@ -109,34 +111,38 @@ fn page<T>(name: &str, records: &[T], write: impl Fn(&T) -> Value, next: &str) -
     Json(serde_json::json!({ name: items, "next_page_token": next }))
 }
 
-async fn cluster(State(handle): State<Arc<Handle>>) -> Answer {
-    Ok(Json(json::cluster(&lists::cluster(&*model(&handle)?))))
+fn sight(Extension(caller): &Extension<Caller>) -> Sight {
+    Sight::of(caller.identity())
 }
 
-async fn agents(State(handle): State<Arc<Handle>>, query: Asked<Paging>) -> Answer {
-    let listed = lists::agents(&*model(&handle)?, &paging(query)?).map_err(unlisted)?;
+async fn cluster(State(handle): State<Arc<Handle>>, caller: Extension<Caller>) -> Answer {
+    Ok(Json(json::cluster(&lists::cluster(&*model(&handle)?, &sight(&caller)))))
+}
+
+async fn agents(State(handle): State<Arc<Handle>>, caller: Extension<Caller>, query: Asked<Paging>) -> Answer {
+    let listed = lists::agents(&*model(&handle)?, &sight(&caller), &paging(query)?).map_err(unlisted)?;
     Ok(page("agents", &listed.agents, json::agent, &listed.next_page_token))
 }
 
-async fn frameworks(State(handle): State<Arc<Handle>>, query: Asked<Paging>) -> Answer {
-    let listed = lists::frameworks(&*model(&handle)?, &paging(query)?).map_err(unlisted)?;
+async fn frameworks(State(handle): State<Arc<Handle>>, caller: Extension<Caller>, query: Asked<Paging>) -> Answer {
+    let listed = lists::frameworks(&*model(&handle)?, &sight(&caller), &paging(query)?).map_err(unlisted)?;
     Ok(page("frameworks", &listed.frameworks, json::framework, &listed.next_page_token))
 }
 
-async fn tasks(State(handle): State<Arc<Handle>>, query: Asked<TaskFilter>) -> Answer {
+async fn tasks(State(handle): State<Arc<Handle>>, caller: Extension<Caller>, query: Asked<TaskFilter>) -> Answer {
     let TaskFilter { page_size, page_token, framework_id, agent_id, task_id, active_only } = asked(query)?;
     let request = PageRequest::new(page_size, &page_token).map_err(unlisted)?;
     let wanted = v1::ListTasksRequest { page: None, framework_id, agent_id, active_only, task_id };
-    let listed = lists::tasks(&*model(&handle)?, &request, &wanted).map_err(unlisted)?;
+    let listed = lists::tasks(&*model(&handle)?, &sight(&caller), &request, &wanted).map_err(unlisted)?;
     Ok(page("tasks", &listed.tasks, json::task, &listed.next_page_token))
 }
 
-async fn offers(State(handle): State<Arc<Handle>>, query: Asked<Paging>) -> Answer {
-    let listed = lists::offers(&*model(&handle)?, &paging(query)?).map_err(unlisted)?;
+async fn offers(State(handle): State<Arc<Handle>>, caller: Extension<Caller>, query: Asked<Paging>) -> Answer {
+    let listed = lists::offers(&*model(&handle)?, &sight(&caller), &paging(query)?).map_err(unlisted)?;
     Ok(page("offers", &listed.offers, json::offer, &listed.next_page_token))
 }
 
-async fn roles(State(handle): State<Arc<Handle>>, query: Asked<Paging>) -> Answer {
-    let listed = lists::roles(&*model(&handle)?, &paging(query)?).map_err(unlisted)?;
+async fn roles(State(handle): State<Arc<Handle>>, caller: Extension<Caller>, query: Asked<Paging>) -> Answer {
+    let listed = lists::roles(&*model(&handle)?, &sight(&caller), &paging(query)?).map_err(unlisted)?;
     Ok(page("roles", &listed.roles, json::role, &listed.next_page_token))
 }

@@ -1,6 +1,6 @@
 //! Everything at one version, written piece by piece so that a large cluster is never one large text in memory.
 
-use super::{model, problem};
+use super::{model, problem, sight};
 use crate::{
     handle::Handle,
     lists,
@@ -8,12 +8,13 @@ use crate::{
     rpc::{agent_record, framework_record, role_record, task_record},
 };
 use axum::{
+    Extension,
     body::Body,
     extract::State,
     http::{StatusCode, header},
     response::Response,
 };
-use kit::web::Problem;
+use kit::{gate::Caller, web::Problem};
 use proffer_proto::json;
 use serde_json::Value;
 use std::{convert::Infallible, sync::Arc};
@@ -21,9 +22,9 @@ use std::{convert::Infallible, sync::Arc};
 /// Records in one piece.
 const PIECE_RECORDS: usize = 200;
 
-pub(super) async fn state(State(handle): State<Arc<Handle>>) -> Result<Response, Problem> {
+pub(super) async fn state(State(handle): State<Arc<Handle>>, caller: Extension<Caller>) -> Result<Response, Problem> {
     let model = model(&handle)?;
-    let cluster = json::cluster(&lists::cluster(&model));
+    let cluster = json::cluster(&lists::cluster(&model, &sight(&caller)));
     let pieces = futures::stream::iter(pieces(model.snapshot(), &cluster).map(Ok::<String, Infallible>));
     let response = Response::builder().header(header::CONTENT_TYPE, "application/json").body(Body::from_stream(pieces));
     response.map_err(|error| problem(StatusCode::INTERNAL_SERVER_ERROR, None, error))

@@ -1,14 +1,11 @@
 //! The conversation with agents.
 
-use super::{
-    farewell::watched,
-    files::Transfers,
-    principal::{Action, authorise, principal},
-};
+use super::{authorise::caller, farewell::watched, files::Transfers};
 use crate::{
     driver::{LinkMessage, Message},
     handle::Handle,
     queue::queue,
+    security::{Keeper, Security},
 };
 use futures::{Stream, StreamExt};
 use kit::serve::Peer;
@@ -20,7 +17,10 @@ use proffer_proto::{
     },
     v1::{self, agent_service_server::AgentService},
 };
-use proto_types::{Epoch, Principal, link::FromAgent};
+use proto_types::{
+    Epoch, Principal,
+    link::{FromAgent, RefusedReason, ToAgent},
+};
 use std::{
     net::SocketAddr,
     pin::Pin,
@@ -46,6 +46,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(crate) struct Agents {
     pub(crate) handle: Arc<Handle>,
+    pub(crate) security: Arc<Security>,
     /// Whose turn it is to register.
     pub(crate) turns: Arc<Semaphore>,
     pub(crate) transfers: Arc<Transfers>,
@@ -56,10 +57,14 @@ type Nothing = Pin<Box<dyn Stream<Item = Result<v1::MasterData, Status>> + Send>
 
 impl Agents {
     async fn linked(&self, request: Request<Streaming<v1::AgentMessage>>) -> Result<Messages, Status> {
-        let principal = principal(&request)?;
-        authorise(&principal, Action::Serve)?;
+        let (caller, principal) = caller(&request)?;
         let (inputs, link) = (self.handle.inputs().await?, self.handle.next_link());
-        let epoch = self.handle.model()?.epoch;
+        let (epoch, keeper) = (self.handle.model()?.epoch, self.security.keeper().await?);
+        if let Some(why) = caller.gone() {
+            // Only now may it end its tasks.
+            let refused = ToAgent::Refused { reason: RefusedReason::Gone, message: why.to_owned() };
+            return Ok(Box::pin(futures::stream::iter([Ok((epoch, refused).into())])));
+        }
         let (messages, reader) = queue();
         let dropped = reader.dropped();
         inputs.send(Message::Link { link, messages }).await.map_err(|_| status::not_leader(None))?;
@@ -67,6 +72,7 @@ impl Agents {
         let speaker = Speaker {
             link,
             principal,
+            keeper: Arc::clone(&keeper),
             peer: request.extensions().get::<Peer>().map(|peer| peer.0),
             parts: Parts::default(),
             progress_due: Instant::now() + PROGRESS_INTERVAL,
@@ -76,7 +82,7 @@ impl Agents {
         };
         // When our half of the link ends, nobody needs to hear the other any more.
         tokio::spawn(dropped.run_until_cancelled_owned(speaker.listen()));
-        Ok(Box::pin(messages.map(move |message| Ok(write(epoch, message?)))))
+        Ok(Box::pin(messages.map(move |message| Ok(write(epoch, &keeper, message?)))))
     }
 }
 
@@ -84,6 +90,7 @@ impl Agents {
 struct Speaker {
     link: LinkId,
     principal: Principal,
+    keeper: Arc<Keeper>,
     peer: Option<SocketAddr>,
     parts: Parts,
     progress_due: Instant,
@@ -129,6 +136,11 @@ impl Speaker {
             };
             if let Some(whole) = self.parts.join(message).map_err(|invalid| self.refuse(invalid))? {
                 let message = FromAgent::try_from(whole).map_err(|invalid| self.refuse(invalid))?;
+                if let FromAgent::Register(registration) = &message {
+                    self.keeper
+                        .check_claim(&self.principal, registration.id.as_ref())
+                        .map_err(|why| self.refuse(why))?;
+                }
                 return Ok(Input::Agent { link: self.link, principal: self.principal.clone(), message });
             }
             self.show_progress();
@@ -150,11 +162,15 @@ impl Speaker {
     }
 }
 
-fn write(epoch: Epoch, message: LinkMessage) -> v1::MasterMessage {
-    match message {
+fn write(epoch: Epoch, keeper: &Keeper, message: LinkMessage) -> v1::MasterMessage {
+    let mut written = match message {
         LinkMessage::Control(message) => v1::MasterMessage::from((epoch, message)),
         LinkMessage::OpenData(request) => v1::MasterMessage::from((epoch, request)),
+    };
+    if let Some(v1::master_message::Message::Launch(launch)) = &mut written.message {
+        keeper.equip(launch);
     }
+    written
 }
 
 #[tonic::async_trait]
@@ -169,7 +185,9 @@ impl AgentService for Agents {
     }
 
     async fn data(&self, request: Request<Streaming<v1::AgentData>>) -> Result<Response<Nothing>, Status> {
-        authorise(&principal(&request)?, Action::Serve)?;
+        if let Some(why) = caller(&request)?.0.gone() {
+            return Err(Status::unauthenticated(why));
+        }
         let mut data = request.into_inner();
         let late = |_| Status::deadline_exceeded("data: no header came");
         let header = tokio::time::timeout(HEADER_TIMEOUT, data.message()).await.map_err(late)??;

@@ -1,14 +1,16 @@
 //! Files of sandboxes: a caller's stream and the stream that an agent opens for it, joined.
 
+use super::authorise::{Action, authorise};
 use crate::{driver::Message, handle::Handle};
 use futures::{Stream, StreamExt};
+use kit::gate::Caller;
 use master_core::{OperatorCall, OperatorReply};
 use proffer_proto::{
     convert::Invalid,
     v1::{self, agent_data::Data},
 };
 use proto_types::{
-    AgentId, FrameworkId, Principal, TaskId,
+    AgentId, FrameworkId, Principal, TaskId, TaskKey,
     files::{FileRequest, OpenData},
 };
 use std::{
@@ -55,7 +57,7 @@ impl Transfers {
     pub(crate) async fn read(
         &self,
         handle: &Handle,
-        principal: Principal,
+        (caller, principal): (Caller, Principal),
         mut request: v1::FileRequest,
     ) -> Result<Chunks, Status> {
         let invalid = |field: &str, error: &dyn std::error::Error| {
@@ -70,10 +72,14 @@ impl Transfers {
             "" => None,
             id => Some(AgentId::new(id).map_err(|error| invalid("agent_id", &error))?),
         };
-        let located = handle.operate(principal, OperatorCall::LocateTask { framework, task, agent }).await?;
+        let located =
+            handle.operate(principal, OperatorCall::LocateTask { framework, task: task.clone(), agent }).await?;
         let OperatorReply::Located { framework, agent, link } = located else {
             return Err(Status::internal("the task was not located"));
         };
+        let key = TaskKey { framework: framework.clone(), task };
+        caller.concerns(&key);
+        authorise(&caller, &handle.model()?.snapshot(), Action::Read(&key))?;
         let link = link.ok_or_else(|| {
             Status::unavailable(format!("agent {agent}, where the task's files are, is not connected"))
         })?;

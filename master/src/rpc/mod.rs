@@ -1,21 +1,24 @@
 //! The conversations over gRPC: conversion, authorisation, and the way to the driver and back.
 
+mod access;
 mod agent;
+mod authorise;
 mod farewell;
 mod files;
+mod membership;
 mod operator;
-mod principal;
 mod records;
 mod scheduler;
 mod watch;
 
 pub(crate) use records::{agent_record, framework_record, role_record, task_record};
 
-use crate::handle::Handle;
+use crate::{handle::Handle, security::Security};
 use files::Transfers;
 use proffer_proto::convert::registration::AGENT_MESSAGE_BYTES_MAX;
 use proffer_proto::v1::{
-    agent_service_server::AgentServiceServer, operator_service_server::OperatorServiceServer,
+    access_service_server::AccessServiceServer, agent_service_server::AgentServiceServer,
+    membership_service_server::MembershipServiceServer, operator_service_server::OperatorServiceServer,
     scheduler_service_server::SchedulerServiceServer,
 };
 use std::sync::Arc;
@@ -23,18 +26,26 @@ use tokio::sync::Semaphore;
 use tonic::{server::NamedService, service::Routes};
 
 /// The services of a master, and their names.
-pub(crate) fn services(handle: &Arc<Handle>) -> (Routes, [&'static str; 3]) {
+pub(crate) fn services(handle: &Arc<Handle>, security: &Arc<Security>) -> (Routes, [&'static str; 5]) {
     let transfers = Arc::new(Transfers::default());
     let turns = Arc::new(Semaphore::new(agent::REGISTRATIONS_MAX));
-    let agents = agent::Agents { handle: Arc::clone(handle), turns, transfers: Arc::clone(&transfers) };
+    let agents = agent::Agents {
+        handle: Arc::clone(handle),
+        security: Arc::clone(security),
+        turns,
+        transfers: Arc::clone(&transfers),
+    };
     let operators = operator::Operators { handle: Arc::clone(handle), transfers };
     let schedulers = scheduler::Schedulers { handle: Arc::clone(handle) };
     let max = kit::serve::MESSAGE_BYTES_MAX;
     let schedulers = SchedulerServiceServer::new(schedulers).max_decoding_message_size(max);
     let agents = AgentServiceServer::new(agents).max_decoding_message_size(AGENT_MESSAGE_BYTES_MAX);
     let operators = OperatorServiceServer::new(operators).max_decoding_message_size(max);
-    let names = [name(&schedulers), name(&agents), name(&operators)];
-    (Routes::new(schedulers).add_service(agents).add_service(operators), names)
+    let administrators = AccessServiceServer::new(access::Administrators { security: Arc::clone(security) });
+    let members = MembershipServiceServer::new(membership::Members { security: Arc::clone(security) });
+    let names = [name(&schedulers), name(&agents), name(&operators), name(&administrators), name(&members)];
+    let services = Routes::new(schedulers).add_service(agents).add_service(operators);
+    (services.add_service(administrators).add_service(members), names)
 }
 
 fn name<S: NamedService>(_: &S) -> &'static str {

@@ -1,15 +1,18 @@
 //! The conversation with operators.
 
 use super::{
+    authorise::{Action, authorise, caller, forbidden},
     files::{Chunks, Transfers},
-    principal::{Action, authorise, principal},
     watch::{self, Changes, Kinds},
 };
 use crate::{
     handle::Handle,
     lists,
     read_model::{ListError, PageRequest},
+    security::Sight,
 };
+use access::Permission;
+use kit::gate::Caller;
 use master_core::{OperatorCall, OperatorReply, RoleChange};
 use proffer_proto::{
     convert::{
@@ -17,7 +20,9 @@ use proffer_proto::{
     },
     v1::{self, explain_subject_request::Subject, operator_service_server::OperatorService},
 };
-use proto_types::{AgentId, FrameworkId, KillPolicy, Principal, ReservationId, Role, TaskId, scheduling::Explanation};
+use proto_types::{
+    AgentId, FrameworkId, KillPolicy, Principal, ReservationId, Role, TaskId, TaskKey, scheduling::Explanation,
+};
 use std::{sync::Arc, time::Duration};
 use tonic::{Request, Response, Status};
 
@@ -27,13 +32,14 @@ pub(crate) struct Operators {
     pub(crate) transfers: Arc<Transfers>,
 }
 
-fn viewer<T>(request: &Request<T>) -> Result<(), Status> {
-    authorise(&principal(request)?, Action::View)
+fn sight<T>(request: &Request<T>) -> Sight {
+    Sight::of(Caller::of(request.extensions()).identity())
 }
 
-fn operator<T>(request: &Request<T>) -> Result<Principal, Status> {
-    let principal = principal(request)?;
-    authorise(&principal, Action::Operate)?;
+/// Who makes a call for which the table of routes has asked for `operate`. The audit log gets its object.
+fn operator<T>(request: &Request<T>, object: impl Fn(&T) -> String) -> Result<Principal, Status> {
+    let (caller, principal) = caller(request)?;
+    caller.concerns(object(request.get_ref()));
     Ok(principal)
 }
 
@@ -75,6 +81,37 @@ fn agent_ids(texts: &[String]) -> Result<Vec<AgentId>, Status> {
 }
 
 impl Operators {
+    /// The task that a caller means, if it is known.
+    async fn find(
+        &self,
+        principal: &Principal,
+        framework: Option<FrameworkId>,
+        task: TaskId,
+    ) -> Result<TaskKey, Status> {
+        let call = OperatorCall::LocateTask { framework, task: task.clone(), agent: None };
+        match self.handle.operate(principal.clone(), call).await? {
+            OperatorReply::Located { framework, .. } => Ok(TaskKey { framework, task }),
+            _ => Err(Status::internal("the task was not located")),
+        }
+    }
+
+    /// Without `view`, callers only get explanations of what is theirs.
+    async fn may_explain(&self, caller: &Caller, principal: &Principal, call: &OperatorCall) -> Result<(), Status> {
+        self.handle.inputs().await?;
+        let (sight, snapshot) = (Sight::of(caller.identity()), self.handle.model()?.snapshot());
+        let is_own = match call {
+            _ if sight.is_complete() => true,
+            OperatorCall::ExplainFramework(id) => sight.owns_framework(&snapshot, id),
+            OperatorCall::ExplainRole(role) => sight.role(role.as_str()),
+            OperatorCall::ExplainTask { framework, task } => {
+                let key = self.find(principal, framework.clone(), task.clone()).await;
+                key.is_ok_and(|key| sight.owns_task(&snapshot, &key))
+            }
+            _ => false,
+        };
+        if is_own { Ok(()) } else { Err(forbidden(caller.lacks(&Permission::View))) }
+    }
+
     async fn explain(&self, principal: Principal, call: OperatorCall) -> Result<Explanation, Status> {
         match self.handle.operate(principal, call).await? {
             OperatorReply::Explanation(explanation) => Ok(explanation),
@@ -89,68 +126,66 @@ impl OperatorService for Operators {
     type ReadFilesStream = Chunks;
 
     async fn get_cluster(&self, request: Request<v1::GetClusterRequest>) -> Result<Response<v1::Cluster>, Status> {
-        viewer(&request)?;
-        Ok(Response::new(lists::cluster(&*self.handle.model()?)))
+        Ok(Response::new(lists::cluster(&*self.handle.model()?, &sight(&request))))
     }
 
     async fn list_agents(
         &self,
         request: Request<v1::ListAgentsRequest>,
     ) -> Result<Response<v1::ListAgentsResponse>, Status> {
-        viewer(&request)?;
+        let sight = sight(&request);
         let page = page_request(request.into_inner().page)?;
-        Ok(Response::new(lists::agents(&*self.handle.model()?, &page).map_err(unlisted)?))
+        Ok(Response::new(lists::agents(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
     }
 
     async fn list_frameworks(
         &self,
         request: Request<v1::ListFrameworksRequest>,
     ) -> Result<Response<v1::ListFrameworksResponse>, Status> {
-        viewer(&request)?;
+        let sight = sight(&request);
         let page = page_request(request.into_inner().page)?;
-        Ok(Response::new(lists::frameworks(&*self.handle.model()?, &page).map_err(unlisted)?))
+        Ok(Response::new(lists::frameworks(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
     }
 
     async fn list_tasks(
         &self,
         request: Request<v1::ListTasksRequest>,
     ) -> Result<Response<v1::ListTasksResponse>, Status> {
-        viewer(&request)?;
+        let sight = sight(&request);
         let request = request.into_inner();
         let page = page_request(request.page.clone())?;
-        Ok(Response::new(lists::tasks(&*self.handle.model()?, &page, &request).map_err(unlisted)?))
+        Ok(Response::new(lists::tasks(&*self.handle.model()?, &sight, &page, &request).map_err(unlisted)?))
     }
 
     async fn list_offers(
         &self,
         request: Request<v1::ListOffersRequest>,
     ) -> Result<Response<v1::ListOffersResponse>, Status> {
-        viewer(&request)?;
+        let sight = sight(&request);
         let page = page_request(request.into_inner().page)?;
-        Ok(Response::new(lists::offers(&*self.handle.model()?, &page).map_err(unlisted)?))
+        Ok(Response::new(lists::offers(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
     }
 
     async fn list_roles(
         &self,
         request: Request<v1::ListRolesRequest>,
     ) -> Result<Response<v1::ListRolesResponse>, Status> {
-        viewer(&request)?;
+        let sight = sight(&request);
         let page = page_request(request.into_inner().page)?;
-        Ok(Response::new(lists::roles(&*self.handle.model()?, &page).map_err(unlisted)?))
+        Ok(Response::new(lists::roles(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
     }
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Changes>, Status> {
-        viewer(&request)?;
+        let sight = sight(&request);
         let kinds = Kinds::new(&request.into_inner())?;
-        Ok(Response::new(watch::changes(&self.handle.model()?, kinds)))
+        Ok(Response::new(watch::changes(&self.handle.model()?, kinds, sight)))
     }
 
     async fn explain_subject(
         &self,
         request: Request<v1::ExplainSubjectRequest>,
     ) -> Result<Response<v1::ExplainResponse>, Status> {
-        viewer(&request)?;
-        let principal = principal(&request)?;
+        let (caller, principal) = caller(&request)?;
         let call = match request.into_inner().subject {
             Some(Subject::FrameworkId(id)) => {
                 OperatorCall::ExplainFramework(FrameworkId::new(id).map_err(|error| invalid("framework_id", error))?)
@@ -165,6 +200,7 @@ impl OperatorService for Operators {
             Some(Subject::AgentId(id)) => OperatorCall::ExplainAgent(agent_id(&id)?),
             None => return Err(invalid("subject", "name a framework, a task, a role or an agent")),
         };
+        self.may_explain(&caller, &principal, &call).await?;
         Ok(Response::new(self.explain(principal, call).await?.into()))
     }
 
@@ -172,7 +208,7 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::UpdateRoleRequest>,
     ) -> Result<Response<v1::UpdateRoleResponse>, Status> {
-        let principal = operator(&request)?;
+        let principal = operator(&request, |request| request.role.clone())?;
         let request = request.into_inner();
         let role = Role::new(&request.role).map_err(|error| invalid("role", error))?;
         check_request(&request, "role")?;
@@ -185,9 +221,19 @@ impl OperatorService for Operators {
     }
 
     async fn kill_task(&self, request: Request<v1::KillTaskRequest>) -> Result<Response<v1::KillTaskResponse>, Status> {
-        let principal = operator(&request)?;
+        let (caller, principal) = caller(&request)?;
         let request = request.into_inner();
-        let (framework, task) = task_name(&request.framework_id, &request.task_id)?;
+        let (mut framework, task) = task_name(&request.framework_id, &request.task_id)?;
+        caller.concerns(&task);
+        if !caller.may(&Permission::Operate) {
+            let unknown = |status: Status| match status.code() {
+                tonic::Code::NotFound => forbidden(caller.lacks(&Permission::Operate)),
+                _ => status,
+            };
+            let key = self.find(&principal, framework, task.clone()).await.map_err(unknown)?;
+            authorise(&caller, &self.handle.model()?.snapshot(), Action::Kill(&key))?;
+            framework = Some(key.framework);
+        }
         let policy = KillPolicy {
             drain: request.drain_ms.map(Duration::from_millis),
             grace: request.grace_ms.map(Duration::from_millis),
@@ -204,9 +250,12 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::TeardownFrameworkRequest>,
     ) -> Result<Response<v1::TeardownFrameworkResponse>, Status> {
-        let principal = operator(&request)?;
+        let (caller, principal) = caller(&request)?;
         let id = FrameworkId::new(request.into_inner().framework_id);
         let id = id.map_err(|error| invalid("framework_id", error))?;
+        caller.concerns(&id);
+        self.handle.inputs().await?;
+        authorise(&caller, &self.handle.model()?.snapshot(), Action::Teardown(&id))?;
         self.handle.operate(principal, OperatorCall::TeardownFramework(id)).await?;
         Ok(Response::new(v1::TeardownFrameworkResponse {}))
     }
@@ -215,7 +264,7 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::DeactivateAgentRequest>,
     ) -> Result<Response<v1::DeactivateAgentResponse>, Status> {
-        let principal = operator(&request)?;
+        let principal = operator(&request, |request| request.agent_id.clone())?;
         let id = agent_id(&request.into_inner().agent_id)?;
         self.handle.operate(principal, OperatorCall::DeactivateAgent(id)).await?;
         Ok(Response::new(v1::DeactivateAgentResponse {}))
@@ -225,7 +274,7 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::DrainAgentRequest>,
     ) -> Result<Response<v1::DrainAgentResponse>, Status> {
-        let principal = operator(&request)?;
+        let principal = operator(&request, |request| request.agent_id.clone())?;
         let request = request.into_inner();
         let call = OperatorCall::DrainAgent {
             agent: agent_id(&request.agent_id)?,
@@ -241,7 +290,7 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::ReactivateAgentRequest>,
     ) -> Result<Response<v1::ReactivateAgentResponse>, Status> {
-        let principal = operator(&request)?;
+        let principal = operator(&request, |request| request.agent_id.clone())?;
         let id = agent_id(&request.into_inner().agent_id)?;
         self.handle.operate(principal, OperatorCall::ReactivateAgent(id)).await?;
         Ok(Response::new(v1::ReactivateAgentResponse {}))
@@ -251,7 +300,7 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::MarkAgentGoneRequest>,
     ) -> Result<Response<v1::MarkAgentGoneResponse>, Status> {
-        let principal = operator(&request)?;
+        let principal = operator(&request, |request| request.agent_id.clone())?;
         let id = agent_id(&request.into_inner().agent_id)?;
         self.handle.operate(principal, OperatorCall::MarkAgentGone(id)).await?;
         Ok(Response::new(v1::MarkAgentGoneResponse {}))
@@ -261,7 +310,9 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::ReserveResourcesRequest>,
     ) -> Result<Response<v1::ReserveResourcesResponse>, Status> {
-        let principal = operator(&request)?;
+        let principal = operator(&request, |request| {
+            format!("{} on {}", request.reservation.as_ref().map_or("", |one| &one.id), request.agent_id)
+        })?;
         let request = request.into_inner();
         let reservation = Box::new(reservation_from_wire(request.reservation, "reservation")?);
         let call = OperatorCall::Reserve { agent: agent_id(&request.agent_id)?, reservation };
@@ -273,7 +324,7 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::UnreserveResourcesRequest>,
     ) -> Result<Response<v1::UnreserveResourcesResponse>, Status> {
-        let principal = operator(&request)?;
+        let principal = operator(&request, |request| format!("{} on {}", request.reservation_id, request.agent_id))?;
         let request = request.into_inner();
         let reservation = ReservationId::new(&request.reservation_id);
         let reservation = reservation.map_err(|error| invalid("reservation_id", error))?;
@@ -286,7 +337,7 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::ScheduleMaintenanceRequest>,
     ) -> Result<Response<v1::ScheduleMaintenanceResponse>, Status> {
-        let principal = operator(&request)?;
+        let principal = operator(&request, |request| request.agent_ids.join(", "))?;
         let request = request.into_inner();
         let call = OperatorCall::ScheduleMaintenance {
             agents: agent_ids(&request.agent_ids)?,
@@ -300,21 +351,20 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::CancelMaintenanceRequest>,
     ) -> Result<Response<v1::CancelMaintenanceResponse>, Status> {
-        let principal = operator(&request)?;
+        let principal = operator(&request, |request| request.agent_ids.join(", "))?;
         let agents = agent_ids(&request.into_inner().agent_ids)?;
         self.handle.operate(principal, OperatorCall::CancelMaintenance(agents)).await?;
         Ok(Response::new(v1::CancelMaintenanceResponse {}))
     }
 
     async fn read_files(&self, request: Request<v1::FileRequest>) -> Result<Response<Chunks>, Status> {
-        viewer(&request)?;
-        let principal = principal(&request)?;
+        let caller = caller(&request)?;
         let mut request = request.into_inner();
         if request.framework_id.is_empty()
             && let Some((framework, task)) = request.task_id.clone().split_once('/')
         {
             (request.framework_id, request.task_id) = (framework.to_owned(), task.to_owned());
         }
-        Ok(Response::new(self.transfers.read(&self.handle, principal, request).await?))
+        Ok(Response::new(self.transfers.read(&self.handle, caller, request).await?))
     }
 }

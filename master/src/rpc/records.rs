@@ -80,6 +80,12 @@ fn without_secrets(task: &TaskInfo) -> v1::TaskInfo {
     let mut task = v1::TaskInfo::from(task);
     if let Some(command) = &mut task.command {
         command.environment.clear();
+        command.uris.iter_mut().for_each(|uri| uri.value = kit::passwords::hide_in_address(&uri.value));
+    }
+    if let Some(v1::health_check::Probe::Command(check)) =
+        task.health_check.as_mut().and_then(|check| check.probe.as_mut())
+    {
+        check.command.iter_mut().for_each(|command| command.environment.clear());
     }
     if let Some(v1::Container { kind: Some(v1::container::Kind::Docker(docker)) }) = &mut task.container {
         docker.credentials = None;

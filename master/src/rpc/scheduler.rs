@@ -1,22 +1,29 @@
 //! The conversation with schedulers.
 
 use super::{
+    authorise::{Action, authorise, caller, name_user, name_users, refusal_of},
     farewell::watched,
-    principal::{Action, authorise, principal},
 };
 use crate::{driver::Message, handle::Handle, queue::queue};
 use futures::{Stream, StreamExt, stream};
+use kit::gate::Caller;
 use master_core::Input;
 use proffer_proto::{
     convert::{
-        scheduling::{CallRequest, CallResponse},
+        scheduling::{CallRequest, CallResponse, LeftOut},
         status,
     },
     v1::{self, scheduler_service_server::SchedulerService},
 };
-use proto_types::scheduling::Subscribe;
+use proto_types::{
+    FrameworkInfo, SessionId,
+    scheduling::{Call, Event, Subscribe},
+};
 use std::{pin::Pin, sync::Arc};
 use tonic::{Request, Response, Status};
+
+/// So many tasks of a call are named in the audit log.
+const TASKS_NAMED: usize = 5;
 
 #[derive(Debug)]
 pub(crate) struct Schedulers {
@@ -27,10 +34,12 @@ type Events = Pin<Box<dyn Stream<Item = Result<v1::Event, Status>> + Send>>;
 
 impl Schedulers {
     async fn subscribed(&self, request: Request<v1::SubscribeRequest>) -> Result<Events, Status> {
-        let principal = principal(&request)?;
-        authorise(&principal, Action::Schedule)?;
-        let subscribe = Subscribe::try_from(request.into_inner())?;
-        let inputs = self.handle.inputs().await?;
+        let (caller, principal) = caller(&request)?;
+        let mut subscribe = Subscribe::try_from(request.into_inner())?;
+        let inputs = self.handle.inputs().await.inspect_err(|_| caller.changes_nothing())?;
+        let name = subscribe.framework.name.clone();
+        caller.concerns(&name);
+        self.admit(&caller, &mut subscribe.framework)?;
         let connection = self.handle.next_connection();
         let (events, reader) = queue();
         let input = Input::Subscribe { connection, principal, request: Box::new(subscribe) };
@@ -39,8 +48,46 @@ impl Schedulers {
         let mut events = Box::pin(watched(reader, inputs, Input::SchedulerClosed { connection, too_slow: false }));
         // The first answer decides between a stream and an error.
         let first = events.next().await.ok_or_else(gone)??;
+        if let Event::Subscribed { framework, session, .. } = &first.event {
+            caller.concerns(format_args!("{name} ({framework}) in session {session}"));
+        }
         let events = stream::iter([Ok(first)]).chain(events);
         Ok(Box::pin(events.map(|event| Ok(v1::Event::from(&*event?)))))
+    }
+
+    fn admit(&self, caller: &Caller, framework: &mut FrameworkInfo) -> Result<(), Status> {
+        authorise(caller, &self.handle.model()?.snapshot(), Action::Schedule(framework))?;
+        name_user(caller, framework);
+        Ok(())
+    }
+
+    /// Leaves out or refuses what the caller may not do, and says what the audit log gets.
+    fn check(
+        &self,
+        caller: &Caller,
+        session: &SessionId,
+        call: &mut Call,
+        left_out: &mut LeftOut,
+    ) -> Result<(), Status> {
+        match call {
+            Call::Accept(accept) => {
+                let launches = accept.acceptances.iter().flat_map(|acceptance| &acceptance.launches);
+                concern_tasks(caller, session, launches.flat_map(|launch| &launch.tasks).map(|task| &task.id));
+                left_out.forbid(accept, |task, executor| refusal_of(caller, task, executor));
+                name_users(caller, accept);
+            }
+            Call::Kill { tasks, .. } => concern_tasks(caller, session, tasks.iter()),
+            Call::Reserve { agent, reservation } => caller.concerns(format_args!("{} on {agent}", reservation.id)),
+            Call::Unreserve { agent, reservation } => caller.concerns(format_args!("{reservation} on {agent}")),
+            Call::UpdateFramework { framework, .. } => {
+                caller.concerns(format_args!("{} in session {session}", framework.name));
+                authorise(caller, &self.handle.model()?.snapshot(), Action::Describe(framework))?;
+                name_user(caller, framework);
+            }
+            Call::Teardown => caller.concerns(format_args!("session {session}")),
+            _ => {}
+        }
+        Ok(())
     }
 
     async fn call<Q, A>(&self, request: Request<Q>) -> Result<Response<A>, Status>
@@ -49,13 +96,27 @@ impl Schedulers {
         A: CallResponse,
         Status: From<A::Error>,
     {
-        let principal = principal(&request)?;
-        authorise(&principal, Action::Schedule)?;
-        let (session, call, left_out) = request.into_inner().read()?;
+        let (caller, principal) = caller(&request)?;
+        let (session, mut call, mut left_out) = request.into_inner().read()?;
+        self.check(&caller, &session, &mut call, &mut left_out)?;
         let reply = self.handle.call(principal, session, call).await?;
         let mut response = A::try_from(reply)?;
         response.tell(left_out);
         Ok(Response::new(response))
+    }
+}
+
+/// Only users' launches and kills are recorded. Services record the jobs and apps that their tasks come from, and launch
+/// thousands a second.
+fn concern_tasks<'a>(caller: &Caller, session: &SessionId, tasks: impl Iterator<Item = &'a proto_types::TaskId>) {
+    if caller.kind != access::Kind::User {
+        return caller.changes_nothing();
+    }
+    let mut tasks = tasks.map(|task| task.as_str());
+    let named = tasks.by_ref().take(TASKS_NAMED).collect::<Vec<_>>().join(", ");
+    match tasks.count() {
+        0 => caller.concerns(format_args!("{named} in session {session}")),
+        more => caller.concerns(format_args!("{named} and {more} more in session {session}")),
     }
 }
 

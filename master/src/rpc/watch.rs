@@ -1,7 +1,10 @@
 //! The state as a stream: first all there is, then each change.
 
 use super::{agent_record, framework_record, role_record, task_record};
-use crate::read_model::{Batch, ReadModel, Snapshot, difference};
+use crate::{
+    read_model::{Batch, ReadModel, Snapshot, difference},
+    security::Sight,
+};
 use futures::{Stream, StreamExt, stream};
 use master_core::Change;
 use proffer_proto::{
@@ -60,10 +63,33 @@ enum Piece {
 
 /// All there is, and then each change. A watcher that is far behind before it is level is told what changed meanwhile
 /// in one go; one that falls behind later is cut off, since it would miss changes.
-pub(super) fn changes(model: &Arc<ReadModel>, kinds: Kinds) -> Changes {
+pub(super) fn changes(model: &Arc<ReadModel>, kinds: Kinds, sight: Sight) -> Changes {
     let watcher = Watcher { model: Arc::downgrade(model), told: Arc::default(), stage: Stage::Begin };
     let pieces = stream::unfold(watcher, |mut watcher| async move { Some((watcher.next().await?, watcher)) });
-    Box::pin(pieces.flat_map(move |piece| stream::iter(events(piece, kinds.clone()))))
+    let events = pieces.flat_map(move |piece| stream::iter(events(piece, kinds.clone())));
+    if sight.is_complete() {
+        return Box::pin(events);
+    }
+    let mut told = BTreeSet::new();
+    Box::pin(events.filter(move |event| {
+        let change = event.as_ref().ok().and_then(|event| event.change.as_ref());
+        std::future::ready(change.is_none_or(|change| is_seen(&sight, &mut told, change)))
+    }))
+}
+
+/// Whether a watcher may see a change. They only hear of the removal of what they were `told` before.
+fn is_seen(sight: &Sight, told: &mut BTreeSet<(WatchKind, String)>, change: &WireChange) -> bool {
+    let seen = match change {
+        WireChange::Synced(_) | WireChange::Heartbeat(_) => return true,
+        WireChange::Removed(removed) => return told.remove(&(removed.kind(), removed.id.clone())),
+        WireChange::Framework(one) if sight.framework(one) => (WatchKind::Frameworks, one.id.clone()),
+        WireChange::Task(one) if sight.task(one) => (WatchKind::Tasks, format!("{}/{}", one.framework_id, one.id)),
+        WireChange::Offer(one) if sight.offer(one) => (WatchKind::Offers, one.id.clone()),
+        WireChange::Role(one) if sight.role(&one.role) => (WatchKind::Roles, one.role.clone()),
+        _ => return false,
+    };
+    told.insert(seen);
+    true
 }
 
 impl Watcher {

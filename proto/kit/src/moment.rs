@@ -17,6 +17,21 @@ pub fn parse(text: &str) -> Option<u64> {
     parse_in(text, TimeZone::system())
 }
 
+/// The same for a moment in the past, which may also be `today`, `yesterday`, or how long ago it was: `2h`, `3 days ago`.
+#[must_use]
+pub fn parse_past(text: &str) -> Option<u64> {
+    let today = || Timestamp::now().to_zoned_datetime(TimeZone::system()).date();
+    match text.trim().to_ascii_lowercase().as_str() {
+        "now" => Some(now()),
+        "today" => parse(&today().to_string()),
+        "yesterday" => parse(&today().yesterday().ok()?.to_string()),
+        words => parse(text.trim()).or_else(|| {
+            let ago = humantime::parse_duration(&words.trim_end_matches("ago").replace(' ', "")).ok()?;
+            Some(now().saturating_sub(u64::try_from(ago.as_millis()).ok()?))
+        }),
+    }
+}
+
 fn parse_in(text: &str, local: TimeZone) -> Option<u64> {
     let named = text.parse::<Timestamp>().or_else(|_| text.parse::<ZonedDateTime>().map(|at| at.timestamp()));
     let moment = named.or_else(|_| text.parse::<DateTime>()?.to_zoned_datetime(local).map(|at| at.timestamp())).ok()?;

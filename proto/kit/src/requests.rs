@@ -101,7 +101,7 @@ impl Sender {
             let request = self.request(Some(credential), method, url)?;
             match complete(request).send().await {
                 Err(error) if error.is_connect() => {
-                    drop(first_why.get_or_insert_with(|| credential.failure(&error).to_string()))
+                    first_why.get_or_insert_with(|| credential.failure(&error).to_string());
                 }
                 sent => return sent.map_err(Failure::Broken),
             }

@@ -242,6 +242,12 @@ impl Member {
         self.held().given.as_ref().map(|given| given.fingerprints.clone()).unwrap_or_default()
     }
 
+    /// The name in the operator's certificate, if that identifies this role.
+    #[must_use]
+    pub fn operator_name(&self) -> Option<String> {
+        self.held().given.as_ref().filter(|given| given.names_role()).map(|given| given.details.name.clone())
+    }
+
     /// What the operator's certificate says, if there is one.
     #[must_use]
     pub fn operator_certificate(&self) -> Option<certificate::Details> {
@@ -260,6 +266,7 @@ impl Member {
                 Ok(given) => {
                     info!("--certificate has changed, and is used for new connections");
                     self.change(|held| held.given = given);
+                    self.0.reloaded.notify_one();
                     self.0.renewal.notify_one();
                 }
                 Err(error) if error.to_string() == said => {}

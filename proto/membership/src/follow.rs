@@ -13,6 +13,9 @@ use tracing::{debug, warn};
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
+/// How long an agent waits for its next link before it follows over a connection of its own.
+const AGENT_PAUSE: Duration = Duration::from_secs(60);
+
 /// The largest difference between this machine's clock and the master's that is not reported, in milliseconds.
 const CLOCK_DIFFERENCE_MAX_MS: u64 = 5 * 60 * 1000;
 
@@ -33,6 +36,7 @@ impl Member {
                 status = self.listen(&mut pause) => status,
                 // The previous leader may be cut off, and silent for a long time.
                 _ = linked.changed() => continue,
+                () = self.0.reloaded.notified() => continue,
             };
             self.0.answers.lose_touch();
             debug!(%status, "not following the cluster");
@@ -50,8 +54,14 @@ impl Member {
 
     /// Takes in what the leader says until the stream ends, and returns why it did.
     async fn listen(&self, pause: &mut Duration) -> Status {
+        let certificate_expires_ms = self.operator_certificate().map(|certificate| certificate.expires_ms);
+        let request =
+            FollowRequest { is_insecure: self.0.is_insecure, certificate_expires_ms, address: self.0.address.clone() };
         let credential = self.credential();
-        let call = self.0.leader.call(&credential, |mut client| async move { client.follow(FollowRequest {}).await });
+        let call = self.0.leader.call(&credential, |mut client| {
+            let request = request.clone();
+            async move { client.follow(request).await }
+        });
         let mut stream = match call.await {
             Ok(stream) => stream,
             Err(status) => return status,
@@ -83,9 +93,6 @@ impl Member {
         }
     }
 }
-
-/// How long an agent waits for its next link before it follows over a connection of its own.
-const AGENT_PAUSE: Duration = Duration::from_secs(60);
 
 /// Warns if this machine's clock differs from the master's.
 pub(crate) fn check_clock(master_ms: u64) {

@@ -72,6 +72,8 @@ impl Leader {
         if let Some(channel) = known {
             match attempt(channel).await {
                 Ok(response) => return Ok(response.into_inner()),
+                // The leader has answered, and would say the same over another connection.
+                Err(status) if status.code() == Code::FailedPrecondition => return Err(status),
                 Err(_) => drop(self.remember(None)),
             }
         }

@@ -59,6 +59,8 @@ pub(crate) struct Inner {
     pub(crate) kind: Kind,
     pub(crate) options: Options,
     pub(crate) hosts: Vec<String>,
+    /// What it advertises. May be empty.
+    pub(crate) address: String,
     pub(crate) files: Files,
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) leader: Leader,
@@ -68,7 +70,9 @@ pub(crate) struct Inner {
     pub(crate) renewal: Notify,
     /// For an agent: how long after it has registered to wait before following.
     pub(crate) linked: watch::Sender<Duration>,
-    is_insecure: bool,
+    /// Says that the operator's certificate has changed, of which the master has to hear.
+    pub(crate) reloaded: Notify,
+    pub(crate) is_insecure: bool,
     held: Mutex<Held>,
 }
 
@@ -133,12 +137,14 @@ impl Member {
             kind: setup.kind,
             options,
             hosts: hosts::of(setup),
+            address: setup.advertise.unwrap_or_default().to_owned(),
             files,
             keyring: Arc::default(),
             leader: Leader::new(setup.masters.clone()),
             history,
             answers: Answers::default(),
             renewal: Notify::new(),
+            reloaded: Notify::new(),
             linked: watch::Sender::default(),
             is_insecure: setup.is_insecure,
             held: Mutex::default(),

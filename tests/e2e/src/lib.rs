@@ -26,6 +26,7 @@ pub mod relatives;
 pub mod running;
 pub mod scheduler;
 pub mod services;
+pub mod site;
 pub mod visitor;
 pub mod wait;
 pub mod web;

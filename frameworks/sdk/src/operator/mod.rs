@@ -9,13 +9,14 @@ pub use lists::TaskFilter;
 pub use proffer_proto::v1;
 
 use crate::{
-    MasterAddress, channel,
-    connect::{describe, is_of_another_server},
+    MasterAddress,
+    connect::{channel_with, describe, is_of_another_server},
     election::Election,
 };
+use kit::credentials::Credential;
 use proffer_proto::{
     convert::status::{Problem, read},
-    v1::operator_service_client::OperatorServiceClient,
+    v1::{access_service_client::AccessServiceClient, operator_service_client::OperatorServiceClient},
 };
 use proto_types::scheduling::{Explanation, Refusal};
 use std::{future::Future, sync::Arc, time::Duration};
@@ -73,7 +74,9 @@ pub struct Operator {
     election: Option<Arc<Election>>,
     /// The master that is asked; at first, where masters are elected, none.
     master: MasterAddress,
-    client: Option<OperatorServiceClient<Channel>>,
+    channel: Option<Channel>,
+    /// None: that of the process.
+    credential: Option<Credential>,
     /// Hears why a call has to wait for a leader.
     on_wait: Option<fn(&str)>,
 }
@@ -97,8 +100,29 @@ impl Operator {
     #[must_use]
     pub fn of(masters: Vec<MasterAddress>) -> Self {
         let master = masters.first().cloned().unwrap_or_default();
-        let client = (!master.is_elected()).then(|| client(&master));
-        Self { masters, election: None, master, client, on_wait: None }
+        let channel = (!master.is_elected()).then(|| channel_with(&master, None));
+        Self { masters, election: None, master, channel, credential: None, on_wait: None }
+    }
+
+    /// Shows this credential, not the one that [`crate::channel`] would find.
+    #[must_use]
+    pub fn with_credential(mut self, credential: Credential) -> Self {
+        self.channel = self.channel.map(|_| channel_with(&self.master, Some(credential.clone())));
+        self.credential = Some(credential);
+        self
+    }
+
+    /// Makes a call about users, tokens, certificates or the audit log. It is made again at the leader if this master is
+    /// none.
+    ///
+    /// # Errors
+    /// The call failed.
+    pub async fn access<T, F>(&mut self, call: impl Fn(AccessServiceClient<Channel>) -> F) -> Result<T, OperatorError>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        self.ask_over(|channel| call(AccessServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)))
+            .await
     }
 
     /// Tells this function why a call has to wait for a leader, if that takes longer than two seconds.
@@ -215,14 +239,22 @@ impl Operator {
         .map(|response: v1::ExplainResponse| response.into())
     }
 
-    /// Makes a call, and makes it again at the leader if this master is none.
     async fn ask<T, F>(&mut self, call: impl Fn(OperatorServiceClient<Channel>) -> F) -> Result<T, OperatorError>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        self.ask_over(|channel| call(OperatorServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)))
+            .await
+    }
+
+    /// Makes a call, and makes it again at the leader if this master is none.
+    async fn ask_over<T, F>(&mut self, call: impl Fn(Channel) -> F) -> Result<T, OperatorError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
         let (mut redirects, mut moves) = (0, 0);
         loop {
-            let Some(asked) = self.client.clone() else {
+            let Some(asked) = self.channel.clone() else {
                 self.move_on(&mut moves).await?;
                 continue;
             };
@@ -255,7 +287,7 @@ impl Operator {
     }
 
     fn turn_to(&mut self, master: MasterAddress) {
-        self.client = Some(client(&master));
+        self.channel = Some(channel_with(&master, self.credential.clone()));
         self.master = master;
     }
 
@@ -318,8 +350,4 @@ impl Operator {
             _ => OperatorError::Failed { message: describe(status) },
         }
     }
-}
-
-fn client(master: &MasterAddress) -> OperatorServiceClient<Channel> {
-    OperatorServiceClient::new(channel(master)).max_decoding_message_size(MESSAGE_BYTES_MAX)
 }

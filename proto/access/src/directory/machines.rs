@@ -169,7 +169,8 @@ impl Directory {
     }
 
     /// Other people's clients recognise servers by host name only. So an agent gets no name of a master or a service.
-    fn hosts_for(&self, kind: Kind, wanted: &[String]) -> Vec<String> {
+    #[must_use]
+    pub fn hosts_for(&self, kind: Kind, wanted: &[String]) -> Vec<String> {
         let servers = ["master:", "service:"].into_iter().filter(|_| kind == Kind::Agent).flat_map(|prefix| {
             self.machines.range(prefix.to_owned()..).take_while(move |(principal, _)| principal.starts_with(prefix))
         });

@@ -85,6 +85,18 @@ impl Directory {
         self.settings.as_ref().is_none_or(|settings| settings.is_open)
     }
 
+    /// The user of this name.
+    #[must_use]
+    pub fn user(&self, name: &str) -> Option<Identity> {
+        Some(self.identity(Kind::User, name, self.accounts.get(name)?))
+    }
+
+    /// The name of a user who may do everything.
+    #[must_use]
+    pub fn first_administrator(&self) -> Option<&str> {
+        self.administrators.first().map(String::as_str)
+    }
+
     fn identity(&self, kind: Kind, name: &str, account: &Account) -> Identity {
         Identity {
             permissions: account.permissions.clone(),
@@ -102,7 +114,10 @@ fn require_administrator(caller: &Identity) -> Result<(), Refusal> {
 }
 
 /// Checks a name of a user or a service. It stands in commands, principals and labels.
-fn check_name(name: &str) -> Result<(), Refusal> {
+///
+/// # Errors
+/// The rule for names.
+pub fn check_name(name: &str) -> Result<(), Refusal> {
     let is_allowed = |letter: u8| letter.is_ascii_alphanumeric() || b"._-@".contains(&letter);
     let begins_well = name.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_');
     if begins_well && name.len() <= 64 && name.bytes().all(is_allowed) && name != Kind::Anonymous.name() {

@@ -1,0 +1,51 @@
+//! The commands for users, tokens, logins, the certificate authority and the audit log.
+
+mod account;
+pub(crate) mod audit;
+pub(crate) mod authority;
+pub(crate) mod login;
+pub(crate) mod token;
+pub(crate) mod user;
+
+use proffer_framework::operator::{Operator, OperatorError, v1};
+use std::time::Duration;
+
+/// Makes one call of the master's `AccessService`.
+macro_rules! call {
+    ($operator:expr, $method:ident, $request:expr) => {{
+        let request = $request;
+        $operator
+            .access(|mut client| {
+                let request = Clone::clone(&request);
+                async move { client.$method(request).await }
+            })
+            .await
+    }};
+}
+pub(crate) use call;
+
+/// Users, tokens, authorities and warnings, and the machines if they are wanted.
+pub(crate) async fn overview(operator: &mut Operator, with_machines: bool) -> Result<v1::Access, OperatorError> {
+    call!(operator, get_access, v1::GetAccessRequest { without_machines: !with_machines })
+}
+
+/// Reads how long something is valid, in milliseconds. `forever` is 0.
+fn validity(text: &str) -> Result<u64, String> {
+    if ["forever", "never"].contains(&text.to_ascii_lowercase().as_str()) {
+        return Ok(0);
+    }
+    let time = humantime::parse_duration(text)
+        .map_err(|error| format!("{error}; write a time such as 12h or 30days, or forever"))?;
+    let is_allowed = time >= Duration::from_secs(1) && time.as_secs() <= 100 * 366 * 24 * 3600;
+    let milliseconds = u64::try_from(time.as_millis()).ok().filter(|_| is_allowed);
+    milliseconds.ok_or_else(|| "must be between 1s and 100years, or forever".to_owned())
+}
+
+/// When something expires, for tables.
+fn expiry(expires_ms: Option<u64>) -> String {
+    match expires_ms {
+        None => "never".to_owned(),
+        Some(time) if time <= kit::moment::now() => "expired".to_owned(),
+        Some(time) => kit::moment::show(time),
+    }
+}

@@ -1,0 +1,172 @@
+//! `proffer token`: creating, listing and withdrawing tokens.
+
+use super::{account::Grants, call, expiry, overview, validity};
+use crate::{
+    master_option::MasterOption,
+    output::{self, Listed, Output},
+};
+use anyhow::Result;
+use clap::{Args, Subcommand, ValueEnum};
+use proffer_framework::operator::v1;
+use serde_json::{Value, json};
+use std::process::ExitCode;
+
+/// What `token` does.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Action {
+    /// Create a token, and print the command that uses it.
+    Create(Box<Create>),
+    /// List the tokens, or the machines that joined with them.
+    List {
+        #[command(flatten)]
+        master: MasterOption,
+        /// List the agents, masters and services that have certificates.
+        #[arg(long)]
+        machines: bool,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Withdraw a token and revoke the certificates of all machines that joined with it, or revoke one machine.
+    #[command(alias = "revoke")]
+    Withdraw {
+        /// The id of a token, or the name of a machine such as agent:0a1b2c3d4e5f.
+        id: String,
+        #[command(flatten)]
+        master: MasterOption,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Kind {
+    /// Lets machines join as agents.
+    Agent,
+    /// Lets machines join as standby masters.
+    Master,
+    /// Lets marathon-lite, the batch framework, haproxy-gen and the DNS server join.
+    Service,
+    /// Another token for a user.
+    User,
+}
+
+/// What `token create` takes.
+#[derive(Debug, Args)]
+pub(crate) struct Create {
+    /// What the token is for.
+    #[arg(ignore_case = true)]
+    kind: Kind,
+    /// The user; default: you. Or how the names of the machines begin that join with it.
+    name: Option<String>,
+    /// Time for which it is valid, or `forever`. Machines that have joined stay. Default: 1day; for users: forever.
+    #[arg(long, value_name = "TIME", value_parser = validity)]
+    valid: Option<u64>,
+    /// Number of machines that may join with it. Default: any.
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
+    uses: Option<u32>,
+    /// Print only the token.
+    #[arg(short, long)]
+    quiet: bool,
+    #[command(flatten)]
+    master: MasterOption,
+    #[command(
+        flatten,
+        next_help_heading = "For services (default: run anybody's work; haproxy-gen and dns need --may view)"
+    )]
+    grants: Grants,
+}
+
+pub(crate) async fn run(action: Action) -> Result<ExitCode> {
+    match action {
+        Action::Create(options) => create(&options).await?,
+        Action::List { master, machines, json } => {
+            let access = overview(&mut master.operator(), machines).await?;
+            if machines { Output::new(json).list(&access.machines)? } else { Output::new(json).list(&access.tokens)? }
+        }
+        Action::Withdraw { id, master } => {
+            let withdrawn = call!(master.operator(), withdraw, v1::WithdrawRequest { id })?;
+            output::text(&format!("withdrawn; machines whose certificates are revoked: {}", withdrawn.machines))?;
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn create(options: &Create) -> Result<()> {
+    let request = v1::CreateTokenRequest {
+        kind: options.kind.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default(),
+        name: options.name.clone().unwrap_or_default(),
+        valid_ms: options.valid,
+        uses: options.uses,
+        account: Some(options.grants.change()?),
+    };
+    let created = call!(options.master.operator(), create_token, request)?;
+    if options.quiet || options.kind == Kind::User {
+        return show_for_user(&created, options.quiet);
+    }
+    let record = created.record.clone().unwrap_or_default();
+    let uses = record.uses_left.map_or_else(|| "any number of".to_owned(), |uses| uses.to_string());
+    eprintln!(
+        "Token {} admits {uses} machines; it expires: {}. Run on a new one:",
+        record.id,
+        expiry(record.expires_ms)
+    );
+    let (token, masters) = (&created.token, created.masters.join(","));
+    Ok(output::text(&match options.kind {
+        Kind::Master => format!("proffer master --join {token} --zk \"$PROFFER_ZK\" --listen 0.0.0.0:5050"),
+        Kind::Service => {
+            let roles =
+                if record.permissions.contains("framework:") { ["marathon", "batch"] } else { ["haproxy-gen", "dns"] };
+            roles.map(|role| format!("proffer {role} --join {token} --master {masters}")).join("\n")
+        }
+        Kind::Agent | Kind::User => format!("proffer agent --join {token} --master {masters}"),
+    })?)
+}
+
+/// Prints a token alone on standard output, and how to use it on standard error.
+pub(super) fn show_for_user(created: &v1::CreatedToken, is_quiet: bool) -> Result<()> {
+    output::text(&created.token)?;
+    if !is_quiet {
+        let (record, master) =
+            (created.record.clone().unwrap_or_default(), created.masters.first().map_or("MASTER", String::as_str));
+        eprintln!(
+            "This token of {} is shown only once; it expires: {}. `proffer login {master}` asks for it and stores it.",
+            record.name,
+            expiry(record.expires_ms)
+        );
+    }
+    Ok(())
+}
+
+impl Listed for v1::TokenRecord {
+    const COLUMNS: &'static [&'static str] = &["id", "kind", "name", "expires", "uses left", "creator", "may"];
+
+    fn cells(&self) -> Vec<String> {
+        let uses = self.uses_left.map(|uses| uses.to_string()).unwrap_or_default();
+        let Self { id, kind, name, creator, permissions, .. } = self.clone();
+        vec![id, kind, name, expiry(self.expires_ms), uses, creator, permissions]
+    }
+
+    fn json(&self) -> Value {
+        json!({
+            "id": self.id, "kind": self.kind, "name": self.name, "permissions": self.permissions, "creator": self.creator,
+            "created_ms": self.created_ms, "expires_ms": self.expires_ms, "uses_left": self.uses_left,
+        })
+    }
+}
+
+impl Listed for v1::MachineRecord {
+    const COLUMNS: &'static [&'static str] = &["name", "token", "certificate expires", "hosts"];
+
+    fn cells(&self) -> Vec<String> {
+        let state =
+            if self.revoked.is_empty() { expiry(Some(self.expires_ms)) } else { format!("revoked: {}", self.revoked) };
+        let hosts = self.hosts.iter().map(String::as_str).filter(|host| !kit::credentials::is_loopback(host));
+        vec![self.principal.clone(), self.token_id.clone(), state, hosts.collect::<Vec<_>>().join(",")]
+    }
+
+    fn json(&self) -> Value {
+        json!({
+            "principal": self.principal, "token_id": self.token_id, "hosts": self.hosts, "authority": self.authority,
+            "expires_ms": self.expires_ms, "revoked": Some(&self.revoked).filter(|why| !why.is_empty()),
+        })
+    }
+}

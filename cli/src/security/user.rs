@@ -1,0 +1,124 @@
+//! `proffer user`: adding, changing, listing and removing users.
+
+use super::{
+    account::{Grants, joined},
+    call, overview,
+    token::show_for_user,
+    validity,
+};
+use crate::{
+    master_option::MasterOption,
+    output::{self, Listed, Output},
+};
+use access::Permissions;
+use anyhow::Result;
+use clap::Subcommand;
+use kit::credentials::logins::{Addresses, Login};
+use proffer_framework::operator::v1;
+use serde_json::{Value, json};
+use std::process::ExitCode;
+
+/// What `user` does.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Action {
+    /// Add a user, and print their token. On a cluster of one machine, everybody needs a credential from then on.
+    Add {
+        /// The user's name.
+        name: String,
+        #[command(flatten)]
+        grants: Grants,
+        /// Time for which the token is valid. Default: forever.
+        #[arg(long, value_name = "TIME", value_parser = validity)]
+        valid: Option<u64>,
+        /// Print only the token.
+        #[arg(short, long)]
+        quiet: bool,
+        #[command(flatten)]
+        master: MasterOption,
+    },
+    /// Give permissions to a user, take some away, or set their limits.
+    Change {
+        /// The user's name.
+        name: String,
+        #[command(flatten)]
+        grants: Grants,
+        /// Permissions to take away.
+        #[arg(long, value_name = "PERMISSIONS")]
+        may_not: Vec<Permissions>,
+        #[command(flatten)]
+        master: MasterOption,
+    },
+    /// Remove a user with their tokens. Their jobs, apps and frameworks stay.
+    Remove {
+        /// The user's name.
+        name: String,
+        #[command(flatten)]
+        master: MasterOption,
+    },
+    /// List the users.
+    List {
+        #[command(flatten)]
+        master: MasterOption,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
+}
+
+pub(crate) async fn run(action: Action) -> Result<ExitCode> {
+    match action {
+        Action::Add { name, grants, valid, quiet, master } => {
+            let request = v1::UserRequest { name, account: Some(grants.change()?), valid_ms: valid.unwrap_or(0) };
+            let created = call!(master.operator(), add_user, request)?;
+            stay_logged_in(&created.administrator_token);
+            show_for_user(&created, quiet)?;
+        }
+        Action::Change { name, grants, may_not, master } => {
+            let account = Some(v1::AccountChange { denied: joined(&may_not).to_string(), ..grants.change()? });
+            let user = call!(master.operator(), change_user, v1::UserRequest { name, account, valid_ms: 0 })?;
+            Output::new(false).list(&[user])?;
+        }
+        Action::Remove { name, master } => {
+            call!(master.operator(), remove_user, v1::RemoveUserRequest { name: name.clone() })?;
+            output::text(&format!("user {name} is removed"))?;
+        }
+        Action::List { master, json } => {
+            Output::new(json).list(&overview(&mut master.operator(), false).await?.users)?
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Whoever adds the first user needed no credential so far, and gets that of the administrator.
+fn stay_logged_in(token: &str) {
+    let Ok(token) = token.parse() else { return };
+    let here = match (Login { token, addresses: Addresses::default() }).save() {
+        Ok(_) => "You are logged in as its administrator.".to_owned(),
+        Err(error) => {
+            format!("Your login is not stored ({error}); use security/administrator.token in the master's directory.")
+        }
+    };
+    eprintln!("The cluster asks everybody for a credential from now on. {here}");
+}
+
+impl Listed for v1::Identity {
+    const COLUMNS: &'static [&'static str] =
+        &["name", "may", "unix user", "#calls", "#frameworks", "#streams", "#bytes"];
+
+    fn cells(&self) -> Vec<String> {
+        let limits = self.limits.unwrap_or_default();
+        let limits = [limits.calls(), limits.frameworks(), limits.streams(), limits.bytes()];
+        let limits = limits.map(|limit| if limit == 0 { "-".to_owned() } else { limit.to_string() });
+        let name = self.principal.strip_prefix("user:").unwrap_or(&self.principal);
+        [name, &self.permissions, &self.unix_user].map(str::to_owned).into_iter().chain(limits).collect()
+    }
+
+    fn json(&self) -> Value {
+        let limits = self.limits.unwrap_or_default();
+        json!({
+            "principal": self.principal, "permissions": self.permissions.split_terminator(',').collect::<Vec<_>>(),
+            "unix_user": self.unix_user,
+            "limits": { "calls": limits.calls, "frameworks": limits.frameworks, "streams": limits.streams, "bytes": limits.bytes },
+        })
+    }
+}

@@ -1,0 +1,129 @@
+//! One term after the other: standing by, taking office, leading and stepping down.
+
+use crate::{
+    Error, Options, SecurityError,
+    driver::Driver,
+    handle::Handle,
+    metrics::Metrics,
+    read_model::ReadModel,
+    security::{Keeper, Security},
+};
+use coordination::{Candidate, Fate, Store, Term};
+use kit::{shutdown::CancellationToken, web::Health};
+use std::{sync::Arc, time::Duration};
+
+/// Before the registry is tried again, if it could not be opened after a term: so that a disk that stays full does not
+/// keep the machine busy.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// All that terms have in common.
+pub(crate) struct Office {
+    pub(crate) options: Options,
+    pub(crate) address: String,
+    pub(crate) handle: Arc<Handle>,
+    pub(crate) security: Arc<Security>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) health: Health,
+    pub(crate) stop: CancellationToken,
+}
+
+impl Office {
+    /// Leads whenever it is this master's turn, until it is asked to stop. `ready` is called once it leads, or at once
+    /// where others may.
+    pub(crate) async fn hold(&self, store: &dyn Store, ready: impl FnOnce()) -> Result<(), Error> {
+        let (mut ready, elected) = (Some(ready), store.leader().is_some());
+        let mut tell = || ready.take().into_iter().for_each(|ready| ready());
+        if elected {
+            tracing::info!(address = %self.address, "standing by");
+            tell();
+        }
+        let mut candidate = Candidate { address: self.address.clone(), ..Candidate::default() };
+        loop {
+            let begun = tokio::select! {
+                biased;
+                () = self.stop.cancelled() => return Ok(()),
+                begun = store.begin(candidate.clone()) => begun,
+                error = Box::pin(self.stand_by(store)) => return Err(error.into()),
+            };
+            let term = match begun {
+                Err(error) if candidate.cluster.is_some() && error.is_passing() => {
+                    let why = kit::exit::chain(&error);
+                    tracing::error!(%why, "the registry cannot be opened; nobody leads until it can, and what runs runs on");
+                    self.stop.run_until_cancelled(tokio::time::sleep(PAUSE)).await;
+                    continue;
+                }
+                begun => begun.map_err(|source| cannot_begin(&candidate, elected, source))?,
+            };
+            // From now on another cluster's log, or an empty one, is somebody's mistake.
+            candidate.cluster = Some(term.cluster.clone());
+            let Some(fate) = Box::pin(self.lead(term, &mut tell)).await? else { return Ok(()) };
+            if let Fate::Outranked(seen) = fate {
+                candidate.above = candidate.above.max(Some(seen));
+            }
+            tracing::warn!(why = %kit::exit::chain(&fate), "the term is over; standing by");
+        }
+    }
+
+    /// Stays a member of the cluster while another master leads. It only returns if this one could never lead.
+    async fn stand_by(&self, store: &dyn Store) -> SecurityError {
+        let member = &self.security.member;
+        let is_stranger = self.security.policy.is_strict && !member.has_joined() && member.operator_name().is_none();
+        if let Some(mut sightings) = store.leader().filter(|_| is_stranger) {
+            while self.handle.leader().is_none() && sightings.changed().await.is_ok() {}
+            if let Some(leader) = self.handle.leader() {
+                return SecurityError::NotJoined(format!(" at {leader}"));
+            }
+        }
+        member.clone().stay().await;
+        std::future::pending().await
+    }
+
+    /// Leads for one term, and says why it ended. None: the master was asked to stop.
+    async fn lead(&self, term: Term, ready: &mut impl FnMut()) -> Result<Option<Fate>, SecurityError> {
+        let model = ReadModel::new(term.cluster.clone(), term.epoch, self.address.clone());
+        let keeper = match Keeper::recover(&self.security, &term.changes, Arc::clone(&model)) {
+            Ok(keeper) => Arc::new(keeper),
+            Err(error) => {
+                term.log.close().await;
+                return Err(error);
+            }
+        };
+        tracing::info!(cluster = %term.cluster, epoch = %term.epoch, address = %self.address, "leading");
+        self.metrics.terms.inc();
+        let (driver, inputs) = Driver::new(&self.options, term, Arc::clone(&model), Arc::clone(&self.metrics));
+        self.security.lead(Some(Arc::clone(&keeper)));
+        self.handle.lead(inputs, model);
+        // The driver is a task of its own, beside the streams it serves: a message between the two wakes no thread.
+        let stop = self.stop.child_token();
+        let mut driving = tokio::spawn({
+            let stop = stop.clone();
+            async move { driver.run(&stop).await }
+        });
+        let keeping = async {
+            keeper.begin().await?;
+            self.health.set(true).await;
+            ready();
+            keeper.keep_up().await;
+            Ok(())
+        };
+        let (kept, driven) = tokio::select! {
+            driven = &mut driving => (Ok(()), driven),
+            kept = keeping => {
+                stop.cancel();
+                (kept, driving.await)
+            }
+        };
+        self.handle.step_down();
+        keeper.ended.cancel();
+        self.security.lead(None);
+        self.health.set(false).await;
+        kept.map(|()| driven.unwrap_or_else(|failed| std::panic::resume_unwind(failed.into_panic())).err())
+    }
+}
+
+fn cannot_begin(candidate: &Candidate, elected: bool, source: coordination::Error) -> Error {
+    match candidate.cluster {
+        Some(_) => Error::Lost(source),
+        None => Error::Registry { option: if elected { "--zk" } else { "--dir" }, source },
+    }
+}

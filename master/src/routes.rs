@@ -1,0 +1,91 @@
+//! Every call and every page of a master, and who may ask for it.
+
+use kit::gate::{GRPC, Need, Route, Table};
+
+/// A call of a service in the package `proffer.v1`.
+macro_rules! call {
+    ($service:literal, $method:literal, $need:ident) => {
+        Route::new(GRPC, concat!("/proffer.v1.", $service, "Service/", $method), Need::$need)
+    };
+}
+
+const SCHEDULERS: [Route; 14] = [
+    call!("Scheduler", "Subscribe", Framework).changes("subscribe framework").stream(),
+    call!("Scheduler", "Accept", Framework).changes("launch tasks"),
+    call!("Scheduler", "Decline", Framework),
+    call!("Scheduler", "Revive", Framework),
+    call!("Scheduler", "Suppress", Framework),
+    call!("Scheduler", "Kill", Framework).changes("kill tasks"),
+    call!("Scheduler", "Acknowledge", Framework),
+    call!("Scheduler", "Reconcile", Framework),
+    call!("Scheduler", "SendMessage", Framework),
+    call!("Scheduler", "Reserve", Framework).changes("reserve"),
+    call!("Scheduler", "Unreserve", Framework).changes("unreserve"),
+    call!("Scheduler", "UpdateFramework", Framework).changes("change framework"),
+    call!("Scheduler", "Teardown", Framework).changes("remove framework"),
+    call!("Scheduler", "Explain", Framework),
+];
+
+const MACHINES: [Route; 7] = [
+    call!("Agent", "Link", Agent).stream(),
+    call!("Agent", "Data", Agent).stream(),
+    call!("Membership", "Enrol", Nothing).changes("issue certificate"),
+    call!("Membership", "Follow", Machine).stream(),
+    call!("Membership", "Identify", Machine),
+    call!("Membership", "Report", Machine),
+    call!("Membership", "Replicate", Master),
+];
+
+const OPERATORS: [Route; 20] = [
+    call!("Operator", "GetCluster", Caller),
+    call!("Operator", "ListAgents", Caller),
+    call!("Operator", "ListFrameworks", Caller),
+    call!("Operator", "ListTasks", Caller),
+    call!("Operator", "ListOffers", Caller),
+    call!("Operator", "ListRoles", Caller),
+    call!("Operator", "Watch", Caller).stream(),
+    call!("Operator", "ExplainSubject", Caller),
+    call!("Operator", "ReadFiles", Caller).stream(),
+    call!("Operator", "KillTask", Caller).changes("kill task"),
+    call!("Operator", "TeardownFramework", Caller).changes("remove framework"),
+    call!("Operator", "UpdateRole", Operate).changes("change role"),
+    call!("Operator", "DeactivateAgent", Operate).changes("deactivate agent"),
+    call!("Operator", "DrainAgent", Operate).changes("drain agent"),
+    call!("Operator", "ReactivateAgent", Operate).changes("reactivate agent"),
+    call!("Operator", "MarkAgentGone", Operate).changes("mark agent gone"),
+    call!("Operator", "ScheduleMaintenance", Operate).changes("schedule maintenance"),
+    call!("Operator", "CancelMaintenance", Operate).changes("cancel maintenance"),
+    call!("Operator", "ReserveResources", Operate).changes("reserve"),
+    call!("Operator", "UnreserveResources", Operate).changes("unreserve"),
+];
+
+const ACCESS: [Route; 9] = [
+    call!("Access", "WhoAmI", Caller),
+    call!("Access", "GetAccess", Caller),
+    call!("Access", "CreateToken", Caller).changes("create token"),
+    call!("Access", "Withdraw", Caller).changes("withdraw token"),
+    call!("Access", "AddUser", Operate).changes("add user"),
+    call!("Access", "ChangeUser", Operate).changes("change user"),
+    call!("Access", "RemoveUser", Operate).changes("remove user"),
+    call!("Access", "ChangeAuthority", Operate).changes("change certificate authority"),
+    call!("Access", "ListAudit", Operate),
+];
+
+const OTHERS: [Route; 10] = [
+    Route::new(GRPC, "/grpc.health.v1.Health/Check", Need::Nothing),
+    Route::new(GRPC, "/grpc.health.v1.Health/Watch", Need::Nothing),
+    Route::new(GRPC, "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", Need::Caller).stream(),
+    Route::new("GET", "/api/v1/state", Need::View),
+    Route::new("GET", "/api/v1/cluster", Need::Caller),
+    Route::new("GET", "/api/v1/agents", Need::Caller),
+    Route::new("GET", "/api/v1/frameworks", Need::Caller),
+    Route::new("GET", "/api/v1/tasks", Need::Caller),
+    Route::new("GET", "/api/v1/offers", Need::Caller),
+    Route::new("GET", "/api/v1/roles", Need::Caller),
+];
+
+/// Every call and every page of a master, and who may ask for it.
+#[must_use]
+pub fn routes() -> Table {
+    Table::new(&[&SCHEDULERS[..], &MACHINES, &OPERATORS, &ACCESS, &OTHERS].concat())
+}

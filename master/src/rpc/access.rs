@@ -1,0 +1,260 @@
+//! The conversation about users, tokens, the certificate authority and the audit log.
+
+use super::authorise::{caller, forbidden};
+use crate::security::{Keeper, Security, new_token, refused};
+use access::{
+    Identity, Kind, Permission,
+    directory::{AccountChange, Change, Directory, NewToken, Settings, StoredToken, token_id},
+    token::Token,
+};
+use kit::{gate::Caller, moment};
+use membership::wire;
+use proffer_proto::v1::{self, access_service_server::AccessService, change_authority_request::Step};
+use std::sync::Arc;
+use tonic::{Request, Response, Status};
+
+/// How long a token for joining is valid if nobody says otherwise, in milliseconds.
+const JOIN_VALID_MS: u64 = 24 * 3600 * 1000;
+
+/// The most entries of the audit log in one answer.
+const AUDIT_PAGE_MAX: u32 = 500;
+
+#[derive(Debug)]
+pub(crate) struct Administrators {
+    pub(crate) security: Arc<Security>,
+}
+
+type Answer<T> = Result<Response<T>, Status>;
+
+fn account_change(wire: Option<v1::AccountChange>) -> Result<AccountChange, Status> {
+    let wire = wire.unwrap_or_default();
+    let read = |text: &str| {
+        text.parse().map_err(|error: access::InvalidPermission| Status::invalid_argument(error.to_string()))
+    };
+    let v1::PrincipalLimits { calls, frameworks, streams, bytes } = wire.limits.unwrap_or_default();
+    let unix_user = Some(wire.unix_user).filter(|user| !user.is_empty());
+    Ok(AccountChange {
+        granted: read(&wire.granted)?,
+        denied: read(&wire.denied)?,
+        unix_user,
+        calls,
+        frameworks,
+        streams,
+        bytes,
+    })
+}
+
+/// A user and what is changed about them, for the audit log.
+fn described(name: &str, change: &AccountChange) -> String {
+    let texts = [
+        ("may", change.granted.to_string()),
+        ("may not", change.denied.to_string()),
+        ("as", change.unix_user.clone().unwrap_or_default()),
+    ];
+    let limits = [
+        ("calls", change.calls),
+        ("frameworks", change.frameworks),
+        ("streams", change.streams),
+        ("bytes", change.bytes),
+    ];
+    let limits = limits.map(|(what, limit)| (what, limit.map(|limit| limit.to_string()).unwrap_or_default()));
+    let parts = texts.into_iter().chain(limits).filter(|(_, text)| !text.is_empty());
+    parts.fold(name.to_owned(), |all, (what, text)| format!("{all} {what} {text}"))
+}
+
+fn token_record(id: &str, token: &StoredToken) -> v1::TokenRecord {
+    v1::TokenRecord {
+        id: id.to_owned(),
+        kind: token.kind.to_string(),
+        name: token.name.clone(),
+        permissions: token.account.permissions.to_string(),
+        creator: token.creator.clone(),
+        created_ms: token.created_ms,
+        expires_ms: token.expires_ms,
+        uses_left: token.uses_left,
+    }
+}
+
+fn expiry(valid_ms: u64) -> Option<u64> {
+    (valid_ms > 0).then(|| moment::now().saturating_add(valid_ms))
+}
+
+fn trusted(keeper: &Keeper) -> Vec<String> {
+    keeper.directory().settings.as_ref().map(Settings::trusted).unwrap_or_default()
+}
+
+fn created(keeper: &Keeper, token: &Token, hash: &str) -> v1::CreatedToken {
+    let id = token_id(hash);
+    let record = keeper.directory().tokens.get(id).map(|stored| token_record(id, stored));
+    v1::CreatedToken { token: token.reveal(), record, masters: keeper.masters(), administrator_token: String::new() }
+}
+
+/// The directory as it will be after some changes.
+fn after(directory: &Directory, changes: &[Change]) -> Directory {
+    let mut directory = directory.clone();
+    changes.iter().for_each(|change| directory.apply(change.clone()));
+    directory
+}
+
+fn access_of(keeper: &Keeper, caller: &Caller, with_machines: bool) -> v1::Access {
+    let (directory, operates) = (keeper.directory(), caller.may(&Permission::Operate));
+    let is_shown =
+        |kind: Kind, name: &str| operates || kind == Kind::User && caller.kind == kind && caller.name() == name;
+    let users = directory.accounts.keys().filter(|name| is_shown(Kind::User, name));
+    let tokens = directory.tokens.iter().filter(|(_, token)| is_shown(token.kind, &token.name));
+    let machines =
+        directory.machines.iter().filter(|_| operates && with_machines).map(|(principal, machine)| v1::MachineRecord {
+            principal: principal.clone(),
+            token_id: machine.token.clone(),
+            hosts: machine.hosts.clone(),
+            authority: machine.authority.clone(),
+            expires_ms: machine.expires_ms,
+            revoked: machine.revoked.map(|why| why.to_string()).unwrap_or_default(),
+        });
+    let authorities =
+        directory.settings.iter().flat_map(|settings| &settings.authorities).map(|authority| v1::AuthorityRecord {
+            fingerprint: authority.fingerprint.clone(),
+            expires_ms: authority.expires_ms,
+            is_retired: authority.is_retired,
+        });
+    v1::Access {
+        users: users.filter_map(|name| directory.user(name)).map(|user| wire::identity(&user)).collect(),
+        tokens: tokens.map(|(id, token)| token_record(id, token)).collect(),
+        machines: machines.collect(),
+        authorities: authorities.collect(),
+        warnings: if caller.may(&Permission::View) { keeper.warnings() } else { Vec::new() },
+        is_secured: keeper.is_secured(),
+    }
+}
+
+#[tonic::async_trait]
+impl AccessService for Administrators {
+    async fn who_am_i(&self, request: Request<v1::WhoAmIRequest>) -> Answer<v1::WhoAmIResponse> {
+        let (identity, keeper) = (Some(wire::identity(&caller(&request)?.0)), self.security.keeper().await?);
+        Ok(Response::new(v1::WhoAmIResponse { identity, standing: Some(keeper.standing()), masters: keeper.masters() }))
+    }
+
+    async fn get_access(&self, request: Request<v1::GetAccessRequest>) -> Answer<v1::Access> {
+        let keeper = self.security.keeper().await?;
+        Ok(Response::new(access_of(&keeper, &caller(&request)?.0, !request.get_ref().without_machines)))
+    }
+
+    async fn create_token(&self, request: Request<v1::CreateTokenRequest>) -> Answer<v1::CreatedToken> {
+        let ((caller, by), request) = (caller(&request)?, request.into_inner());
+        let kind = Kind::named(&request.kind)
+            .ok_or_else(|| Status::invalid_argument("kind: must be agent, master, service or user"))?;
+        let is_own = kind == Kind::User && request.name.is_empty();
+        if is_own && caller.kind != Kind::User {
+            caller.require(&Permission::Operate).map_err(forbidden)?;
+            return Err(Status::invalid_argument("name the user: proffer token create user NAME"));
+        }
+        let (name, account) = (if is_own { caller.name() } else { &request.name }, account_change(request.account)?);
+        let what = described(format!("{kind} {name}").trim_end(), &account);
+        caller.concerns(&what);
+        let keeper = self.security.keeper().await?;
+        keeper.found(&by).await?;
+        let (token, new) = new_token(kind, name, trusted(&keeper));
+        let expires_ms = expiry(request.valid_ms.unwrap_or(if kind == Kind::User { 0 } else { JOIN_VALID_MS }));
+        let (hash, new) = (new.hash.clone(), NewToken { account, expires_ms, uses: request.uses, ..new });
+        keeper.change(&by, |directory| directory.create_token(&caller, new, moment::now())).await?;
+        caller.concerns(format_args!("{} for {what}", token_id(&hash)));
+        Ok(Response::new(created(&keeper, &token, &hash)))
+    }
+
+    async fn withdraw(&self, request: Request<v1::WithdrawRequest>) -> Answer<v1::WithdrawResponse> {
+        let ((caller, by), id) = (caller(&request)?, request.into_inner().id);
+        // People also have the token itself at hand.
+        let id = id.parse::<Token>().map_or(id, |token| token_id(&kit::secrets::hash(token.secret)).to_owned());
+        caller.concerns(&id);
+        let changes = self.security.keeper().await?.change(&by, |directory| directory.withdraw(&caller, &id)).await?;
+        let machines = changes.iter().filter(|change| matches!(change, Change::Machine(..))).count();
+        Ok(Response::new(v1::WithdrawResponse { machines: u32::try_from(machines).unwrap_or(u32::MAX) }))
+    }
+
+    async fn add_user(&self, request: Request<v1::UserRequest>) -> Answer<v1::CreatedToken> {
+        let ((caller, by), request) = (caller(&request)?, request.into_inner());
+        let (name, account) = (request.name, account_change(request.account)?);
+        caller.concerns(described(&name, &account));
+        let keeper = self.security.keeper().await?;
+        // Nothing is founded for a request that is wrong.
+        Directory::default().add_user(&caller, &name, &account).map_err(refused)?;
+        keeper.found(&by).await?;
+        let (token, new) = new_token(Kind::User, &name, trusted(&keeper));
+        let (hash, new) = (new.hash.clone(), NewToken { expires_ms: expiry(request.valid_ms), ..new });
+        let mut administrator = None;
+        let add = |directory: &Directory| {
+            let mut changes = directory.add_user(&caller, &name, &account)?;
+            changes.extend(after(directory, &changes).create_token(&caller, new, moment::now())?);
+            // The caller would be locked out by their own command.
+            if let Some(first) =
+                directory.first_administrator().filter(|_| directory.is_open() && caller.is_unchecked())
+            {
+                let (token, new) = new_token(Kind::User, first, trusted(&keeper));
+                changes.extend(directory.create_token(&Identity::unchecked(), new, moment::now())?);
+                administrator = Some(token.reveal());
+            }
+            Ok(changes)
+        };
+        keeper.change(&by, add).await?;
+        let administrator_token = administrator.unwrap_or_default();
+        Ok(Response::new(v1::CreatedToken { administrator_token, ..created(&keeper, &token, &hash) }))
+    }
+
+    async fn change_user(&self, request: Request<v1::UserRequest>) -> Answer<v1::Identity> {
+        let ((caller, by), request) = (caller(&request)?, request.into_inner());
+        let (name, account) = (request.name, account_change(request.account)?);
+        caller.concerns(described(&name, &account));
+        let keeper = self.security.keeper().await?;
+        keeper.change(&by, |directory| directory.change_user(&caller, &name, &account)).await?;
+        Ok(Response::new(keeper.directory().user(&name).map(|user| wire::identity(&user)).unwrap_or_default()))
+    }
+
+    async fn remove_user(&self, request: Request<v1::RemoveUserRequest>) -> Answer<v1::RemoveUserResponse> {
+        let ((caller, by), name) = (caller(&request)?, request.into_inner().name);
+        caller.concerns(&name);
+        self.security.keeper().await?.change(&by, |directory| directory.remove_user(&caller, &name)).await?;
+        Ok(Response::new(v1::RemoveUserResponse {}))
+    }
+
+    async fn change_authority(
+        &self,
+        request: Request<v1::ChangeAuthorityRequest>,
+    ) -> Answer<v1::ChangeAuthorityResponse> {
+        let ((caller, by), keeper) = (caller(&request)?, self.security.keeper().await?);
+        match request.into_inner().step.ok_or_else(|| Status::invalid_argument("step: is missing"))? {
+            Step::Replace(_) => {
+                caller.concerns("replace");
+                keeper.replace_authority(&caller).await?;
+            }
+            Step::RetireByForce(force) => {
+                caller.concerns(if force { "retire by force" } else { "retire" });
+                keeper.change(&by, |directory| directory.retire_authorities(&caller, force)).await?;
+            }
+            Step::RecoverMs(time) => {
+                let until = moment::now().saturating_add(time);
+                caller.concerns(format_args!("recover until {}", moment::show(until)));
+                keeper.change(&by, |directory| directory.recover(&caller, until)).await?;
+            }
+        }
+        Ok(Response::new(v1::ChangeAuthorityResponse {}))
+    }
+
+    async fn list_audit(&self, request: Request<v1::ListAuditRequest>) -> Answer<v1::ListAuditResponse> {
+        self.security.keeper().await?;
+        let (request, given) = (request.into_inner(), |text: String| Some(text).filter(|text| !text.is_empty()));
+        let filter = history::Filter {
+            by: given(request.by),
+            since_ms: request.since_ms,
+            until_ms: request.until_ms,
+            object: given(request.object),
+            action: given(request.action),
+            result: given(request.result),
+            after: request.after.map(|last| (last.time_ms, last.id)),
+            newest_first: request.newest_first,
+            limit: if request.limit == 0 { AUDIT_PAGE_MAX } else { request.limit.min(AUDIT_PAGE_MAX) },
+        };
+        let entries = self.security.member.history().query(&filter).await;
+        let entries = entries.map_err(|error| Status::internal(kit::exit::chain(&error)))?;
+        Ok(Response::new(v1::ListAuditResponse { entries: entries.into_iter().map(wire::entry).collect() }))
+    }
+}

@@ -1,0 +1,137 @@
+//! Who calls, and whether they may do this to that object. Who may make a call at all is in [`crate::routes`].
+
+use crate::{read_model::Snapshot, security::Sight};
+use access::{Forbidden, Identity, Kind, Permission, tasks};
+use kit::gate::Caller;
+use proto_types::{FrameworkId, FrameworkInfo, Principal, TaskInfo, TaskKey, scheduling::Accept, task::ExecutorInfo};
+use std::sync::Arc;
+use tonic::{Request, Status};
+
+/// The metadata in which a caller without a credential may say who they are.
+const PRINCIPAL: &str = "proffer-principal";
+
+/// What somebody wants to do.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Action<'a> {
+    /// Run a framework with this description.
+    Schedule(&'a FrameworkInfo),
+    /// Give their running framework this description.
+    Describe(&'a FrameworkInfo),
+    /// Remove a framework.
+    Teardown(&'a FrameworkId),
+    /// Kill a task.
+    Kill(&'a TaskKey),
+    /// Read the files of a task.
+    Read(&'a TaskKey),
+}
+
+/// Who calls, and under which name it is stored.
+///
+/// # Errors
+/// If what a caller without a credential says is no principal.
+pub(super) fn caller<T>(request: &Request<T>) -> Result<(Caller, Principal), Status> {
+    let caller = Caller::of(request.extensions());
+    let Some(value) = request.metadata().get(PRINCIPAL).filter(|_| caller.is_unchecked()) else {
+        let principal = caller.principal.clone();
+        return Ok((caller, principal));
+    };
+    let text = value.to_str().map_err(|_| Status::unauthenticated("proffer-principal: must be visible ASCII"))?;
+    let principal =
+        Principal::new(text).map_err(|error| Status::unauthenticated(format!("proffer-principal: {error}")))?;
+    // Only a credential makes somebody a user or a machine.
+    let is_claimed = text.split_once(':').is_some_and(|(kind, _)| Kind::named(kind).is_some());
+    Ok((caller, if is_claimed { Principal::anonymous() } else { principal }))
+}
+
+/// Whether the caller may do this.
+///
+/// # Errors
+/// The permission that is missing.
+pub(super) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>) -> Result<(), Status> {
+    let sight = Sight::of(caller.identity());
+    let is_own = match action {
+        Action::Schedule(framework) => return may_schedule(caller, snapshot, framework).map_err(forbidden),
+        Action::Describe(framework) => return may_describe(caller, framework).map_err(forbidden),
+        Action::Teardown(framework) => sight.owns_framework(snapshot, framework),
+        Action::Kill(task) => sight.owns_task(snapshot, task),
+        Action::Read(task) => sight.owns_task(snapshot, task) || caller.task.as_ref() == Some(task),
+    };
+    if is_own { Ok(()) } else { caller.require(&Permission::Operate).map_err(forbidden) }
+}
+
+/// A refusal as a status.
+pub(super) fn forbidden(Forbidden(why): Forbidden) -> Status {
+    Status::permission_denied(why)
+}
+
+fn may_describe(caller: &Identity, framework: &FrameworkInfo) -> Result<(), Forbidden> {
+    may_use_roles(caller, framework)?;
+    framework.user.iter().try_for_each(|user| caller.require(&Permission::RunAs(user.clone())))
+}
+
+fn may_use_roles(caller: &Identity, framework: &FrameworkInfo) -> Result<(), Forbidden> {
+    framework.roles.iter().try_for_each(|role| {
+        caller.require(&Permission::Framework(role.to_string())).map_err(|Forbidden(why)| match role.is_any() {
+            true => {
+                Forbidden(format!("{why}. Or choose a role that you may use, with --role; `proffer whoami` lists them"))
+            }
+            false => Forbidden(why),
+        })
+    })
+}
+
+fn may_schedule(caller: &Identity, snapshot: &Snapshot, framework: &FrameworkInfo) -> Result<(), Forbidden> {
+    may_describe(caller, framework)?;
+    let known = framework.id.as_ref().and_then(|id| snapshot.frameworks.get(id)).filter(|known| !known.removed);
+    let Some(known) = known else { return may_add_framework(caller, snapshot) };
+    if known.principal != caller.principal {
+        may_use_roles(caller, &known.info)?;
+    }
+    // Instances of a service have a certificate each. A framework from before the cluster was secured has no owner.
+    let is_free = match known.principal.as_str().split_once(':').and_then(|(kind, _)| Kind::named(kind)) {
+        Some(Kind::Service) => caller.kind == Kind::Service,
+        Some(Kind::User | Kind::Master) => known.principal == caller.principal,
+        _ => true,
+    };
+    if is_free {
+        return Ok(());
+    }
+    let why = |Forbidden(why)| Forbidden(format!("the framework belongs to {}, and {why}", known.principal));
+    caller.require(&Permission::Operate).map_err(why)
+}
+
+fn may_add_framework(caller: &Identity, snapshot: &Snapshot) -> Result<(), Forbidden> {
+    let (limit, principal) = (caller.limits.frameworks, &caller.principal);
+    let own = snapshot.frameworks.values().filter(|framework| !framework.removed && framework.principal == *principal);
+    if limit == 0 || (own.count() as u64) < limit {
+        return Ok(());
+    }
+    Err(Forbidden(format!(
+        "{principal} is at its limit of {limit} frameworks; remove one with `proffer teardown`, or have an operator raise \
+         it with `proffer user change {} --frameworks N`",
+        caller.name()
+    )))
+}
+
+/// Gives a framework that names no user that of its caller.
+pub(super) fn name_user(caller: &Identity, framework: &mut FrameworkInfo) {
+    if framework.user.is_none() {
+        framework.user.clone_from(&caller.unix_user);
+    }
+}
+
+/// The same for containers, to which the user of their framework does not apply.
+pub(super) fn name_users(caller: &Identity, accept: &mut Accept) {
+    let launches = accept.acceptances.iter_mut().flat_map(|acceptance| &mut acceptance.launches);
+    for task in launches.flat_map(|launch| &mut launch.tasks) {
+        if caller.unix_user.is_some() && task.container.is_some() && task.command.user.is_none() {
+            Arc::make_mut(task).command.user.clone_from(&caller.unix_user);
+        }
+    }
+}
+
+/// Why the caller may not launch a task, if they may not.
+pub(super) fn refusal_of(caller: &Caller, task: &TaskInfo, executor: Option<&ExecutorInfo>) -> Option<String> {
+    let of_executor = || executor.map_or(Ok(()), |executor| tasks::authorise_command(caller, &executor.command));
+    tasks::authorise(caller, task).and_then(|()| of_executor()).err().map(|why| caller.refused(why).0)
+}

@@ -1,0 +1,133 @@
+//! The conversation with the members of the cluster: certificates, credentials of their callers, and their audit logs.
+
+use crate::security::{Keeper, Security};
+use access::Kind;
+use futures::{Stream, StreamExt};
+use kit::{
+    gate::{Caller, Denial, Proof, Verifier},
+    moment,
+};
+use membership::wire;
+use proffer_proto::v1::{self, identify_request::Credential, membership_service_server::MembershipService};
+use std::{
+    pin::Pin,
+    sync::{Arc, PoisonError},
+};
+use tokio_stream::wrappers::WatchStream;
+use tonic::{Request, Response, Status};
+
+/// How far in the future an entry of the audit log may be, in milliseconds. A later one would be kept for too long.
+const FUTURE_MAX_MS: u64 = 24 * 3600 * 1000;
+
+#[derive(Debug)]
+pub(crate) struct Members {
+    pub(crate) security: Arc<Security>,
+}
+
+type Answer<T> = Result<Response<T>, Status>;
+type Standings = Pin<Box<dyn Stream<Item = Result<v1::Standing, Status>> + Send>>;
+
+/// A member is among the followers until this is dropped.
+struct Following {
+    keeper: Arc<Keeper>,
+    principal: String,
+    said: Arc<v1::FollowRequest>,
+}
+
+impl Following {
+    fn begin(keeper: Arc<Keeper>, principal: String, said: v1::FollowRequest) -> Self {
+        let said = Arc::new(said);
+        keeper.followers.lock().unwrap_or_else(PoisonError::into_inner).insert(principal.clone(), Arc::clone(&said));
+        Self { keeper, principal, said }
+    }
+
+    fn standing(&self) -> v1::Standing {
+        // Members only need the fingerprints, and there may be thousands of them.
+        v1::Standing { authorities: String::new(), ..self.keeper.standing() }
+    }
+}
+
+impl Drop for Following {
+    fn drop(&mut self) {
+        let mut followers = self.keeper.followers.lock().unwrap_or_else(PoisonError::into_inner);
+        if followers.get(&self.principal).is_some_and(|latest| Arc::ptr_eq(latest, &self.said)) {
+            followers.remove(&self.principal);
+        }
+    }
+}
+
+fn failed(error: &history::Error) -> Status {
+    Status::internal(kit::exit::chain(error))
+}
+
+#[tonic::async_trait]
+impl MembershipService for Members {
+    type FollowStream = Standings;
+
+    async fn enrol(&self, request: Request<v1::EnrolRequest>) -> Answer<v1::Enrolment> {
+        let (caller, request) = (Caller::of(request.extensions()), request.into_inner());
+        if !caller.has_tls() {
+            return Err(Status::unauthenticated("certificates are only issued over TLS"));
+        }
+        let keeper = self.security.keeper().await.inspect_err(|_| caller.changes_nothing())?;
+        let token = request.token.parse::<access::token::Token>().ok();
+        let hash = token.map(|token| kit::secrets::hash(token.secret));
+        let with = hash.map(|hash| format!(" with token {}", access::directory::token_id(&hash))).unwrap_or_default();
+        caller.concerns(format_args!("{}{with}", request.kind));
+        let enrolment = keeper.enrol(&request, caller.certified()).await?;
+        caller.concerns(format_args!("{}{with}", enrolment.principal));
+        Ok(Response::new(enrolment))
+    }
+
+    async fn follow(&self, request: Request<v1::FollowRequest>) -> Answer<Standings> {
+        let (caller, keeper) = (Caller::of(request.extensions()), self.security.keeper().await?);
+        let ended = keeper.ended.clone().cancelled_owned();
+        let following = Following::begin(keeper, caller.principal.to_string(), request.into_inner());
+        let standings = WatchStream::new(self.security.changes()).map(move |_| Ok(following.standing()));
+        Ok(Response::new(Box::pin(standings.take_until(ended))))
+    }
+
+    async fn identify(&self, request: Request<v1::IdentifyRequest>) -> Answer<v1::IdentifyResponse> {
+        let proof =
+            match request.into_inner().credential.ok_or_else(|| Status::invalid_argument("credential: is missing"))? {
+                Credential::Token(text) => {
+                    text.parse().map(Proof::Token).map_err(|why| Denial::Unauthenticated(why.to_string()))
+                }
+                Credential::Certified(principal) => Ok(Proof::Certified(principal)),
+            };
+        let keeper = self.security.keeper().await?;
+        Ok(Response::new(match proof.and_then(|proof| keeper.identify(&proof)) {
+            Ok(verified) => {
+                let identity = Some(wire::identity(&verified.identity));
+                v1::IdentifyResponse { identity, expires_ms: verified.expires_ms, refusal: String::new() }
+            }
+            Err(Denial::Unavailable(why)) => return Err(Status::failed_precondition(why)),
+            Err(denial) => v1::IdentifyResponse { refusal: denial.to_string(), ..v1::IdentifyResponse::default() },
+        }))
+    }
+
+    async fn report(&self, request: Request<v1::ReportRequest>) -> Answer<v1::ReportResponse> {
+        let (caller, request) = (Caller::of(request.extensions()), request.into_inner());
+        self.security.keeper().await?;
+        let latest = moment::now() + FUTURE_MAX_MS;
+        let read = |entry: v1::AuditEntry| {
+            // A member can say anything about others, but not hide that it was the one who said it.
+            let reporter =
+                if caller.kind == Kind::Master { entry.reporter.clone() } else { caller.principal.to_string() };
+            wire::read_entry(v1::AuditEntry { time_ms: entry.time_ms.min(latest), reporter, ..entry })
+        };
+        let entries = request.entries.into_iter().map(read).collect();
+        let store =
+            self.security.member.history().receive(&request.store, entries).await.map_err(|error| failed(&error))?;
+        Ok(Response::new(v1::ReportResponse { store }))
+    }
+
+    async fn replicate(&self, request: Request<v1::ReplicateRequest>) -> Answer<v1::ReplicateResponse> {
+        self.security.keeper().await?;
+        let v1::ReplicateRequest { store, positions_of, after } = request.into_inner();
+        let batch =
+            self.security.member.history().read(&store, &positions_of, after).await.map_err(|error| failed(&error))?;
+        let entries = batch.entries.into_iter().map(wire::entry).collect();
+        Ok(Response::new(v1::ReplicateResponse { store: batch.store, entries, position: batch.position }))
+    }
+}

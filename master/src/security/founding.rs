@@ -1,0 +1,98 @@
+//! Creates the cluster's certificate authority and its first administrator.
+
+use super::{Keeper, authority, keeper::OPEN, key::MasterKey, refused};
+use access::{
+    Identity, Kind,
+    directory::{AccountChange, Directory, NewToken, Settings},
+    token::{SECRET_DIGITS, Token},
+};
+use kit::{moment, secrets};
+use nix::unistd::{Uid, User};
+use proto_types::Principal;
+use std::sync::Arc;
+use tonic::Status;
+
+/// The file with the token of the first administrator.
+pub(super) const ADMINISTRATOR_FILE: &str = "administrator.token";
+
+/// The name of the first administrator, except on a single machine.
+const ADMINISTRATOR: &str = "admin";
+
+/// A token with a new secret that never expires, and the request to store it.
+pub(crate) fn new_token(kind: Kind, name: &str, fingerprints: Vec<String>) -> (Token, NewToken) {
+    let secret = hex::encode(secrets::random::<{ SECRET_DIGITS / 2 }>());
+    let (hash, account) = (secrets::hash(&secret), AccountChange::default());
+    (
+        Token { kind, fingerprints, secret },
+        NewToken { hash, kind, name: name.to_owned(), account, expires_ms: None, uses: None },
+    )
+}
+
+fn failed(error: impl ToString) -> Status {
+    Status::internal(error.to_string())
+}
+
+impl Keeper {
+    /// Creates the authority, unless there is one. Returns the administrator's token if it did.
+    pub(crate) async fn found(self: &Arc<Self>, by: &Principal) -> Result<Option<Token>, Status> {
+        // Half of it would be of no use, so it goes on if the caller hangs up.
+        let (keeper, by) = (Arc::clone(self), by.clone());
+        tokio::spawn(async move { keeper.found_to_the_end(&by).await }).await.map_err(failed)?
+    }
+
+    async fn found_to_the_end(self: &Arc<Self>, by: &Principal) -> Result<Option<Token>, Status> {
+        let turn = self.turn().await;
+        let state = self.state.load_full();
+        if state.directory.settings.is_some() {
+            return Ok(None);
+        }
+        if !state.records.is_empty() && !state.records.contains_key(OPEN) {
+            self.key()?;
+        }
+        let key = self.key.get_or_init(|| MasterKey::new(secrets::random::<32>().into()));
+        self.member.keep_master_key(key.bytes()).map_err(failed)?;
+        let settings = Settings {
+            is_open: self.policy.is_local && !self.policy.is_strict,
+            authorities: vec![authority::create(None, moment::now()).map_err(failed)?],
+            operator_fingerprints: self.member.operator_fingerprints(),
+            recover_until_ms: 0,
+        };
+        let (name, unix_user) = administrator(settings.is_open);
+        let (token, new) = new_token(Kind::User, &name, settings.trusted());
+        let (mut changes, mut directory) = (Directory::found(settings, &name, unix_user), Directory::default());
+        changes.iter().for_each(|change| directory.apply(change.clone()));
+        let founder = Identity { principal: by.clone(), ..Identity::unchecked() };
+        changes.extend(directory.create_token(&founder, new, moment::now()).map_err(refused)?);
+        // First, so that a cluster never has an administrator whose token nobody has.
+        let path = self.policy.directory.join(ADMINISTRATOR_FILE);
+        let written = secrets::write(&path, format!("{}\n", token.reveal()).as_bytes());
+        written.map_err(|error| failed(format!("{}: {error}", path.display())))?;
+        let unreadable = state.records.keys().map(|key| (key.clone(), None)).collect();
+        let turn = self.store(turn, by, unreadable, changes).await?;
+        self.certify_itself(turn).await?;
+        tracing::info!(administrator = name, token = %path.display(), "created the cluster's certificate authority");
+        Ok(Some(token))
+    }
+
+    /// Creates the authority that signs next.
+    pub(crate) async fn replace_authority(self: &Arc<Self>, caller: &Identity) -> Result<(), Status> {
+        let replace = |directory: &Directory| {
+            let previous = directory.settings.as_ref().and_then(Settings::signer);
+            let new = authority::create(previous, moment::now());
+            directory
+                .replace_authority(caller, new.map_err(|error| access::directory::Refusal::Invalid(error.to_string()))?)
+        };
+        self.change(&caller.principal, replace).await?;
+        self.certify_itself(self.turn().await).await
+    }
+}
+
+/// The name of the first administrator, and the Unix user of their tasks. On a single machine it is whoever runs the
+/// cluster: agents that are not root could run tasks as nobody else.
+fn administrator(is_single_machine: bool) -> (String, Option<String>) {
+    let own = User::from_uid(Uid::effective()).ok().flatten().filter(|_| is_single_machine);
+    match own.filter(|own| access::directory::check_name(&own.name).is_ok()) {
+        Some(own) => (own.name.clone(), (!own.uid.is_root()).then_some(own.name)),
+        None => (ADMINISTRATOR.to_owned(), None),
+    }
+}

@@ -1,0 +1,117 @@
+//! Issues certificates: to machines that ask for one, and to the leader itself.
+
+use super::{
+    Keeper,
+    authority::{self, Holder, milliseconds},
+    keeper::Turn,
+    refused,
+};
+use access::{
+    Kind,
+    directory::{Admission, Applicant, Certified},
+    token::Token,
+};
+use kit::{moment, secrets, tls::certificate::Unit};
+use proffer_proto::v1::{EnrolRequest, Enrolment};
+use proto_types::Principal;
+use std::sync::Arc;
+use tonic::Status;
+
+fn suffix() -> String {
+    hex::encode(secrets::random::<6>())
+}
+
+impl Keeper {
+    /// Issues a certificate to a machine that shows a token, or the certificate `certified`.
+    pub(crate) async fn enrol(
+        self: &Arc<Self>,
+        request: &EnrolRequest,
+        certified: Option<&Certified>,
+    ) -> Result<Enrolment, Status> {
+        let kind = Kind::named(&request.kind)
+            .ok_or_else(|| Status::invalid_argument("kind: must be agent, master or service"))?;
+        let token = Some(&request.token).filter(|text| !text.is_empty()).map(|text| text.parse::<Token>());
+        let token = token.transpose().map_err(|error| Status::unauthenticated(error.to_string()))?;
+        let hash = token.as_ref().map(|token| secrets::hash(&token.secret));
+        let token = token.as_ref().zip(hash.as_deref());
+        let applicant = Applicant { kind, token, certified, hosts: &request.hosts, suffix: &suffix() };
+        self.key()?;
+        // Once without waiting, so that strangers do not hold up those who change something.
+        self.directory().admit(&applicant, moment::now()).map_err(refused)?;
+        let turn = self.turn().await;
+        let admission = self.directory().admit(&applicant, moment::now()).map_err(refused)?;
+        self.issue(turn, admission, request, certified).await
+    }
+
+    /// Gives the leader a new certificate. It needs nobody's leave, so a cluster whose certificates have all expired
+    /// comes back.
+    pub(super) async fn certify_itself(self: &Arc<Self>, turn: Turn) -> Result<(), Status> {
+        let failed = |error: membership::Error| Status::internal(error.to_string());
+        let (request, key) = self.member.application().map_err(failed)?;
+        let (directory, principal) = (self.directory(), self.member.principal());
+        let name = self
+            .member
+            .operator_name()
+            .or_else(|| Some(principal.split_once(':')?.1.to_owned()))
+            .unwrap_or_else(suffix);
+        let mut admission =
+            Admission::without_token(Kind::Master, name, directory.hosts_for(Kind::Master, &request.hosts));
+        if let Some(known) = directory.machines.get(&principal) {
+            admission.machine.token.clone_from(&known.token);
+            admission.machine.revoked = known.revoked;
+        }
+        let enrolment = self.issue(turn, admission, &request, None).await?;
+        self.member.install(&enrolment, &key, None).map_err(failed)
+    }
+
+    async fn issue(
+        self: &Arc<Self>,
+        turn: Turn,
+        mut admission: Admission,
+        request: &EnrolRequest,
+        certified: Option<&Certified>,
+    ) -> Result<Enrolment, Status> {
+        let (chain, now_ms) = (self.sign(&mut admission, request, certified)?, moment::now());
+        let (key, machine) = (self.key()?, &admission.machine);
+        let principal = format!("{}:{}", machine.kind, admission.name);
+        let runs_frameworks = machine.kind == Kind::Service && machine.account.permissions.include_a_framework();
+        let master_key = if machine.kind == Kind::Master { key.bytes().to_vec() } else { Vec::new() };
+        let framework_key = if runs_frameworks { key.for_frameworks() } else { Vec::new() };
+        let renew_ms = now_ms + milliseconds(self.policy.lifetime) / 2;
+        let by = Principal::new(&principal).map_err(|error| Status::invalid_argument(error.to_string()))?;
+        self.store(turn, &by, Vec::new(), admission.changes()).await?;
+        Ok(Enrolment { principal, chain, renew_ms, standing: Some(self.standing()), master_key, framework_key })
+    }
+
+    /// Signs the request and notes the certificate in the record. A machine that asks for none keeps the operator's.
+    fn sign(
+        &self,
+        admission: &mut Admission,
+        request: &EnrolRequest,
+        certified: Option<&Certified>,
+    ) -> Result<String, Status> {
+        let (directory, now_ms, machine) = (self.directory(), moment::now(), &mut admission.machine);
+        let settings =
+            directory.settings.as_ref().ok_or_else(|| Status::unavailable("the cluster is being secured"))?;
+        machine.issued_ms = now_ms;
+        if request.signing_request.is_empty() {
+            let kept = certified
+                .filter(|kept| kept.name == admission.name && settings.operator_fingerprints.contains(&kept.authority));
+            let why = "--certificate names a role, so leave --join out, and give the masters the same --ca";
+            let kept = kept.ok_or_else(|| Status::invalid_argument(why))?;
+            (machine.authority, machine.expires_ms) = (kept.authority.clone(), kept.expires_ms);
+            return Ok(String::new());
+        }
+        let unit = match machine.kind {
+            Kind::Master => Unit::Master,
+            Kind::Service if machine.account.permissions.include_a_framework() => Unit::Service,
+            Kind::Service => Unit::Observer,
+            _ => Unit::Agent,
+        };
+        machine.authority = settings.signer().map(|signer| signer.fingerprint.clone()).unwrap_or_default();
+        machine.expires_ms = now_ms + milliseconds(self.policy.lifetime);
+        let holder = Holder { unit, name: &admission.name, hosts: &machine.hosts };
+        authority::sign(settings, &request.signing_request, &holder, now_ms, self.policy.lifetime)
+            .map_err(|error| Status::invalid_argument(format!("signing_request: {error}")))
+    }
+}

@@ -1,0 +1,115 @@
+//! The key that only masters have. It encrypts the records in the registry and signs the credentials of tasks.
+
+use access::{
+    Kind,
+    directory::Change,
+    token::{SECRET_DIGITS, Token},
+};
+use kit::secrets;
+use proto_types::TaskKey;
+use ring::{
+    aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
+    hmac,
+};
+use std::{fmt, sync::Arc};
+
+/// A record as the registry has it: its key, and its content unless it is removed.
+pub(super) type Sealed = (String, Option<Arc<[u8]>>);
+
+/// The key that only masters have.
+pub(super) struct MasterKey {
+    bytes: Vec<u8>,
+    records: LessSafeKey,
+    tasks: hmac::Key,
+}
+
+impl fmt::Debug for MasterKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("MasterKey")
+    }
+}
+
+impl MasterKey {
+    pub(super) fn new(bytes: Vec<u8>) -> Self {
+        let records = UnboundKey::new(&AES_256_GCM, &secrets::derive(&bytes, "records")).expect("the key has 32 bytes");
+        let tasks = hmac::Key::new(hmac::HMAC_SHA256, &secrets::derive(&bytes, "tasks"));
+        Self { bytes, records: LessSafeKey::new(records), tasks }
+    }
+
+    pub(super) fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// The key that all services with frameworks share.
+    pub(super) fn for_frameworks(&self) -> Vec<u8> {
+        secrets::derive(&self.bytes, "frameworks").into()
+    }
+
+    /// Encrypts the whole record, so that somebody who can write to ZooKeeper cannot forge a user either.
+    pub(super) fn seal(&self, change: &Change) -> Sealed {
+        let key = change.key();
+        let sealed = change.encode().map(|mut bytes| {
+            let nonce = secrets::random::<NONCE_LEN>();
+            let sealed =
+                self.records.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(&key), &mut bytes);
+            sealed.expect("a record is far below the cipher's limit");
+            [&nonce[..], &bytes].concat().into()
+        });
+        (key, sealed)
+    }
+
+    /// None: it was encrypted with another key, or changed.
+    pub(super) fn open(&self, key: &str, sealed: &[u8]) -> Option<Change> {
+        let (nonce, rest) = sealed.split_first_chunk::<NONCE_LEN>()?;
+        let mut bytes = rest.to_vec();
+        Change::decode(
+            self.records.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::from(key), &mut bytes).ok()?,
+        )
+        .ok()
+    }
+
+    /// The secret of a task's token: a signature and the task's name. So nothing has to be stored for it.
+    pub(super) fn task_secret(&self, framework: &str, task: &str) -> String {
+        let name = format!("{framework}/{task}");
+        let signature = hmac::sign(&self.tasks, name.as_bytes());
+        hex::encode([&signature.as_ref()[..SECRET_DIGITS / 2], name.as_bytes()].concat())
+    }
+
+    /// The task whose token this is. None: this key has not signed it.
+    pub(super) fn task_of(&self, token: &Token) -> Option<TaskKey> {
+        let name = String::from_utf8(hex::decode(token.secret.get(SECRET_DIGITS..)?).ok()?).ok()?;
+        let (framework, task) = name.split_once('/')?;
+        // The time that a comparison of hashes takes says nothing about the signature.
+        let is_signed = secrets::hash(self.task_secret(framework, task)) == secrets::hash(&token.secret);
+        let key = TaskKey { framework: framework.parse().ok()?, task: task.parse().ok()? };
+        (is_signed && token.kind == Kind::Task).then_some(key)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use access::directory::Account;
+
+    #[test]
+    fn a_record_opens_only_with_its_key_and_under_its_name() {
+        let (own, other) = (MasterKey::new(vec![1; 32]), MasterKey::new(vec![2; 32]));
+        let change = Change::Account("joe".to_owned(), Some(Account::default()));
+        let (name, Some(sealed)) = own.seal(&change) else { panic!("it is stored") };
+        assert_eq!(own.open(&name, &sealed), Some(change));
+        assert_eq!(
+            (other.open(&name, &sealed), own.open("user/ann", &sealed), own.open(&name, &sealed[..5])),
+            (None, None, None)
+        );
+    }
+
+    #[test]
+    fn the_token_of_one_task_cannot_be_made_that_of_another() {
+        let key = MasterKey::new(vec![1; 32]);
+        let token = |secret: String| Token { kind: Kind::Task, fingerprints: Vec::new(), secret };
+        let (first, second) = (key.task_secret("F1", "a"), key.task_secret("F1", "b"));
+        let forged = format!("{}{}", &first[..SECRET_DIGITS], &second[SECRET_DIGITS..]);
+        assert_eq!(key.task_of(&token(first)).unwrap().to_string(), "F1/a");
+        assert_eq!(key.task_of(&token(forged)), None);
+    }
+}

@@ -1,0 +1,144 @@
+//! The master's part in security: it keeps the directory of users, tokens and machines, issues certificates, and says
+//! whose a credential is.
+//!
+//! A cluster gets its certificate authority when a master leads that needs one, or when the first token is asked for.
+//! Until then the registry has nothing that a master of an earlier version could not read.
+
+mod authority;
+mod copy;
+mod founding;
+mod issuing;
+mod keeper;
+mod key;
+mod sight;
+mod upkeep;
+mod warnings;
+
+pub(crate) use founding::new_token;
+pub(crate) use keeper::{Keeper, refused};
+pub(crate) use sight::Sight;
+
+use crate::{Options, handle::Handle};
+use access::directory::Refusal;
+use arc_swap::ArcSwapOption;
+use futures::{FutureExt, future::BoxFuture};
+use kit::gate::{Denial, Proof, Verified, Verifier};
+use membership::Member;
+use std::{path::PathBuf, sync::Arc, time::Duration};
+use tokio::sync::watch;
+use tonic::Status;
+
+/// Why a master may not lead a cluster.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// Another master was first.
+    #[error(
+        "this cluster has a master already{0}; run `proffer token create master` there, and start this one with --join TOKEN"
+    )]
+    NotJoined(String),
+    /// The registry is encrypted with another key.
+    #[error(
+        "the key in {} does not open the registry; it is of another cluster. Check --zk and --dir, or start with --join \
+         and a token from `proffer token create master`", .0.display()
+    )]
+    WrongKey(PathBuf),
+    /// The registry is empty, and there is no copy.
+    #[error(
+        "this master has joined a secured cluster, but the registry has no users and certificates, and there is no copy \
+         of them in {0}. Check --zk, or first start the master that led last. To begin anew, remove {0}"
+    )]
+    NoRecords(String),
+    /// Its files cannot be used.
+    #[error(transparent)]
+    Member(#[from] membership::Error),
+    /// The certificate authority cannot be created.
+    #[error("cannot create the cluster's certificate authority: {0}")]
+    Founding(String),
+}
+
+/// What decides about security in every term of this master.
+#[derive(Debug, Clone)]
+pub(crate) struct Policy {
+    /// Whether every caller needs a credential, also before there are users.
+    pub(crate) is_strict: bool,
+    /// Whether nobody needs one.
+    pub(crate) is_insecure: bool,
+    /// Whether only this machine reaches the master.
+    pub(crate) is_local: bool,
+    /// How long certificates are valid.
+    pub(crate) lifetime: Duration,
+    /// The directory with the master's credentials.
+    pub(crate) directory: PathBuf,
+}
+
+impl Policy {
+    pub(crate) fn of(options: &Options) -> Self {
+        let is_local = options.listen.ip().is_loopback();
+        Self {
+            is_strict: options.secure || !is_local && !options.insecure,
+            is_insecure: options.insecure,
+            is_local,
+            lifetime: options.certificate_lifetime,
+            directory: options.dir.join(membership::DIRECTORY),
+        }
+    }
+}
+
+/// What outlasts terms.
+#[derive(Debug)]
+pub(crate) struct Security {
+    pub(crate) member: Member,
+    pub(crate) policy: Policy,
+    handle: Arc<Handle>,
+    /// That of the present term.
+    keeper: ArcSwapOption<Keeper>,
+}
+
+impl Security {
+    pub(crate) fn new(member: Member, policy: Policy, handle: Arc<Handle>) -> Self {
+        Self { member, policy, handle, keeper: ArcSwapOption::empty() }
+    }
+
+    pub(crate) fn lead(&self, keeper: Option<Arc<Keeper>>) {
+        self.keeper.store(keeper);
+    }
+
+    /// The keeper of the present term.
+    pub(crate) async fn keeper(&self) -> Result<Arc<Keeper>, Status> {
+        if !self.handle.leads() {
+            self.handle.inputs().await?;
+        }
+        self.keeper.load_full().ok_or_else(|| self.handle.not_leader())
+    }
+
+    async fn identify(&self, proof: &Proof, is_call: bool) -> Result<Verified, Denial> {
+        match self.keeper().await {
+            Ok(keeper) => keeper.identify(proof),
+            Err(_) if is_call => Err(Denial::Elsewhere(self.handle.leader())),
+            Err(_) => self.member.verify(proof, is_call).await,
+        }
+    }
+}
+
+impl Verifier for Security {
+    fn verify<'a>(&'a self, proof: &'a Proof, is_call: bool) -> BoxFuture<'a, Result<Verified, Denial>> {
+        self.identify(proof, is_call).boxed()
+    }
+
+    fn is_open(&self) -> bool {
+        let is_open =
+            || self.keeper.load().as_ref().map_or_else(|| self.member.is_open(), |keeper| keeper.directory().is_open());
+        !self.policy.is_strict && is_open()
+    }
+
+    fn changes(&self) -> watch::Receiver<u64> {
+        self.member.changes()
+    }
+}
+
+fn denied(refusal: Refusal) -> Denial {
+    match refusal {
+        Refusal::Gone(why) => Denial::Gone(why),
+        refusal => Denial::Unauthenticated(refusal.to_string()),
+    }
+}

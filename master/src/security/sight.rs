@@ -1,0 +1,66 @@
+//! What a caller may see of the cluster, and which tasks are theirs.
+
+use crate::read_model::Snapshot;
+use access::{Identity, Kind, Permission, tasks};
+use proffer_proto::v1;
+use proto_types::{FrameworkId, Labels, TaskKey};
+use std::sync::Arc;
+
+/// What a caller may see: with `view` everything, otherwise their own frameworks, roles and tasks.
+#[derive(Debug, Clone)]
+pub(crate) struct Sight {
+    caller: Arc<Identity>,
+    is_complete: bool,
+}
+
+impl Sight {
+    pub(crate) fn of(caller: Arc<Identity>) -> Self {
+        Self { is_complete: caller.may(&Permission::View), caller }
+    }
+
+    pub(crate) fn is_complete(&self) -> bool {
+        self.is_complete
+    }
+
+    /// Users also see marathon-lite and the batch framework, so that their commands find them.
+    pub(crate) fn framework(&self, framework: &v1::FrameworkRecord) -> bool {
+        let is_service = || framework.principal.split_once(':').is_some_and(|(kind, _)| kind == Kind::Service.name());
+        self.is_complete || self.is(&framework.principal) || self.caller.kind == Kind::User && is_service()
+    }
+
+    pub(crate) fn role(&self, role: &str) -> bool {
+        self.is_complete || self.caller.may(&Permission::Framework(role.to_owned()))
+    }
+
+    pub(crate) fn offer(&self, offer: &v1::Offer) -> bool {
+        self.role(&offer.role)
+    }
+
+    pub(crate) fn task(&self, task: &v1::TaskRecord) -> bool {
+        let is_itself = |own: &TaskKey| own.framework.as_str() == task.framework_id && own.task.as_str() == task.id;
+        self.is_complete
+            || self.is(&task.principal)
+            || self.caller.task.as_ref().is_some_and(is_itself)
+            || task.info.as_ref().is_some_and(|info| self.is_for(&info.labels))
+    }
+
+    /// Whether the caller runs a framework.
+    pub(crate) fn owns_framework(&self, snapshot: &Snapshot, id: &FrameworkId) -> bool {
+        snapshot.frameworks.get(id).is_some_and(|framework| self.is(framework.principal.as_str()))
+    }
+
+    /// Whether a task is of the caller's framework, or is run for the caller. They may kill it and read its files.
+    pub(crate) fn owns_task(&self, snapshot: &Snapshot, key: &TaskKey) -> bool {
+        let info = snapshot.tasks.get(key).and_then(|task| task.info.as_ref());
+        self.owns_framework(snapshot, &key.framework) || info.is_some_and(|info| self.is_for(&info.labels))
+    }
+
+    fn is(&self, principal: &str) -> bool {
+        self.caller.kind != Kind::Anonymous && self.caller.principal.as_str() == principal
+    }
+
+    fn is_for(&self, labels: &Labels) -> bool {
+        tasks::is_for(&self.caller, labels)
+            || labels.contains_key(tasks::OWNER_LABEL) && self.caller.may(&Permission::AllJobs)
+    }
+}

@@ -1,0 +1,135 @@
+//! What the leader does for security without being asked: at the start of its term, and again and again.
+
+use super::{Error, Keeper, copy, founding::ADMINISTRATOR_FILE, keeper::Records};
+use access::{
+    directory::{Change, Directory, Settings},
+    token::Token,
+};
+use kit::credentials::logins::{Addresses, Login};
+use master_core::effect::AgentStanding;
+use proto_types::Principal;
+use std::{sync::Arc, time::Duration};
+use tonic::{Code, Status};
+
+/// Between two rounds.
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// In every so-manieth round, all agents and machines are looked at.
+const THOROUGH_ROUNDS: u32 = 120;
+
+impl Keeper {
+    /// Makes the cluster ready for callers: it founds it, or restores its records, and renews the master's certificate.
+    ///
+    /// # Errors
+    /// The master needs a certificate authority and cannot create it.
+    pub(crate) async fn begin(self: &Arc<Self>) -> Result<(), Error> {
+        match self.prepare().await {
+            // The term is over, and the next leader does it.
+            Err(status) if status.code() != Code::Unavailable && self.directory().settings.is_none() => {
+                Err(Error::Founding(status.message().to_owned()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn prepare(self: &Arc<Self>) -> Result<(), Status> {
+        if self.is_restored {
+            let records =
+                self.state.load().records.iter().map(|(key, sealed)| (key.clone(), Some(Arc::clone(sealed)))).collect();
+            self.store(self.turn().await, &self.principal(), records, Vec::new()).await?;
+        }
+        let is_needed = self.policy.is_strict || self.member.operator_name().is_some();
+        if is_needed && let Some(token) = self.found(&self.principal()).await? {
+            self.welcome(token);
+        }
+        self.member.hear(self.standing());
+        self.keep_current().await
+    }
+
+    /// Logs the user in who started the master, and says how to go on.
+    fn welcome(&self, token: Token) {
+        let (master, file) = (&self.model.leader, self.policy.directory.join(ADMINISTRATOR_FILE));
+        let login = Login { token, addresses: Addresses { master: master.clone(), ..Addresses::default() } };
+        let here = match login.save() {
+            Ok(_) => "You are logged in as its administrator on this machine.".to_owned(),
+            Err(error) => format!("The administrator's login is not stored ({error})."),
+        };
+        println!(
+            "The cluster is secured with a new certificate authority. {here}\n\
+             Next steps:\n  \
+               proffer token create agent              prints the command for a new agent; also: master, service\n  \
+               proffer user add NAME --may developer   prints a token for a user\n  \
+               proffer login {master} < {}   logs the administrator in as another Unix user\n\
+             Back up {}: the registry cannot be read without the key in it.",
+            file.display(),
+            self.policy.directory.display()
+        );
+    }
+
+    /// Keeps certificates, revocations and the copy up to date, for ever.
+    pub(crate) async fn keep_up(self: &Arc<Self>) {
+        let (mut copied, mut gone, mut said) = (Records::new(), 0, String::new());
+        for round in (0..THOROUGH_ROUNDS).cycle() {
+            let now_gone = self.model.snapshot().counts.agents.get(&AgentStanding::Gone).copied().unwrap_or(0);
+            let is_thorough = std::mem::replace(&mut gone, now_gone) != now_gone || round == 0;
+            let trouble = self.round(is_thorough, &mut copied).await.err().map(|status| status.message().to_owned());
+            let trouble = trouble.unwrap_or_default();
+            if trouble != std::mem::replace(&mut said, trouble.clone()) && !trouble.is_empty() {
+                tracing::warn!("certificates are not kept up to date: {trouble}");
+            }
+            tokio::time::sleep(INTERVAL).await;
+        }
+    }
+
+    async fn round(self: &Arc<Self>, is_thorough: bool, copied: &mut Records) -> Result<(), Status> {
+        if self.directory().settings.is_none() {
+            return Ok(());
+        }
+        if is_thorough && !self.obsolete(&self.directory()).is_empty() {
+            self.change(&self.principal(), |directory| Ok(self.obsolete(directory))).await?;
+        }
+        self.keep_current().await?;
+        let records = self.state.load().records.clone();
+        if !records.ptr_eq(copied) {
+            let (directory, written) = (self.policy.directory.clone(), records.clone());
+            let done = tokio::task::spawn_blocking(move || copy::write(&directory, &written)).await;
+            done.unwrap_or_else(|error| Err(error.into()))
+                .map_err(|error| Status::internal(format!("cannot write the copy: {error}")))?;
+            *copied = records;
+        }
+        Ok(())
+    }
+
+    /// Brings the settings in line with this master's flags, and renews its certificate if that is due.
+    async fn keep_current(self: &Arc<Self>) -> Result<(), Status> {
+        if self.new_settings(&self.directory()).is_some() {
+            self.change(&self.principal(), |directory| Ok(self.new_settings(directory).into_iter().collect())).await?;
+        }
+        let directory = self.directory();
+        let is_due = self.member.is_certificate_due() || !directory.machines.contains_key(&self.member.principal());
+        if directory.settings.is_some() && is_due {
+            self.certify_itself(self.turn().await).await?;
+        }
+        Ok(())
+    }
+
+    fn new_settings(&self, directory: &Directory) -> Option<Change> {
+        let (old, own) = (directory.settings.as_ref()?, self.member.operator_fingerprints());
+        let is_open = old.is_open && !self.policy.is_strict;
+        let operator_fingerprints = if own.is_empty() { old.operator_fingerprints.clone() } else { own };
+        let is_same = is_open == old.is_open && operator_fingerprints == old.operator_fingerprints;
+        (!is_same).then(|| Change::Settings(Settings { is_open, operator_fingerprints, ..old.clone() }))
+    }
+
+    /// Revokes the certificates of agents that are gone, and forgets machines that are of no interest any more.
+    fn obsolete(&self, directory: &Directory) -> Vec<Change> {
+        let snapshot = self.model.snapshot();
+        let gone = snapshot.agents.values().filter(|agent| agent.standing == AgentStanding::Gone);
+        let revoked = gone.filter_map(|agent| directory.revoke_gone(agent.principal.as_str()));
+        revoked.chain(directory.forget_machines(kit::moment::now())).collect()
+    }
+
+    fn principal(&self) -> Principal {
+        Principal::new(self.member.principal()).unwrap_or_else(|_| Principal::anonymous())
+    }
+}
