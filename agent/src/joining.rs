@@ -4,9 +4,9 @@ use crate::Options;
 use access::Kind;
 use agent_executor::layout::Layout;
 use futures::future::BoxFuture;
-use kit::shutdown::CancellationToken;
+use kit::{gate::Verifier, shutdown::CancellationToken};
 use membership::{Error, Member, Setup};
-use std::{fs, time::Duration};
+use std::{fs, io, time::Duration};
 use tracing::{error, warn};
 
 /// How long executors that run already wait for their agent to get a certificate.
@@ -15,6 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// The agent's membership at its start.
 pub(crate) struct Joining {
     pub(crate) member: Member,
+    layout: Layout,
     /// The request for a certificate, if the start has stopped waiting for it.
     pending: Option<BoxFuture<'static, Result<(), Error>>>,
 }
@@ -35,15 +36,17 @@ impl Joining {
         let applicant = member.clone();
         let mut request = Box::pin(async move { applicant.join().await });
         let patience = if has_executors(layout) { PATIENCE } else { Duration::MAX };
-        if let Ok(joined) = tokio::time::timeout(patience, &mut request).await {
-            return joined.map(|()| Self { member, pending: None });
+        let joined = tokio::time::timeout(patience, &mut request).await.ok().transpose()?;
+        let pending: Option<BoxFuture<'static, _>> = if joined.is_some() { None } else { Some(request) };
+        if pending.is_some() {
+            warn!("no master has issued a certificate yet; the agent looks after its tasks meanwhile");
         }
-        warn!("no master has issued a certificate yet; the agent looks after its tasks meanwhile");
-        Ok(Self { member, pending: Some(request) })
+        mark(layout, !member.is_open());
+        Ok(Self { member, layout: layout.clone(), pending })
     }
 
     /// Whether the agent has joined a secured cluster, or is about to.
-    pub(crate) fn is_secured(&self) -> bool {
+    pub(crate) fn is_member(&self) -> bool {
         self.pending.is_some() || self.member.has_joined()
     }
 
@@ -54,8 +57,28 @@ impl Joining {
         {
             error!("{}", kit::exit::chain(&why));
         }
+        mark(&self.layout, !self.member.is_open());
+        tokio::spawn(stop.clone().run_until_cancelled_owned(keep_marking(self.member.clone(), self.layout)));
         tokio::spawn(stop.clone().run_until_cancelled_owned(self.member.clone().stay()));
         tokio::spawn(stop.clone().run_until_cancelled_owned(self.member.reload()));
+    }
+}
+
+/// Tells the executors as soon as the cluster gets its first user.
+async fn keep_marking(member: Member, layout: Layout) {
+    let mut changes = member.changes();
+    changes.mark_changed();
+    while changes.changed().await.is_ok() {
+        mark(&layout, !member.is_open());
+    }
+}
+
+/// Notes in the work directory whether the cluster has users.
+fn mark(layout: &Layout, is_secured: bool) {
+    let path = layout.secured();
+    let marked = if is_secured { fs::write(&path, "") } else { fs::remove_file(&path) };
+    if let Some(why) = marked.err().filter(|why| why.kind() != io::ErrorKind::NotFound) {
+        error!(path = %path.display(), "cannot tell executors whether the cluster is secured: {why}");
     }
 }
 

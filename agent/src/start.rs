@@ -174,7 +174,7 @@ async fn prepare(options: &Options) -> Result<(WorkDirectory, Joining), AgentErr
 async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> Result<Running, AgentError> {
     let (layout, member) = (directory.layout().clone(), joining.member.clone());
     // Until a certificate is there, the gate admits nobody from other machines.
-    let (listener, address) = kit::listen::tcp(options.listen, options.insecure || joining.is_secured()).await?;
+    let (listener, address) = kit::listen::tcp(options.listen, options.insecure || joining.is_member()).await?;
     let scope = Scope::hold().await;
     let isolation = Isolation::detect(options.isolation.into()).map_err(AgentError::Isolation)?;
     let config = config(&options, &isolation, address, layout.root())?;

@@ -59,9 +59,10 @@ impl WorkDirectory {
     /// # Errors
     /// It cannot be made or written, or another agent has it.
     pub fn take(path: &Path) -> Result<Self, WorkDirectoryError> {
-        let mut builder = fs::DirBuilder::new();
-        builder.recursive(true).mode(0o700);
-        builder.create(path).map_err(|error| WorkDirectoryError::Make(path.to_owned(), error))?;
+        // Tasks of other users must get through the directories above it.
+        let make = |path: &Path, mode| fs::DirBuilder::new().recursive(true).mode(mode).create(path);
+        let made = path.parent().map_or(Ok(()), |above| make(above, 0o711)).and_then(|()| make(path, 0o700));
+        made.map_err(|error| WorkDirectoryError::Make(path.to_owned(), error))?;
         let path = path.canonicalize().map_err(|error| WorkDirectoryError::Make(path.to_owned(), error))?;
         if path.to_str().is_none() {
             return Err(WorkDirectoryError::NotUtf8(path));
@@ -133,6 +134,14 @@ mod tests {
         assert!(error.to_string().contains(&format!("process {}", std::process::id())), "{error}");
         drop(taken);
         WorkDirectory::take(&path).unwrap();
+    }
+
+    #[test]
+    fn tasks_of_other_users_get_through_the_directories_above() {
+        let directory = tempfile::tempdir().unwrap();
+        WorkDirectory::take(&directory.path().join("deep/agent")).unwrap();
+        let mode = directory.path().join("deep").metadata().unwrap().permissions().mode();
+        assert_eq!(mode & 0o111, 0o111);
     }
 
     #[test]

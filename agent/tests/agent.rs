@@ -523,3 +523,29 @@ fn an_agent_whose_disk_was_full_when_its_machine_started_makes_room_and_begins()
         running.stop().await;
     });
 }
+
+/// The options of an agent that is to join through a master that never answers.
+fn joining(directory: &Path, silent: &tokio::net::TcpListener) -> Options {
+    let mut options = options(directory, &[&silent.local_addr().unwrap().to_string()]);
+    let (fingerprints, secret) = (vec!["a".repeat(32)], "b".repeat(48));
+    options.membership.join = Some(access::token::Token { kind: access::Kind::Agent, fingerprints, secret });
+    options
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_that_waits_for_its_first_certificate_can_be_stopped() {
+    let directory = tempfile::tempdir().unwrap();
+    let (silent, stop) = (tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap(), CancellationToken::new());
+    let agent = tokio::spawn(agent::run(joining(directory.path(), &silent), stop.clone()));
+    let _connection = within("its request", silent.accept()).await.unwrap();
+    stop.cancel();
+    within("its end", agent).await.unwrap().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_with_executors_starts_before_it_has_a_certificate() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::create_dir_all(directory.path().join("run/f/built-in")).unwrap();
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    within("its start", agent::start(joining(directory.path(), &silent))).await.unwrap().stop().await;
+}

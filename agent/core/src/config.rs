@@ -18,7 +18,7 @@ pub struct Config {
     pub gpus: Option<Vec<GpuDevice>>,
     /// The cores that tasks may be pinned to, in the order of preference. Empty: no task is pinned.
     pub cores: Vec<u32>,
-    /// Told apart from every other run of this agent; the tokens of executors begin with it.
+    /// A secret that differs in every run of this agent. The tokens of executors are derived from it.
     pub nonce: String,
     /// From the polite to the hard kill where a task says nothing.
     pub kill_grace: Duration,

@@ -13,6 +13,7 @@ use proto_types::{
     ExecutorId, FrameworkId, Role, TaskKey, TaskState, executing::ToExecutor, link::FromAgent, status::Reason,
     task::ExecutorInfo,
 };
+use sha2::{Digest, Sha256};
 use std::time::Duration;
 
 /// An executor that was connected for so long before it died did come to something: its next start is at once.
@@ -80,9 +81,12 @@ impl Agent {
         }
     }
 
+    /// A token that says nothing about those of other executors.
     fn next_token(&mut self) -> String {
         self.starts += 1;
-        format!("{}-{}", self.config.nonce, self.starts)
+        let digest = Sha256::digest(format!("{}-{}", self.config.nonce, self.starts));
+        let half = digest[..16].iter().fold(0_u128, |number, byte| number << 8 | u128::from(*byte));
+        format!("{half:032x}")
     }
 
     /// Changes an executor's phase, which has to end after `limit`.

@@ -1,6 +1,12 @@
 //! Directories from elsewhere in the sandboxes of tasks: links for processes, mounts for containers.
 
-use crate::{beneath::make_directory, fetch::Owner, layout::Layout, sandbox::make_way};
+use crate::{
+    beneath::make_directory,
+    fetch::Owner,
+    layout::Layout,
+    sandbox::{Access, make_way},
+    users,
+};
 use nix::{errno::Errno, fcntl::readlinkat, unistd::symlinkat};
 use proto_types::{
     DirectoryId, VolumeId,
@@ -10,8 +16,9 @@ use proto_types::{
 use std::{
     fs::{self, DirBuilder, Permissions},
     io::{self, ErrorKind},
-    os::unix::fs::{DirBuilderExt, PermissionsExt, symlink},
+    os::unix::fs::{DirBuilderExt, PermissionsExt, chown, symlink},
     path::{Path, PathBuf},
+    sync::{Mutex, PoisonError},
 };
 use uuid::Uuid;
 
@@ -21,10 +28,15 @@ pub const MEMBERS: &str = "members";
 pub const FILES: &str = "files";
 /// Tasks of different users write there: who knows its name, which only they do.
 const EVERYBODY: u32 = 0o777;
+/// On a secured cluster, as long as all tasks that use the files have the same user. The name alone is no protection
+/// there: everybody can read the mounts of a process.
+const ONE_USER: u32 = 0o700;
+/// A link whose text is the number of that user.
+const SOLE_USER: &str = "user";
 
 /// Where the directory is, for a task with this sandbox.
 pub(crate) fn source(sandbox: &Path, directory: &Directory) -> PathBuf {
-    let layout = layout(sandbox);
+    let layout = Layout::around(sandbox);
     match &directory.source {
         DirectorySource::Host(path) => PathBuf::from(path),
         DirectorySource::Shared(id) => found(&common(&layout, sandbox, id), &layout.shared_files()),
@@ -86,8 +98,8 @@ fn found(place: &Path, all: &Path) -> PathBuf {
 }
 
 /// Makes those that tasks have in common, and links all into the sandbox of a process, which is its owner's. Engines mount them.
-pub(crate) fn prepare(launch: &TaskLaunch, owner: Option<Owner>) -> io::Result<()> {
-    let layout = layout(&launch.sandbox);
+pub(crate) fn prepare(launch: &TaskLaunch, access: Access) -> io::Result<()> {
+    let layout = Layout::around(&launch.sandbox);
     for directory in &launch.task.command.directories {
         if let DirectorySource::Host(path) = &directory.source
             && launch.task.container.is_none()
@@ -98,26 +110,21 @@ pub(crate) fn prepare(launch: &TaskLaunch, owner: Option<Owner>) -> io::Result<(
         }
         if let DirectorySource::Shared(id) = &directory.source {
             let common = common(&layout, &launch.sandbox, id);
-            let join = || join(&layout, &common, launch.task.id.as_str());
+            let join = || join(&layout, &common, launch.task.id.as_str(), access);
             // It may just be removed, for want of others.
             join().or_else(|error| if error.kind() == ErrorKind::NotFound { join() } else { Err(error) })?;
         }
         if let DirectorySource::Volume(id) = &directory.source {
             let volume = layout.volumes().join(id.as_str());
             DirBuilder::new().recursive(true).mode(0o700).create(&volume)?;
-            make_files(&volume, &layout.volume_files())?;
+            make_files(&layout, &volume, &layout.volume_files(), access)?;
         }
         // Directories outside the sandbox are mounted when the process starts.
         if launch.task.container.is_none() && !directory.path.starts_with('/') {
-            link(&launch.sandbox, &directory.path, &source(&launch.sandbox, directory), owner)?;
+            link(&launch.sandbox, &directory.path, &source(&launch.sandbox, directory), access.owner())?;
         }
     }
     Ok(())
-}
-
-/// The work directory around a sandbox, which is at sandboxes/FRAMEWORK/TASK.
-fn layout(sandbox: &Path) -> Layout {
-    Layout::new(sandbox.ancestors().nth(3).unwrap_or(sandbox))
 }
 
 /// The place of a directory that tasks of one framework have in common.
@@ -126,24 +133,52 @@ fn common(layout: &Layout, sandbox: &Path, id: &DirectoryId) -> PathBuf {
     layout.shared().join(framework).join(id.as_str())
 }
 
-fn join(layout: &Layout, common: &Path, task: &str) -> io::Result<()> {
+fn join(layout: &Layout, common: &Path, task: &str, access: Access) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(common.join(MEMBERS).join(task))?;
-    make_files(common, &layout.shared_files())
+    make_files(layout, common, &layout.shared_files(), access)
 }
 
 /// Makes what a place leads to, if it is not there yet.
-fn make_files(place: &Path, all: &Path) -> io::Result<()> {
+fn make_files(layout: &Layout, place: &Path, all: &Path, access: Access) -> io::Result<()> {
+    // The tasks of a group are prepared side by side, and only one of them is the first.
+    static TURN: Mutex<()> = Mutex::new(());
+    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     match symlink(all.join(Uuid::new_v4().to_string()), place.join(FILES)) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
         made => made?,
     }
     let files = leads_to(place, all)?;
     make_way(all)?;
-    match fs::create_dir(&files) {
+    let is_new = match DirBuilder::new().mode(ONE_USER).create(&files) {
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => false,
+        made => made.map(|()| true)?,
+    };
+    let note = place.join(SOLE_USER);
+    let open = || fs::set_permissions(&files, Permissions::from_mode(EVERYBODY));
+    match user_number(access) {
+        Some(user) if is_new && layout.is_secured() => {
+            access.owner().map_or(Ok(()), |Owner { uid, gid }| chown(&files, Some(uid), Some(gid)))?;
+            symlink(user, note)
+        }
+        _ if is_new => open(),
+        user if is_another(&note, user.as_deref()) => open().and_then(|()| fs::remove_file(note)),
         // Whose it is by now is the tasks' affair.
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
-        made => made.and_then(|()| fs::set_permissions(&files, Permissions::from_mode(EVERYBODY))),
+        _ => Ok(()),
     }
+}
+
+/// The number of a task's user, as text. None: only its image knows.
+fn user_number(access: Access) -> Option<String> {
+    match access {
+        Access::Own => Some(users::own().to_string()),
+        Access::Of(owner) => Some(owner.uid.to_string()),
+        Access::Anybody => None,
+    }
+}
+
+/// Whether the note reserves the files for another user than this one. Root gets in anyway.
+fn is_another(note: &Path, user: Option<&str>) -> bool {
+    user != Some("0") && fs::read_link(note).is_ok_and(|sole| sole.to_str() != user)
 }
 
 fn link(sandbox: &Path, path: &str, target: &Path, owner: Option<Owner>) -> io::Result<()> {
@@ -177,8 +212,8 @@ mod tests {
             let command = Command { directories, ..Command::default() };
             let launch = launch(task, sandbox.clone(), command);
             // Twice: it is prepared once more before it starts.
-            prepare(&launch, None).unwrap();
-            prepare(&launch, None).unwrap();
+            prepare(&launch, Access::Own).unwrap();
+            prepare(&launch, Access::Own).unwrap();
             fs::write(sandbox.join(path).join(task), task).unwrap();
         }
         let files = common.join("files");
@@ -196,7 +231,7 @@ mod tests {
         fs::create_dir_all(&sandbox).unwrap();
         let source = DirectorySource::Host(missing.display().to_string());
         let directories = vec![Directory { source, path: "data".to_owned(), read_only: false }];
-        prepare(&launch("t", sandbox.clone(), Command { directories, ..Command::default() }), None).unwrap();
+        prepare(&launch("t", sandbox.clone(), Command { directories, ..Command::default() }), Access::Own).unwrap();
         fs::write(sandbox.join("data/file"), "").unwrap();
         assert!(missing.join("file").exists());
     }
@@ -211,7 +246,8 @@ mod tests {
             fs::create_dir_all(&sandbox).unwrap();
             let source = DirectorySource::Volume(id.clone());
             let directories = vec![Directory { source, path: "data".to_owned(), read_only: false }];
-            prepare(&launch(task, sandbox.clone(), Command { directories, ..Command::default() }), None).unwrap();
+            prepare(&launch(task, sandbox.clone(), Command { directories, ..Command::default() }), Access::Own)
+                .unwrap();
             sandbox.join("data")
         };
         fs::write(run("a").join("kept"), "kept").unwrap();
@@ -239,7 +275,8 @@ mod tests {
             ];
             let directory = |(path, source): (&str, _)| Directory { source, path: path.to_owned(), read_only: false };
             let directories = sources.map(directory).into();
-            prepare(&launch(task, sandbox.clone(), Command { directories, ..Command::default() }), None).unwrap();
+            prepare(&launch(task, sandbox.clone(), Command { directories, ..Command::default() }), Access::Own)
+                .unwrap();
             ["volume", "shared"].map(|path| sandbox.join(path).join("kept"))
         };
         for path in run(&before, "a") {

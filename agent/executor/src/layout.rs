@@ -4,6 +4,8 @@
 //! lock                                  held by the agent that runs
 //! origin                                tells the directory from copies of it
 //! agent.sock                            where executors connect (or a short link to it elsewhere)
+//! secured                               there while the cluster has users, whose tasks are kept apart more strictly
+//! security/, history/                   the agent's credentials and its audit log
 //! journal/                              the agent's journal
 //! sandboxes/FRAMEWORK/TASK/             a task's files: what people list and read
 //! shared/FRAMEWORK/NAME/                a directory that tasks have in common:
@@ -32,6 +34,24 @@ impl Layout {
     #[must_use]
     pub fn new(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into() }
+    }
+
+    /// The work directory around a sandbox or an executor's directory, which are three levels below it.
+    #[must_use]
+    pub fn around(directory: &Path) -> Self {
+        Self::new(directory.ancestors().nth(3).unwrap_or(directory))
+    }
+
+    /// The file by which the agent tells its executors, which outlive it, that the cluster has users.
+    #[must_use]
+    pub fn secured(&self) -> PathBuf {
+        self.root.join("secured")
+    }
+
+    /// Whether the cluster has users who may not trust each other.
+    #[must_use]
+    pub fn is_secured(&self) -> bool {
+        self.secured().exists()
     }
 
     /// The directory itself.

@@ -4,19 +4,25 @@
 
 use crate::{
     ipc::{self, Entrance},
+    layout::Layout,
     users::{self, Account},
 };
 use nix::{
+    fcntl::{OFlag, open},
     mount::{MsFlags, mount},
     sched::{CloneFlags, unshare},
-    unistd::{Gid, Uid, execvpe, fchown},
+    sys::{prctl, stat::Mode},
+    unistd::{Gid, Uid, execvpe, fchdir, fchown, setfsgid, setfsuid, setgroups},
 };
 use proffer_proto::storage::v1::{ProcessSpec, ProcessUser};
 use proto_types::{executing::TaskLaunch, ipc::PRIVATE_IPC, task::Directory};
 use std::{
     ffi::{CString, NulError, OsString},
     io,
-    os::unix::ffi::OsStrExt,
+    os::{
+        fd::{AsRawFd, OwnedFd},
+        unix::ffi::OsStrExt,
+    },
     path::Path,
 };
 
@@ -28,10 +34,11 @@ const OWN_PROGRAM: &str = "/proc/self/exe";
 const IPC: &str = "--ipc";
 /// Ends the mounts.
 const END: &str = "--";
-/// Prefix of the variables for the dynamic loader. They name libraries whose code it runs.
-const OF_LOADER: &str = "LD_";
-/// Stands before these names until the task's program runs, because this program may have more permissions than the task.
+/// Stands before the names of variables until the task's program runs. This program may have more permissions than the
+/// task, and the dynamic loader and the C library obey many variables.
 const HELD: &str = "PROFFER_HELD_";
+/// The variable that forbids the task to gain privileges. Its mounts could deceive programs such as su.
+const UNPRIVILEGED: &str = "PROFFER_MOUNTED_UNPRIVILEGED";
 
 /// Gives the process its directories at absolute paths and its private IPC namespace, if it has any.
 ///
@@ -65,6 +72,10 @@ pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entr
         let mode = if directory.read_only { "ro" } else { "rw" };
         arguments.extend([source, path.clone(), mode.to_owned()]);
     }
+    let has_mounts = directories.iter().any(|directory| directory.path.starts_with('/'));
+    if has_mounts && spec.user.is_some() && Layout::around(&launch.sandbox).is_secured() {
+        spec.environment.insert(UNPRIVILEGED.to_owned(), "1".to_owned());
+    }
     arguments.extend([END.to_owned(), user_text(spec.user.take().as_ref()), std::mem::take(&mut spec.program)]);
     arguments.append(&mut spec.arguments);
     (spec.program, spec.arguments) = (OWN_PROGRAM.to_owned(), arguments);
@@ -74,17 +85,18 @@ pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entr
 }
 
 fn held(name: String) -> String {
-    if name.starts_with(OF_LOADER) { format!("{HELD}{name}") } else { name }
+    // The program is looked for in PATH, and stray processes are found by Proffer's variables.
+    if name == "PATH" || name.starts_with("PROFFER_") { name } else { format!("{HELD}{name}") }
 }
 
-/// This process's variables, those for the loader by their own names again.
+/// This process's variables, all by their own names again.
 fn environment() -> Result<Vec<CString>, NulError> {
     let variable = |(name, value): (OsString, OsString)| {
         let name = name.as_bytes();
         let name = name.strip_prefix(HELD.as_bytes()).unwrap_or(name);
         CString::new([name, b"=", value.as_bytes()].concat())
     };
-    std::env::vars_os().map(variable).collect()
+    std::env::vars_os().filter(|(name, _)| name != UNPRIVILEGED).map(variable).collect()
 }
 
 /// Mounts what the arguments say and becomes the program behind them.
@@ -105,32 +117,58 @@ pub fn mounted(arguments: &[String]) -> io::Result<std::convert::Infallible> {
         all => all,
     };
     separate_mounts()?;
-    for one in mounts.chunks_exact(3) {
-        let (source, target) = (one[0].as_str(), one[1].as_str());
-        let failed =
-            |error: nix::Error| io::Error::other(format!("cannot mount {source} at {target}: {}", error.desc()));
-        mount(Some(source), target, None::<&str>, MsFlags::MS_BIND | MsFlags::MS_REC, None::<&str>).map_err(failed)?;
-        if one[2] == "ro" {
-            let flags = MsFlags::MS_BIND | MsFlags::MS_REMOUNT | MsFlags::MS_RDONLY;
-            mount(None::<&str>, target, None::<&str>, flags, None::<&str>).map_err(failed)?;
-        }
-    }
-    if let Some(account) = account(user).ok_or_else(wrong)? {
+    let account = account(user).ok_or_else(wrong)?;
+    account.as_ref().map_or(Ok(()), enter_again_as)?;
+    mount_all(mounts)?;
+    if let Some(account) = account {
         // The user may open its output again, for example as /dev/stderr.
         fchown(io::stdout(), Some(account.user), Some(account.group))?;
         fchown(io::stderr(), Some(account.user), Some(account.group))?;
-        let directory = std::env::current_dir()?;
         account.assume()?;
-        // Root has entered the working directory, which must not open one that is closed to the user.
-        if directory.metadata().is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied) {
-            return Err(io::Error::other(format!("the task's user may not enter {}", directory.display())));
-        }
+    }
+    if std::env::var_os(UNPRIVILEGED).is_some() {
+        prctl::set_no_new_privs()?;
     }
     let arguments = arguments.iter().map(|argument| CString::new(argument.as_str())).collect::<Result<Vec<_>, _>>()?;
     // Programs written in Rust, such as this one, ignore SIGPIPE.
     kit::signals::reset()?;
     let failed = |error: nix::Error| io::Error::other(format!("cannot execute {program:?}: {}", error.desc()));
     execvpe(&CString::new(program.as_str())?, &arguments, &environment()?).map_err(failed)
+}
+
+/// Root has entered the working directory, which must not open one that is closed to the user. This comes before the
+/// mounts, which may change where the path leads.
+fn enter_again_as(account: &Account) -> io::Result<()> {
+    let directory = std::env::current_dir()?;
+    setgroups(&account.groups)?;
+    let (group, user) = (setfsgid(account.group), setfsuid(account.user));
+    let entered = std::env::set_current_dir(&directory);
+    setfsuid(user);
+    setfsgid(group);
+    entered.map_err(|_| io::Error::other(format!("the task's user may not enter {}", directory.display())))
+}
+
+/// Mounts `SOURCE TARGET MODE ...`. All sources are opened first: a mount must not change where the next ones lead.
+fn mount_all(mounts: &[String]) -> io::Result<()> {
+    let name = |path: &str| open(path, OFlag::O_PATH | OFlag::O_CLOEXEC, Mode::empty());
+    let failed = |one: &[String], error: nix::Error| {
+        io::Error::other(format!("cannot mount {} at {}: {}", one[0], one[1], error.desc()))
+    };
+    let sources = mounts.chunks_exact(3).map(|one| name(&one[0]).map_err(|error| failed(one, error)));
+    let sources = sources.collect::<io::Result<Vec<OwnedFd>>>()?;
+    let working_directory = name(".")?;
+    // Even /proc may be covered later.
+    fchdir(name("/proc/self/fd")?)?;
+    for (one, source) in mounts.chunks_exact(3).zip(&sources) {
+        bind(&source.as_raw_fd().to_string(), &one[1], one[2] == "ro").map_err(|error| failed(one, error))?;
+    }
+    Ok(fchdir(working_directory)?)
+}
+
+fn bind(source: &str, target: &str, is_read_only: bool) -> nix::Result<()> {
+    mount(Some(source), target, None::<&str>, MsFlags::MS_BIND | MsFlags::MS_REC, None::<&str>)?;
+    let flags = MsFlags::MS_BIND | MsFlags::MS_REMOUNT | MsFlags::MS_RDONLY;
+    if is_read_only { mount(None::<&str>, target, None::<&str>, flags, None::<&str>) } else { Ok(()) }
 }
 
 /// Gives this thread a mount namespace of its own.
@@ -164,8 +202,8 @@ mod tests {
 
     #[test]
     fn the_loader_gets_the_variables_of_the_task_only_for_the_task() {
-        let names = ["LD_PRELOAD", "PATH", "OLD_PATH"].map(|name| held(name.to_owned()));
-        assert_eq!(names, ["PROFFER_HELD_LD_PRELOAD", "PATH", "OLD_PATH"]);
+        let names = ["LD_PRELOAD", "PATH", "GLIBC_TUNABLES"].map(|name| held(name.to_owned()));
+        assert_eq!(names, ["PROFFER_HELD_LD_PRELOAD", "PATH", "PROFFER_HELD_GLIBC_TUNABLES"]);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use crate::{
 };
 use executor_core::Identity;
 use proto_types::{ExecutorId, FrameworkId, ids::InvalidId};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// The environment variable by which an agent tells its executors where the Docker engine listens.
 pub const DOCKER_SOCKET: &str = "PROFFER_DOCKER_SOCKET";
@@ -105,7 +105,7 @@ impl Options {
                 seccomp_profiles: std::env::var_os(SECCOMP_CONFIG_DIR).map(PathBuf::from),
                 rotation: kept.map_err(Error::KeepOutput)?.unwrap_or_default(),
             },
-            cache: layout(&directory).cache(),
+            cache: Layout::around(&directory).cache(),
             directory,
         })
     }
@@ -113,11 +113,6 @@ impl Options {
     /// The agent's work directory.
     #[must_use]
     pub fn layout(&self) -> Layout {
-        layout(&self.directory)
+        Layout::around(&self.directory)
     }
-}
-
-/// The work directory in which a run directory lies at run/FRAMEWORK/EXECUTOR.
-fn layout(run: &Path) -> Layout {
-    Layout::new(run.ancestors().nth(3).unwrap_or(run))
 }

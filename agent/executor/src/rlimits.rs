@@ -1,6 +1,6 @@
 //! Limits as setrlimit knows them.
 
-use nix::sys::resource::{Resource, setrlimit};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use proto_types::task::Rlimit;
 use std::io;
 
@@ -16,6 +16,13 @@ pub struct Limit {
 }
 
 impl Limit {
+    /// The same, but no higher than an ordinary user's process could raise it if this process started it.
+    #[must_use]
+    pub fn capped(self) -> Self {
+        let most = getrlimit(self.resource).map_or(0, |(_, hard)| hard);
+        Self { soft: self.soft.min(most), hard: self.hard.min(most), ..self }
+    }
+
     /// Holds the calling process to it.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! Making sandboxes: whose they are, and who may look into them.
 
-use crate::{docker, fetch::Owner, users};
+use crate::{docker, fetch::Owner, layout::Layout, users};
 use proto_types::executing::TaskLaunch;
 use std::{
     fs::{self, DirBuilder, Permissions},
@@ -41,10 +41,13 @@ impl Access {
         if owner.uid == users::own() { Self::Own } else { Self::Of(owner) }
     }
 
-    fn mode(self) -> u32 {
+    fn mode(self, sandbox: &Path) -> u32 {
+        let is_secured = || Layout::around(sandbox).is_secured();
         match self {
-            Self::Own | Self::Of(_) => 0o750,
-            Self::Anybody => 0o755,
+            // Several users may have the same group.
+            Self::Of(_) if is_secured() => 0o700,
+            Self::Anybody if !is_secured() => 0o755,
+            Self::Own | Self::Of(_) | Self::Anybody => 0o750,
         }
     }
 
@@ -59,7 +62,7 @@ impl Access {
 
 /// Makes a sandbox, if it is not there.
 pub(crate) fn make(sandbox: &Path, access: Access) -> io::Result<()> {
-    match create(sandbox, access.mode()) {
+    match create(sandbox, access.mode(sandbox)) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists && sandbox.is_dir() => {}
         made => made?,
     }
@@ -82,7 +85,7 @@ pub(crate) fn make_closed(sandbox: &Path) -> io::Result<()> {
 
 /// Opens a sandbox to those whose it is.
 pub(crate) fn hand_over(sandbox: &Path, access: Access) -> io::Result<()> {
-    fs::set_permissions(sandbox, Permissions::from_mode(access.mode()))?;
+    fs::set_permissions(sandbox, Permissions::from_mode(access.mode(sandbox)))?;
     give(sandbox, access)
 }
 
@@ -172,6 +175,9 @@ mod tests {
             assert_eq!(mode(&sandbox), expected, "{name}");
         }
         assert_eq!((mode("sandboxes/framework"), mode("sandboxes")), (0o711, 0o711));
+        fs::write(Layout::new(directory.path()).secured(), "").unwrap();
+        make(&directory.path().join("sandboxes/framework/closed"), Access::Anybody).unwrap();
+        assert_eq!(mode("sandboxes/framework/closed"), 0o750);
         fs::write(directory.path().join("file"), "").unwrap();
         make(&directory.path().join("file"), Access::Own).unwrap_err();
     }

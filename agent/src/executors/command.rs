@@ -8,14 +8,16 @@ use super::{
 };
 use agent_core::fact::ExecutorStart;
 use agent_executor::{
+    beneath,
     fetch::Owner,
-    rlimits,
+    rlimits::{self, Limit},
     users::{self, Account},
 };
 use kit::signals::UsualSignals;
-use nix::unistd::setsid;
+use nix::unistd::{fchdir, setsid};
 use std::{
-    fs, io,
+    fs::{self, File},
+    io,
     path::{Path, PathBuf},
     process::Stdio,
 };
@@ -65,19 +67,26 @@ impl Place {
             Self::BuiltIn(run) => {
                 let mut command = built_in(launcher, &run)?;
                 command.stdout(append(&run.join("stdout"))?).stderr(append(&run.join("stderr"))?);
-                finish(command, launcher, start, &run, None)
+                finish(command, launcher, start, &run, None, None)
             }
             Self::Custom { draft, user } => {
                 let sandbox = launcher.layout.executor_sandbox(&start.framework, &start.info.id);
-                let mut command = custom(start);
+                let mut command = custom(start, is_confined(launcher, user.as_ref()));
                 command.stdout(draft.output("stdout")?).stderr(draft.output("stderr")?);
                 let directory = start.info.command.working_directory.as_deref().unwrap_or_default();
-                command.current_dir(sandbox.join(draft.working_directory(directory)?));
+                // It is opened while nobody else can put a link in its place.
+                let directory = draft.path().join(draft.working_directory(directory)?).canonicalize()?;
+                let directory = beneath::root(&directory)?;
                 draft.hand_over(&sandbox)?;
-                finish(command, launcher, start, &sandbox, user)
+                finish(command, launcher, start, &sandbox, user, Some(directory))
             }
         }
     }
+}
+
+/// Whether an executor must get nothing that only the agent's user has.
+fn is_confined(launcher: &Launcher, user: Option<&Account>) -> bool {
+    user.is_some() && launcher.layout.is_secured()
 }
 
 /// Adds what all executors need.
@@ -87,9 +96,13 @@ fn finish(
     start: &ExecutorStart,
     sandbox: &Path,
     user: Option<Account>,
+    working_directory: Option<File>,
 ) -> io::Result<Command> {
     let limits = start.info.command.rlimits.iter().map(rlimits::resolve);
-    let limits = limits.collect::<Result<Vec<_>, _>>().map_err(io::Error::other)?;
+    let mut limits = limits.collect::<Result<Vec<_>, _>>().map_err(io::Error::other)?;
+    if is_confined(launcher, user.as_ref()) {
+        limits = limits.into_iter().map(Limit::capped).collect();
+    }
     let birth = Birth::prepare(launcher, start)?;
     command
         .stdin(Stdio::null())
@@ -107,6 +120,7 @@ fn finish(
             // This comes first, so that killing the agent's group no longer affects the executor.
             birth.complete()?;
             setsid()?;
+            working_directory.as_ref().map_or(Ok(()), fchdir)?;
             limits.iter().try_for_each(|limit| limit.apply())?;
             user.as_ref().map_or(Ok(()), Account::assume)
         });
@@ -143,7 +157,7 @@ fn built_in(launcher: &Launcher, directory: &Path) -> io::Result<Command> {
     Ok(command)
 }
 
-fn custom(start: &ExecutorStart) -> Command {
+fn custom(start: &ExecutorStart, is_confined: bool) -> Command {
     let described = &start.info.command;
     let mut command = if described.shell {
         let mut command = Command::new("/bin/sh");
@@ -155,6 +169,11 @@ fn custom(start: &ExecutorStart) -> Command {
         command
     };
     hide_settings(&mut command);
+    if is_confined {
+        // The agent's environment may hold secrets of other programs. Tasks get the same few variables.
+        let usual = ["PATH", "LANG", "TZ"].into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+        command.env_clear().envs(usual);
+    }
     command.envs(&described.environment);
     command
 }

@@ -61,7 +61,7 @@ impl Escape {
     pub(super) fn doors(&self, token: &str) -> Vec<File> {
         let mut doors = Vec::new();
         for home in &self.0 {
-            let group = home.join(token);
+            let group = home.join(group_name(token));
             let door = fs::create_dir_all(&group).and_then(|()| open_door(&group));
             match door {
                 Ok(door) => doors.push(door),
@@ -76,7 +76,7 @@ impl Escape {
 
     /// Kills all that is in the group of this start of an executor.
     pub(super) fn end(&self, token: &str) {
-        for group in self.0.iter().map(|home| home.join(token)) {
+        for group in self.0.iter().map(|home| home.join(group_name(token))) {
             for _ in 0..LOOKS_MAX {
                 let processes = fs::read_to_string(group.join("cgroup.procs")).unwrap_or_default();
                 if processes.is_empty() {
@@ -92,7 +92,7 @@ impl Escape {
 
     /// Removes the group of an executor that has ended, and those that others left. One that has processes stays.
     pub(super) fn remove(&self, token: &str) {
-        self.0.iter().for_each(|home| drop(fs::remove_dir(home.join(token))));
+        self.0.iter().for_each(|home| drop(fs::remove_dir(home.join(group_name(token)))));
         self.remove_empty();
     }
 
@@ -105,6 +105,12 @@ impl Escape {
             }
         }
     }
+}
+
+/// The name of an executor's group. Every user can read it, so it must not give the token away.
+fn group_name(token: &str) -> String {
+    // Executors that an earlier version started have such tokens, and groups of the same name.
+    if token.contains('-') { token.to_owned() } else { kit::secrets::hash(token)[..32].to_owned() }
 }
 
 /// Makes the place for executors outside of the agent's group: in systemd's scope for tasks, or as far up as the agent may.
@@ -131,6 +137,12 @@ fn open_door(group: &Path) -> io::Result<File> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_group_does_not_show_the_token() {
+        assert!(!group_name("0123abcd").contains("0123abcd"));
+        assert_eq!(group_name("earlier-1"), "earlier-1");
+    }
 
     #[test]
     fn an_executor_goes_as_far_up_as_the_agent_may() {

@@ -2,7 +2,7 @@
 //! all is in it: a process of the executor's user, such as one that an earlier start left, can put nothing in the way of
 //! what the agent does as root.
 
-use agent_executor::{beneath::open_regular, fetch::Owner};
+use agent_executor::{beneath::open_regular, fetch::Owner, layout::Layout};
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, Permissions},
     io,
@@ -52,9 +52,12 @@ impl Draft {
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 Err(error) => return Err(error),
             }
+            // It may be a link from an archive, behind which nothing must be made.
+            if !path.canonicalize()?.starts_with(self.path.canonicalize()?) {
+                return Err(outside());
+            }
         }
-        let found = self.path.join(&directory).canonicalize()?;
-        if found.starts_with(self.path.canonicalize()?) { Ok(directory) } else { Err(outside()) }
+        Ok(directory)
     }
 
     /// Opens a file for output.
@@ -77,7 +80,8 @@ impl Draft {
             fs::set_permissions(framework, Permissions::from_mode(0o711))?;
         }
         self.own(&self.path)?;
-        fs::set_permissions(&self.path, Permissions::from_mode(0o755))?;
+        let mode = if Layout::around(sandbox).is_secured() { 0o700 } else { 0o755 };
+        fs::set_permissions(&self.path, Permissions::from_mode(mode))?;
         fs::rename(&self.path, sandbox)
     }
 
@@ -154,6 +158,15 @@ mod tests {
         }
         drop(draft);
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn nothing_is_made_behind_a_link_from_an_archive() {
+        let (run, outside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let draft = Draft::make(run.path(), None).unwrap();
+        symlink(outside.path(), draft.path().join("link")).unwrap();
+        draft.working_directory("link/made").unwrap_err();
+        assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 0);
     }
 
     #[test]

@@ -2,10 +2,12 @@
 
 use crate::driver::Event;
 use agent_core::{ConnectionId, Input};
+use agent_executor::users;
 use futures::{
     StreamExt,
     stream::{self, BoxStream},
 };
+use kit::serve::PeerUser;
 use proffer_proto::v1::{
     ExecutorCall, ExecutorEvent,
     executor_service_server::{ExecutorService, ExecutorServiceServer},
@@ -40,7 +42,8 @@ impl ExecutorService for Attachments {
         let (sender, receiver) = mpsc::channel(BATCHES_MAX);
         let stopping = |_| Status::unavailable("the agent stops");
         self.events.send(Event::ExecutorOpened(connection, sender)).await.map_err(stopping)?;
-        tokio::spawn(listen(connection, request.into_inner(), self.events.clone()));
+        let is_other_user = request.extensions().get().is_some_and(|PeerUser(user)| *user != users::own());
+        tokio::spawn(listen(connection, is_other_user, request.into_inner(), self.events.clone()));
         let events = ReceiverStream::new(receiver).flat_map(|batch| match batch {
             Ok(messages) => stream::iter(messages).map(ExecutorEvent::from).map(Ok).left_stream(),
             Err(status) => stream::iter([Err(status)]).right_stream(),
@@ -50,7 +53,12 @@ impl ExecutorService for Attachments {
 }
 
 /// Passes on what an executor says.
-async fn listen(connection: ConnectionId, mut calls: Streaming<ExecutorCall>, events: mpsc::Sender<Event>) {
+async fn listen(
+    connection: ConnectionId,
+    is_other_user: bool,
+    mut calls: Streaming<ExecutorCall>,
+    events: mpsc::Sender<Event>,
+) {
     loop {
         let call = match calls.message().await {
             Ok(Some(call)) => FromExecutor::try_from(call).map_err(|invalid| invalid.to_string()),
@@ -63,7 +71,7 @@ async fn listen(connection: ConnectionId, mut calls: Streaming<ExecutorCall>, ev
                 break;
             }
         };
-        match call {
+        match call.and_then(|message| check_user(message, is_other_user)) {
             Ok(message) => {
                 let input = Input::FromExecutor { connection, message };
                 if events.send(Event::Input(input)).await.is_err() {
@@ -79,6 +87,16 @@ async fn listen(connection: ConnectionId, mut calls: Streaming<ExecutorCall>, ev
         }
     }
     let _ = events.send(Event::Input(Input::ExecutorClosed { connection })).await;
+}
+
+/// Built-in executors run as the agent's user. Those that an earlier version started have tokens that others can read.
+fn check_user(message: FromExecutor, is_other_user: bool) -> Result<FromExecutor, String> {
+    match &message {
+        FromExecutor::Subscribe(subscription) if is_other_user && subscription.executor.is_built_in() => {
+            Err("only the agent's own user may connect as a built-in executor".to_owned())
+        }
+        _ => Ok(message),
+    }
 }
 
 /// What answers on the socket.

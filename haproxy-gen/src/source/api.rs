@@ -48,6 +48,13 @@ pub(super) enum Error {
     Redirect { address: ApiAddress, why: String },
 }
 
+impl Error {
+    /// Whether the source wants a credential, or another one.
+    pub(super) fn is_denial(&self) -> bool {
+        matches!(self, Self::Refused { status: StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN, .. })
+    }
+}
+
 /// What was answered when all apps were asked for.
 #[derive(Debug)]
 pub(super) struct Listing {

@@ -263,7 +263,8 @@ impl Follower {
         if self.failures < self.api.count() {
             return;
         }
-        if self.known.away().is_none() {
+        // A refusal needs the operator, also if the source was away for another reason before.
+        if self.known.away().is_none() || error.is_denial() && self.known.away() != Some(&why) {
             tracing::warn!(why, "the source is away; what was known last stays");
         }
         self.metrics.up.set(0);

@@ -128,6 +128,15 @@ fn only_the_present_start_of_an_executor_is_heard() {
 }
 
 #[test]
+fn a_token_does_not_give_away_those_of_other_executors() {
+    let mut world = World::new();
+    world.launch(&[task("a", "cpus:1")]);
+    world.launch_on(Some(custom("mine", "cpus:1")), &[task("b", "cpus:1")], false);
+    let (one, other) = (world.token("built-in"), world.token("mine"));
+    assert!(one.bytes().zip(other.bytes()).take_while(|(one, other)| one == other).count() < 4, "{one} {other}");
+}
+
+#[test]
 fn an_executor_that_connects_again_gets_what_it_missed() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1"), task("b", "cpus:1")]);

@@ -1,7 +1,7 @@
 //! From a task to what the engine is asked to create.
 
-use super::{Error, Spec, brand::Brand, options, user::numbers};
-use crate::{PIDS_MAX_DEFAULT, beneath::make_directory, directories, kept::KEEP_OUTPUT};
+use super::{Error, Spec, brand::Brand, confinement::confine, options, user::numbers};
+use crate::{PIDS_MAX_DEFAULT, beneath::make_directory, directories, kept::KEEP_OUTPUT, layout::Layout};
 use bollard::models::{
     ContainerCreateBody, DeviceRequest, HostConfig, HostConfigLogConfig, Mount, MountType, PortBinding, PortMap,
     ResourcesUlimits,
@@ -47,6 +47,9 @@ pub(super) fn body(spec: &Spec, brand: Brand) -> Result<ContainerCreateBody, Err
         ..ContainerCreateBody::default()
     };
     options::set(&docker.options, &mut body)?;
+    if let Some(user) = spec.user.as_deref().filter(|_| Layout::around(&spec.sandbox).is_secured()) {
+        confine(body.host_config.get_or_insert_default(), user);
+    }
     Ok(body)
 }
 

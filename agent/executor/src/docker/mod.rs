@@ -8,6 +8,7 @@
 //! ```
 
 mod brand;
+mod confinement;
 mod creation;
 mod credentials;
 mod ending;

@@ -13,11 +13,14 @@ pub(crate) use download::{plain, words};
 use download::Source;
 use futures::{StreamExt, TryStreamExt};
 use proto_types::task::Uri;
-use sandbox::{Sandbox, Temporary};
+use sandbox::{Sandbox, Temporary, UNFINISHED};
 use sha2::{Digest, Sha256};
 use std::{
     fs, io,
-    os::unix::fs::{PermissionsExt, lchown},
+    os::{
+        fd::AsRawFd,
+        unix::fs::{PermissionsExt, lchown},
+    },
     path::{Component, Path, PathBuf},
 };
 
@@ -126,8 +129,8 @@ impl One {
         let sandbox = self.sandbox.clone();
         // Until it is whole and what was asked for, it has a name that nobody looks for.
         let temporary = blocking(move || {
-            let made = fs::create_dir_all(&sandbox).and_then(|()| Temporary::new(&sandbox.join(".fetch")));
-            made.map_err(|error| Fault::Write { name: ".fetch".to_owned(), why: plain(&error) })
+            let made = fs::create_dir_all(&sandbox).and_then(|()| Temporary::new(&sandbox.join(UNFINISHED)));
+            made.map_err(|error| Fault::Write { name: UNFINISHED.to_owned(), why: plain(&error) })
         });
         let temporary = temporary.await?;
         self.obtain(&source, temporary.path()).await?;
@@ -206,6 +209,9 @@ impl One {
         if self.uri.executable {
             fs::set_permissions(temporary.path(), fs::Permissions::from_mode(0o755)).map_err(written)?;
         }
+        // Once it has its name, an archive may put a link there. So it is unpacked through a handle.
+        let file = fs::File::open(temporary.path()).map_err(written)?;
+        let handle = PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()));
         let mut sandbox = Sandbox::new(&self.sandbox);
         let target = sandbox.place(name).and_then(|target| {
             temporary.rename(&target)?;
@@ -213,7 +219,7 @@ impl One {
         });
         let target = target.map_err(written)?;
         let unpacked = if self.uri.extract && !self.uri.executable {
-            archive::unpack(&target, name, address, &mut sandbox).map_err(|error| Fault::Unpack(plain(&error)))
+            archive::unpack(&handle, name, address, &mut sandbox).map_err(|error| Fault::Unpack(plain(&error)))
         } else {
             Ok(())
         };

@@ -15,6 +15,9 @@ use std::{
 /// What one archive may unpack to. Hardly any honest one is larger, and a small file can hold as much as fills a disk.
 const ROOM: u64 = 16 * 1024 * 1024 * 1024;
 
+/// How the names of files begin that are still being fetched. Root opens them by name, so no archive may replace them.
+pub(super) const UNFINISHED: &str = ".proffer-fetch";
+
 /// A sandbox that is filled, and what was made in it.
 pub(super) struct Sandbox<'a> {
     root: &'a Path,
@@ -125,6 +128,9 @@ fn normal(path: &Path) -> io::Result<Vec<&std::ffi::OsStr>> {
             Component::CurDir | Component::RootDir => {}
             Component::ParentDir | Component::Prefix(_) => return Err(escape(path)),
         }
+    }
+    if parts.first().is_some_and(|first| first.to_string_lossy().to_lowercase().starts_with(UNFINISHED)) {
+        return Err(wrong(format!("the name {} is reserved", path.display())));
     }
     Ok(parts)
 }

@@ -308,6 +308,27 @@ async fn one_archive_does_not_help_another_out() {
 }
 
 #[tokio::test]
+async fn an_archive_cannot_replace_a_download_that_is_under_way() {
+    let place = tempfile::tempdir().unwrap();
+    let outside = file(&place, "outside", b"as it was");
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let slow = uri(format!("http://{}/slow", listener.local_addr().unwrap()));
+    let meanwhile = async {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        let _ = stream.read(&mut [0; 4096]).await;
+        let draft = fs::read_dir(place.path().join("sandbox")).unwrap().next().unwrap().unwrap().file_name();
+        let archive = file(&place, "a.tar", &tar(&[Symlink(draft.to_str().unwrap(), &outside)]));
+        let unpacked = get(uri(archive), &place).await;
+        stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nhi").await.unwrap();
+        unpacked
+    };
+    let (downloaded, unpacked) = tokio::join!(get(slow, &place), meanwhile);
+    assert_eq!(fs::read_to_string(outside).unwrap(), "as it was");
+    assert_eq!((downloaded, fetched(&place, "slow")), (Ok(()), "hi".to_owned()));
+    assert!(unpacked.unwrap_err().contains("reserved"));
+}
+
+#[tokio::test]
 async fn names_stay_in_the_sandbox() {
     let place = tempfile::tempdir().unwrap();
     let value = file(&place, "plain", b"x");

@@ -3,6 +3,7 @@
 use crate::{
     environment::{Place, environment, with_machine},
     ipc::Entrance,
+    layout::Layout,
     mounted,
     rlimits::{self, Limit},
     users::{self, Account},
@@ -34,6 +35,7 @@ pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entranc
         Some(name) => users::look_up_other(name.clone()).await?,
         None => None,
     };
+    let is_confined = || user.is_some() && Layout::around(sandbox).is_secured();
     let mut spec = ProcessSpec {
         task_id: task.id.to_string(),
         program,
@@ -42,7 +44,11 @@ pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entranc
         directory: directory(sandbox, command.working_directory.as_deref()),
         sandbox: sandbox.display().to_string(),
         user: user.as_ref().map(to_process_user),
-        rlimits: command.rlimits.iter().map(to_process_rlimit).collect::<Result<_, _>>()?,
+        rlimits: command
+            .rlimits
+            .iter()
+            .map(|limit| to_process_rlimit(limit, is_confined()))
+            .collect::<Result<_, _>>()?,
         cpus_milli: task.resources.scalar(&ResourceName::Cpus).milli(),
         cores: metering::cores(task),
         measured: metering::requests(task, REPORT_USAGE),
@@ -62,7 +68,8 @@ fn to_process_user(account: &Account) -> ProcessUser {
     ProcessUser { uid: account.user.as_raw(), gid: account.group.as_raw(), groups }
 }
 
-fn to_process_rlimit(limit: &Rlimit) -> Result<ProcessRlimit, String> {
-    let Limit { resource, soft, hard } = rlimits::resolve(limit)?;
+fn to_process_rlimit(limit: &Rlimit, is_confined: bool) -> Result<ProcessRlimit, String> {
+    let limit = rlimits::resolve(limit)?;
+    let Limit { resource, soft, hard } = if is_confined { limit.capped() } else { limit };
     Ok(ProcessRlimit { resource: resource as u32, soft, hard })
 }

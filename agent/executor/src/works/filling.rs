@@ -28,7 +28,7 @@ pub(super) async fn make_sandbox(launch: &Arc<TaskLaunch>) -> Result<(), String>
 /// Makes a sandbox in this way, with the directories that it has from elsewhere; says who gets at it.
 fn make(launch: &TaskLaunch, by: impl FnOnce(&Path, Access) -> io::Result<()>) -> Result<Access, String> {
     let access = Access::to(launch)?;
-    let made = by(&launch.sandbox, access).and_then(|()| directories::prepare(launch, access.owner()));
+    let made = by(&launch.sandbox, access).and_then(|()| directories::prepare(launch, access));
     made.map_err(|error| format!("cannot make the sandbox {}: {error}", launch.sandbox.display()))?;
     Ok(access)
 }

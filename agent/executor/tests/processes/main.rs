@@ -2,6 +2,7 @@
 
 mod harness;
 mod metering;
+mod secured;
 mod taking_over;
 mod tasks;
 #[path = "../support/wait.rs"]
@@ -25,7 +26,12 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
         ["mounted", ..] => {
             agent_executor::mounted(&arguments[1..])?;
         }
-        _ => return Ok(harness::run(&words, &[tasks::TESTS, taking_over::TESTS, metering::TESTS].concat())),
+        _ => {
+            return Ok(harness::run(
+                &words,
+                &[tasks::TESTS, taking_over::TESTS, metering::TESTS, secured::TESTS].concat(),
+            ));
+        }
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -1,0 +1,104 @@
+//! What keeps the tasks of different users apart on the agent of a secured cluster.
+
+use crate::{
+    harness::tests,
+    world::{World, shell},
+};
+use nix::unistd::Uid;
+use proto_types::{
+    TaskInfo, TaskState,
+    task::{Directory, DirectorySource, Rlimit},
+};
+use std::{
+    fs,
+    os::unix::fs::{MetadataExt, PermissionsExt},
+};
+
+tests! {
+    sandboxes_and_volumes_are_closed_to_other_users,
+    users_who_share_a_directory_can_both_write_there,
+    limits_are_not_raised_for_another_user,
+    a_process_with_mounts_gains_no_privileges,
+    one_mount_does_not_change_the_source_of_the_next,
+}
+
+/// None: only root starts tasks as other users.
+async fn secured() -> Option<World> {
+    if !Uid::effective().is_root() {
+        println!("only root starts tasks as another user: nothing to test");
+        return None;
+    }
+    let world = World::new().await;
+    fs::set_permissions(world.place.path(), fs::Permissions::from_mode(0o711)).unwrap();
+    fs::write(world.place.path().join("secured"), "").unwrap();
+    Some(world)
+}
+
+fn task_of(user: &str, line: &str, directories: &[(DirectorySource, &str)]) -> TaskInfo {
+    let mut task = shell(user, line);
+    task.command.user = Some(user.to_owned());
+    let directory = |(source, path): &(DirectorySource, &str)| Directory {
+        source: source.clone(),
+        path: (*path).to_owned(),
+        read_only: false,
+    };
+    task.command.directories = directories.iter().map(directory).collect();
+    task
+}
+
+fn volume(name: &str) -> DirectorySource {
+    DirectorySource::Volume(name.parse().unwrap())
+}
+
+async fn sandboxes_and_volumes_are_closed_to_other_users() {
+    let Some(mut world) = secured().await else { return };
+    let with_volume = task_of("nobody", "echo kept > data/file", &[(volume("v"), "data")]);
+    for task in [with_volume, task_of("daemon", "true", &[])] {
+        assert_eq!(world.outcome(task).await.state, TaskState::Finished);
+    }
+    for path in [world.sandbox("nobody"), world.sandbox("nobody").join("data"), world.sandbox("daemon")] {
+        assert_eq!(path.metadata().unwrap().mode() & 0o777, 0o700, "{}", path.display());
+    }
+    world.end().await;
+}
+
+async fn users_who_share_a_directory_can_both_write_there() {
+    let Some(mut world) = secured().await else { return };
+    let common = [(DirectorySource::Shared("pod".parse().unwrap()), "common")];
+    for user in ["nobody", "daemon"] {
+        assert_eq!(world.outcome(task_of(user, "touch common/$(id -un)", &common)).await.state, TaskState::Finished);
+    }
+    world.end().await;
+}
+
+async fn limits_are_not_raised_for_another_user() {
+    let Some(mut world) = secured().await else { return };
+    let (_, most) = nix::sys::resource::getrlimit(nix::sys::resource::Resource::RLIMIT_NOFILE).unwrap();
+    let mut task = task_of("nobody", "ulimit -Hn", &[]);
+    task.command.rlimits = vec![Rlimit { name: "NOFILE".to_owned(), soft: Some(64), hard: Some(most + 1) }];
+    assert_eq!(world.outcome(task).await.state, TaskState::Finished);
+    assert_eq!(world.file("nobody", "stdout"), format!("{most}\n"));
+    world.end().await;
+}
+
+async fn a_process_with_mounts_gains_no_privileges() {
+    let Some(mut world) = secured().await else { return };
+    let target = tempfile::tempdir().unwrap();
+    let mounts = [(volume("v"), target.path().to_str().unwrap())];
+    let task = task_of("nobody", "grep NoNewPrivs /proc/self/status", &mounts);
+    assert_eq!(world.outcome(task).await.state, TaskState::Finished);
+    assert_eq!(world.file("nobody", "stdout"), "NoNewPrivs:\t1\n");
+    world.end().await;
+}
+
+async fn one_mount_does_not_change_the_source_of_the_next() {
+    let Some(mut world) = secured().await else { return };
+    let (host, target) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    fs::create_dir(host.path().join("inner")).unwrap();
+    fs::write(host.path().join("inner/file"), "meant").unwrap();
+    let (covered, target) = (host.path().to_str().unwrap(), target.path().to_str().unwrap());
+    let mounts = [(volume("v"), covered), (DirectorySource::Host(format!("{covered}/inner")), target)];
+    world.outcome(task_of("nobody", &format!("cat {target}/file"), &mounts)).await;
+    assert_eq!(world.file("nobody", "stdout"), "meant", "{}", world.file("nobody", "stderr"));
+    world.end().await;
+}
