@@ -1,6 +1,12 @@
 //! haproxy-gen with a HAProxy of its own, beside a cluster.
 
-use crate::{cluster::free_port, process::Process, relatives::Remains, wait::until};
+use crate::{
+    cluster::free_port,
+    pass::{Pass, Role},
+    process::Process,
+    relatives::Remains,
+    wait::until,
+};
 use anyhow::{Context, Result};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
@@ -27,6 +33,7 @@ pub struct Balancer {
     /// The port of virtual hosts.
     pub http: u16,
     own: String,
+    pass: Pass,
     directory: PathBuf,
     binary: PathBuf,
     arguments: Vec<String>,
@@ -52,10 +59,13 @@ impl Balancer {
             ("--appid-port", "0".to_owned()),
         ];
         let flags = flags.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]);
-        let arguments: Vec<String> = ["haproxy-gen".to_owned()].into_iter().chain(flags).collect();
+        let mut arguments: Vec<String> = ["haproxy-gen".to_owned()].into_iter().chain(flags).collect();
+        let pass = Pass::at(marathon);
+        arguments.extend(pass.flags(Role::Observer));
+        arguments.extend(pass.tokens().map(|tokens| format!("--master={}", tokens.master)));
         let process = Process::start("haproxy-gen", directory, binary, &arguments)?;
         let (directory, binary) = (directory.to_owned(), binary.to_owned());
-        let balancer = Self { process, _haproxy: Remains(home), http, own, directory, binary, arguments };
+        let balancer = Self { process, _haproxy: Remains(home), http, own, pass, directory, binary, arguments };
         balancer.answers().await?;
         Ok(balancer)
     }
@@ -76,7 +86,7 @@ impl Balancer {
     /// # Errors
     /// If it does not.
     pub async fn ask(&self, path: &str) -> Result<String> {
-        let answer = reqwest::get(format!("http://{}{path}", self.own)).await.context("ask haproxy-gen")?;
+        let answer = self.pass.http().get(&self.own, path)?.send().await.context("ask haproxy-gen")?;
         answer.error_for_status().context("ask haproxy-gen")?.text().await.context("the answer of haproxy-gen")
     }
 

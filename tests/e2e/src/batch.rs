@@ -3,6 +3,7 @@
 use crate::{
     cluster::{Cluster, free_port},
     marathon::Api,
+    pass::Role,
     process::Process,
     running::Running,
     wait::until,
@@ -27,8 +28,10 @@ impl Batch {
     pub async fn start(cluster: &Cluster) -> Result<Self> {
         let (address, links) = (format!("127.0.0.1:{}", free_port()?), cluster.home().join("bin"));
         let home = cluster.home().join("batch").display().to_string();
-        let arguments =
-            ["batch", "--master", &cluster.address, "--listen", &address, "--dir", &home].map(str::to_owned);
+        let mut arguments =
+            ["batch", "--master", &cluster.address, "--listen", &address, "--dir", &home].map(str::to_owned).to_vec();
+        arguments.extend(cluster.pass.flags(Role::Framework));
+        cluster.pass.note(&address);
         let process = Process::start("batch", cluster.home(), cluster.binary(), &arguments)?;
         let linked = Command::new(cluster.binary()).args(["slurm", "link"]).arg(&links).output()?;
         ensure!(linked.status.success(), "{linked:?}");

@@ -3,6 +3,7 @@
 use crate::{
     binary::{Profile, proffer},
     disk::Disk,
+    pass::{Pass, Role, logins_below},
     process::Process,
     proxy::Proxy,
     relatives::Remains,
@@ -10,16 +11,31 @@ use crate::{
 };
 use anyhow::{Context, Result};
 use std::{
+    fs::{self, Permissions},
     net::TcpListener,
+    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 use tempfile::TempDir;
+
+/// Who gets into a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Security {
+    /// Those with a credential, over TLS.
+    Secured,
+    /// Everybody on this machine. It needs no flags, so past releases can take part.
+    Open,
+    /// Everybody: its roles run with `--insecure`.
+    Insecure,
+}
 
 /// What a cluster is made of.
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// How the binary is built.
     pub profile: Profile,
+    /// Who gets in.
+    pub security: Security,
     /// Another file to run, such as a copy of the binary. None: the binary itself.
     pub binary: Option<PathBuf>,
     /// The flags of each agent, besides where it lives and which master it belongs to.
@@ -45,6 +61,8 @@ pub struct Cluster {
     pub master: Process,
     /// The master's address.
     pub address: String,
+    /// The way in.
+    pub pass: Pass,
     /// The agents' links to the master, by the order of the plan, if they are proxied.
     pub links: Vec<Proxy>,
     /// What is left of them in the end.
@@ -58,12 +76,13 @@ pub struct Cluster {
 }
 
 impl Plan {
-    /// So many agents, each with these resources.
+    /// A secured cluster of so many agents, each with these resources.
     #[must_use]
     pub fn agents(count: usize, resources: &str) -> Self {
         let flags = vec!["--resources".to_owned(), resources.to_owned()];
         Self {
             profile: Profile::Dev,
+            security: Security::Secured,
             binary: None,
             agents: vec![flags; count],
             master: Vec::new(),
@@ -81,15 +100,26 @@ impl Plan {
     pub async fn start(self) -> Result<Cluster> {
         let binary = self.binary.clone().map_or_else(|| proffer(self.profile), Ok)?;
         let directory = tempfile::Builder::new().prefix("proffer-e2e-").tempdir().context("make a directory")?;
+        // Apps run as nobody on a secured cluster, and write their evidence here.
+        fs::set_permissions(&directory, Permissions::from_mode(0o1777)).context("let everybody write there")?;
         let address = format!("127.0.0.1:{}", free_port()?);
         let master = start_master(&binary, &directory, &address, &self)?;
         let remains = Remains(directory.path().to_owned());
+        let pass = match self.security {
+            Security::Secured => {
+                Pass::founded(&address, &directory.path().join("master")).await.with_context(|| master.printed())?
+            }
+            Security::Open => Pass::Open,
+            Security::Insecure => Pass::Insecure,
+        };
+        pass.note(&address);
         let mut links = Vec::new();
         for _ in self.agents.iter().filter(|_| self.proxied) {
             links.push(Proxy::start(&address).await?);
         }
         let (agents, disks) = (Vec::new(), Vec::new());
-        let mut cluster = Cluster { agents, master, address, links, remains, disks, directory, plan: self, binary };
+        let mut cluster =
+            Cluster { agents, master, address, pass, links, remains, disks, directory, plan: self, binary };
         for index in 0..cluster.plan.agents.len() {
             if let Some(mib) = cluster.plan.disk_mib {
                 cluster.disks.push(Disk::mount(&cluster.agent_directory(index), mib)?);
@@ -105,6 +135,10 @@ impl Plan {
 impl Running for Cluster {
     fn home(&self) -> &Path {
         self.directory.path()
+    }
+
+    fn pass(&self) -> &Pass {
+        &self.pass
     }
 
     fn agent_count(&self) -> usize {
@@ -191,6 +225,7 @@ impl Cluster {
                 .map(str::to_owned)
                 .into();
         arguments.push(self.agent_directory(index).display().to_string());
+        arguments.extend(self.pass.flags(Role::Agent));
         arguments.extend(self.plan.agents[index].iter().cloned());
         let (name, directory) = (format!("agent{index}"), self.directory.path());
         Process::start_with(&name, directory, &self.binary, &arguments, &self.plan.environment)
@@ -200,8 +235,14 @@ impl Cluster {
 fn start_master(binary: &Path, directory: &TempDir, address: &str, plan: &Plan) -> Result<Process> {
     let home = directory.path().join("master").display().to_string();
     let mut arguments: Vec<String> = ["master", "--listen", address, "--dir", &home].map(str::to_owned).into();
+    match plan.security {
+        Security::Secured => arguments.push("--secure".to_owned()),
+        Security::Open => {}
+        Security::Insecure => arguments.push("--insecure".to_owned()),
+    }
     arguments.extend(plan.master.iter().cloned());
-    Process::start_with("master", directory.path(), binary, &arguments, &plan.master_environment)
+    let environment = [&plan.master_environment[..], &[logins_below(directory.path())]].concat();
+    Process::start_with("master", directory.path(), binary, &arguments, &environment)
 }
 
 /// A port that nobody listens on now.

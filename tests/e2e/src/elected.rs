@@ -1,8 +1,9 @@
-//! Several masters, of which a real ZooKeeper elects one, and agents.
+//! Several masters, of which a real ZooKeeper elects one, and agents, in a secured cluster.
 
 use crate::{
     binary::{Profile, proffer},
     cluster::free_port,
+    pass::{Pass, Role, logins_below},
     process::Process,
     proxy::Proxy,
     relatives::Remains,
@@ -34,6 +35,7 @@ pub struct Elected {
     /// Where everything else lives.
     pub directory: TempDir,
     binary: PathBuf,
+    pass: Pass,
 }
 
 /// A master, running or not.
@@ -70,6 +72,10 @@ impl Running for Elected {
         self.directory.path()
     }
 
+    fn pass(&self) -> &Pass {
+        &self.pass
+    }
+
     fn agent_count(&self) -> usize {
         self.agents.len()
     }
@@ -100,19 +106,19 @@ impl Elected {
     }
 
     async fn start_with(masters: usize, agents: usize, proxied: bool) -> Result<Self> {
-        // Whoever asks over HTTP needs one; that there is one already is no harm.
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let binary = proffer(Profile::Dev)?;
         let ensemble = Ensemble::start(3).await?;
         let directory = tempfile::Builder::new().prefix("proffer-e2e-").tempdir().context("make a directory")?;
         let remains = Remains(directory.path().to_owned());
+        let pass = Pass::default();
         let mut cluster =
-            Self { agents: Vec::new(), masters: Vec::new(), _remains: remains, ensemble, directory, binary };
+            Self { agents: Vec::new(), masters: Vec::new(), _remains: remains, ensemble, directory, binary, pass };
         for index in 0..masters {
             let address = format!("127.0.0.1:{}", free_port()?);
             let links = if proxied { Some(Links::start(&address, &cluster.ensemble).await?) } else { None };
             cluster.masters.push(Master { address, process: None, links });
             cluster.start_master(index)?;
+            cluster.admit_master(index).await?;
         }
         for index in 0..agents {
             let agent = cluster.start_agent(index, &cluster.address())?;
@@ -120,6 +126,21 @@ impl Elected {
         }
         cluster.connected().await?;
         Ok(cluster)
+    }
+
+    /// Waits until the first master has secured the cluster, or until another one has joined it and so could lead.
+    async fn admit_master(&mut self, index: usize) -> Result<()> {
+        let directory = self.master_directory(index);
+        if index == 0 {
+            self.pass = Pass::founded(self.master(index), &directory).await?;
+        }
+        self.pass.note(&self.reached_at(index));
+        let file = directory.join("security/membership.json");
+        until("the master has joined", || async { file.exists().then_some(()) }).await
+    }
+
+    fn master_directory(&self, index: usize) -> PathBuf {
+        self.directory.path().join(format!("master{index}"))
     }
 
     /// The address for agents and clients.
@@ -169,11 +190,17 @@ impl Elected {
             None => self.address(),
         };
         let advertise = self.reached_at(index);
-        let own = ["master", "--listen", &master.address, "--advertise", &advertise, "--zk", &zk];
+        let home = self.master_directory(index).display().to_string();
+        let own =
+            ["master", "--secure", "--listen", &master.address, "--advertise", &advertise, "--zk", &zk, "--dir", &home];
         // Whatever is amiss is noticed quickly.
         let short = ["--zk-session-timeout", "3s", "--ping-interval", "300ms", "--ping-misses", "5"];
-        let arguments: Vec<String> = own.into_iter().chain(short).map(str::to_owned).collect();
-        let process = Process::start(&format!("master{index}"), self.directory.path(), &self.binary, &arguments)?;
+        let mut arguments: Vec<String> = own.into_iter().chain(short).map(str::to_owned).collect();
+        if index > 0 {
+            arguments.extend(self.pass.flags(Role::Master));
+        }
+        let (name, directory) = (format!("master{index}"), self.directory.path());
+        let process = Process::start_with(&name, directory, &self.binary, &arguments, &[logins_below(directory)])?;
         self.masters[index].process = Some(process);
         Ok(())
     }
@@ -206,8 +233,7 @@ impl Elected {
 
     /// What a master says that leads; none: it does not lead, or does not answer.
     pub async fn told(&self, index: usize, path: &str) -> Option<Value> {
-        let client = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).build().ok()?;
-        let asked = client.get(format!("http://{}{path}", self.master(index))).send();
+        let asked = self.pass.http().get(self.master(index), path).ok()?.send();
         let answer = tokio::time::timeout(std::time::Duration::from_secs(2), asked).await.ok()?.ok()?;
         if !answer.status().is_success() {
             return None;
@@ -259,8 +285,9 @@ impl Elected {
     fn start_agent(&self, index: usize, master: &str) -> Result<Process> {
         let home = self.directory.path().join(format!("agent{index}")).display().to_string();
         let arguments = ["agent", "--master", master, "--listen", "127.0.0.1:0", "--stop-tasks", "--dir", &home];
-        let arguments: Vec<String> =
+        let mut arguments: Vec<String> =
             arguments.into_iter().chain(["--resources", "cpus:4;mem:4096"]).chain(KEEPS).map(str::to_owned).collect();
+        arguments.extend(self.pass.flags(Role::Agent));
         Process::start(&format!("agent{index}"), self.directory.path(), &self.binary, &arguments)
     }
 }

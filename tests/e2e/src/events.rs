@@ -2,7 +2,7 @@
 
 use crate::{marathon::Api, wait::PATIENCE};
 use anyhow::{Context, Result, ensure};
-use reqwest::Response;
+use reqwest::{Method, Response, Url};
 use serde_json::Value;
 
 /// An event.
@@ -30,12 +30,12 @@ impl Events {
     /// # Errors
     /// If it is refused.
     pub async fn open(api: &Api, last: Option<&str>) -> Result<Self> {
-        let url = format!("http://{}/v2/events", api.address);
-        let mut request = reqwest::Client::new().get(url).header("accept", "text/event-stream");
-        if let Some(last) = last {
-            request = request.header("last-event-id", last);
+        let mut response = ask(api, last).await?;
+        // A standby names the leader. An HTTP client would go there without the token.
+        if let Some(location) = response.headers().get("location") {
+            let leader = Url::parse(location.to_str()?)?;
+            response = ask(&Api::new(leader.authority()), last).await?;
         }
-        let response = request.send().await.context("open the event stream")?;
         ensure!(response.status() == 200, "the event stream: {}", response.status());
         Ok(Self { response, text: String::new() })
     }
@@ -72,6 +72,14 @@ impl Events {
         }
         Ok(seen)
     }
+}
+
+async fn ask(api: &Api, last: Option<&str>) -> Result<Response> {
+    let mut request = api.request(&Method::GET, "/v2/events")?.header("accept", "text/event-stream");
+    if let Some(last) = last {
+        request = request.header("last-event-id", last);
+    }
+    request.send().await.context("open the event stream")
 }
 
 fn read(frame: &str) -> Option<Event> {

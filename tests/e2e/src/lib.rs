@@ -17,6 +17,7 @@ pub mod large_tasks;
 pub mod load;
 pub mod marathon;
 pub mod names;
+pub mod pass;
 pub mod past;
 pub mod ports;
 pub mod process;

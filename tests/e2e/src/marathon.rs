@@ -1,9 +1,14 @@
 //! Instances of marathon-lite beside a cluster, and a client that speaks its API.
 
-use crate::{cluster::free_port, process::Process, wait::until};
+use crate::{
+    cluster::free_port,
+    pass::{Http, Pass, Role},
+    process::Process,
+    wait::until,
+};
 use anyhow::{Context, Result, ensure};
 use nix::sys::signal::Signal;
-use reqwest::{Method, StatusCode};
+use reqwest::{Method, RequestBuilder, StatusCode};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
@@ -25,7 +30,7 @@ pub struct Marathon {
 pub struct Api {
     /// Where it listens, as HOST:PORT.
     pub address: String,
-    client: reqwest::Client,
+    http: Http,
 }
 
 impl Marathon {
@@ -38,7 +43,10 @@ impl Marathon {
         let address = format!("127.0.0.1:{}", free_port()?);
         let home = directory.join(name).display().to_string();
         let own = ["marathon", "--master", master, "--listen", &address, "--dir", &home];
-        let arguments: Vec<String> = own.iter().chain(flags).map(|&argument| argument.to_owned()).collect();
+        let mut arguments: Vec<String> = own.iter().chain(flags).map(|&argument| argument.to_owned()).collect();
+        let pass = Pass::at(master);
+        arguments.extend(pass.flags(Role::Framework));
+        pass.note(&address);
         let process = Process::start(name, directory, binary, &arguments)?;
         let (name, directory, binary) = (name.to_owned(), directory.to_owned(), binary.to_owned());
         let marathon = Self { process, api: Api::new(&address), name, directory, binary, arguments };
@@ -79,9 +87,12 @@ impl Api {
     /// A client of the one that listens here.
     #[must_use]
     pub fn new(address: &str) -> Self {
-        // That there is one already is no harm.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        Self { address: address.to_owned(), client: reqwest::Client::new() }
+        Self { address: address.to_owned(), http: Pass::at(address).http() }
+    }
+
+    /// A request that is not sent yet.
+    pub(crate) fn request(&self, method: &Method, path: &str) -> Result<RequestBuilder> {
+        self.http.request(method, &self.address, path)
     }
 
     /// The status and the body of the answer to a request; a body that is no JSON is told as a string.
@@ -97,7 +108,7 @@ impl Api {
     /// # Errors
     /// If there is no answer.
     pub async fn send(&self, method: Method, path: &str, body: Option<Vec<u8>>) -> Result<(StatusCode, Value)> {
-        let mut request = self.client.request(method, format!("http://{}{path}", self.address));
+        let mut request = self.request(&method, path)?;
         if let Some(body) = body {
             request = request.header("content-type", "application/json").body(body);
         }
@@ -120,7 +131,7 @@ impl Api {
     /// # Errors
     /// If it is not there.
     pub async fn text(&self, path: &str) -> Result<String> {
-        let request = self.client.get(format!("http://{}{path}", self.address)).header("accept", "text/plain");
+        let request = self.request(&Method::GET, path)?.header("accept", "text/plain");
         let answer = request.send().await.and_then(reqwest::Response::error_for_status);
         answer.with_context(|| format!("ask {path}"))?.text().await.with_context(|| format!("the body of {path}"))
     }

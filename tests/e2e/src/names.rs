@@ -1,6 +1,10 @@
 //! The name server beside a cluster.
 
-use crate::{cluster::free_port, process::Process};
+use crate::{
+    cluster::free_port,
+    pass::{Pass, Role},
+    process::Process,
+};
 use anyhow::{Context, Result, ensure};
 use std::{path::Path, process::Command};
 
@@ -19,9 +23,11 @@ impl NameServer {
     pub fn start(directory: &Path, binary: &Path, master: &str, marathon: &str) -> Result<Self> {
         let (port, http) = (free_port()?.to_string(), free_port()?.to_string());
         let listen = format!("127.0.0.1:{port}");
-        let own = ["dns", "--listen", &listen, "--http-port", &http, "--forward", "none"];
-        let arguments: Vec<String> =
+        let home = directory.join("dns").display().to_string();
+        let own = ["dns", "--dir", &home, "--listen", &listen, "--http-port", &http, "--forward", "none"];
+        let mut arguments: Vec<String> =
             own.iter().chain(&["--master", master, "--marathon", marathon]).map(|&word| word.to_owned()).collect();
+        arguments.extend(Pass::at(master).flags(Role::Observer));
         Ok(Self { port, _process: Process::start("dns", directory, binary, &arguments)? })
     }
 

@@ -1,5 +1,6 @@
 //! A TCP proxy in front of a process, to break the link between two processes without harming either.
 
+use crate::pass::Pass;
 use anyhow::{Context, Result};
 use std::{net::SocketAddr, time::Duration};
 use tokio::{
@@ -74,6 +75,7 @@ impl Proxy {
     pub async fn start(server: &str) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await.context("listen as a proxy")?;
         let address = listener.local_addr().context("read a port")?;
+        Pass::at(server).note(&address.to_string());
         let link = watch::Sender::new(Link::default());
         let task = tokio::spawn(listen(listener, server.to_owned(), link.subscribe()));
         Ok(Self { address, link, task })

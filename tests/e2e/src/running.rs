@@ -1,6 +1,6 @@
 //! What can be asked of every running cluster, whoever leads it.
 
-use crate::wait::until;
+use crate::{pass::Pass, wait::until};
 use anyhow::{Context, Result};
 use proffer_proto::v1::{self, AgentState, operator_service_client::OperatorServiceClient};
 use std::{future::Future, path::Path};
@@ -10,6 +10,9 @@ use tonic::transport::Channel;
 pub trait Running: Sync {
     /// Where everything of it lives.
     fn home(&self) -> &Path;
+
+    /// The way in.
+    fn pass(&self) -> &Pass;
 
     /// How many agents it has.
     fn agent_count(&self) -> usize;
@@ -27,8 +30,7 @@ pub trait Running: Sync {
     fn operator(&self) -> impl Future<Output = Result<OperatorServiceClient<Channel>>> + Send {
         async {
             let address = self.leader_address().await?;
-            let channel = Channel::from_shared(format!("http://{address}")).context("address of the master")?;
-            Ok(OperatorServiceClient::new(channel.connect().await.context("connect to the master")?))
+            Ok(OperatorServiceClient::new(self.pass().channel(&address).await?))
         }
     }
 

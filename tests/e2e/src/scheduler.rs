@@ -1,6 +1,10 @@
 //! A scheduler without the SDK: the contract as any language sees it.
 
-use crate::{history::Log, wait::PATIENCE};
+use crate::{
+    history::Log,
+    pass::{Pass, own_user},
+    wait::PATIENCE,
+};
 use anyhow::{Context, Result, bail};
 use proffer_proto::v1::{
     AcceptRequest, AcknowledgeRequest, Acknowledgement, Command, Event, Filters, FrameworkInfo, KillRequest, Launch,
@@ -71,14 +75,18 @@ impl Scheduler {
         Self::subscribe_logging(master, request, Log::default()).await
     }
 
-    /// Subscribes with this request, and goes on with the log of another scheduler.
+    /// Subscribes with this request, and goes on with the log of another scheduler. On a secured cluster, a framework
+    /// that names no user gets that of the test, so that its tasks can write into the test's directory.
     ///
     /// # Errors
     /// If the master does not take it.
-    pub async fn subscribe_logging(master: &str, request: SubscribeRequest, log: Log) -> Result<Self> {
-        let channel = Channel::from_shared(format!("http://{master}")).context("address of the master")?;
-        let channel = channel.connect().await.context("connect to the master")?;
-        let mut client = SchedulerServiceClient::new(channel);
+    pub async fn subscribe_logging(master: &str, mut request: SubscribeRequest, log: Log) -> Result<Self> {
+        let pass = Pass::at(master);
+        let unnamed = request.framework.as_mut().filter(|framework| framework.user.is_none());
+        if let Some(framework) = unnamed.filter(|_| pass.tokens().is_some()) {
+            framework.user = Some(own_user()?);
+        }
+        let mut client = SchedulerServiceClient::new(pass.channel(master).await?);
         let mut events = client.subscribe(request).await.context("subscribe")?.into_inner();
         let first = events.message().await.context("read the first event")?.context("the stream ended at once")?;
         let epoch = first.epoch;

@@ -4,7 +4,8 @@ use anyhow::{Context, Result};
 use serde_json::{Value, json};
 use std::{
     collections::BTreeSet,
-    fs,
+    fs::{self, Permissions},
+    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
@@ -57,6 +58,8 @@ impl Web {
     /// If it cannot be made.
     pub fn new(directory: &Path) -> Result<Self> {
         fs::create_dir_all(directory).context("make the directory of web services")?;
+        // On a secured cluster they run as nobody.
+        fs::set_permissions(directory, Permissions::from_mode(0o777)).context("let everybody write there")?;
         fs::write(directory.join("serve.sh"), SCRIPT).context("write what they run")?;
         Ok(Self { directory: directory.to_owned() })
     }

@@ -1,14 +1,10 @@
 //! A history from a running cluster.
 
 use super::{Amounts, History, Log, TaskKey, check, evidence};
-use crate::running::Running;
+use crate::{pass::Pass, running::Running};
 use anyhow::{Context, Result};
 use proffer_proto::v1::AgentState;
 use std::path::PathBuf;
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
-};
 
 /// Where the tasks of a cluster write their evidence.
 #[must_use]
@@ -26,7 +22,8 @@ pub async fn observe(cluster: &impl Running, log: &Log) -> Result<()> {
             continue;
         }
         let address = agent.info.map(|info| info.address).unwrap_or_default();
-        let state = shown(&address).await.with_context(|| format!("ask agent {} at {address}", agent.id))?;
+        let state =
+            shown(cluster.pass(), &address).await.with_context(|| format!("ask agent {} at {address}", agent.id))?;
         log.obeys(&agent.id, state["epoch"].as_u64().context("the agent's epoch")?);
     }
     Ok(())
@@ -36,13 +33,11 @@ pub async fn observe(cluster: &impl Running, log: &Log) -> Result<()> {
 ///
 /// # Errors
 /// If it does not answer.
-pub async fn shown(address: &str) -> Result<serde_json::Value> {
-    let mut stream = TcpStream::connect(address).await?;
-    stream.write_all(b"GET /api/v1/state HTTP/1.0\r\n\r\n").await?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await?;
-    let (_, body) = answer.split_once("\r\n\r\n").context("an answer over HTTP")?;
-    Ok(serde_json::from_str(body)?)
+pub async fn shown(pass: &Pass, address: &str) -> Result<serde_json::Value> {
+    let answer = pass.http().get(address, "/api/v1/state")?.send().await?;
+    let (status, body) = (answer.status(), answer.text().await?);
+    anyhow::ensure!(status.is_success(), "{status}: {body}");
+    Ok(serde_json::from_str(&body)?)
 }
 
 /// All that is known: what tasks wrote, what schedulers wrote, what agents and the master say now.

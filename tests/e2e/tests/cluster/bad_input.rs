@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use e2e::{
-    cluster::{Cluster, Plan},
+    cluster::{Cluster, Plan, Security},
     running::Running,
     scheduler::{Scheduler, launch, scalar, shell},
 };
@@ -177,10 +177,11 @@ async fn a_command_that_cannot_be_executed_fails_the_task() -> Result<()> {
 
 #[tokio::test]
 async fn a_uri_that_answers_404_fails_the_task() -> Result<()> {
-    let (cluster, mut scheduler) = small().await?;
+    let (_cluster, mut scheduler) = small().await?;
     let mut task = shell("fetching", "true");
-    // The master's own port answers 404 to what it does not know.
-    let value = format!("http://{}/no/such/file", cluster.address);
+    // A master that needs no credential answers 404 to what it does not know.
+    let server = Plan { security: Security::Open, ..Plan::agents(0, "") }.start().await?;
+    let value = format!("http://{}/no/such/file", server.address);
     task.command.get_or_insert_default().uris = vec![Uri { value: value.clone(), ..Uri::default() }];
     scheduler.run(task).await?;
     let status = scheduler.reaches("fetching", TaskState::TaskFailed).await?;

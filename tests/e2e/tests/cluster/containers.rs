@@ -110,7 +110,9 @@ async fn a_container_runs_under_a_seccomp_profile_of_its_agent() -> Result<()> {
         let option = DockerOption { name: "security-opt".to_owned(), value: format!("seccomp={name}") };
         let options = if name == "builtin" { Vec::new() } else { vec![option] };
         let docker = Docker { options, ..Docker::default() };
-        scheduler.run(contained(name, "busybox mkdir /made && exit 3; exit 4", docker)).await?;
+        let mut task = contained(name, "busybox mkdir /made && exit 3; exit 4", docker);
+        task.command.get_or_insert_default().user = Some("root".to_owned());
+        scheduler.run(task).await?;
         let status = scheduler.reaches(name, TaskState::TaskFailed).await?;
         assert!(status.message.contains(message), "{name}: {}", status.message);
     }

@@ -65,8 +65,11 @@ async fn the_tasks_of_a_custom_executor_that_dies_fail_and_the_next_gets_another
 #[tokio::test]
 async fn the_sample_counts_its_primes_on_two_agents() -> Result<()> {
     let cluster = Plan::agents(2, "cpus:1;mem:256").start().await?;
-    let mut command = Program::new(sample("custom-executor")?);
-    command.arg(&cluster.address).current_dir(cluster.directory.path());
+    // It is its own executor, which runs as nobody and may not reach the place where it was built.
+    let program = cluster.directory.path().join("custom-executor");
+    assert!(Program::new("cp").arg(sample("custom-executor")?).arg(&program).status()?.success());
+    let mut command = Program::new(program);
+    command.arg(&cluster.address).current_dir(cluster.directory.path()).envs(cluster.pass.environment());
     // The cluster needs no thread of this one meanwhile.
     let output = command.output()?;
     let printed = String::from_utf8_lossy(&output.stdout);

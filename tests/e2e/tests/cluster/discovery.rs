@@ -1,13 +1,12 @@
-//! What a stranger to the cluster can find out.
+//! What a client without the SDK can find out.
 
 use anyhow::{Context, Result};
 use e2e::{
-    cluster::Plan,
+    cluster::{Cluster, Plan},
     scheduler::{Scheduler, shell},
 };
 use proffer_proto::v1::TaskState;
 use std::collections::BTreeSet;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tonic_reflection::pb::v1::{
     ServerReflectionRequest, server_reflection_client::ServerReflectionClient,
     server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
@@ -16,8 +15,7 @@ use tonic_reflection::pb::v1::{
 #[tokio::test]
 async fn reflection_lists_the_services() -> Result<()> {
     let cluster = Plan::agents(0, "").start().await?;
-    let channel = tonic::transport::Channel::from_shared(format!("http://{}", cluster.address))?;
-    let channel = e2e::wait::until("the master listens", || async { channel.connect().await.ok() }).await?;
+    let channel = cluster.pass.channel(&cluster.address).await?;
     let request = ServerReflectionRequest {
         host: String::new(),
         message_request: Some(MessageRequest::ListServices(String::new())),
@@ -40,22 +38,19 @@ async fn http_shows_health_metrics_and_state() -> Result<()> {
     let mut scheduler = Scheduler::subscribe(&cluster.address, "shown").await?;
     scheduler.run(shell("t", "true")).await?;
     scheduler.reaches("t", TaskState::TaskFinished).await?;
-    assert!(get(&cluster.address, "/health").await?.starts_with("HTTP/1.1 200"));
-    let metrics = get(&cluster.address, "/metrics").await?;
+    get(&cluster, "/health", 200).await?;
+    let metrics = get(&cluster, "/metrics", 200).await?;
     assert!(metrics.contains("master_agents"), "{metrics}");
-    let state = get(&cluster.address, "/api/v1/state").await?;
-    let body = state.split("\r\n\r\n").nth(1).context("a body")?;
-    assert!(body.contains("shown") && body.contains("cpus"), "{body}");
-    assert!(get(&cluster.address, "/api/v1/agents?page_size=nonsense").await?.starts_with("HTTP/1.1 400"));
-    assert!(get(&cluster.address, "/nowhere").await?.starts_with("HTTP/1.1 404"));
+    let state = get(&cluster, "/api/v1/state", 200).await?;
+    assert!(state.contains("shown") && state.contains("cpus"), "{state}");
+    get(&cluster, "/api/v1/agents?page_size=nonsense", 400).await?;
+    get(&cluster, "/nowhere", 404).await?;
     Ok(())
 }
 
-async fn get(address: &str, path: &str) -> Result<String> {
-    let mut stream = tokio::net::TcpStream::connect(address).await.context("connect")?;
-    let request = format!("GET {path} HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await.context("ask")?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.context("read the answer")?;
-    Ok(answer)
+/// The body of an answer that has to have this status.
+async fn get(cluster: &Cluster, path: &str, status: u16) -> Result<String> {
+    let answer = cluster.pass.http().get(&cluster.address, path)?.send().await.context("ask")?;
+    assert_eq!(answer.status(), status, "{path}");
+    answer.text().await.context("read the answer")
 }

@@ -9,6 +9,7 @@ mod fetching;
 mod full_disk;
 mod gangs;
 mod gpus;
+mod insecure;
 mod metering;
 mod operating;
 mod primes;

@@ -37,7 +37,7 @@ async fn a_master_that_stalls_removes_nobody() -> Result<()> {
     // Master and agents bear each other's silence equally long.
     for address in agents.into_iter().filter_map(|agent| agent.info).map(|info| info.address) {
         until("the agent has given up its master", || async {
-            let state = history::shown(&address).await.ok()?;
+            let state = history::shown(&world.cluster.pass, &address).await.ok()?;
             (state["registered"] == false).then_some(())
         })
         .await?;

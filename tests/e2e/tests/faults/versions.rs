@@ -5,7 +5,7 @@ use crate::{
     upgrades::replace,
 };
 use anyhow::{Context, Result, ensure};
-use e2e::{binary, marathon::Marathon, past};
+use e2e::{binary, cluster::Security, marathon::Marathon, past};
 use serde_json::json;
 use std::{
     collections::BTreeSet,
@@ -47,6 +47,7 @@ async fn upgrades(parts: [Part; 3]) -> Result<()> {
     let versions = Versions { past: past::proffer(RELEASE)?, today: binary::proffer(binary::Profile::Dev)?, installed };
     replace(&versions.installed, &versions.past)?;
     let mut plan = plan(2, "cpus:8;mem:4096");
+    plan.security = Security::Open;
     plan.binary = Some(versions.installed.clone());
     let mut world = start(plan).await?;
     let mut marathons = Vec::new();

@@ -60,7 +60,7 @@ async fn a_container_is_reached_through_its_mapped_port() -> Result<()> {
 async fn the_containers_of_a_pod_live_and_die_together() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
     let api = &services.marathon.api;
-    let signal = services.cluster.directory.path().join("fail");
+    let signal = services.cluster.directory.path().join("web/fail");
     let container = |name: &str, line: &str| json!({"name": name, "exec": {"command": {"shell": line}}, "resources": {"cpus": 0.1, "mem": 32}});
     let mut front = container("front", "exec busybox httpd -f -p $ENDPOINT_WEB");
     front["endpoints"] = json!([{"name": "web", "hostPort": 0, "protocol": ["tcp"]}]);

@@ -10,8 +10,9 @@ use e2e::{
 use proffer_proto::v1::{AgentDuty, DrainAgentRequest};
 use serde_json::{Value, json};
 use std::{
-    fs::{self, OpenOptions},
+    fs::{self, File, OpenOptions, Permissions},
     io::Write,
+    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
@@ -25,6 +26,9 @@ impl Service {
     async fn start(api: Api, home: &Path) -> Result<Self> {
         let home = home.join("service");
         fs::create_dir(&home)?;
+        // It runs as nobody.
+        fs::set_permissions(&home, Permissions::from_mode(0o777))?;
+        File::create(home.join("evidence"))?.set_permissions(Permissions::from_mode(0o666))?;
         let cmd = format!(
             "cd {}; trap 'echo $MESOS_TASK_ID is asked to end >> evidence; exit' TERM; \
              while true; do mv $MESOS_TASK_ID.question $MESOS_TASK_ID.answer 2>/dev/null; sleep 0.05; done",
@@ -57,7 +61,7 @@ impl Service {
 
     /// Says what a load balancer says when nobody uses an instance any more.
     async fn is_taken_out(&self, task: &str) -> Result<()> {
-        let mut evidence = OpenOptions::new().create(true).append(true).open(self.home.join("evidence"))?;
+        let mut evidence = OpenOptions::new().append(true).open(self.home.join("evidence"))?;
         writeln!(evidence, "{task} is taken out of use")?;
         self.api.post(&format!("/v2/tasks/{task}/drained"), &Value::Null).await?;
         Ok(())

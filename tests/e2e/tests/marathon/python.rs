@@ -16,11 +16,16 @@ async fn every_call_of_marathons_clients_is_answered_as_they_expect() -> Result<
     let cluster = plan.start().await?;
     let marathon =
         Marathon::start("marathon", cluster.directory.path(), cluster.binary(), &cluster.address, &[]).await?;
+    let tokens = cluster.pass.tokens().context("the cluster is secured")?;
+    let authorities = cluster.directory.path().join("authorities.pem");
+    std::fs::write(&authorities, &tokens.authorities)?;
     let mut command = Command::new(python);
     command
         .args(["-W", "ignore"])
         .arg(&calls)
-        .env("MARATHON", format!("http://{}", marathon.api.address))
+        .env("MARATHON", format!("https://{}", marathon.api.address))
+        .env("REQUESTS_CA_BUNDLE", authorities)
+        .envs(cluster.pass.environment())
         .env("PYTHONDONTWRITEBYTECODE", "1");
     let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await.context("start Python")?;
     ensure!(output.status.success(), "{}\n{}", output.status, String::from_utf8_lossy(&output.stderr));

@@ -1,7 +1,7 @@
 //! A framework's id in ZooKeeper.
 
 use anyhow::{Context as _, Result};
-use e2e::elected::Elected;
+use e2e::{elected::Elected, running::Running};
 use proffer_framework::{Context, Error, Framework, FrameworkId, Offer, Scheduler, TaskStatus};
 use tokio::sync::mpsc;
 
@@ -22,6 +22,8 @@ impl Scheduler for Present {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_next_scheduler_takes_over_wherever_it_runs() -> Result<()> {
     let cluster = Elected::start(1, 1).await?;
+    // The SDK takes the credential of the process. No other test of this program uses that.
+    cluster.pass().credential().adopt();
     let node = cluster.ensemble.address("/frameworks/present");
     let framework = |node: &str| Framework::builder("present").master(cluster.address()).id_in_zookeeper(node).build();
     let (told, mut ids) = mpsc::unbounded_channel();

@@ -42,15 +42,13 @@ async fn a_standby_sends_everybody_to_the_leader() -> Result<()> {
     let mut cluster = Elected::start(2, 1).await?;
     let leader = cluster.leader(&[]).await?;
     let standby = 1 - leader;
-    let client = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).build()?;
-    let url = format!("http://{}/api/v1/agents?page_size=1", cluster.master(standby));
-    let answer = client.get(&url).send().await?;
+    let answer = cluster.pass().http().get(cluster.master(standby), "/api/v1/agents?page_size=1")?.send().await?;
     assert_eq!(answer.status(), 307);
-    let location = format!("http://{}/api/v1/agents?page_size=1", cluster.master(leader));
+    let location = format!("https://{}/api/v1/agents?page_size=1", cluster.master(leader));
     assert_eq!(answer.headers()["location"], location);
     let list = |master: String| {
         let mut command = Command::new(cluster.binary());
-        command.args(["agents", "--json", "--master", &master]);
+        command.args(["agents", "--json", "--master", &master]).envs(cluster.pass().environment());
         async move { command.output().await }
     };
     let through_standby = list(cluster.master(standby).to_owned()).await?;

@@ -4,6 +4,7 @@ use anyhow::{Context, Result, ensure};
 use e2e::{
     elected::Elected,
     history::{self, Run},
+    pass::logins_below,
     process::Process,
     running::Running,
     wait::until,
@@ -62,7 +63,7 @@ async fn an_agent_with_a_wrong_path_keeps_its_tasks() -> Result<()> {
     let _stranger = stranger(&world.cluster, &other)?;
     world.cluster.kill_agent(0).await?;
     world.cluster.restart_agent(0, &other)?;
-    says(world.cluster.agent(0), "WrongCluster").await?;
+    says(world.cluster.agent(0), "is of another cluster").await?;
     world.cluster.kill_agent(0).await?;
     let address = world.cluster.address();
     world.cluster.restart_agent(0, &address)?;
@@ -100,6 +101,7 @@ async fn a_lost_registry_is_begun_anew_and_takes_in_what_runs() -> Result<()> {
 /// A master at another path of the same ensemble.
 fn stranger(cluster: &Elected, zk: &str) -> Result<Process> {
     let listen = format!("127.0.0.1:{}", e2e::cluster::free_port()?);
-    let arguments = ["master", "--listen", &listen, "--zk", zk].map(str::to_owned);
-    Process::start("stranger", cluster.home(), cluster.binary(), &arguments).context("start another cluster's master")
+    let arguments = ["master", "--secure", "--dir", "stranger", "--listen", &listen, "--zk", zk].map(str::to_owned);
+    Process::start_with("stranger", cluster.home(), cluster.binary(), &arguments, &[logins_below(cluster.home())])
+        .context("start another cluster's master")
 }

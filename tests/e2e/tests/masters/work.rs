@@ -1,14 +1,23 @@
 //! Work that goes on while things fail: `proffer map`, whose inputs say themselves that they ran.
 
 use anyhow::{Context, Result, ensure};
-use e2e::elected::Elected;
-use std::{collections::BTreeSet, path::Path, process::Stdio};
+use e2e::{elected::Elected, running::Running};
+use std::{
+    collections::BTreeSet,
+    fs::{File, Permissions},
+    os::unix::fs::PermissionsExt,
+    path::Path,
+    process::Stdio,
+};
 use tokio::process::{Child, Command};
 
 /// Begins to map over so many inputs; each takes so long, appends a line to a file outside of all sandboxes, and says its number.
 pub(crate) fn begin_map(cluster: &Elected, evidence: &Path, count: usize, seconds: f64) -> Result<Child> {
+    // The inputs run as nobody.
+    File::create(evidence)?.set_permissions(Permissions::from_mode(0o666))?;
     let line = format!("echo {{}} $PROFFER_TASK_ID >> {}; sleep {seconds}; echo done {{}}", evidence.display());
     let mut command = Command::new(cluster.binary());
+    command.envs(cluster.pass().environment());
     command.args(["map", "--master", &cluster.address(), "--cpus", "0.5", "--retries", "0", "--", "sh", "-c", &line]);
     command.arg(":::").args((0..count).map(|number| number.to_string()));
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);

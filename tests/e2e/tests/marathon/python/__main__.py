@@ -1,6 +1,6 @@
 """Has clients from PyPI, unmodified, make every call that they can make to a running server.
 
-The environment names the server: MARATHON=http://HOST:PORT
+The environment names the server and the way in: MARATHON=https://HOST:PORT, PROFFER_TOKEN and REQUESTS_CA_BUNDLE.
 """
 
 import pathlib

@@ -13,6 +13,7 @@ from world import CLIENT, Case, led, settled, until
 # The command's settings; it keeps the rest in a directory.
 DIRECTORY = tempfile.TemporaryDirectory()
 os.environ |= {"DCOS_DIR": DIRECTORY.name, "DCOS_URL": os.environ["MARATHON"], "DCOS_MARATHON_URL": os.environ["MARATHON"]}
+os.environ |= {"DCOS_ACS_TOKEN": os.environ["PROFFER_TOKEN"], "DCOS_SSL_VERIFY": os.environ["REQUESTS_CA_BUNDLE"]}
 
 from dcoscli.marathon import main as marathon  # noqa: E402
 

@@ -29,18 +29,18 @@ class Stream(Case):
         self.assertEqual(expected - seen, set())
 
     def test_only_those_are_told_that_are_asked_for(self):
-        stream = CLIENT.event_stream(event_types=[events.MarathonApiPostEvent, "app_terminated_event"])
-        threading.Thread(target=self.create_and_delete).start()
+        kinds = ["event_stream_attached", events.MarathonApiPostEvent, "app_terminated_event"]
+        stream = CLIENT.event_stream(event_types=kinds)
+        # The client only connects when it is asked for an event.
+        self.assertIsInstance(next(stream), events.MarathonEventStreamAttached)
+        self.run_app("/web")
+        CLIENT.delete_app("/web")
         first, second = next(stream), next(stream)
         self.assertEqual((first.app_definition["id"], second.app_id), ("/web", "/web"))
 
     def test_events_are_told_as_they_are(self):
         stream = CLIENT.event_stream(raw=True)
         self.assertEqual(json.loads(next(stream))["eventType"], "event_stream_attached")
-
-    def create_and_delete(self):
-        self.run_app("/web")
-        CLIENT.delete_app("/web")
 
     def until_last(self, stream, last):
         """The kinds of events up to the next of this kind."""

@@ -9,7 +9,7 @@ class System(Case):
     def test_the_server_tells_of_itself(self):
         # The client asks for JSON.
         self.assertEqual(CLIENT.ping(), b'"pong"')
-        address = os.environ["MARATHON"].removeprefix("http://")
+        address = os.environ["MARATHON"].removeprefix("https://")
         self.assertEqual(CLIENT.get_leader(), {"leader": address})
         info = CLIENT.get_info()
         self.assertEqual((info.name, info.leader, info.elected), ("marathon", address, True))

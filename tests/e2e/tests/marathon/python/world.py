@@ -33,7 +33,7 @@ class Noting:
         return getattr(self._client, name)
 
 
-CLIENT = Noting(MarathonClient(os.environ["MARATHON"], timeout=60))
+CLIENT = Noting(MarathonClient(os.environ["MARATHON"], username="admin", password=os.environ["PROFFER_TOKEN"], timeout=60))
 
 
 def never_made():
