@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use futures::StreamExt;
+use kit::credentials::Credential;
 use proffer_proto::v1::{
     AgentInfo, AgentMessage, AgentTask, AgentUpdate, AgentUpdates, MasterMessage, Pong, Range, Ranges, Register,
     Resource, TaskState, TaskStatus, agent_message, agent_service_client::AgentServiceClient, master_message, resource,
@@ -25,6 +26,8 @@ pub(crate) enum Lifetime {
 pub(crate) struct Agent {
     info: AgentInfo,
     tasks: Vec<AgentTask>,
+    /// None: it uses no TLS.
+    credential: Option<Credential>,
     id: String,
     cluster: String,
     epoch: u64,
@@ -63,12 +66,17 @@ impl Agent {
         let info =
             AgentInfo { hostname: format!("simulated{index}"), resources: resources.into(), ..AgentInfo::default() };
         let (id, cluster) = (String::new(), String::new());
-        Self { info, tasks: Vec::new(), id, cluster, epoch: 0, reconnect_within: Duration::ZERO }
+        Self { info, tasks: Vec::new(), credential: None, id, cluster, epoch: 0, reconnect_within: Duration::ZERO }
     }
 
     /// The same with tasks that run.
     pub(crate) fn with_tasks(self, tasks: Vec<AgentTask>) -> Self {
         Self { tasks, ..self }
+    }
+
+    /// The same with a certificate, if there is one.
+    pub(crate) fn with_credential(self, credential: Option<Credential>) -> Self {
+        Self { credential, ..self }
     }
 
     /// The same with a thousand ports.
@@ -77,6 +85,18 @@ impl Agent {
         let value = Some(resource::Value::Ranges(ranges));
         self.info.resources.push(Resource { name: "ports".to_owned(), value, ..Resource::default() });
         self
+    }
+
+    /// Opens a connection of its own to a master, and a link over that.
+    ///
+    /// # Errors
+    /// If there is no master, or it does not admit the agent.
+    pub(crate) async fn link(&mut self, master: &str) -> Result<Link> {
+        let channel = match &self.credential {
+            Some(credential) => kit::channel::to_master(master, credential).await?,
+            None => connect(master).await?,
+        };
+        self.register(channel).await
     }
 
     /// Opens a link over a connection and waits until the master has admitted the agent.
@@ -119,7 +139,7 @@ impl Agents {
     ) -> Result<Self> {
         let mut serving = Vec::new();
         for mut agent in agents {
-            let link = agent.register(connect(master).await?).await?;
+            let link = agent.link(master).await?;
             serving.push(tokio::spawn(link.serve(lifetime)));
         }
         Ok(Self(serving))

@@ -4,11 +4,14 @@ use crate::figures::Figures;
 use anyhow::{Context, Result};
 use e2e::{
     binary::{Profile, proffer},
-    cluster::{Plan, free_port},
+    cluster::{Cluster, Plan, Security, free_port},
+    pass::{Pass, Role, logins_below},
     process::Process,
+    wait::until,
     zookeeper::Ensemble,
 };
 use nix::sys::signal::Signal;
+use proffer_proto::v1::{AccountChange, PrincipalLimits};
 use std::path::PathBuf;
 use tempfile::TempDir;
 
@@ -16,9 +19,21 @@ use tempfile::TempDir;
 /// without waiting for an optimised build.
 const PROFILE: Profile = if cfg!(debug_assertions) { Profile::Dev } else { Profile::Release };
 
-/// A cluster with so many agents with these resources, whose registry is in a directory.
+/// A size, of which a build that is only tried takes a hundredth.
+pub(crate) const fn size(measured: usize) -> usize {
+    if cfg!(debug_assertions) { measured / 100 } else { measured }
+}
+
+/// A cluster without security, with so many agents with these resources, whose registry is in a directory.
 pub(crate) fn plan(agents: usize, resources: &str) -> Plan {
-    Plan { profile: PROFILE, ..Plan::agents(agents, resources) }
+    Plan { profile: PROFILE, security: Security::Open, ..Plan::agents(agents, resources) }
+}
+
+/// Has the schedulers of this process use a cluster from now on, with no limit on how often they call.
+async fn enter(pass: &Pass) -> Result<()> {
+    pass.credential().adopt();
+    let limits = Some(PrincipalLimits { calls: Some(0), ..PrincipalLimits::default() });
+    pass.change_administrator(AccountChange { limits, ..AccountChange::default() }).await
 }
 
 /// Where registries are.
@@ -43,14 +58,19 @@ impl Ground {
         figures.with_suffix(if self.ensemble.is_some() { "_zk" } else { "" })
     }
 
-    /// A new cluster there, with so many agents with these resources.
-    pub(crate) fn plan(&mut self, agents: usize, resources: &str) -> Plan {
-        let mut plan = plan(agents, resources);
+    /// Starts a new cluster there, with so many agents with these resources, for the schedulers of this process.
+    ///
+    /// # Errors
+    /// If it does not start.
+    pub(crate) async fn start(&mut self, security: Security, agents: usize, resources: &str) -> Result<Cluster> {
+        let mut plan = Plan { security, ..plan(agents, resources) };
         if let Some(ensemble) = &self.ensemble {
             self.paths += 1;
             plan.master = vec!["--zk".to_owned(), ensemble.address(&format!("/bench{}", self.paths))];
         }
-        plan
+        let cluster = plan.start().await?;
+        enter(&cluster.pass).await?;
+        Ok(cluster)
     }
 }
 
@@ -60,6 +80,8 @@ pub(crate) struct Masters {
     running: Vec<(String, Process)>,
     /// The address for agents and clients.
     pub(crate) address: String,
+    /// The way in.
+    pub(crate) pass: Pass,
     flags: Vec<String>,
     binary: PathBuf,
     started: usize,
@@ -77,6 +99,7 @@ impl Masters {
         let mut masters = Self {
             running: Vec::new(),
             address: ensemble.address("/proffer"),
+            pass: Pass::Open,
             flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
             binary: proffer(PROFILE)?,
             started: 0,
@@ -89,6 +112,31 @@ impl Masters {
         Ok(masters)
     }
 
+    /// Starts one with these flags besides, which secures the cluster for the schedulers of this process.
+    ///
+    /// # Errors
+    /// If it does not start.
+    pub(crate) async fn start_secured(flags: &[&str]) -> Result<Self> {
+        let mut masters = Self::start(1, &[flags, &["--secure"]].concat()).await?;
+        masters.pass = Pass::founded(&masters.running[0].0, &masters.newest_directory()).await?;
+        enter(&masters.pass).await?;
+        Ok(masters)
+    }
+
+    /// Starts another one, and waits until it has joined the cluster if that is secured.
+    ///
+    /// # Errors
+    /// If it does not come to that.
+    pub(crate) async fn add_standby(&mut self) -> Result<()> {
+        self.start_one()?;
+        let file = self.newest_directory().join("security/membership.json");
+        until("the master has joined", || async { (self.pass.tokens().is_none() || file.exists()).then_some(()) }).await
+    }
+
+    fn newest_directory(&self) -> PathBuf {
+        self.directory().join(format!("master{}", self.started))
+    }
+
     /// Starts another one.
     ///
     /// # Errors
@@ -99,7 +147,11 @@ impl Masters {
         arguments.extend(self.flags.iter().cloned());
         self.started += 1;
         let name = format!("master{}", self.started);
-        self.running.push((listen, Process::start(&name, self.directory.path(), &self.binary, &arguments)?));
+        arguments.push(format!("--dir={}", self.newest_directory().display()));
+        arguments.extend(self.pass.flags(Role::Master));
+        let environment = [logins_below(self.directory())];
+        let process = Process::start_with(&name, self.directory(), &self.binary, &arguments, &environment)?;
+        self.running.push((listen, process));
         Ok(())
     }
 

@@ -4,6 +4,7 @@
 mod agent_restart;
 mod agents;
 mod election;
+mod enrolment;
 mod failover;
 mod feeder;
 mod figures;
@@ -25,17 +26,18 @@ mod watcher;
 
 use anyhow::Result;
 use clap::{Parser, ValueEnum};
+use e2e::pass::Pass;
 use figures::Figures;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Name {
-    /// Short processes per second on one agent, against xargs.
+    /// Short processes per second on one agent, against xargs; without and with TLS.
     LaunchProcess,
     /// Containers per second on one agent, against the engine itself.
     LaunchDocker,
     /// From submit to RUNNING.
     Latency,
-    /// Offer round trips per second, against echoes.
+    /// Offer round trips per second, against echoes; without and with TLS.
     Offers,
     /// What an idle cluster costs.
     Idle,
@@ -45,7 +47,7 @@ enum Name {
     LargeAgent,
     /// From a small cluster's loss of its leader to the first offer of the next.
     Election,
-    /// How long a large cluster is without offers when its master fails over.
+    /// How long a large cluster is without offers when its master fails over; without and with TLS.
     Failover,
     /// Agents admitted per second into a registry in ZooKeeper.
     Registry,
@@ -89,6 +91,8 @@ async fn main() -> Result<()> {
     let options = Options::parse();
     let names = if options.names.is_empty() { Name::value_variants().to_vec() } else { options.names };
     for name in names {
+        // Neither the user's logins nor the credential of an earlier benchmark are tried.
+        Pass::Open.credential().adopt();
         let figures = |name| Figures::new(name, options.json);
         match name {
             Name::LaunchProcess => launch_process::run(&figures("launch-process"), options.zk).await?,

@@ -1,15 +1,22 @@
 //! How many times a second resources make the round: offered, accepted, used, free, offered again; with no-op tasks on
 //! simulated agents, one connection each, through the real gRPC stack. Against what the stack does when it only echoes.
+//! In turns with a secured cluster, where each agent has a certificate and the scheduler a token.
 
 use crate::{
     agents::{Agent, Agents, Lifetime},
+    enrolment,
     feeder::{Feeder, Until},
     figures::{Figures, median},
     floor::echo,
-    ground::Ground,
+    ground::{Ground, size},
 };
 use anyhow::{Context, Result};
-use e2e::{cluster::free_port, process::Process, running::Running, wait::until};
+use e2e::{
+    cluster::{Security, free_port},
+    process::Process,
+    running::Running,
+    wait::until,
+};
 use proffer_framework::{Scalar, task};
 use proffer_proto::v1::AgentState;
 use std::time::Duration;
@@ -21,7 +28,7 @@ const AGENTS: usize = 40;
 const CPUS: u64 = 8;
 
 /// Round trips of a run.
-const TASKS: usize = 60_000;
+const TASKS: usize = size(60_000);
 
 /// Runs, of which the medians are taken.
 const RUNS: usize = 3;
@@ -30,23 +37,29 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
     let mut ground = Ground::prepare(zookeeper).await?;
     let figures = ground.figures(figures);
     let (mut rates, mut unary, mut stream, mut pairs) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let mut secured = Vec::new();
     for _ in 0..RUNS {
         let echoes = floor().await?;
         unary.push(echoes.unary);
         stream.push(echoes.stream);
         pairs.push(echoes.pairs());
-        rates.push(rate(&mut ground).await?);
+        rates.push(rate(&mut ground, Security::Open).await?);
+        secured.push(rate(&mut ground, Security::Secured).await?);
     }
-    figures.print("round_trips_per_second", median(&mut rates), "1/s");
+    let (rate, secured) = (median(&mut rates), median(&mut secured));
+    figures.print("round_trips_per_second", rate, "1/s");
+    figures.print("round_trips_per_second_tls", secured, "1/s");
+    figures.print("ratio_tls_to_plain", secured / rate, "1");
     figures.print("floor_per_second", median(&mut pairs), "1/s");
     figures.print("floor_unary_per_second", median(&mut unary), "1/s");
     figures.print("floor_stream_per_second", median(&mut stream), "1/s");
     Ok(())
 }
 
-async fn rate(ground: &mut Ground) -> Result<f64> {
-    let cluster = ground.plan(0, "").start().await?;
-    let agents = (0..AGENTS).map(|index| Agent::new(index, CPUS));
+async fn rate(ground: &mut Ground, security: Security) -> Result<f64> {
+    let cluster = ground.start(security, 0, "").await?;
+    let mut credentials = enrolment::credentials(enrolment::enrol(&cluster.pass, AGENTS).await?)?;
+    let agents = (0..AGENTS).map(|index| Agent::new(index, CPUS).with_credential(credentials.pop()));
     let _agents = Agents::register(&cluster.address, agents, Lifetime::None).await?;
     cluster.stand(AgentState::Connected, AGENTS).await?;
     let feeder =

@@ -4,11 +4,17 @@ mod core;
 mod network;
 pub(crate) mod simulated;
 
-use crate::figures::{Figures, median};
+use crate::{
+    figures::{Figures, median},
+    ground::Masters,
+};
 use anyhow::Result;
 
 /// Runs, of which the median is taken.
 const RUNS: usize = 3;
+
+/// Of the masters.
+const FLAGS: [&str; 2] = ["--zk-session-timeout", "6s"];
 
 pub(crate) async fn run(figures: &Figures) -> Result<()> {
     let mut core_seconds = Vec::new();
@@ -16,10 +22,12 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
         core_seconds.push(core::seconds()?);
     }
     figures.print("core_seconds", median(&mut core_seconds), "s");
-    let runs = network::runs(RUNS).await?;
-    let mut seconds: Vec<f64> = runs.iter().map(|run| run.last).collect();
-    let mut first: Vec<f64> = runs.iter().map(|run| run.first).collect();
-    figures.print("seconds", median(&mut seconds), "s");
-    figures.print("seconds_to_first_offer", median(&mut first), "s");
+    let plain = network::run(Masters::start(1, &FLAGS).await?, RUNS).await?;
+    figures.print("seconds", plain.last, "s");
+    figures.print("seconds_to_first_offer", plain.first, "s");
+    let secured = network::run(Masters::start_secured(&FLAGS).await?, RUNS).await?;
+    figures.print("seconds_tls", secured.last, "s");
+    figures.print("seconds_to_first_offer_tls", secured.first, "s");
+    figures.print("ratio_tls_to_plain", secured.last / plain.last, "1");
     Ok(())
 }

@@ -1,8 +1,13 @@
 //! A large cluster whose leader is killed: agents in a process of their own, each with a connection and tasks, find the
-//! new leader through a real ZooKeeper and come back to it.
+//! new leader through a real ZooKeeper and come back to it. On a secured cluster each has a certificate.
 
 use super::simulated;
-use crate::{ground::Masters, watcher::Watchers};
+use crate::{
+    enrolment,
+    figures::median,
+    ground::{Masters, size},
+    watcher::Watchers,
+};
 use anyhow::{Context, Result};
 use coordination::Detector;
 use e2e::wait::PATIENCE;
@@ -10,7 +15,7 @@ use nix::sys::signal::Signal;
 use proffer_framework::Scalar;
 use std::time::Instant;
 
-const AGENTS: usize = 10_000;
+const AGENTS: usize = size(10_000);
 
 const TASKS_PER_AGENT: usize = 10;
 
@@ -19,7 +24,7 @@ const FRAMEWORKS: usize = 10;
 /// Cpus of an agent, of which each task has one.
 const CPUS: u64 = 16;
 
-/// The last word of a run.
+/// The medians of the runs, in seconds.
 pub(super) struct Run {
     /// From the moment at which ZooKeeper shows the new leader to the first offer.
     pub(super) first: f64,
@@ -27,9 +32,11 @@ pub(super) struct Run {
     pub(super) last: f64,
 }
 
-/// Kills the leader so many times.
-pub(super) async fn runs(count: usize) -> Result<Vec<Run>> {
-    let mut masters = Masters::start(2, &["--zk-session-timeout", "6s"]).await?;
+/// Gives one master a standby and agents, and kills the leader so many times.
+pub(super) async fn run(mut masters: Masters, count: usize) -> Result<Run> {
+    masters.add_standby().await?;
+    let papers = serde_json::to_vec(&enrolment::enrol(&masters.pass, AGENTS).await?)?;
+    std::fs::write(masters.directory().join(simulated::PAPERS), papers).context("store the agents' certificates")?;
     let detector = Detector::new(masters.address.parse().context("address of ZooKeeper")?);
     let mut watchers = Watchers::subscribe(&masters.address, FRAMEWORKS).await?;
     let frameworks: Vec<String> = watchers.frameworks.iter().map(ToString::to_string).collect();
@@ -38,7 +45,7 @@ pub(super) async fn runs(count: usize) -> Result<Vec<Run>> {
     let _agents = masters.start_beside("agents", &program, &arguments)?;
     let free = Scalar::from_units(CPUS - TASKS_PER_AGENT as u64);
     watchers.offered(AGENTS, free).await.context("the agents register")?;
-    let mut runs = Vec::new();
+    let (mut firsts, mut lasts) = (Vec::new(), Vec::new());
     for _ in 0..count {
         let leader = detector.leader(PATIENCE).await.map_err(anyhow::Error::msg)?;
         masters.end(&leader.address, Signal::SIGKILL).await?;
@@ -46,8 +53,9 @@ pub(super) async fn runs(count: usize) -> Result<Vec<Run>> {
         let elected = Instant::now();
         let (first, last) = watchers.offered(AGENTS, free).await.context("the agents come back")?;
         let since = |at: Instant| at.saturating_duration_since(elected).as_secs_f64();
-        masters.start_one()?;
-        runs.push(Run { first: since(first), last: since(last) });
+        masters.add_standby().await?;
+        firsts.push(since(first));
+        lasts.push(since(last));
     }
-    Ok(runs)
+    Ok(Run { first: median(&mut firsts), last: median(&mut lasts) })
 }

@@ -2,7 +2,8 @@
 //! on ZooKeeper are shared, for real agents are on machines of their own.
 
 use crate::{
-    agents::{Agent, Lifetime, connect},
+    agents::{Agent, Lifetime},
+    enrolment,
     watcher::role,
 };
 use anyhow::{Context, Result, bail};
@@ -13,6 +14,9 @@ use tokio::task::JoinSet;
 
 /// The word after which this program is the agents.
 pub(crate) const WORD: &str = "agents";
+
+/// The file in the working directory with the agents' certificates. Without any, they use no TLS.
+pub(super) const PAPERS: &str = "papers.json";
 
 /// Between two agents that start, so that a cluster is built and not stormed.
 const START_PAUSE: Duration = Duration::from_micros(500);
@@ -46,10 +50,12 @@ pub(crate) async fn run(arguments: &[String]) -> Result<()> {
     let (agents, cpus): (usize, u64) = (agents.parse()?, cpus.parse()?);
     let tasks: usize = tasks.parse()?;
     let detector = Arc::new(Detector::new(address.parse().context("address of ZooKeeper")?));
+    let papers = std::fs::read(PAPERS).context("read the agents' certificates")?;
+    let mut credentials = enrolment::credentials(serde_json::from_slice(&papers)?)?;
     let mut living = JoinSet::new();
     for index in 0..agents {
         let held = (0..tasks).map(|number| task(index, number, frameworks)).collect();
-        let agent = Agent::new(index, cpus).with_tasks(held);
+        let agent = Agent::new(index, cpus).with_tasks(held).with_credential(credentials.pop());
         living.spawn(live(agent, Arc::clone(&detector)));
         tokio::time::sleep(START_PAUSE).await;
     }
@@ -63,11 +69,7 @@ async fn live(mut agent: Agent, detector: Arc<Detector>) {
     loop {
         let leader = detector.other_than(&home).await.address;
         tokio::time::sleep(agent.reconnect_within.mul_f64(rand::random())).await;
-        let linked = match connect(&leader).await {
-            Ok(channel) => agent.register(channel).await,
-            Err(error) => Err(error),
-        };
-        match linked {
+        match agent.link(&leader).await {
             Ok(link) => {
                 home = leader;
                 link.serve(Lifetime::None).await;

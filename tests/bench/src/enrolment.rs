@@ -1,0 +1,54 @@
+//! Certificates for simulated agents.
+
+use anyhow::{Context, Result};
+use e2e::pass::{Pass, Role};
+use futures::{StreamExt, TryStreamExt, stream};
+use kit::{
+    credentials::Credential,
+    tls::{Keyring, certificate},
+};
+use proffer_proto::v1::{EnrolRequest, membership_service_client::MembershipServiceClient};
+use rcgen::{CertificateParams, KeyPair};
+use std::sync::Arc;
+use tonic::transport::Channel;
+
+/// Requests for certificates that are under way at once.
+const AT_ONCE: usize = 8;
+
+/// What an agent keeps: the fingerprints that it trusts, and its certificates with its key as PEM.
+pub(crate) type Papers = (Vec<String>, String);
+
+/// Has the first master issue a certificate to each of so many agents. Empty: the cluster is not secured.
+///
+/// # Errors
+/// If the master refuses.
+pub(crate) async fn enrol(pass: &Pass, agents: usize) -> Result<Vec<Papers>> {
+    let (Some(tokens), Some(token)) = (pass.tokens(), pass.joining(Role::Agent)) else { return Ok(Vec::new()) };
+    let stranger = Credential::of_keyring(Arc::new(Keyring::trusting(token.fingerprints.clone())), "to join");
+    let client = MembershipServiceClient::new(kit::channel::to_master(&tokens.master, &stranger).await?);
+    let requests = (0..agents).map(|index| enrol_one(client.clone(), token.reveal(), index));
+    stream::iter(requests).buffered(AT_ONCE).try_collect().await
+}
+
+async fn enrol_one(mut client: MembershipServiceClient<Channel>, token: String, index: usize) -> Result<Papers> {
+    let key = KeyPair::generate().context("make a key")?;
+    let signing_request = CertificateParams::default().serialize_request(&key)?.pem()?;
+    let request =
+        EnrolRequest { kind: "agent".to_owned(), token, signing_request, hosts: vec![format!("simulated{index}")] };
+    let enrolment = client.enrol(request).await.context("enrol an agent")?.into_inner();
+    Ok((enrolment.standing.unwrap_or_default().fingerprints, enrolment.chain + &key.serialize_pem()))
+}
+
+/// What the agents with these papers show to masters.
+///
+/// # Errors
+/// If they are damaged.
+pub(crate) fn credentials(papers: Vec<Papers>) -> Result<Vec<Credential>> {
+    papers.into_iter().map(credential).collect()
+}
+
+fn credential((fingerprints, text): Papers) -> Result<Credential> {
+    let keyring = Keyring::trusting(fingerprints);
+    keyring.hold(Some(Arc::new(certificate::with_key(certificate::read(&text)?, &text)?)), None);
+    Ok(Credential::of_keyring(Arc::new(keyring), "with the agent's certificate"))
+}
