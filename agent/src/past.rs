@@ -154,7 +154,15 @@ mod tests {
         let latest = TaskStatus::new(key.task.clone(), TaskState::Failed, Source::Executor, Wall(1));
         let latest = TaskStatus { message: message.to_owned(), ..latest };
         let resources = "cpus:1".parse().unwrap();
-        PastTask { key, executor: ExecutorId::built_in(), role: Role::any(), name: "n".to_owned(), resources, latest }
+        PastTask {
+            key,
+            executor: ExecutorId::built_in(),
+            role: Role::any(),
+            name: "n".to_owned(),
+            resources,
+            latest,
+            labels: [].into(),
+        }
     }
 
     /// The messages of the tasks that a master is told of.

@@ -44,7 +44,7 @@ pub(crate) struct Options {
     /// Environment variable, as NAME=VALUE.
     #[arg(short, long = "env", value_name = "NAME=VALUE")]
     environment: Vec<Variable>,
-    /// Role to run in.
+    /// Role to run in. Default: the default role, or your own if you may only use that.
     #[arg(long)]
     role: Option<String>,
     /// Command, then ':::' and the inputs. {} stands for the input; without it, the input is appended.
@@ -54,9 +54,10 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let (command, inputs) = split(options.words)?;
+    let role = crate::security::role_or_own(options.role, &options.master).await;
     let job = Job {
         name: format!("map {}", command.join(" ").chars().take(60).collect::<String>()),
-        role: options.role,
+        role,
         command,
         inputs: inputs.into_iter().map(input).collect(),
         docker: options.docker,

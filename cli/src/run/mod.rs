@@ -60,10 +60,10 @@ pub(crate) struct Options {
     /// Maximum number of processes and threads. 0: unlimited. Default: the agent's setting.
     #[arg(long, value_name = "COUNT")]
     pub(crate) pids_max: Option<u32>,
-    /// Role to run in.
+    /// Role to run in. Default: the default role, or your own if you may only use that.
     #[arg(long)]
     pub(crate) role: Option<String>,
-    /// User to run as. Default: the agent's user.
+    /// User to run as. Default: your Unix user on a secured cluster, otherwise the agent's user.
     #[arg(long)]
     pub(crate) user: Option<String>,
     /// Run the command in a shell.
@@ -88,7 +88,7 @@ pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
     for master in options.master.masters.iter() {
         builder = builder.master(master.as_str());
     }
-    if let Some(role) = &options.role {
+    if let Some(role) = crate::security::role_or_own(options.role.clone(), &options.master).await {
         builder = builder.roles([role]);
     }
     let framework = builder.build()?;

@@ -70,7 +70,12 @@ pub(crate) async fn login(options: Options) -> Result<ExitCode> {
     let masters = masters(&options.url)?;
     let token = match &options.as_master {
         Some(directory) => of_administrator(directory, Operator::of(masters.clone())).await?,
-        None => options.token.map_or_else(ask, Ok)?.parse::<Token>().map_err(|error| usage(error.to_string()))?,
+        None => options
+            .token
+            .filter(|token| !token.is_empty())
+            .map_or_else(ask, Ok)?
+            .parse::<Token>()
+            .map_err(|error| usage(error.to_string()))?,
     };
     let credential = Credential::of_token(token.clone(), "with the token that you gave");
     let mut operator = Operator::of(masters.clone()).with_credential(credential);

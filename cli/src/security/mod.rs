@@ -7,6 +7,9 @@ pub(crate) mod login;
 pub(crate) mod token;
 pub(crate) mod user;
 
+use crate::master_option::MasterOption;
+use access::{Permission, Permissions};
+use kit::credentials::Ways;
 use proffer_framework::operator::{Operator, OperatorError, v1};
 use std::time::Duration;
 
@@ -27,6 +30,20 @@ pub(crate) use call;
 /// Users, tokens, authorities and warnings, and the machines if they are wanted.
 pub(crate) async fn overview(operator: &mut Operator, with_machines: bool) -> Result<v1::Access, OperatorError> {
     call!(operator, get_access, v1::GetAccessRequest { without_machines: !with_machines })
+}
+
+/// The role that a user has named for a framework, or else the first of their own. None: the default role.
+pub(crate) async fn role_or_own(named: Option<String>, master: &MasterOption) -> Option<String> {
+    if named.is_some() {
+        return named;
+    }
+    // Without a credential there is nothing to ask.
+    Ways::to("localhost").ok()?.credentials.first()?;
+    let identity = call!(Operator::of(master.masters.to_vec()), who_am_i, v1::WhoAmIRequest {}).ok()?.identity?;
+    identity.permissions.parse::<Permissions>().ok()?.iter().find_map(|permission| match permission {
+        Permission::Framework(role) if role != "*" => Some(role.clone()),
+        _ => None,
+    })
 }
 
 /// Reads how long something is valid, in milliseconds. `forever` is 0.

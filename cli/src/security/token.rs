@@ -83,7 +83,13 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
             if machines { Output::new(json).list(&access.machines)? } else { Output::new(json).list(&access.tokens)? }
         }
         Action::Withdraw { id, master } => {
+            let is_machine = id.contains(':');
             let withdrawn = call!(master.operator(), withdraw, v1::WithdrawRequest { id })?;
+            if is_machine {
+                eprintln!(
+                    "Whoever has the token that it joined with can join again; withdraw that too if it is still valid."
+                );
+            }
             output::text(&format!("withdrawn; machines whose certificates are revoked: {}", withdrawn.machines))?;
         }
     }

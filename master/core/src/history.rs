@@ -121,7 +121,7 @@ fn view(mut past: PastTask, agent: &AgentId, hostname: &str, principal: Principa
         health_check: None,
         kill_policy: KillPolicy::default(),
         max_completion_time: None,
-        labels: Default::default(),
+        labels: past.labels,
         data: Vec::new(),
         discovery: None,
     };

@@ -1,9 +1,13 @@
 //! Who calls, and whether they may do this to that object. Who may make a call at all is in [`crate::routes`].
 
-use crate::{read_model::Snapshot, security::Sight};
+use crate::{
+    read_model::Snapshot,
+    security::{Keeper, Sight},
+};
 use access::{Forbidden, Identity, Kind, Permission, tasks};
 use kit::gate::Caller;
-use proto_types::{FrameworkId, FrameworkInfo, Principal, TaskInfo, TaskKey, scheduling::Accept, task::ExecutorInfo};
+use proffer_proto::convert::scheduling::LeftOut;
+use proto_types::{FrameworkId, FrameworkInfo, Principal, TaskKey, scheduling::Accept};
 use std::sync::Arc;
 use tonic::{Request, Status};
 
@@ -13,8 +17,8 @@ const PRINCIPAL: &str = "proffer-principal";
 /// What somebody wants to do.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Action<'a> {
-    /// Run a framework with this description.
-    Schedule(&'a FrameworkInfo),
+    /// Run a framework with this description, in the cluster of this keeper.
+    Schedule(&'a FrameworkInfo, &'a Keeper),
     /// Give their running framework this description.
     Describe(&'a FrameworkInfo),
     /// Remove a framework.
@@ -50,7 +54,9 @@ pub(super) fn caller<T>(request: &Request<T>) -> Result<(Caller, Principal), Sta
 pub(super) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>) -> Result<(), Status> {
     let sight = Sight::of(caller.identity());
     let is_own = match action {
-        Action::Schedule(framework) => return may_schedule(caller, snapshot, framework).map_err(forbidden),
+        Action::Schedule(framework, keeper) => {
+            return may_schedule(caller, snapshot, framework, keeper).map_err(forbidden);
+        }
         Action::Describe(framework) => return may_describe(caller, framework).map_err(forbidden),
         Action::Teardown(framework) => sight.owns_framework(snapshot, framework),
         Action::Kill(task) => sight.owns_task(snapshot, task),
@@ -80,24 +86,29 @@ fn may_use_roles(caller: &Identity, framework: &FrameworkInfo) -> Result<(), For
     })
 }
 
-fn may_schedule(caller: &Identity, snapshot: &Snapshot, framework: &FrameworkInfo) -> Result<(), Forbidden> {
+fn may_schedule(
+    caller: &Identity,
+    snapshot: &Snapshot,
+    framework: &FrameworkInfo,
+    keeper: &Keeper,
+) -> Result<(), Forbidden> {
     may_describe(caller, framework)?;
-    let known = framework.id.as_ref().and_then(|id| snapshot.frameworks.get(id)).filter(|known| !known.removed);
-    let Some(known) = known else { return may_add_framework(caller, snapshot) };
-    if known.principal != caller.principal {
-        may_use_roles(caller, &known.info)?;
-    }
-    // Instances of a service have a certificate each. A framework from before the cluster was secured has no owner.
-    let is_free = match known.principal.as_str().split_once(':').and_then(|(kind, _)| Kind::named(kind)) {
-        Some(Kind::Service) => caller.kind == Kind::Service,
-        Some(Kind::User | Kind::Master) => known.principal == caller.principal,
-        _ => true,
+    let known = framework.id.as_ref().and_then(|id| snapshot.frameworks.get(id));
+    let owner = match known {
+        Some(known) if known.removed || known.principal == caller.principal => return Ok(()),
+        Some(known) => may_use_roles(caller, &known.info).map(|()| known.principal.as_str())?,
+        None if framework.id.is_some() && keeper.has_lost_frameworks() => "",
+        None => return may_add_framework(caller, snapshot),
     };
-    if is_free {
-        return Ok(());
-    }
-    let why = |Forbidden(why)| Forbidden(format!("the framework belongs to {}, and {why}", known.principal));
-    caller.require(&Permission::Operate).map_err(why)
+    let (is_free, whose) = match owner.split_once(':').and_then(|(kind, _)| Kind::named(kind)) {
+        // The instances of a service have a certificate each.
+        Some(Kind::Service) => (caller.kind == Kind::Service, owner),
+        Some(Kind::User | Kind::Master) => (false, owner),
+        // It is from before the cluster was secured, or from a registry that was lost. It may be marathon-lite's.
+        _ => (caller.kind == Kind::Service || !keeper.is_secured(), "nobody who is known"),
+    };
+    let why = |Forbidden(why)| Forbidden(format!("the framework belongs to {whose}, and {why}"));
+    if is_free { Ok(()) } else { caller.require(&Permission::Operate).map_err(why) }
 }
 
 fn may_add_framework(caller: &Identity, snapshot: &Snapshot) -> Result<(), Forbidden> {
@@ -130,8 +141,17 @@ pub(super) fn name_users(caller: &Identity, accept: &mut Accept) {
     }
 }
 
-/// Why the caller may not launch a task, if they may not.
-pub(super) fn refusal_of(caller: &Caller, task: &TaskInfo, executor: Option<&ExecutorInfo>) -> Option<String> {
-    let of_executor = || executor.map_or(Ok(()), |executor| tasks::authorise_command(caller, &executor.command));
-    tasks::authorise(caller, task).and_then(|()| of_executor()).err().map(|why| caller.refused(why).0)
+/// Leaves out the tasks that the caller may not launch. Their verdicts say why.
+pub(super) fn leave_out_forbidden(caller: &Caller, accept: &mut Accept, left_out: &mut LeftOut) {
+    let (mut first, mut others) = (None, 0);
+    left_out.forbid(accept, |task, executor| {
+        let of_executor = || executor.map_or(Ok(()), |executor| tasks::authorise_command(caller, &executor.command));
+        let Forbidden(why) = tasks::authorise(caller, task).and_then(|()| of_executor()).err()?;
+        others += usize::from(first.is_some());
+        first.get_or_insert_with(|| (task.id.clone(), why.clone()));
+        Some(why)
+    });
+    if let Some((task, why)) = first {
+        caller.refused_part(if others == 0 { task.to_string() } else { format!("{task} and {others} more") }, why);
+    }
 }

@@ -10,8 +10,9 @@ use kit::{
 use membership::wire;
 use proffer_proto::v1::{self, identify_request::Credential, membership_service_server::MembershipService};
 use std::{
+    collections::HashMap,
     pin::Pin,
-    sync::{Arc, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
 };
 use tokio_stream::wrappers::WatchStream;
 use tonic::{Request, Response, Status};
@@ -19,9 +20,34 @@ use tonic::{Request, Response, Status};
 /// How far in the future an entry of the audit log may be, in milliseconds. A later one would be kept for too long.
 const FUTURE_MAX_MS: u64 = 24 * 3600 * 1000;
 
+/// The most entries a minute of an agent or a service that only reads. They only record refusals, and could otherwise
+/// push everything else out of the log. What is over the limit comes later.
+const REPORTED_MAX: usize = 1000;
+
 #[derive(Debug)]
 pub(crate) struct Members {
     pub(crate) security: Arc<Security>,
+    pub(crate) reported: Mutex<Reported>,
+}
+
+/// How many entries each member has handed over in one minute.
+#[derive(Debug, Default)]
+pub(crate) struct Reported {
+    minute: u64,
+    counts: HashMap<String, usize>,
+}
+
+impl Reported {
+    /// Counts entries, unless their reporter has handed over enough for now.
+    fn admit(&mut self, reporter: &str, count: usize, now_ms: u64) -> bool {
+        if std::mem::replace(&mut self.minute, now_ms / 60_000) != self.minute {
+            self.counts.clear();
+        }
+        let counted = self.counts.entry(reporter.to_owned()).or_default();
+        let is_admitted = *counted < REPORTED_MAX && count <= REPORTED_MAX;
+        *counted += count;
+        is_admitted
+    }
 }
 
 type Answer<T> = Result<Response<T>, Status>;
@@ -74,7 +100,7 @@ impl MembershipService for Members {
         let hash = token.map(|token| kit::secrets::hash(token.secret));
         let with = hash.map(|hash| format!(" with token {}", access::directory::token_id(&hash))).unwrap_or_default();
         caller.concerns(format_args!("{}{with}", request.kind));
-        let enrolment = keeper.enrol(&request, caller.certified()).await?;
+        let enrolment = keeper.enrol(&request, &caller).await?;
         caller.concerns(format_args!("{}{with}", enrolment.principal));
         Ok(Response::new(enrolment))
     }
@@ -109,6 +135,17 @@ impl MembershipService for Members {
     async fn report(&self, request: Request<v1::ReportRequest>) -> Answer<v1::ReportResponse> {
         let (caller, request) = (Caller::of(request.extensions()), request.into_inner());
         self.security.keeper().await?;
+        let is_admitted = caller.permissions.include_a_framework()
+            || self.reported.lock().unwrap_or_else(PoisonError::into_inner).admit(
+                caller.principal.as_str(),
+                request.entries.len(),
+                moment::now(),
+            );
+        if !is_admitted {
+            return Err(Status::failed_precondition(format!(
+                "more than {REPORTED_MAX} entries a minute; send them later"
+            )));
+        }
         let latest = moment::now() + FUTURE_MAX_MS;
         let read = |entry: v1::AuditEntry| {
             // A member can say anything about others, but not hide that it was the one who said it.
@@ -129,5 +166,17 @@ impl MembershipService for Members {
             self.security.member.history().read(&store, &positions_of, after).await.map_err(|error| failed(&error))?;
         let entries = batch.entries.into_iter().map(wire::entry).collect();
         Ok(Response::new(v1::ReplicateResponse { store: batch.store, entries, position: batch.position }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_hands_over_only_so_much_a_minute() {
+        let mut reported = Reported::default();
+        let calls = [("a", 1000, 0), ("a", 1, 59_000), ("b", 1, 59_000), ("a", 1, 60_000), ("c", 1001, 60_000)];
+        assert_eq!(calls.map(|(who, count, time)| reported.admit(who, count, time)), [true, false, true, true, false]);
     }
 }

@@ -36,13 +36,16 @@ pub(crate) fn services(handle: &Arc<Handle>, security: &Arc<Security>) -> (Route
         transfers: Arc::clone(&transfers),
     };
     let operators = operator::Operators { handle: Arc::clone(handle), transfers };
-    let schedulers = scheduler::Schedulers { handle: Arc::clone(handle) };
+    let schedulers = scheduler::Schedulers { handle: Arc::clone(handle), security: Arc::clone(security) };
     let max = kit::serve::MESSAGE_BYTES_MAX;
     let schedulers = SchedulerServiceServer::new(schedulers).max_decoding_message_size(max);
     let agents = AgentServiceServer::new(agents).max_decoding_message_size(AGENT_MESSAGE_BYTES_MAX);
     let operators = OperatorServiceServer::new(operators).max_decoding_message_size(max);
     let administrators = AccessServiceServer::new(access::Administrators { security: Arc::clone(security) });
-    let members = MembershipServiceServer::new(membership::Members { security: Arc::clone(security) });
+    let members = MembershipServiceServer::new(membership::Members {
+        security: Arc::clone(security),
+        reported: Default::default(),
+    });
     let names = [name(&schedulers), name(&agents), name(&operators), name(&administrators), name(&members)];
     let services = Routes::new(schedulers).add_service(agents).add_service(operators);
     (services.add_service(administrators).add_service(members), names)

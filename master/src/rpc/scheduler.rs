@@ -1,10 +1,10 @@
 //! The conversation with schedulers.
 
 use super::{
-    authorise::{Action, authorise, caller, name_user, name_users, refusal_of},
+    authorise::{Action, authorise, caller, leave_out_forbidden, name_user, name_users},
     farewell::watched,
 };
-use crate::{driver::Message, handle::Handle, queue::queue};
+use crate::{driver::Message, handle::Handle, queue::queue, security::Security};
 use futures::{Stream, StreamExt, stream};
 use kit::gate::Caller;
 use master_core::Input;
@@ -16,7 +16,7 @@ use proffer_proto::{
     v1::{self, scheduler_service_server::SchedulerService},
 };
 use proto_types::{
-    FrameworkInfo, SessionId,
+    SessionId,
     scheduling::{Call, Event, Subscribe},
 };
 use std::{pin::Pin, sync::Arc};
@@ -28,6 +28,7 @@ const TASKS_NAMED: usize = 5;
 #[derive(Debug)]
 pub(crate) struct Schedulers {
     pub(crate) handle: Arc<Handle>,
+    pub(crate) security: Arc<Security>,
 }
 
 type Events = Pin<Box<dyn Stream<Item = Result<v1::Event, Status>> + Send>>;
@@ -39,7 +40,9 @@ impl Schedulers {
         let inputs = self.handle.inputs().await.inspect_err(|_| caller.changes_nothing())?;
         let name = subscribe.framework.name.clone();
         caller.concerns(&name);
-        self.admit(&caller, &mut subscribe.framework)?;
+        let keeper = self.security.keeper().await?;
+        authorise(&caller, &self.handle.model()?.snapshot(), Action::Schedule(&subscribe.framework, &keeper))?;
+        name_user(&caller, &mut subscribe.framework);
         let connection = self.handle.next_connection();
         let (events, reader) = queue();
         let input = Input::Subscribe { connection, principal, request: Box::new(subscribe) };
@@ -55,12 +58,6 @@ impl Schedulers {
         Ok(Box::pin(events.map(|event| Ok(v1::Event::from(&*event?)))))
     }
 
-    fn admit(&self, caller: &Caller, framework: &mut FrameworkInfo) -> Result<(), Status> {
-        authorise(caller, &self.handle.model()?.snapshot(), Action::Schedule(framework))?;
-        name_user(caller, framework);
-        Ok(())
-    }
-
     /// Leaves out or refuses what the caller may not do, and says what the audit log gets.
     fn check(
         &self,
@@ -71,9 +68,9 @@ impl Schedulers {
     ) -> Result<(), Status> {
         match call {
             Call::Accept(accept) => {
+                leave_out_forbidden(caller, accept, left_out);
                 let launches = accept.acceptances.iter().flat_map(|acceptance| &acceptance.launches);
                 concern_tasks(caller, session, launches.flat_map(|launch| &launch.tasks).map(|task| &task.id));
-                left_out.forbid(accept, |task, executor| refusal_of(caller, task, executor));
                 name_users(caller, accept);
             }
             Call::Kill { tasks, .. } => concern_tasks(caller, session, tasks.iter()),
@@ -115,6 +112,7 @@ fn concern_tasks<'a>(caller: &Caller, session: &SessionId, tasks: impl Iterator<
     let mut tasks = tasks.map(|task| task.as_str());
     let named = tasks.by_ref().take(TASKS_NAMED).collect::<Vec<_>>().join(", ");
     match tasks.count() {
+        0 if named.is_empty() => caller.changes_nothing(),
         0 => caller.concerns(format_args!("{named} in session {session}")),
         more => caller.concerns(format_args!("{named} and {more} more in session {session}")),
     }

@@ -52,7 +52,7 @@ impl Keeper {
         let key = self.key.get_or_init(|| MasterKey::new(secrets::random::<32>().into()));
         self.member.keep_master_key(key.bytes()).map_err(failed)?;
         let settings = Settings {
-            is_open: self.policy.is_local && !self.policy.is_strict,
+            is_open: self.policy.is_local && !self.policy.is_strict && !self.policy.is_insecure,
             authorities: vec![authority::create(None, moment::now()).map_err(failed)?],
             operator_fingerprints: self.member.operator_fingerprints(),
             recover_until_ms: 0,

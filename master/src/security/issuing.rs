@@ -11,7 +11,7 @@ use access::{
     directory::{Admission, Applicant, Certified},
     token::Token,
 };
-use kit::{moment, secrets, tls::certificate::Unit};
+use kit::{gate::Caller, moment, secrets, tls::certificate::Unit};
 use proffer_proto::v1::{EnrolRequest, Enrolment};
 use proto_types::Principal;
 use std::sync::Arc;
@@ -22,25 +22,23 @@ fn suffix() -> String {
 }
 
 impl Keeper {
-    /// Issues a certificate to a machine that shows a token, or the certificate `certified`.
-    pub(crate) async fn enrol(
-        self: &Arc<Self>,
-        request: &EnrolRequest,
-        certified: Option<&Certified>,
-    ) -> Result<Enrolment, Status> {
+    /// Issues a certificate to a machine that shows a token, or its present certificate.
+    pub(crate) async fn enrol(self: &Arc<Self>, request: &EnrolRequest, caller: &Caller) -> Result<Enrolment, Status> {
+        let certified = caller.certified();
         let kind = Kind::named(&request.kind)
             .ok_or_else(|| Status::invalid_argument("kind: must be agent, master or service"))?;
         let token = Some(&request.token).filter(|text| !text.is_empty()).map(|text| text.parse::<Token>());
         let token = token.transpose().map_err(|error| Status::unauthenticated(error.to_string()))?;
         let hash = token.as_ref().map(|token| secrets::hash(&token.secret));
         let token = token.as_ref().zip(hash.as_deref());
-        let applicant = Applicant { kind, token, certified, hosts: &request.hosts, suffix: &suffix() };
+        let applicant =
+            Applicant { kind, token, certified, hosts: &request.hosts, address: caller.address(), suffix: &suffix() };
         self.key()?;
         // Once without waiting, so that strangers do not hold up those who change something.
         self.directory().admit(&applicant, moment::now()).map_err(refused)?;
         let turn = self.turn().await;
         let admission = self.directory().admit(&applicant, moment::now()).map_err(refused)?;
-        self.issue(turn, admission, request, certified).await
+        self.issue(turn, admission, request, certified).await.map(|(enrolment, _)| enrolment)
     }
 
     /// Gives the leader a new certificate. It needs nobody's leave, so a cluster whose certificates have all expired
@@ -55,12 +53,12 @@ impl Keeper {
             .or_else(|| Some(principal.split_once(':')?.1.to_owned()))
             .unwrap_or_else(suffix);
         let mut admission =
-            Admission::without_token(Kind::Master, name, directory.hosts_for(Kind::Master, &request.hosts));
+            Admission::without_token(Kind::Master, name, directory.hosts_for(Kind::Master, &request.hosts, ""));
         if let Some(known) = directory.machines.get(&principal) {
             admission.machine.token.clone_from(&known.token);
             admission.machine.revoked = known.revoked;
         }
-        let enrolment = self.issue(turn, admission, &request, None).await?;
+        let (enrolment, _turn) = self.issue(turn, admission, &request, None).await?;
         self.member.install(&enrolment, &key, None).map_err(failed)
     }
 
@@ -70,7 +68,7 @@ impl Keeper {
         mut admission: Admission,
         request: &EnrolRequest,
         certified: Option<&Certified>,
-    ) -> Result<Enrolment, Status> {
+    ) -> Result<(Enrolment, Turn), Status> {
         let (chain, now_ms) = (self.sign(&mut admission, request, certified)?, moment::now());
         let (key, machine) = (self.key()?, &admission.machine);
         let principal = format!("{}:{}", machine.kind, admission.name);
@@ -79,8 +77,9 @@ impl Keeper {
         let framework_key = if runs_frameworks { key.for_frameworks() } else { Vec::new() };
         let renew_ms = now_ms + milliseconds(self.policy.lifetime) / 2;
         let by = Principal::new(&principal).map_err(|error| Status::invalid_argument(error.to_string()))?;
-        self.store(turn, &by, Vec::new(), admission.changes()).await?;
-        Ok(Enrolment { principal, chain, renew_ms, standing: Some(self.standing()), master_key, framework_key })
+        let turn = self.store(turn, &by, Vec::new(), admission.changes()).await?;
+        let standing = Some(self.standing());
+        Ok((Enrolment { principal, chain, renew_ms, standing, master_key, framework_key }, turn))
     }
 
     /// Signs the request and notes the certificate in the record. A machine that asks for none keeps the operator's.

@@ -49,6 +49,8 @@ pub(crate) struct Keeper {
     pub(super) state: ArcSwap<State>,
     /// Whether the records come from this master's copy, and the registry does not have them yet.
     pub(super) is_restored: bool,
+    /// Whether the registry has taken the place of one that was lost.
+    is_adopted: bool,
     /// What the members that follow the cluster say about themselves, by principal.
     pub(crate) followers: Mutex<BTreeMap<String, Arc<v1::FollowRequest>>>,
     /// Cancelled when the term is over.
@@ -131,6 +133,7 @@ impl Keeper {
             key: key.map(OnceLock::from).unwrap_or_default(),
             state: ArcSwap::from_pointee(State { directory: directory.unwrap_or_default(), records }),
             is_restored,
+            is_adopted: changes.iter().any(|change| matches!(change.fact, Fact::ClusterAdopted { .. })),
             followers: Mutex::default(),
             ended: CancellationToken::new(),
             handle: Arc::clone(&security.handle),
@@ -232,6 +235,11 @@ impl Keeper {
         }
     }
 
+    /// Whether a framework may exist that the registry does not know.
+    pub(crate) fn has_lost_frameworks(&self) -> bool {
+        self.is_adopted
+    }
+
     /// Whether every caller needs a credential.
     pub(crate) fn is_secured(&self) -> bool {
         !self.policy.is_insecure && !self.directory().is_open()
@@ -298,6 +306,7 @@ impl Keeper {
         let directory = self.directory();
         let (Some(key), Some(settings)) = (self.key.get(), &directory.settings) else { return };
         let mut token = Token { kind: Kind::Task, fingerprints: settings.trusted(), secret: String::new() };
+        token.fingerprints.extend((!self.is_secured()).then(|| access::token::UNSECURED.to_owned()));
         for task in launch.launch.iter_mut().flat_map(|launch| &mut launch.tasks) {
             if let Some(command) = &mut task.command {
                 token.secret = key.task_secret(&launch.framework_id, &task.id);

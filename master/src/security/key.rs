@@ -47,7 +47,7 @@ impl MasterKey {
 
     /// Encrypts the whole record, so that somebody who can write to ZooKeeper cannot forge a user either.
     pub(super) fn seal(&self, change: &Change) -> Sealed {
-        let key = change.key();
+        let key = self.name_of(change);
         let sealed = change.encode().map(|mut bytes| {
             let nonce = secrets::random::<NONCE_LEN>();
             let sealed =
@@ -56,6 +56,14 @@ impl MasterKey {
             [&nonce[..], &bytes].concat().into()
         });
         (key, sealed)
+    }
+
+    /// The key under which a record is stored. Keys are not encrypted, so a user's name is replaced by a keyed hash.
+    fn name_of(&self, change: &Change) -> String {
+        match change {
+            Change::Account(..) => format!("user/{}", hex::encode(secrets::derive(&self.bytes, &change.key()))),
+            _ => change.key(),
+        }
     }
 
     /// None: it was encrypted with another key, or changed.
@@ -97,6 +105,8 @@ mod tests {
         let change = Change::Account("joe".to_owned(), Some(Account::default()));
         let (name, Some(sealed)) = own.seal(&change) else { panic!("it is stored") };
         assert_eq!(own.open(&name, &sealed), Some(change));
+        assert!(!name.contains("joe"));
+        assert_eq!(own.seal(&Change::Account("joe".to_owned(), None)), (name.clone(), None));
         assert_eq!(
             (other.open(&name, &sealed), own.open("user/ann", &sealed), own.open(&name, &sealed[..5])),
             (None, None, None)

@@ -8,7 +8,7 @@ use access::{
 use kit::credentials::logins::{Addresses, Login};
 use master_core::effect::AgentStanding;
 use proto_types::Principal;
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tonic::{Code, Status};
 
 /// Between two rounds.
@@ -105,10 +105,17 @@ impl Keeper {
         if self.new_settings(&self.directory()).is_some() {
             self.change(&self.principal(), |directory| Ok(self.new_settings(directory).into_iter().collect())).await?;
         }
-        let directory = self.directory();
-        let is_due = self.member.is_certificate_due() || !directory.machines.contains_key(&self.member.principal());
-        if directory.settings.is_some() && is_due {
-            self.certify_itself(self.turn().await).await?;
+        let is_due = || {
+            let directory = self.directory();
+            let is_known = directory.machines.contains_key(&self.member.principal());
+            directory.settings.is_some() && (!is_known || self.member.is_certificate_due())
+        };
+        if is_due() {
+            let turn = self.turn().await;
+            // Whoever had the turn before may have done it.
+            if is_due() {
+                self.certify_itself(turn).await?;
+            }
         }
         Ok(())
     }
@@ -124,8 +131,14 @@ impl Keeper {
     /// Revokes the certificates of agents that are gone, and forgets machines that are of no interest any more.
     fn obsolete(&self, directory: &Directory) -> Vec<Change> {
         let snapshot = self.model.snapshot();
-        let gone = snapshot.agents.values().filter(|agent| agent.standing == AgentStanding::Gone);
-        let revoked = gone.filter_map(|agent| directory.revoke_gone(agent.principal.as_str()));
+        let (left, present): (Vec<_>, Vec<_>) =
+            snapshot.agents.values().partition(|agent| agent.standing == AgentStanding::Gone);
+        let mut gone: BTreeSet<&Principal> = left.iter().map(|agent| &agent.principal).collect();
+        // With --join-anew it may be back already, as another agent.
+        for agent in present {
+            gone.remove(&agent.principal);
+        }
+        let revoked = gone.into_iter().filter_map(|principal| directory.revoke_gone(principal.as_str()));
         revoked.chain(directory.forget_machines(kit::moment::now())).collect()
     }
 

@@ -7,11 +7,7 @@ use proto_types::{
     task::{Command, DirectorySource},
 };
 
-/// The label of a task that names the user for whom a framework runs it. That user may see it and read its files.
-pub const OWNER_LABEL: &str = "proffer.owner";
-
-/// The label of a task that names its app or pod. Who may deploy there may see it and read its files.
-pub const PATH_LABEL: &str = "proffer.path";
+pub use proto_types::task::{OWNER_LABEL, PATH_LABEL};
 
 /// Options of the engine that give a container nothing beyond its own processes, files and resources.
 const HARMLESS_OPTIONS: [&str; 21] = [
@@ -44,7 +40,7 @@ const HARMLESS_OPTIONS: [&str; 21] = [
 /// # Errors
 /// The permission that is missing, and the part of the task that needs it.
 pub fn authorise(caller: &Identity, task: &TaskInfo) -> Result<(), Forbidden> {
-    authorise_command(caller, &task.command)?;
+    authorise_in(caller, &task.command, task.container.is_some())?;
     match &task.container {
         Some(Container::Docker(docker)) if !caller.may(&Permission::Privileged) => {
             privilege_of_container(docker).map_or(Ok(()), |part| Err(unprivileged(caller, &part)))
@@ -53,18 +49,22 @@ pub fn authorise(caller: &Identity, task: &TaskInfo) -> Result<(), Forbidden> {
     }
 }
 
-/// The same for the command of a task or an executor.
+/// The same for the command of an executor.
 ///
 /// # Errors
 /// As for [`authorise`].
 pub fn authorise_command(caller: &Identity, command: &Command) -> Result<(), Forbidden> {
+    authorise_in(caller, command, false)
+}
+
+fn authorise_in(caller: &Identity, command: &Command, is_container: bool) -> Result<(), Forbidden> {
     if let Some(user) = &command.user {
         caller.require(&Permission::RunAs(user.clone()))?;
     }
     if caller.may(&Permission::Privileged) {
         return Ok(());
     }
-    privilege_of_command(command).map_or(Ok(()), |part| Err(unprivileged(caller, part)))
+    privilege_of_command(command, is_container).map_or(Ok(()), |part| Err(unprivileged(caller, part)))
 }
 
 /// Whether a task with these labels is run for the caller.
@@ -78,7 +78,7 @@ fn unprivileged(caller: &Identity, part: &str) -> Forbidden {
     Forbidden(format!("{part} gives access to the agent's machine: {}", caller.lacks(&Permission::Privileged)))
 }
 
-fn privilege_of_command(command: &Command) -> Option<&'static str> {
+fn privilege_of_command(command: &Command, is_container: bool) -> Option<&'static str> {
     // The agent reads them with its own rights.
     if command.uris.iter().any(|uri| !uri.value.starts_with("http://") && !uri.value.starts_with("https://")) {
         return Some("fetching a local file");
@@ -87,7 +87,7 @@ fn privilege_of_command(command: &Command) -> Option<&'static str> {
         return Some("mounting a directory of the host");
     }
     // A mount over /etc would deceive programs such as su.
-    let hides_system = |path: &str| path.starts_with('/') && !is_place_for_data(path);
+    let hides_system = |path: &str| !is_container && path.starts_with('/') && !is_place_for_data(path);
     command.directories.iter().any(|one| hides_system(&one.path)).then_some("mounting over a directory of the system")
 }
 

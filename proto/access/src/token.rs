@@ -18,6 +18,10 @@ pub const SECRET_DIGITS: usize = 48;
 /// The longest token in bytes: that of a task with the longest ids.
 pub const BYTES_MAX: usize = 2048;
 
+/// Stands among the fingerprints of a task's token while its cluster is not secured. Some servers may have no
+/// certificate then, so the task may also talk to them without TLS and without its token.
+pub const UNSECURED: &str = "00000000000000000000000000000000";
+
 /// The variable in which a task finds its credential.
 pub const TASK_VARIABLE: &str = "PROFFER_TASK_TOKEN";
 

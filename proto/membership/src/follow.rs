@@ -38,7 +38,7 @@ impl Member {
                 _ = linked.changed() => continue,
                 () = self.0.reloaded.notified() => continue,
             };
-            self.0.answers.lose_touch();
+            self.0.answers.lose_touch(status.code() == Code::Unauthenticated);
             debug!(%status, "not following the cluster");
             if status.code() == Code::Unauthenticated {
                 self.refused();

@@ -62,9 +62,12 @@ impl Answers {
         was_following
     }
 
-    /// The master's announcements no longer arrive.
-    pub(crate) fn lose_touch(&self) {
+    /// The master's announcements no longer arrive. If that is because it refuses this member, no answer counts any more.
+    pub(crate) fn lose_touch(&self, is_refused: bool) {
         self.known().is_following = false;
+        if is_refused {
+            self.generation.send_modify(|generation| *generation += 1);
+        }
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -76,14 +79,12 @@ impl Answers {
         let known = self.known();
         let Answer { verified, generation, given } = known.answers.get(key)?.clone();
         let is_task = verified.identity.kind == Kind::Task;
-        if verified.expires_ms.is_some_and(|expires| expires <= moment::now())
-            || is_task && given.elapsed() > TASK_STALENESS_MAX
-        {
+        let is_expired = verified.expires_ms.is_some_and(|expires| expires <= moment::now());
+        // The change that was announced since may have been its withdrawal.
+        if is_expired || generation != *self.generation.borrow() || is_task && given.elapsed() > TASK_STALENESS_MAX {
             return None;
         }
-        let is_fresh = known.is_following
-            && generation == *self.generation.borrow()
-            && (!is_task || given.elapsed() < TASK_FRESHNESS);
+        let is_fresh = known.is_following && (!is_task || given.elapsed() < TASK_FRESHNESS);
         // While no master answers, not every request should wait for one.
         Some((verified, is_fresh || known.failed.is_some_and(|failed| failed.elapsed() < PATIENCE)))
     }

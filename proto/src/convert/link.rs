@@ -79,6 +79,7 @@ fn past_task(wire: v1::PastTask, at: &At<'_>) -> Result<PastTask, Invalid> {
         name: wire.name,
         resources: bag(wire.resources, &at.field("resources"))?,
         latest,
+        labels: wire.labels,
     })
 }
 
@@ -289,6 +290,7 @@ impl From<PastTask> for v1::PastTask {
             name: past.name,
             resources: resources_to_wire(&past.resources),
             latest: Some(past.latest.into()),
+            labels: past.labels,
         }
     }
 }

@@ -252,6 +252,7 @@ fn past_task() -> impl Strategy<Value = PastTask> {
             key: TaskKey { framework, task: latest.task.clone() },
             executor,
             role,
+            labels: [("proffer.owner".to_owned(), name.clone())].into(),
             name,
             resources,
             latest,

@@ -3,7 +3,7 @@
 use crate::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, KillPolicy, Resources, Role, TaskInfo, TaskKey,
     TaskStatus, VolumeId,
-    task::{ExecutorInfo, Launch},
+    task::{ExecutorInfo, Launch, OWNER_LABEL, PATH_LABEL},
 };
 use std::{sync::Arc, time::Duration};
 
@@ -53,6 +53,8 @@ pub struct PastTask {
     pub resources: Resources,
     /// How it ended.
     pub latest: TaskStatus,
+    /// Those of its labels that say whose it is, so that they can still read its files.
+    pub labels: crate::Labels,
 }
 
 impl PastTask {
@@ -74,7 +76,10 @@ impl PastTask {
         latest.labels.clear();
         let name = info.map(|info| crate::weight::shortened(info.name.clone(), Self::MESSAGE_MAX)).unwrap_or_default();
         let resources = info.map(|info| info.resources.clone()).unwrap_or_default();
-        Self { key, executor, role, name, resources, latest }
+        let label = |name: &str| info?.labels.get_key_value(name).filter(|(_, value)| value.len() <= Self::MESSAGE_MAX);
+        let labels = [OWNER_LABEL, PATH_LABEL].into_iter().filter_map(label);
+        let labels = labels.map(|(name, value)| (name.clone(), value.clone())).collect();
+        Self { key, executor, role, name, resources, latest, labels }
     }
 }
 

@@ -9,6 +9,12 @@ use std::{collections::BTreeMap, fmt, time::Duration};
 /// The longest argument or `NAME=value` in bytes: Linux's `MAX_ARG_STRLEN` without the final NUL.
 pub const ARGUMENT_BYTES_MAX: usize = 128 * 1024 - 1;
 
+/// The label of a task that names the user for whom a framework runs it. That user may see it and read its files.
+pub const OWNER_LABEL: &str = "proffer.owner";
+
+/// The label of a task that names its app or pod. Who may deploy there may see it and read its files.
+pub const PATH_LABEL: &str = "proffer.path";
+
 /// A task among all tasks: ids are unique within a framework.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskKey {

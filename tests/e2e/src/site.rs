@@ -110,7 +110,7 @@ impl Site {
     /// # Errors
     /// They are not in time.
     pub async fn connected(&self, agents: u64) -> Result<()> {
-        let count = |output: &str| serde_json::from_str::<Value>(output).ok()?["cluster"]["agents_connected"].as_u64();
+        let count = |output: &str| serde_json::from_str::<Value>(output).ok()?["cluster"]["agents"]["connected"].as_u64();
         self.eventually("status --json", |output| count(output) == Some(agents)).await.map(drop)
     }
 
@@ -171,6 +171,7 @@ impl Site {
 /// # Errors
 /// It does not in time.
 pub async fn says(process: &Process, text: &str) -> Result<()> {
-    let said = until(&format!("it says {text:?}"), || async { process.printed().contains(text).then_some(()) });
+    let what = format!("it says {text:?}");
+    let said = until(&what, || async { process.printed().contains(text).then_some(()) });
     said.await.with_context(|| process.printed())
 }

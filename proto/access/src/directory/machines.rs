@@ -1,7 +1,7 @@
 //! Admitting machines, renewing their certificates, and revoking them.
 
 use super::{Account, Change, Directory, Machine, Refusal, Revocation, StoredToken, token_id};
-use crate::{Identity, Kind, token::Token};
+use crate::{Identity, Kind, Permission, token::Token};
 use std::collections::BTreeSet;
 
 /// The most host names and addresses in one certificate.
@@ -15,6 +15,8 @@ const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 pub struct Certified {
     /// What it says its holder is.
     pub kind: Kind,
+    /// Whether it says that its holder is a service that only reads.
+    pub is_observer: bool,
     /// Its holder's name.
     pub name: String,
     /// The fingerprint of the authority.
@@ -42,6 +44,8 @@ pub struct Applicant<'a> {
     pub certified: Option<&'a Certified>,
     /// The host names and addresses that it wants in its certificate.
     pub hosts: &'a [String],
+    /// The IP address from which it asks.
+    pub address: &'a str,
     /// Random text that makes its name unique, if it needs one.
     pub suffix: &'a str,
 }
@@ -124,7 +128,7 @@ impl Directory {
                 )));
             }
         };
-        admission.machine.hosts = self.hosts_for(applicant.kind, applicant.hosts);
+        admission.machine.hosts = self.hosts_for(applicant.kind, applicant.hosts, applicant.address);
         Ok(admission)
     }
 
@@ -133,6 +137,10 @@ impl Directory {
             let (given, needed) = (token.kind, new.kind);
             let why = format!("this is a token of the kind {given}; create one with `proffer token create {needed}`");
             return Err(Refusal::Unauthenticated(why));
+        }
+        let earlier = old.and_then(|old| self.machines.get(&old.principal()));
+        if earlier.is_some_and(|one| one.revoked == Some(Revocation::Withdrawn) && one.token == token_id(&token.hash)) {
+            return Err(Refusal::Unauthenticated("an operator withdrew this machine; it needs a new token".to_owned()));
         }
         // An agent that comes back after months keeps its name, and with it its id and its tasks.
         let kept = old.filter(|old| self.working_machine(&old.principal()).is_ok()).map(|old| old.name.clone());
@@ -163,18 +171,24 @@ impl Directory {
             )));
         }
         if is_operators && !self.machines.contains_key(&principal) {
-            return Ok(Admission::without_token(kind, certified.name.clone(), Vec::new()));
+            let mut admission = Admission::without_token(kind, certified.name.clone(), Vec::new());
+            if certified.is_observer {
+                admission.machine.account.permissions = [Permission::View].into_iter().collect();
+            }
+            return Ok(admission);
         }
         Ok(Admission { name: certified.name.clone(), machine: self.working_machine(&principal)?.clone(), spent: None })
     }
 
-    /// Other people's clients recognise servers by host name only. So an agent gets no name of a master or a service.
+    /// Other people's clients recognise servers by host name only. So an agent gets no name of a master or a service,
+    /// unless it asks from their `address`, and so shares their machine.
     #[must_use]
-    pub fn hosts_for(&self, kind: Kind, wanted: &[String]) -> Vec<String> {
+    pub fn hosts_for(&self, kind: Kind, wanted: &[String], address: &str) -> Vec<String> {
         let servers = ["master:", "service:"].into_iter().filter(|_| kind == Kind::Agent).flat_map(|prefix| {
             self.machines.range(prefix.to_owned()..).take_while(move |(principal, _)| principal.starts_with(prefix))
         });
-        let working = servers.filter(|(_, machine)| machine.revoked.is_none());
+        let working = servers
+            .filter(|(_, machine)| machine.revoked.is_none() && !machine.hosts.iter().any(|host| host == address));
         let taken: BTreeSet<&str> = working.flat_map(|(_, machine)| &machine.hosts).map(String::as_str).collect();
         let is_host = |host: &String| {
             (1..=253).contains(&host.len())

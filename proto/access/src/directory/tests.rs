@@ -58,22 +58,44 @@ impl World {
         let mut admission = self.0.admit(applicant, now_ms).map_err(|refusal| refusal.to_string())?;
         let authority = self.0.settings.as_ref().unwrap().signer().unwrap().fingerprint.clone();
         (admission.machine.authority, admission.machine.expires_ms) = (authority.clone(), now_ms + 1000);
-        let certified =
-            Certified { kind: applicant.kind, name: admission.name.clone(), authority, expires_ms: now_ms + 1000 };
+        let certified = Certified {
+            is_observer: false,
+            kind: applicant.kind,
+            name: admission.name.clone(),
+            authority,
+            expires_ms: now_ms + 1000,
+        };
         self.run(|_| Ok(admission.changes())).map(|()| certified)
     }
 
     fn join(&mut self, kind: Kind, hash: &str, name: &str, hosts: &[&str]) -> Result<Certified, String> {
         let hosts: Vec<String> = hosts.iter().map(|&host| host.to_owned()).collect();
         self.enrol(
-            &Applicant { kind, token: Some((&token(kind), hash)), certified: None, hosts: &hosts, suffix: name },
+            &Applicant {
+                kind,
+                token: Some((&token(kind), hash)),
+                certified: None,
+                hosts: &hosts,
+                address: "10.0.0.9",
+                suffix: name,
+            },
             NOW,
         )
     }
 
     fn renew(&mut self, certified: &Certified, now_ms: u64) -> Result<Certified, String> {
         let kind = certified.kind;
-        self.enrol(&Applicant { kind, token: None, certified: Some(certified), hosts: &[], suffix: "new" }, now_ms)
+        self.enrol(
+            &Applicant {
+                kind,
+                token: None,
+                certified: Some(certified),
+                hosts: &[],
+                address: "10.0.0.9",
+                suffix: "new",
+            },
+            now_ms,
+        )
     }
 
     fn with_agent() -> (Self, Certified) {
@@ -114,6 +136,8 @@ fn nobody_gets_more_than_they_have() {
 fn a_token_that_expires_yields_none_that_lasts() {
     let mut world = World::new();
     world.add("ann", "joe", "jobs").unwrap();
+    assert!(world.create("joe", new_token(Kind::User, "joe", "0")).is_err(), "the last token was withdrawn");
+    world.create("ann", new_token(Kind::User, "joe", "0")).unwrap();
     world.create("joe", new_token(Kind::User, "joe", "1")).unwrap();
     world.create("ann", NewToken { expires_ms: Some(2000), ..new_token(Kind::User, "joe", "2") }).unwrap();
     assert!(world.create("joe", new_token(Kind::User, "joe", "3")).is_err());
@@ -170,7 +194,14 @@ fn an_expired_certificate_is_renewed_by_a_token_or_during_a_recovery() {
     world.add("ann", "joe", "jobs").unwrap();
     assert!(world.renew(&agent, 5000).unwrap_err().contains("proffer ca recover"));
     let (kind, given) = (Kind::Agent, token(Kind::Agent));
-    let applicant = Applicant { kind, token: Some((&given, "h")), certified: Some(&agent), hosts: &[], suffix: "new" };
+    let applicant = Applicant {
+        kind,
+        token: Some((&given, "h")),
+        certified: Some(&agent),
+        hosts: &[],
+        address: "10.0.0.9",
+        suffix: "new",
+    };
     assert_eq!(world.enrol(&applicant, 5000).unwrap().name, "a1");
     let ann = world.user("ann");
     world.run(|directory| directory.recover(&ann, 9000)).unwrap();
@@ -198,4 +229,32 @@ fn an_authority_is_retired_when_all_machines_have_renewed() {
     world.run(|directory| directory.retire_authorities(&ann, false)).unwrap();
     assert_eq!(trusted(&world), ["second"]);
     assert!(world.0.identify_machine("agent:a1").is_ok());
+}
+
+#[test]
+fn an_agent_on_the_machine_of_a_master_gets_its_names() {
+    let (mut world, _) = World::with_agent();
+    world.create("ann", new_token(Kind::Master, "", "m")).unwrap();
+    world.join(Kind::Master, "m", "m1", &["m1.example", "10.0.0.9"]).unwrap();
+    world.join(Kind::Agent, "h", "a2", &["m1.example"]).unwrap();
+    assert!(world.0.machines["agent:a2"].hosts.contains(&"m1.example".to_owned()));
+}
+
+#[test]
+fn a_machine_that_was_withdrawn_does_not_come_back_by_itself() {
+    let (mut world, agent) = World::with_agent();
+    let (ann, given) = (world.user("ann"), token(Kind::Agent));
+    world.run(|directory| directory.withdraw(&ann, "agent:a1")).unwrap();
+    let (kind, token, certified) = (Kind::Agent, Some((&given, "h")), Some(&agent));
+    let applicant = Applicant { kind, token, certified, hosts: &[], address: "", suffix: "new" };
+    assert!(world.enrol(&applicant, NOW).unwrap_err().contains("needs a new token"));
+}
+
+#[test]
+fn only_administrators_admit_services_that_users_show_their_tokens_to() {
+    let mut world = World::new();
+    world.add("ann", "olga", "operator").unwrap();
+    let service = |may: &str| NewToken { account: granting(may), ..new_token(Kind::Service, "", may) };
+    assert!(world.create("olga", service("framework:x")).unwrap_err().contains("administrator"));
+    world.create("olga", service("view")).unwrap();
 }

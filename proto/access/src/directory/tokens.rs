@@ -73,6 +73,10 @@ impl Directory {
                 if account.permissions == Permissions::default() {
                     account.permissions = Permissions::of_service();
                 }
+                // Users' commands show their tokens to such a service.
+                if account.permissions.include_a_framework() {
+                    require_administrator(caller)?;
+                }
                 return require_manager(caller, &account).map(|()| account);
             }
             Kind::User if new.uses.is_some() => return invalid("only tokens for joining have a number of uses"),
@@ -84,7 +88,9 @@ impl Directory {
 
     fn check_user_token(&self, caller: &Identity, user: &str, now_ms: u64) -> Result<(), Refusal> {
         // Otherwise a token that expires would yield one that does not.
-        let is_lasting = || self.tokens_of(user).all(|(_, token)| token.expires_ms.is_none());
+        let is_lasting = || {
+            self.tokens_of(user).next().is_some() && self.tokens_of(user).all(|(_, token)| token.expires_ms.is_none())
+        };
         if !(caller.kind == Kind::User && caller.name() == user && is_lasting()) {
             self.managed(caller, user)?;
         }

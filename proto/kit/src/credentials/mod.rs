@@ -74,8 +74,12 @@ impl Credential {
         if self.keyring.is_empty() {
             Ways::plain()
         } else {
-            Ways { credentials: vec![self.clone()], may_be_plain: false }
+            Ways { credentials: vec![self.clone()], may_be_plain: self.is_optional() }
         }
+    }
+
+    fn is_optional(&self) -> bool {
+        self.token.as_ref().is_some_and(|token| token.fingerprints.iter().any(|one| one == token::UNSECURED))
     }
 
     /// Makes this the credential of all clients in this process. Roles do so: a server that others may use must never
@@ -109,7 +113,7 @@ impl Ways {
         let is_local = is_loopback(host);
         let logins = logins::all().into_iter().filter(|login| is_local || !login.is_local());
         let credentials: Vec<Credential> = logins.map(|login| login.credential()).chain(of_task()).collect();
-        Ok(Self { may_be_plain: is_local || credentials.is_empty(), credentials })
+        Ok(Self { may_be_plain: is_local || credentials.iter().all(Credential::is_optional), credentials })
     }
 
     fn given() -> Result<Option<Self>, String> {

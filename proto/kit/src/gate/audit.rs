@@ -1,11 +1,17 @@
 //! What the audit log is told about a request.
 
-use super::{Caller, Denial, Gate, Route, failures::RECORDED_MAX, routes::GRPC};
+use super::{
+    Caller, Denial, Gate, Route,
+    failures::{self, RECORDED_MAX},
+    routes::GRPC,
+};
+use crate::passwords;
 use access::Kind;
 use axum::{
     http::{Method, StatusCode, Uri, request::Parts},
     response::Response,
 };
+use std::time::Duration;
 use tonic::{Code, Status};
 
 /// A change or a refusal.
@@ -65,22 +71,25 @@ impl Pending {
         Self { gate: gate.clone(), caller: caller.clone(), route, method, uri, end: Some((Outcome::Failed, None)) }
     }
 
-    /// Whose refusals are counted together.
-    pub(super) fn culprit(&self) -> &str {
-        if self.caller.kind == Kind::Anonymous { &self.caller.0.address } else { self.caller.principal.as_str() }
+    /// Counts a refusal, and says how many its caller has had in this period. Strangers are told apart by address.
+    fn count(&self) -> u32 {
+        let caller = &self.caller;
+        self.gate.0.failures.count(if caller.kind == Kind::Anonymous {
+            &caller.0.address
+        } else {
+            caller.principal.as_str()
+        })
     }
 
-    /// The gate refused it, as the so-manieth of its culprit in a row. None: it only could not decide.
-    pub(super) fn refused(&mut self, denial: &Denial, count: Option<u32>) {
-        self.end = count.filter(|count| *count <= RECORDED_MAX).map(|count| {
-            let note =
-                if count == RECORDED_MAX { " (further refusals are not recorded for up to a minute)" } else { "" };
-            (Outcome::Refused, Some(format!("{denial}{note}")))
-        });
+    /// The gate has refused it. Says how long the answer should wait.
+    pub(super) fn refused(mut self, denial: &Denial) -> Duration {
+        let is_undecided = matches!(denial, Denial::Unavailable(_) | Denial::Elsewhere(_));
+        self.end = (!is_undecided).then(|| (Outcome::Refused, Some(denial.to_string())));
+        self.record()
     }
 
-    /// The handler has answered.
-    pub(super) fn answered(mut self, response: &Response) {
+    /// The handler has answered. Says how long the answer should wait.
+    pub(super) fn answered(mut self, response: &Response) -> Duration {
         let (outcome, message) = match (Status::from_header_map(response.headers()), response.status()) {
             (Some(status), _) => match status.code() {
                 Code::Ok => (Outcome::Done, String::new()),
@@ -96,39 +105,63 @@ impl Pending {
         // A standby that passes a request on leaves the recording to the leader.
         let is_passed_on = response.headers().contains_key(axum::http::header::VIA);
         self.end = (!is_passed_on).then_some((outcome, Some(message)));
-        if outcome == Outcome::Refused && !is_passed_on && self.gate.0.failures.count(self.culprit()) > RECORDED_MAX {
-            self.end = None;
+        self.record()
+    }
+
+    /// Records it, unless its caller keeps being refused and could fill the log. A stranger who keeps failing is slowed
+    /// down: the answer is how long to wait.
+    fn record(&mut self) -> Duration {
+        let is_stranger = self.caller.kind == Kind::Anonymous && !self.caller.is_unchecked();
+        let (event, part) = (self.event(), self.caller.note().refused_part.take());
+        let part = part.map(|(object, why)| self.described(Some(object), Outcome::Refused, &why));
+        let mut wait = Duration::ZERO;
+        for mut event in event.into_iter().chain(part) {
+            let is_counted = event.outcome == Outcome::Refused || is_stranger && event.outcome == Outcome::Failed;
+            let count = if is_counted { self.count() } else { 0 };
+            if is_stranger {
+                wait = failures::delay(count);
+            }
+            if count == RECORDED_MAX {
+                event.message.push_str(" (further refusals are not recorded for up to a minute)");
+            }
+            if count <= RECORDED_MAX {
+                (self.gate.0.parts.record)(event);
+            }
         }
+        wait
     }
 
     fn event(&mut self) -> Option<Event> {
         let (outcome, message) = self.end.take()?;
         let mut note = self.caller.note();
         let (outcome, message) = note.refusal.take().map_or((outcome, message), |why| (Outcome::Refused, Some(why)));
-        let action = note.action.or(self.route.and_then(|route| route.action));
-        if outcome != Outcome::Refused && (action.is_none() || note.is_unrecorded) {
-            return None;
-        }
-        let is_call = self.route.is_some_and(|route| route.method == GRPC);
-        let path = self.uri.path();
+        let is_change = note.action.or(self.route.and_then(|route| route.action)).is_some() && !note.is_unrecorded;
+        let object = note.object.take();
+        drop(note);
+        let message = message.as_deref().unwrap_or("the caller hung up before the answer; it may have been done");
+        (is_change || outcome == Outcome::Refused).then(|| self.described(object, outcome, message))
+    }
+
+    fn described(&self, object: Option<String>, outcome: Outcome, message: &str) -> Event {
+        let (is_call, path) = (self.route.is_some_and(|route| route.method == GRPC), self.uri.path());
         let asked = if is_call { path.rsplit('/').next().unwrap_or_default() } else { self.method.as_str() };
+        let action = self.caller.note().action.or(self.route.and_then(|route| route.action));
         let certified = self.caller.certified().filter(|_| self.caller.kind == Kind::Anonymous);
-        let hide = crate::passwords::hide;
-        Some(Event {
+        Event {
             principal: certified.map_or_else(|| self.caller.principal.to_string(), |certified| certified.principal()),
             address: self.caller.0.address.clone(),
             action: action.unwrap_or(asked).to_owned(),
-            object: hide(note.object.as_deref().unwrap_or(if is_call { "" } else { path })),
+            object: passwords::hide(object.as_deref().unwrap_or(if is_call { "" } else { path })),
             outcome,
-            message: hide(message.as_deref().unwrap_or("the caller hung up before the answer; it may have been done")),
-        })
+            message: passwords::hide(message),
+        }
     }
 }
 
 impl Drop for Pending {
     fn drop(&mut self) {
-        if let Some(event) = self.event() {
-            (self.gate.0.parts.record)(event);
+        if self.end.is_some() {
+            self.record();
         }
     }
 }

@@ -38,6 +38,8 @@ pub(super) struct Note {
     pub(super) action: Option<&'static str>,
     pub(super) object: Option<String>,
     pub(super) refusal: Option<String>,
+    /// A part of the object that was refused while the rest went on, and why.
+    pub(super) refused_part: Option<(String, String)>,
     pub(super) is_unrecorded: bool,
 }
 
@@ -81,6 +83,12 @@ impl Caller {
         Arc::clone(&self.0.identity)
     }
 
+    /// The caller's IP address, or its Unix user.
+    #[must_use]
+    pub fn address(&self) -> &str {
+        &self.0.address
+    }
+
     /// Whether the request came over TLS.
     #[must_use]
     pub fn has_tls(&self) -> bool {
@@ -113,6 +121,11 @@ impl Caller {
     pub fn refused(&self, forbidden: Forbidden) -> Forbidden {
         self.note().refusal = Some(forbidden.0.clone());
         forbidden
+    }
+
+    /// Records that a part of the request was refused, in an entry of its own.
+    pub fn refused_part(&self, object: String, why: String) {
+        self.note().refused_part = Some((object, why));
     }
 
     /// Keeps the request out of the audit log unless it is refused, such as a dry run.

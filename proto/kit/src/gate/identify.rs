@@ -9,7 +9,7 @@ use crate::{
     tls::Shown,
 };
 use access::{
-    Identity, Kind,
+    Forbidden, Identity, Kind, Permission,
     token::{InvalidToken, Token},
 };
 use axum::http::{HeaderMap, header, request::Parts};
@@ -115,7 +115,8 @@ impl Gate {
         let verifier = &self.0.parts.verifier;
         let certified =
             known.shown.as_ref().filter(|shown| shown.flaw.is_none()).and_then(|shown| shown.certified.as_ref());
-        let standby = match certified.filter(|one| one.kind == Kind::Service && headers.contains_key(header::VIA)) {
+        let is_passed_on = !is_call && headers.contains_key(header::VIA);
+        let standby = match certified.filter(|one| is_passed_on && one.kind == Kind::Service && !one.is_observer) {
             Some(standby) => Some(verifier.verify(&Proof::Certified(standby.principal()), is_call).await?.identity),
             None => None,
         };
@@ -124,7 +125,7 @@ impl Gate {
         let verified = verifier.verify(&proof, is_call).await?;
         if let Some(standby) = standby {
             if vouched.is_some() {
-                standby.require_all(&verified.identity.permissions).map_err(|why| Denial::Forbidden(why.0))?;
+                may_vouch(&standby, &verified.identity).map_err(|why| Denial::Forbidden(why.0))?;
             }
             let last = headers.get_all("x-forwarded-for").iter().next_back();
             if let Some(first) = last.and_then(|value| value.to_str().ok()?.parse::<IpAddr>().ok()) {
@@ -134,6 +135,18 @@ impl Gate {
         known.proof = Some(proof);
         Ok(verified)
     }
+}
+
+/// Checks that a standby gains nothing by naming another caller.
+fn may_vouch(standby: &Identity, other: &Identity) -> Result<(), Forbidden> {
+    if other.kind != Kind::Service {
+        return Err(Forbidden(format!(
+            "{} cannot pass on requests of {}; ask the leader",
+            standby.principal, other.principal
+        )));
+    }
+    standby.require_all(&other.permissions)?;
+    other.unix_user.iter().try_for_each(|user| standby.require(&Permission::RunAs(user.clone())))
 }
 
 /// Why what a caller showed is no proof.

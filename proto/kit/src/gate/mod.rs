@@ -9,6 +9,7 @@ mod caller;
 mod denial;
 mod failures;
 mod identify;
+mod prompt;
 mod routes;
 mod streams;
 mod usage;
@@ -29,7 +30,7 @@ use axum::{
 };
 use failures::Failures;
 use routes::Index;
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 use usage::Usages;
 
 /// What a gate is made of.
@@ -74,51 +75,48 @@ impl Gate {
     pub(crate) fn keyring(&self) -> &Arc<Keyring> {
         &self.0.parts.keyring
     }
-
-    /// Answers a request that is refused before it reaches its handler.
-    async fn refuse(&self, denial: Denial, mut pending: Pending, is_call: bool) -> Response {
-        // Whoever keeps failing could fill the log.
-        let count = match denial {
-            Denial::Unavailable(_) | Denial::Elsewhere(_) => None,
-            _ => Some(self.0.failures.count(pending.culprit())),
-        };
-        pending.refused(&denial, count);
-        if let Some(count) = count.filter(|_| matches!(denial, Denial::Unauthenticated(_))) {
-            tokio::time::sleep(failures::delay(count)).await;
-        }
-        denial.response(is_call)
-    }
 }
 
 /// The layer that a listener puts around everything that it serves.
-pub(crate) async fn check(State(gate): State<Gate>, mut request: Request, next: Next) -> Response {
+pub(crate) async fn check(State(gate): State<Gate>, request: Request, next: Next) -> Response {
     let kind = request.headers().get(header::CONTENT_TYPE);
     let is_call = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
     let route = gate.0.routes.find(request.method(), request.uri().path());
+    let (need, is_stream) = route.map_or((Need::Caller, false), |route| (route.need, route.is_stream));
     // Before the caller is identified, so that no change falls in between.
-    let changes = route.filter(|route| route.is_stream).map(|_| gate.0.parts.verifier.changes());
+    let changes = gate.0.parts.verifier.changes();
     let (parts, body) = request.into_parts();
     let (caller, denial) = gate.identify(&parts, is_call).await;
     let pending = Pending::new(&gate, &caller, route, &parts);
-    let admitted = match route.map_or(Need::Caller, |route| route.need).check(&caller, denial) {
-        Ok(()) => gate.0.usages.admit(&caller, changes.is_some()).await,
+    let admitted = match need.check(&caller, denial) {
+        Ok(()) => gate.0.usages.admit(&caller, is_stream).await,
         Err(denial) => Err(denial),
     };
     let usage = match admitted {
         Ok(usage) => usage,
-        Err(denial) => return gate.refuse(denial, pending, is_call).await,
+        Err(denial) => return after(pending.refused(&denial), denial.response(is_call)).await,
     };
-    request = Request::from_parts(parts, usage.counting(body));
+    let may_lose = need != Need::Nothing && !(caller.is_unchecked() && gate.0.parts.is_insecure);
+    // The requests of agents go on for as long as their answers, and end with them.
+    let body = if may_lose && need != Need::Agent { prompt::prompt(body, changes.clone()) } else { body };
+    let mut request = Request::from_parts(parts, usage.counting(body));
     request.extensions_mut().insert(caller.clone());
     let response = match route {
         Some(_) => next.run(request).await,
         None => unlisted(&caller, request, next).await,
     };
-    pending.answered(&response);
-    match changes {
-        Some(changes) => streams::watch(response, usage, gate.outdated(caller, changes, is_call), is_call),
-        None => response,
+    let response = after(pending.answered(&response), response).await;
+    if !is_stream || !may_lose {
+        return response;
     }
+    streams::watch(response, usage, gate.outdated(caller, changes, is_call), is_call)
+}
+
+async fn after(wait: Duration, response: Response) -> Response {
+    if !wait.is_zero() {
+        tokio::time::sleep(wait).await;
+    }
+    response
 }
 
 /// Answers a request for a route that is not in the table. Whoever may do everything gets the server's own words for

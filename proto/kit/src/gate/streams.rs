@@ -5,14 +5,15 @@ use crate::moment;
 use access::Kind;
 use axum::{body::Body, http::HeaderMap, response::Response};
 use bytes::Bytes;
-use futures::{FutureExt, future::BoxFuture};
 use http_body::{Frame, SizeHint};
 use std::{
     pin::Pin,
-    task::{Context, Poll},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    task::{Context, Poll, Waker},
     time::Duration,
 };
 use tokio::{sync::watch::Receiver, time::timeout};
+use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
 /// Between two checks of a task's credential, whose end nobody announces, and of one that could not be checked.
@@ -46,35 +47,56 @@ impl Gate {
 }
 
 /// The response, with a body that ends when `outdated` does. The client then connects again, and is judged anew.
+///
+/// A task of its own drops the body, because nobody polls it while the client does not read.
 pub(super) fn watch(
     response: Response,
     usage: Usage,
     outdated: impl Future<Output = ()> + Send + 'static,
     is_call: bool,
 ) -> Response {
-    response.map(|body| Body::new(Watched { body, outdated: Some(outdated.boxed()), is_call, _usage: usage }))
+    response.map(|body| {
+        let shared = Arc::new(Mutex::new(Shared { body: Some(body), waker: None }));
+        let watcher = AbortOnDropHandle::new(tokio::spawn({
+            let shared = Arc::clone(&shared);
+            async move {
+                outdated.await;
+                let Shared { waker, .. } = std::mem::take(&mut *lock(&shared));
+                waker.into_iter().for_each(Waker::wake);
+            }
+        }));
+        Body::new(Watched { shared, is_call, _held: (usage, watcher) })
+    })
+}
+
+#[derive(Default)]
+struct Shared {
+    /// None: it was cut off.
+    body: Option<Body>,
+    waker: Option<Waker>,
+}
+
+fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 struct Watched {
-    body: Body,
-    /// None: the stream was ended.
-    outdated: Option<BoxFuture<'static, ()>>,
+    shared: Arc<Mutex<Shared>>,
     is_call: bool,
-    _usage: Usage,
+    _held: (Usage, AbortOnDropHandle<()>),
 }
 
 impl http_body::Body for Watched {
     type Data = Bytes;
     type Error = axum::Error;
 
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        if self.outdated.as_mut().is_none_or(|outdated| outdated.poll_unpin(context).is_pending()) {
-            return Pin::new(&mut self.body).poll_frame(context);
+    fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let Shared { body, waker } = &mut *lock(&self.shared);
+        if let Some(body) = body {
+            waker.get_or_insert_with(|| context.waker().clone()).clone_from(context.waker());
+            return Pin::new(body).poll_frame(context);
         }
-        (self.outdated, self.body) = (None, Body::empty());
+        *body = Some(Body::empty());
         let why = "the caller's permissions have changed";
         if !self.is_call {
             return Poll::Ready(Some(Err(axum::Error::new(why))));
@@ -85,10 +107,24 @@ impl http_body::Body for Watched {
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
+        lock(&self.shared).body.as_ref().is_some_and(Body::is_end_stream)
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
+        lock(&self.shared).body.as_ref().map(Body::size_hint).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_stream_is_cut_off_although_nobody_reads_it() {
+        let (sender, receiver) = tokio::sync::mpsc::channel::<Result<Bytes, axum::Error>>(1);
+        let body = Body::from_stream(tokio_stream::wrappers::ReceiverStream::new(receiver));
+        let response = watch(Response::new(body), Usage::default(), async {}, false);
+        sender.closed().await;
+        assert!(axum::body::to_bytes(response.into_body(), 9).await.is_err());
     }
 }

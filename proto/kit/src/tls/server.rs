@@ -1,6 +1,6 @@
 //! The server's side of a handshake.
 
-use super::{Keyring, PROVIDER, WITH_TOKEN, trust::Signed};
+use super::{Keyring, PROVIDER, WITH_TOKEN, certificate::Unit, trust::Signed};
 use access::{directory::Certified, token};
 use rustls::{
     DigitallySignedStruct, DistinguishedName, ServerConfig, SignatureScheme,
@@ -133,7 +133,9 @@ impl Acceptor {
             let flaw = flawed(&"needs a role, such as OU=proffer-agent, and a common name without spaces or slashes");
             return Shown { flaw, ..Shown::default() };
         };
-        let certified = Certified { kind: unit.kind(), name: details.name, authority, expires_ms: details.expires_ms };
+        let is_observer = unit == Unit::Observer;
+        let certified =
+            Certified { kind: unit.kind(), is_observer, name: details.name, authority, expires_ms: details.expires_ms };
         Shown { certified: Some(certified), flaw, token: None }
     }
 

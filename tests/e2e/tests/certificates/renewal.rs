@@ -1,0 +1,97 @@
+//! Certificates are renewed, recovered and revoked, and their authority is replaced.
+
+use crate::{MACHINES, Small, agent_machine, join_agent, json, kill, machine, running_task, start_lasting};
+use anyhow::{Context, Result};
+use e2e::site::says;
+
+#[tokio::test]
+async fn certificates_are_renewed_and_recovered_after_all_have_expired() -> Result<()> {
+    let flags = "--certificate-lifetime 8s";
+    let Small { site, mut master, mut agent } = Small::start(flags).await?;
+    let ((_run, task), first) = (start_lasting(&site).await?, agent_machine(&site).await?);
+    site.eventually(MACHINES, |list| {
+        machine(list, "agent:").is_some_and(|now| now["expires_ms"] != first["expires_ms"])
+    })
+    .await?;
+
+    kill(&mut agent).await?;
+    site.eventually("status", |status| status.contains("certificates have expired: agent:")).await?;
+    kill(&mut master).await?;
+    let own = std::fs::read_to_string(site.home().join("master/security/membership.json"))?;
+    let expires = serde_json::from_str::<serde_json::Value>(&own)?["expires_ms"].as_u64().unwrap();
+    e2e::wait::until("the master's has expired too", || async { (kit::moment::now() > expires).then_some(()) }).await?;
+
+    let _master = site.found(flags).await?;
+    let agent = site.agent("agent", "")?;
+    says(&agent, "proffer ca recover").await?;
+    site.run("ca recover").await?;
+    site.connected(1).await.with_context(|| agent.printed())?;
+    assert_eq!(running_task(&site).await?, task);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_agent_that_was_off_for_too_long_comes_back_with_a_new_token() -> Result<()> {
+    let Small { site, master: _master, mut agent } = Small::start("--certificate-lifetime 8s").await?;
+    let (_run, task) = start_lasting(&site).await?;
+    kill(&mut agent).await?;
+    site.eventually("status", |status| status.contains("certificates have expired: agent:")).await?;
+    let _agent = join_agent(&site, "agent").await?;
+    site.connected(1).await?;
+    assert_eq!(running_task(&site).await?, task);
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_authority_is_replaced_while_a_task_runs() -> Result<()> {
+    let Small { site, master: _master, mut agent } = Small::start("").await?;
+    let ((_run, task), old_authority) = (start_lasting(&site).await?, site.run("ca show").await?);
+    let old_token = site.run("user add joe --may view --quiet").await?;
+    let old_certificate = std::fs::read(site.home().join("agent/security/certificate.pem"))?;
+
+    site.run("ca replace").await?;
+    site.eventually("status", |status| status.contains("with 0 machines left")).await?;
+    site.run("ca retire").await?;
+    assert!(!site.run("ca show").await?.contains(&old_authority));
+    assert_eq!(site.run_as(&old_token, "agents").await?.code, Some(0));
+    assert_eq!(site.run("run -- echo hello").await?, "hello");
+    assert_eq!(running_task(&site).await?, task);
+
+    kill(&mut agent).await?;
+    std::fs::write(site.home().join("agent/security/certificate.pem"), old_certificate)?;
+    says(&site.agent("agent", "")?, "none that is trusted here has signed it").await
+}
+
+#[tokio::test]
+async fn withdrawing_its_token_cuts_an_agent_off() -> Result<()> {
+    let Small { site, master: _master, agent } = Small::start("").await?;
+    let token = agent_machine(&site).await?["token_id"].as_str().unwrap().to_owned();
+    assert!(site.run(&format!("token withdraw {token}")).await?.ends_with("revoked: 1"));
+    site.connected(0).await?;
+    says(&agent, "was revoked, because an operator withdrew it").await
+}
+
+#[tokio::test]
+async fn an_agent_that_is_marked_gone_while_it_is_away_is_revoked_and_still_told() -> Result<()> {
+    let Small { site, master: _master, mut agent } = Small::start("").await?;
+    kill(&mut agent).await?;
+    let id = json(&site, "agents").await?[0]["id"].as_str().unwrap().to_owned();
+    site.run(&format!("agent gone {id}")).await?;
+    site.eventually(MACHINES, |list| list.contains("its agent was marked gone")).await?;
+    assert_eq!(site.agent("agent", "")?.ended().await?.code(), Some(3));
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_agent_cannot_register_under_the_id_of_another() -> Result<()> {
+    let Small { site, master: _master, mut agent } = Small::start("").await?;
+    let owner = agent_machine(&site).await?["principal"].as_str().unwrap().to_owned();
+    kill(&mut agent).await?;
+    std::fs::remove_dir_all(site.home().join("agent/security"))?;
+    let mut agent = join_agent(&site, "agent").await?;
+    says(&agent, &format!("proffer token withdraw {owner}")).await?;
+    site.run(&format!("token withdraw {owner}")).await?;
+    kill(&mut agent).await?;
+    let _agent = site.agent("agent", "")?;
+    site.connected(1).await
+}

@@ -1,0 +1,112 @@
+//! Users, their permissions and limits, and what the audit log says of them.
+
+use crate::{Small, json};
+use anyhow::Result;
+use e2e::{
+    process::Process,
+    site::{Site, address, says},
+};
+use serde_json::Value;
+
+#[tokio::test]
+async fn a_user_does_what_they_may_and_is_recorded() -> Result<()> {
+    let Small { site, master: _master, agent: _agent } = Small::start("").await?;
+    let joe = site.run("user add joe --role research --unix-user daemon --quiet").await?;
+    if nix::unistd::Uid::effective().is_root() {
+        assert_eq!(site.run_as(&joe, "run -- id -un").await?.output, "daemon");
+        assert_eq!(site.run("run -- id -un").await?, "nobody");
+    }
+    let refused = site.refusal(&joe, "run --role shop -- true").await?;
+    assert!(
+        refused.contains("user:joe lacks the permission framework:shop; an administrator (admin) can grant it"),
+        "{refused}"
+    );
+    assert!(site.refusal(&joe, "run --role research --user root -- true").await?.contains("run-as:root"));
+    assert!(
+        site.refusal(&joe, "run --role research --docker none --volume /:/host -- true").await?.contains("privileged")
+    );
+
+    let (_run, task) = crate::start_lasting(&site).await?;
+    let task = task[0].as_str().unwrap().to_owned();
+    assert!(!site.run_as(&joe, "tasks --all --json").await?.output.contains(&task));
+    assert_eq!(site.run_as(&joe, "agents --json").await?.output, "[]");
+    site.run("user change joe --may view").await?;
+    assert!(site.run_as(&joe, "tasks --json").await?.output.contains(&task));
+    for command in ["logs", "kill"] {
+        assert!(site.refusal(&joe, &format!("{command} {task}")).await?.contains("lacks the permission operate"));
+    }
+
+    let lines = site.run("audit --by joe --since yesterday --result refused --json").await?;
+    let entries = lines.lines().map(serde_json::from_str).collect::<Result<Vec<Value>, _>>()?;
+    let actions: Vec<&str> = entries.iter().map(|entry| entry["action"].as_str().unwrap()).collect();
+    assert_eq!(actions, ["subscribe framework", "launch tasks", "launch tasks", "ReadFiles", "kill task"]);
+    assert_eq!((&entries[4]["address"], &entries[4]["object"]), (&"127.0.0.1".into(), &task.into()));
+    assert!(site.run("audit --action user").await?.contains("joe may framework:research as daemon"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn removing_a_user_ends_their_open_streams() -> Result<()> {
+    let site = Site::new()?;
+    let _master = site.found("").await?;
+    let mut environment = site.environment();
+    environment
+        .push(("PROFFER_TOKEN".to_owned(), site.run("user add joe --may developer --frameworks 1 --quiet").await?));
+    let arguments = ["run", "--", "true"].map(str::to_owned);
+    let mut waiting = Process::start_with("run", site.home(), site.binary(), &arguments, &environment)?;
+    site.eventually("frameworks", |list| list.lines().count() == 2).await?;
+    let token = &environment[environment.len() - 1].1;
+    assert!(site.refusal(token, "run -- true").await?.contains("limit of 1 frameworks"));
+    site.run("user remove joe").await?;
+    assert!(!waiting.ended().await?.success());
+    says(&waiting, "the token was withdrawn").await
+}
+
+#[tokio::test]
+async fn the_last_administrator_stays_and_gets_a_lost_token_back() -> Result<()> {
+    let site = Site::new()?;
+    let _master = site.found("").await?;
+    assert!(site.refusal("", "user remove admin").await?.contains("admin is the last administrator"));
+    assert!(site.refusal("", "user add joe --may deplyo:/shop").await?.contains("is not a permission; use view"));
+    let id = json(&site, "token list").await?[0]["id"].as_str().unwrap().to_owned();
+    site.run(&format!("token withdraw {id}")).await?;
+    assert!(site.refusal("", "whoami").await?.contains("withdrawn"));
+    site.run(&format!("login https://{} --as-master master", site.masters)).await?;
+    assert!(site.run("whoami").await?.contains("administrator"));
+    site.run("logout").await?;
+    assert!(site.refusal("", "whoami").await?.contains("proffer login"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_cluster_of_one_machine_asks_for_credentials_from_its_first_user_on() -> Result<()> {
+    let (site, marathon, batch) = (Site::new()?, address()?, address()?);
+    let port = |address: &str| address.rsplit(':').next().unwrap_or_default().to_owned();
+    let ports =
+        format!("--port {} --marathon-port {} --batch-port {}", port(&site.masters), port(&marathon), port(&batch));
+    let line = format!("up {ports} --http-port 0 --dns-port 0");
+    let mut up = site.start("up", &line)?;
+    says(&up, "The cluster is up").await?;
+    let lists = ["agents".to_owned(), format!("app list --marathon {marathon}"), format!("job list --batch {batch}")];
+    for list in &lists {
+        assert_eq!(site.run_as("none", list).await?.code, Some(0), "{list}");
+    }
+    site.run("user add joe --may developer").await?;
+    serves_only_users(&site, &lists).await?;
+
+    up.signal(nix::sys::signal::Signal::SIGINT)?;
+    up.ended().await?;
+    std::fs::remove_file(site.home().join("up.log"))?;
+    let up = site.start("up", &line)?;
+    says(&up, "The cluster is up").await?;
+    serves_only_users(&site, &lists).await
+}
+
+async fn serves_only_users(site: &Site, lists: &[String]) -> Result<()> {
+    for list in lists {
+        e2e::wait::until(list, || async { site.refusal("none", list).await.ok() }).await?;
+        site.run(list).await?;
+    }
+    assert_eq!(site.run("run -- echo hello").await?, "hello");
+    Ok(())
+}
