@@ -11,9 +11,10 @@ use proffer_proto::storage::v1::log_entry::Content;
 use proto_types::registry::RegistryChange;
 use redb::{Database, DatabaseError, ReadableDatabase, ReadableTable, StorageError, TableDefinition, TableError};
 use std::{
-    fs::{self, File},
+    fs::{self, File, Permissions},
     io,
     marker::PhantomData,
+    os::unix::fs::{OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -112,7 +113,16 @@ impl<R: Record> Embedded<R> {
         }
     }
 
+    /// Keeps the file from other Unix users: frameworks store the variables of apps and jobs in it. A file of an earlier
+    /// version stays readable for its group, which may make the backups.
+    fn make_private(&self) -> io::Result<()> {
+        let file = File::options().append(true).create(true).mode(0o600).open(&self.file)?;
+        file.set_permissions(Permissions::from_mode(file.metadata()?.permissions().mode() & 0o770))
+    }
+
     fn open(&self) -> Result<Database, Error> {
+        // What cannot be opened is reported below, and a file that belongs to somebody else keeps their permissions.
+        let _ = self.make_private();
         let mut builder = Database::builder();
         builder.set_cache_size(CACHE_BYTES).set_check_integrity_on_open(true);
         builder.create(&self.file).map_err(|error| match error {

@@ -6,7 +6,7 @@ use proto_types::{
     registry::{Fact, RegistryChange},
     time::Wall,
 };
-use std::{fs, path::Path, sync::Arc};
+use std::{fs, os::unix::fs::PermissionsExt, path::Path, sync::Arc};
 use tempfile::TempDir;
 
 async fn begin(directory: &Path) -> Result<Term, Error> {
@@ -175,6 +175,18 @@ async fn an_empty_log_is_not_taken_for_one_that_was_there() {
     let cluster = ClusterId::new("given").unwrap();
     let Err(error) = begin_for(directory.path(), Some(cluster.clone())).await else { panic!("a new log was begun") };
     assert!(matches!(&error, Error::Emptied { wanted, .. } if *wanted == cluster), "{error}");
+}
+
+#[tokio::test]
+async fn other_users_cannot_read_the_log() {
+    let directory = TempDir::new().unwrap();
+    let file = directory.path().join("registry.redb");
+    let mode = || fs::metadata(&file).unwrap().permissions().mode() & 0o777;
+    drop(begin(directory.path()).await.unwrap());
+    assert_eq!(mode(), 0o600);
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
+    drop(begin(directory.path()).await.unwrap());
+    assert_eq!(mode(), 0o640);
 }
 
 #[tokio::test]
