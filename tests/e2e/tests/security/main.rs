@@ -1,0 +1,10 @@
+//! What a secured cluster gives to whom: every route for every kind of caller, every listener for those without a
+//! credential, every place where a secret could turn up, and the clients of other makers.
+
+mod client;
+mod clients;
+mod cluster;
+mod namespaces;
+mod secrets;
+mod support;
+mod table;

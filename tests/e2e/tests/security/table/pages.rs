@@ -1,0 +1,86 @@
+//! The path and the body that are sent to each HTTP route.
+
+use super::{
+    Case,
+    objects::{Group, OWNER, Objects, app, pod},
+};
+use crate::cluster::Role;
+use kit::gate::Route;
+use serde_json::{Value, json};
+
+const AS_ROOT: &str = "as root";
+
+/// The rows of a route.
+pub(super) fn variants(route: &Route) -> &'static [&'static str] {
+    match (route.method, route.path) {
+        ("POST", "/v2/apps" | "/v2/pods") => &["new", AS_ROOT],
+        ("POST", "/v1/jobs") => &["own", AS_ROOT, ""],
+        _ => &[""],
+    }
+}
+
+pub(super) fn request(objects: &Objects, case: &Case) -> (String, Value) {
+    let Route { method, path, .. } = case.route;
+    match case.role {
+        Role::Marathon => (marathon_path(objects, method, path), marathon_body(&objects.group, case)),
+        Role::Batch => of_batch(&objects.job, case),
+        _ => (path.replace("{host}", "leader.proffer").replace("{service}", "_leader._tcp.proffer"), Value::Null),
+    }
+}
+
+fn marathon_path(objects: &Objects, method: &str, pattern: &str) -> String {
+    let group = &objects.group;
+    let (object, version) = match pattern.split('/').nth(2) {
+        Some("groups") if method == "POST" => (format!("{}/new", group.path), &group.version),
+        Some("groups") => (group.path.clone(), &group.version),
+        Some("pods") => (format!("{}/pod", group.path), &group.pod_version),
+        Some("queue") => (format!("{}/waiting", group.path), &group.app_version),
+        _ => (format!("{}/app", group.path), &group.app_version),
+    };
+    let path = pattern.replace("**", &object).replace("/::", "::").replace("{version}", version);
+    let path = path.replace("{task}", &group.task).replace("{instance}", &group.instance);
+    let query = match (method, pattern) {
+        (_, "/v2/eventSubscriptions") => format!("?callbackUrl={}", objects.callback),
+        ("GET", _) | (_, "/v2/deployments/{id}") => String::new(),
+        // The group always has a deployment under way.
+        _ => "?force=true".to_owned(),
+    };
+    path.replace("{id}", &group.deployment) + &query
+}
+
+/// Changes only scale, because anything else also needs the permission to run as the app's user.
+fn marathon_body(group: &Group, case: &Case) -> Value {
+    let id = |name: &str| format!("/{}/{name}", group.path);
+    let mut body = match (case.route.method, case.route.path) {
+        ("POST", "/v2/apps") => app(&id("new")),
+        ("POST", "/v2/pods") => pod(&id("new")),
+        ("PUT" | "PATCH", "/v2/apps") => json!([{"id": id("app"), "instances": 0}]),
+        ("PUT" | "PATCH", "/v2/apps/**") => json!({"instances": 0}),
+        ("PUT", "/v2/apply") => json!({"apps": [app(&id("new"))]}),
+        ("POST", "/v2/groups/**") => json!({"id": id("new")}),
+        ("PUT", "/v2/groups/**") => json!({"scaleBy": 0}),
+        ("PATCH", "/v2/groups/**") => json!({"enforceRole": false}),
+        ("PUT", "/v2/pods/**") => pod(&id("pod")),
+        ("DELETE", "/v2/pods/**/::instances") => json!([group.instance]),
+        ("POST", "/v2/tasks/delete") => json!({"ids": [group.task]}),
+        _ => Value::Null,
+    };
+    if case.variant == AS_ROOT {
+        body["user"] = "root".into();
+    }
+    body
+}
+
+fn of_batch(job: &str, case: &Case) -> (String, Value) {
+    let path = case.route.path.replace("{id}", job);
+    match (case.route.method, case.route.path.rsplit('/').next().unwrap_or_default(), case.variant) {
+        ("POST", "jobs", AS_ROOT) => (path, json!({"command": ["true"], "run_as": "root"})),
+        ("POST", "jobs", "") => (format!("{path}?user={OWNER}"), json!({"command": ["true"]})),
+        ("POST", "jobs", _) => (path, json!({"command": ["true"]})),
+        (_, "listing", _) => (path, json!({})),
+        (_, "priority", _) => (format!("{path}?value=-1"), Value::Null),
+        (_, "update", _) => (path, json!({"requeue": true})),
+        (_, "steps", _) => (path, json!({"key": "not the job's", "steps": []})),
+        _ => (path, Value::Null),
+    }
+}
