@@ -20,6 +20,12 @@ needed=(
     "libpmi2-0-dev:/usr/include/slurm/pmi2.h"
     "python3-venv:/usr/share/doc/python3-venv"
     "bind9-dnsutils:/usr/bin/dig"
+    "postgresql:/usr/lib/postgresql"
+    "prometheus:/usr/bin/prometheus"
+    "chromium:/usr/bin/chromium"
+    "iproute2:/usr/bin/ss"
+    "util-linux:/usr/bin/nsenter"
+    "curl:/usr/bin/curl"
 )
 
 missing=()
