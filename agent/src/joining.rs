@@ -12,10 +12,14 @@ use tracing::{error, warn};
 /// How long executors that run already wait for their agent to get a certificate.
 const PATIENCE: Duration = Duration::from_secs(2);
 
+/// Between two requests of an agent that the cluster refuses.
+const REFUSED_PAUSE: Duration = Duration::from_secs(10);
+
 /// The agent's membership at its start.
 pub(crate) struct Joining {
     pub(crate) member: Member,
     layout: Layout,
+    is_insecure: bool,
     /// The request for a certificate, if the start has stopped waiting for it.
     pending: Option<BoxFuture<'static, Result<(), Error>>>,
 }
@@ -42,7 +46,7 @@ impl Joining {
             warn!("no master has issued a certificate yet; the agent looks after its tasks meanwhile");
         }
         mark(layout, !member.is_open());
-        Ok(Self { member, layout: layout.clone(), pending })
+        Ok(Self { member, layout: layout.clone(), is_insecure: options.insecure, pending })
     }
 
     /// Whether the agent has joined a secured cluster, or is about to.
@@ -52,15 +56,31 @@ impl Joining {
 
     /// Waits for the certificate if it is still on its way, and keeps it fresh until `stop`.
     pub(crate) async fn finish(self, stop: &CancellationToken) {
+        tokio::spawn(stop.clone().run_until_cancelled_owned(self.member.clone().reload()));
         if let Some(request) = self.pending
             && let Err(why) = request.await
         {
-            error!("{}", kit::exit::chain(&why));
+            if self.is_insecure {
+                error!("{}", kit::exit::chain(&why));
+            } else {
+                insist(&self.member, why).await;
+            }
         }
         mark(&self.layout, !self.member.is_open());
         tokio::spawn(stop.clone().run_until_cancelled_owned(keep_marking(self.member.clone(), self.layout)));
-        tokio::spawn(stop.clone().run_until_cancelled_owned(self.member.clone().stay()));
-        tokio::spawn(stop.clone().run_until_cancelled_owned(self.member.reload()));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(self.member.stay()));
+    }
+}
+
+/// Asks again until the agent has joined. Before that it trusts no authority, so its link would be in plain text.
+async fn insist(member: &Member, mut refusal: Error) {
+    loop {
+        error!("the agent does not register, and its tasks keep running: {}", kit::exit::chain(&refusal));
+        tokio::time::sleep(REFUSED_PAUSE).await;
+        match Box::pin(member.join()).await {
+            Ok(()) => return,
+            Err(why) => refusal = why,
+        }
     }
 }
 
@@ -86,4 +106,32 @@ fn mark(layout: &Layout, is_secured: bool) {
 fn has_executors(layout: &Layout) -> bool {
     let mut frameworks = fs::read_dir(layout.runs()).into_iter().flatten().flatten();
     frameworks.any(|framework| fs::read_dir(framework.path()).is_ok_and(|mut executors| executors.next().is_some()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+    use kit::guard::GuardOptions;
+
+    #[tokio::test]
+    async fn an_agent_that_is_refused_late_only_links_if_it_is_insecure() {
+        for is_insecure in [false, true] {
+            let directory = tempfile::tempdir().unwrap();
+            let member = Member::open(&Setup {
+                kind: Kind::Agent,
+                options: &membership::Options::default(),
+                directory: directory.path(),
+                masters: None,
+                listen: ([127, 0, 0, 1], 0).into(),
+                advertise: None,
+                guard: &GuardOptions::default(),
+                is_insecure,
+            });
+            let pending = Some(async { Err(Error::Refused("the token is unknown".to_owned())) }.boxed());
+            let layout = Layout::new(directory.path());
+            let joining = Joining { member: member.unwrap(), layout, is_insecure, pending };
+            assert_eq!(joining.finish(&CancellationToken::new()).now_or_never().is_some(), is_insecure);
+        }
+    }
 }

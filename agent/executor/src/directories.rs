@@ -3,11 +3,16 @@
 use crate::{
     beneath::make_directory,
     fetch::Owner,
+    handover::give_contents,
     layout::Layout,
     sandbox::{Access, make_way},
     users,
 };
-use nix::{errno::Errno, fcntl::readlinkat, unistd::symlinkat};
+use nix::{
+    errno::Errno,
+    fcntl::readlinkat,
+    unistd::{Gid, symlinkat},
+};
 use proto_types::{
     DirectoryId, VolumeId,
     executing::TaskLaunch,
@@ -16,9 +21,9 @@ use proto_types::{
 use std::{
     fs::{self, DirBuilder, Permissions},
     io::{self, ErrorKind},
-    os::unix::fs::{DirBuilderExt, PermissionsExt, chown, symlink},
+    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, chown, symlink},
     path::{Path, PathBuf},
-    sync::{Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
 };
 use uuid::Uuid;
 
@@ -98,7 +103,9 @@ fn found(place: &Path, all: &Path) -> PathBuf {
 }
 
 /// Makes those that tasks have in common, and links all into the sandbox of a process, which is its owner's. Engines mount them.
-pub(crate) fn prepare(launch: &TaskLaunch, access: Access) -> io::Result<()> {
+///
+/// `group` has the tasks that may use its volumes too.
+pub(crate) fn prepare(launch: &TaskLaunch, group: &[Arc<TaskLaunch>], access: Access) -> io::Result<()> {
     let layout = Layout::around(&launch.sandbox);
     for directory in &launch.task.command.directories {
         if let DirectorySource::Host(path) = &directory.source
@@ -110,14 +117,19 @@ pub(crate) fn prepare(launch: &TaskLaunch, access: Access) -> io::Result<()> {
         }
         if let DirectorySource::Shared(id) = &directory.source {
             let common = common(&layout, &launch.sandbox, id);
-            let join = || join(&layout, &common, launch.task.id.as_str(), access);
+            let join = || join(&layout, &common, launch.task.id.as_str(), users_of_common(launch, access));
             // It may just be removed, for want of others.
             join().or_else(|error| if error.kind() == ErrorKind::NotFound { join() } else { Err(error) })?;
         }
         if let DirectorySource::Volume(id) = &directory.source {
             let volume = layout.volumes().join(id.as_str());
             DirBuilder::new().recursive(true).mode(0o700).create(&volume)?;
-            make_files(&layout, &volume, &layout.volume_files(), access)?;
+            make_files(
+                &layout,
+                &volume,
+                &layout.volume_files(),
+                users_of_volume(launch, group, access, &directory.source),
+            )?;
         }
         // Directories outside the sandbox are mounted when the process starts.
         if launch.task.container.is_none() && !directory.path.starts_with('/') {
@@ -133,13 +145,50 @@ fn common(layout: &Layout, sandbox: &Path, id: &DirectoryId) -> PathBuf {
     layout.shared().join(framework).join(id.as_str())
 }
 
-fn join(layout: &Layout, common: &Path, task: &str, access: Access) -> io::Result<()> {
+fn join(layout: &Layout, common: &Path, task: &str, users: Users) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(common.join(MEMBERS).join(task))?;
-    make_files(layout, common, &layout.shared_files(), access)
+    make_files(layout, common, &layout.shared_files(), users)
 }
 
-/// Makes what a place leads to, if it is not there yet.
-fn make_files(layout: &Layout, place: &Path, all: &Path, access: Access) -> io::Result<()> {
+/// Whom the files of a place are for.
+#[derive(Debug, Clone, Copy)]
+enum Users {
+    /// A task, and those that came before it.
+    Also(Access),
+    /// A task that names no user. Its cluster is not secured yet.
+    Unnamed(Access),
+    /// This user, whoever had them before.
+    Only(Owner),
+    /// Different users, or one that only an image knows.
+    Several,
+}
+
+/// Whom a directory that tasks have in common is for.
+fn users_of_common(launch: &TaskLaunch, access: Access) -> Users {
+    let is_named = launch.task.command.user.is_some() || launch.task.container.is_none() && launch.user.is_some();
+    if is_named { Users::Also(access) } else { Users::Unnamed(access) }
+}
+
+/// Whom a volume is for. On a secured cluster these are the tasks that use it now: one, or several of a group.
+fn users_of_volume(launch: &TaskLaunch, group: &[Arc<TaskLaunch>], access: Access, volume: &DirectorySource) -> Users {
+    match users_of_common(launch, access) {
+        Users::Also(_) if Layout::around(&launch.sandbox).is_secured() => {}
+        users => return users,
+    }
+    let sharing = group.iter().filter(|other| other.task.command.directories.iter().any(|one| one.source == *volume));
+    // A task whose user does not exist never starts.
+    let all = sharing.filter_map(|other| Access::to(other).ok()).chain([access]);
+    // Root gets in anyway.
+    let mut others = all.filter(|access| user_number(*access).as_deref() != Some("0"));
+    let first = others.next().unwrap_or(access);
+    match owner_of(first) {
+        Some(owner) if others.all(|other| user_number(other) == user_number(first)) => Users::Only(owner),
+        _ => Users::Several,
+    }
+}
+
+/// Makes what a place leads to, if it is not there yet, and lets its users in.
+fn make_files(layout: &Layout, place: &Path, all: &Path, users: Users) -> io::Result<()> {
     // The tasks of a group are prepared side by side, and only one of them is the first.
     static TURN: Mutex<()> = Mutex::new(());
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
@@ -154,26 +203,64 @@ fn make_files(layout: &Layout, place: &Path, all: &Path, access: Access) -> io::
         made => made.map(|()| true)?,
     };
     let note = place.join(SOLE_USER);
-    let open = || fs::set_permissions(&files, Permissions::from_mode(EVERYBODY));
-    match user_number(access) {
-        Some(user) if is_new && layout.is_secured() => {
-            access.owner().map_or(Ok(()), |Owner { uid, gid }| chown(&files, Some(uid), Some(gid)))?;
-            symlink(user, note)
+    match users {
+        Users::Only(owner) => reserve(&files, &note, owner),
+        Users::Also(access) if is_new && layout.is_secured() => {
+            owner_of(access).map_or_else(|| open(&files, &note), |owner| reserve(&files, &note, owner))
         }
-        _ if is_new => open(),
-        user if is_another(&note, user.as_deref()) => open().and_then(|()| fs::remove_file(note)),
+        _ if is_new => open(&files, &note),
+        Users::Several if note.is_symlink() => open(&files, &note),
+        Users::Also(access) | Users::Unnamed(access) if is_another(&note, user_number(access).as_deref()) => {
+            open(&files, &note)
+        }
         // Whose it is by now is the tasks' affair.
         _ => Ok(()),
     }
 }
 
-/// The number of a task's user, as text. None: only its image knows.
-fn user_number(access: Access) -> Option<String> {
-    match access {
-        Access::Own => Some(users::own().to_string()),
-        Access::Of(owner) => Some(owner.uid.to_string()),
-        Access::Anybody => None,
+/// Opens the files to everybody who finds them.
+fn open(files: &Path, note: &Path) -> io::Result<()> {
+    fs::set_permissions(files, Permissions::from_mode(EVERYBODY))?;
+    forget(note)
+}
+
+/// Hands the files over to one user, unless the note says that they are this user's already.
+fn reserve(files: &Path, note: &Path, owner: Owner) -> io::Result<()> {
+    let previous = fs::read_link(note).ok().and_then(|user| user.to_str()?.parse().ok());
+    let is_root = users::own() == 0;
+    // An agent that is not root cannot take back what a container has given away.
+    if previous == Some(owner.uid) || !is_root && fs::metadata(files)?.uid() != owner.uid {
+        return Ok(());
     }
+    fs::set_permissions(files, Permissions::from_mode(ONE_USER))?;
+    if is_root {
+        chown(files, Some(owner.uid), Some(owner.gid))?;
+        // Root needs nothing, and its program may have given the files to a user of its own.
+        if previous.is_some() || owner.uid != 0 {
+            give_contents(files, previous, owner)?;
+        }
+    }
+    // The note comes last: if this is cut short, it is done again.
+    forget(note)?;
+    symlink(owner.uid.to_string(), note)
+}
+
+fn forget(note: &Path) -> io::Result<()> {
+    if note.is_symlink() { fs::remove_file(note) } else { Ok(()) }
+}
+
+/// A task's user. None: only its image knows.
+fn owner_of(access: Access) -> Option<Owner> {
+    match access {
+        Access::Own => Some(Owner { uid: users::own(), gid: Gid::effective().as_raw() }),
+        Access::Of(owner) => Some(owner),
+        Access::Anybody | Access::Unnamed => None,
+    }
+}
+
+/// The number of that user, as text.
+fn user_number(access: Access) -> Option<String> {
+    owner_of(access).map(|owner| owner.uid.to_string())
 }
 
 /// Whether the note reserves the files for another user than this one. Root gets in anyway.
@@ -195,7 +282,6 @@ fn link(sandbox: &Path, path: &str, target: &Path, owner: Option<Owner>) -> io::
 mod tests {
     use super::*;
     use proto_types::{KillPolicy, TaskInfo, task::Command};
-    use std::sync::Arc;
 
     #[test]
     fn processes_find_what_they_have_in_common() {
@@ -212,8 +298,8 @@ mod tests {
             let command = Command { directories, ..Command::default() };
             let launch = launch(task, sandbox.clone(), command);
             // Twice: it is prepared once more before it starts.
-            prepare(&launch, Access::Own).unwrap();
-            prepare(&launch, Access::Own).unwrap();
+            prepare(&launch, &[], Access::Own).unwrap();
+            prepare(&launch, &[], Access::Own).unwrap();
             fs::write(sandbox.join(path).join(task), task).unwrap();
         }
         let files = common.join("files");
@@ -231,7 +317,8 @@ mod tests {
         fs::create_dir_all(&sandbox).unwrap();
         let source = DirectorySource::Host(missing.display().to_string());
         let directories = vec![Directory { source, path: "data".to_owned(), read_only: false }];
-        prepare(&launch("t", sandbox.clone(), Command { directories, ..Command::default() }), Access::Own).unwrap();
+        prepare(&launch("t", sandbox.clone(), Command { directories, ..Command::default() }), &[], Access::Own)
+            .unwrap();
         fs::write(sandbox.join("data/file"), "").unwrap();
         assert!(missing.join("file").exists());
     }
@@ -246,7 +333,7 @@ mod tests {
             fs::create_dir_all(&sandbox).unwrap();
             let source = DirectorySource::Volume(id.clone());
             let directories = vec![Directory { source, path: "data".to_owned(), read_only: false }];
-            prepare(&launch(task, sandbox.clone(), Command { directories, ..Command::default() }), Access::Own)
+            prepare(&launch(task, sandbox.clone(), Command { directories, ..Command::default() }), &[], Access::Own)
                 .unwrap();
             sandbox.join("data")
         };
@@ -275,7 +362,7 @@ mod tests {
             ];
             let directory = |(path, source): (&str, _)| Directory { source, path: path.to_owned(), read_only: false };
             let directories = sources.map(directory).into();
-            prepare(&launch(task, sandbox.clone(), Command { directories, ..Command::default() }), Access::Own)
+            prepare(&launch(task, sandbox.clone(), Command { directories, ..Command::default() }), &[], Access::Own)
                 .unwrap();
             ["volume", "shared"].map(|path| sandbox.join(path).join("kept"))
         };
@@ -290,6 +377,43 @@ mod tests {
         wipe_volume(&layout, &"v".parse().unwrap()).unwrap();
         assert_eq!(fs::read_dir(layout.volume_files()).unwrap().count(), 0);
         assert!(!before.exists());
+    }
+
+    /// A task of this user with a volume.
+    fn using_volume(root: &Path, user: Option<&str>) -> Arc<TaskLaunch> {
+        let name = user.unwrap_or("unnamed");
+        let sandbox = root.join("sandboxes/f").join(name);
+        fs::create_dir_all(&sandbox).unwrap();
+        let source = DirectorySource::Volume("v".parse().unwrap());
+        let directories = vec![Directory { source, path: "data".to_owned(), read_only: false }];
+        Arc::new(launch(name, sandbox, Command { directories, user: user.map(str::to_owned), ..Command::default() }))
+    }
+
+    #[test]
+    fn a_volume_follows_its_user_and_is_only_open_for_a_group_of_several() {
+        if users::own() != 0 {
+            println!("only root gives a volume to another user: nothing to test");
+            return;
+        }
+        let place = tempfile::tempdir().unwrap();
+        fs::write(Layout::new(place.path()).secured(), "").unwrap();
+        let files = place.path().join("volumes/v/files");
+        let run = |users: &[Option<&str>]| {
+            let group: Vec<_> = users.iter().map(|user| using_volume(place.path(), *user)).collect();
+            for task in &group {
+                prepare(task, &group, Access::to(task).unwrap()).unwrap();
+            }
+            fs::write(files.join("kept"), "").unwrap();
+            let (volume, kept) = (files.metadata().unwrap(), files.join("kept").metadata().unwrap());
+            (volume.mode() & 0o777, volume.uid(), kept.uid())
+        };
+        let [nobody, daemon] = ["nobody", "daemon"].map(|name| users::find(name).unwrap().user.as_raw());
+        assert_eq!(run(&[None]), (0o777, 0, 0), "as before the cluster was secured");
+        assert_eq!(run(&[Some("nobody")]), (0o700, nobody, nobody));
+        assert_eq!(run(&[Some("daemon"), Some("root")]), (0o700, daemon, daemon));
+        assert_eq!(run(&[Some("daemon"), Some("nobody")]).0, 0o777);
+        assert_eq!(run(&[Some("nobody")]), (0o700, nobody, nobody));
+        assert_eq!(run(&[Some("root")]), (0o700, 0, 0));
     }
 
     fn launch(task: &str, sandbox: PathBuf, command: Command) -> TaskLaunch {

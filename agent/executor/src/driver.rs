@@ -139,8 +139,8 @@ impl Driver {
     fn carry_out(&mut self, effect: Effect) {
         match effect {
             Effect::ToAgent(message) => self.tell(message),
-            Effect::Prepare(launch) => self.works.prepare(launch),
-            Effect::Start(launch) => self.works.start(launch),
+            Effect::Prepare(launch) => self.works.prepare(self.core.sharing_with(&launch.task), launch),
+            Effect::Start(launch) => self.works.start(self.core.sharing_with(&launch.task), launch),
             Effect::Adopt(launch) => self.works.adopt(launch),
             Effect::Abandon(task) => self.works.abandon(&task),
             Effect::Signal { task, hard } => self.works.signal(&task, hard),

@@ -7,7 +7,11 @@ use nix::{
     mount::{MsFlags, mount},
     sched::{CloneFlags, setns, unshare},
 };
-use proto_types::{TaskId, TaskInfo, ipc::PrivateIpc};
+use proto_types::{
+    TaskId, TaskInfo,
+    ipc::PrivateIpc,
+    task::{OWNER_LABEL, PATH_LABEL},
+};
 use std::{collections::BTreeMap, fs::File, io, os::fd::AsRawFd, sync::Arc};
 
 /// The paths through which another process enters the IPC namespace and the mount namespace.
@@ -17,12 +21,21 @@ pub(crate) type Entrance = [String; 2];
 #[derive(Debug, Default)]
 pub(crate) struct Namespaces {
     by_task: BTreeMap<TaskId, Arc<Namespace>>,
-    by_name: BTreeMap<String, Arc<Namespace>>,
+    by_name: BTreeMap<Name, Arc<Namespace>>,
+}
+
+/// The name of a namespace. One executor runs the tasks of many users, so the same text is another name for another
+/// owner or app.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Name {
+    text: String,
+    owner: Option<String>,
+    path: Option<String>,
 }
 
 #[derive(Debug)]
 struct Namespace {
-    name: Option<String>,
+    name: Option<Name>,
     files: [File; 2],
 }
 
@@ -36,6 +49,8 @@ impl Namespaces {
             return Ok(None);
         }
         let Some(PrivateIpc { shm_size, name }) = PrivateIpc::of(&task.command)? else { return Ok(None) };
+        let label = |label: &str| task.labels.get(label).cloned();
+        let name = name.map(|text| Name { text, owner: label(OWNER_LABEL), path: label(PATH_LABEL) });
         let namespace = match self.by_task.get(&task.id).or_else(|| self.by_name.get(name.as_ref()?)) {
             Some(known) => Arc::clone(known),
             None => Arc::new(Namespace { name, files: create(shm_size).map_err(|error| explain(&error))? }),

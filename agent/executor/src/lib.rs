@@ -15,6 +15,7 @@ mod driver;
 mod environment;
 pub mod fetch;
 mod guard;
+mod handover;
 mod hearing;
 mod ipc;
 pub mod isolation;

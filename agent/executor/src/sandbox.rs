@@ -23,6 +23,8 @@ pub(crate) enum Access {
     Of(Owner),
     /// Whoever the image names, which nobody knows here.
     Anybody,
+    /// The same for a task that names no user at all, which only happens before its cluster is secured.
+    Unnamed,
 }
 
 impl Access {
@@ -30,7 +32,11 @@ impl Access {
     pub(crate) fn to(launch: &TaskLaunch) -> Result<Self, String> {
         let named = launch.task.command.user.as_deref();
         if launch.task.container.is_some() {
-            let owner = named.and_then(docker::owner).filter(|_| users::own() == 0);
+            let Some(named) = named else { return Ok(Self::Unnamed) };
+            if substitute_in_container(launch).is_some() {
+                return Ok(Self::Own);
+            }
+            let owner = docker::owner(named).filter(|_| users::own() == 0);
             return Ok(owner.map_or(Self::Anybody, Self::of));
         }
         let user = named.or(launch.user.as_deref()).map(users::find).transpose()?;
@@ -46,6 +52,7 @@ impl Access {
         match self {
             // Several users may have the same group.
             Self::Of(_) if is_secured() => 0o700,
+            Self::Unnamed => 0o755,
             Self::Anybody if !is_secured() => 0o755,
             Self::Own | Self::Of(_) | Self::Anybody => 0o750,
         }
@@ -55,9 +62,16 @@ impl Access {
     pub(crate) fn owner(self) -> Option<Owner> {
         match self {
             Self::Of(owner) => Some(owner),
-            Self::Own | Self::Anybody => None,
+            Self::Own | Self::Anybody | Self::Unnamed => None,
         }
     }
+}
+
+/// The agent's own user as `UID:GID`, if a container runs as that instead of the user that it names. An agent that is not
+/// root cannot give a closed sandbox to `nobody`.
+pub(crate) fn substitute_in_container(launch: &TaskLaunch) -> Option<String> {
+    let own = users::substitute(launch.task.command.user.as_deref()?)?;
+    Layout::around(&launch.sandbox).is_secured().then(|| format!("{}:{}", own.user, own.group))
 }
 
 /// Makes a sandbox, if it is not there.
@@ -178,6 +192,8 @@ mod tests {
         fs::write(Layout::new(directory.path()).secured(), "").unwrap();
         make(&directory.path().join("sandboxes/framework/closed"), Access::Anybody).unwrap();
         assert_eq!(mode("sandboxes/framework/closed"), 0o750);
+        make(&directory.path().join("sandboxes/framework/unnamed"), Access::Unnamed).unwrap();
+        assert_eq!(mode("sandboxes/framework/unnamed"), 0o755);
         fs::write(directory.path().join("file"), "").unwrap();
         make(&directory.path().join("file"), Access::Own).unwrap_err();
     }

@@ -3,6 +3,7 @@
 use super::{
     command::Place,
     escape::Escape,
+    outdated,
     process::{PROCESS, Process, end_all_of, never_ran},
 };
 use crate::driver::Event;
@@ -118,7 +119,7 @@ async fn carry_out(order: Order, launcher: Launcher, known: Known, events: mpsc:
             }
             if let Some(process) = process {
                 lock(&known).insert(token.clone(), Stage::Runs(process));
-                watch(process).await;
+                watch(process, || outdated::warn_of(&launcher.layout, &framework, &executor, &token)).await;
             }
             end_left(process, &executor, &token, &launcher.escape).await;
             (framework, executor, token, "its process is gone".to_owned())
@@ -228,9 +229,12 @@ async fn spawn(launcher: &Launcher, start: ExecutorStart, stop: &CancellationTok
     Ok(command.spawn()?)
 }
 
-/// Waits until a process that is not our child is gone.
-async fn watch(process: Process) {
+/// Waits until a process that is not our child is gone. The cluster may be secured meanwhile, so `warn` is called until
+/// it has warned.
+async fn watch(process: Process, warn: impl Fn() -> bool) {
+    let mut has_warned = false;
     while process.lives() {
+        has_warned = has_warned || warn();
         tokio::time::sleep(WATCH_INTERVAL).await;
     }
 }

@@ -4,6 +4,7 @@ mod birth;
 mod command;
 mod escape;
 pub(crate) mod machine;
+mod outdated;
 pub(crate) mod process;
 mod sandbox;
 mod scope;

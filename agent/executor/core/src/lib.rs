@@ -22,9 +22,10 @@ mod tasks;
 
 pub use input::{Adoption, Effect, Exit, Input};
 
-use proto_types::{AgentId, ExecutorId, FrameworkId, Now, TaskId, time::Monotonic};
+use proto_types::{AgentId, ExecutorId, FrameworkId, Now, TaskId, TaskInfo, executing::TaskLaunch, time::Monotonic};
 use std::{
     collections::{BTreeSet, VecDeque},
+    sync::Arc,
     time::Duration,
 };
 use task::Task;
@@ -138,6 +139,15 @@ impl Executor {
     #[must_use]
     pub fn runs_nothing(&self) -> bool {
         self.tasks.values().all(Task::is_over)
+    }
+
+    /// The tasks with which this one may share volumes: those of its group. Empty if it has no group or no directories.
+    #[must_use]
+    pub fn sharing_with(&self, task: &TaskInfo) -> Vec<Arc<TaskLaunch>> {
+        if task.command.directories.is_empty() {
+            return Vec::new();
+        }
+        self.tasks.group_of(&task.id).map(|member| Arc::clone(&member.launch)).collect()
     }
 
     fn remember_ended(&mut self, id: TaskId) {

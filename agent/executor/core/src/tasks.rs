@@ -58,6 +58,12 @@ impl Tasks {
         }
     }
 
+    /// The tasks that were launched as a group with this one, itself among them.
+    pub(crate) fn group_of(&self, id: &TaskId) -> impl Iterator<Item = &Task> {
+        let members = self.by_id.get(id).and_then(|task| self.groups.get(&task.group?));
+        members.into_iter().flatten().filter_map(|member| self.by_id.get(member))
+    }
+
     /// Returns the tasks of a group that has failed, but only the first time.
     pub(crate) fn dissolve(&mut self, group: u64) -> BTreeSet<TaskId> {
         self.groups.remove(&group).unwrap_or_default()

@@ -351,6 +351,19 @@ fn a_task_that_cannot_be_read_is_told_once_and_what_runs_of_it_ends() {
 }
 
 #[test]
+fn only_the_tasks_of_a_group_share_volumes() {
+    let tasks = ["a", "b", "alone"].map(|name| {
+        let (mut task, source) = (task(name), DirectorySource::Volume("v".parse().unwrap()));
+        task.command.directories.push(Directory { source, path: "data".to_owned(), read_only: false });
+        task
+    });
+    let mut world = World::new();
+    world.launch(&tasks[..2], true, false);
+    world.launch(&tasks[2..], false, false);
+    assert_eq!(tasks.map(|task| world.executor.sharing_with(&task).len()), [2, 2, 0]);
+}
+
+#[test]
 fn a_group_ends_together() {
     let mut world = World::new();
     world.launch(&[task("a"), task("b"), task("c")], true, false);

@@ -9,6 +9,7 @@ use crate::{
     driver::Event,
     environment::{Place, environment},
     fetch::hex,
+    sandbox::substitute_in_container,
 };
 use executor_core::{Adoption, Exit, Input};
 use kit::shutdown::CancellationToken;
@@ -85,7 +86,7 @@ impl Containers {
         }
     }
 
-    pub(super) fn start(&mut self, place: &Place, launch: Arc<TaskLaunch>) {
+    pub(super) fn start(&mut self, place: &Place, launch: Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) {
         let unwanted = CancellationToken::new();
         self.starts.insert(launch.task.id.clone(), unwanted.clone());
         let (engine, events, known) = (self.engine.clone(), self.events.clone(), Arc::clone(&self.known));
@@ -101,7 +102,7 @@ impl Containers {
                 }
             };
             let profiles = engine.load_profiles(&mut spec.docker.options).await;
-            if let Err(message) = make_sandbox(&launch).await.and(profiles) {
+            if let Err(message) = make_sandbox(&launch, group).await.and(profiles) {
                 let _ = events.send(Event::Input(Input::StartFailed { task, message })).await;
                 return;
             }
@@ -222,7 +223,7 @@ fn spec(place: &Place, launch: &Arc<TaskLaunch>) -> Spec {
         docker,
         environment: environment.into_iter().collect(),
         sandbox: launch.sandbox.clone(),
-        user: launch.task.command.user.clone(),
+        user: substitute_in_container(launch).or_else(|| launch.task.command.user.clone()),
         labels: labels(place, launch),
         gpus: launch.gpus.clone(),
         joins,

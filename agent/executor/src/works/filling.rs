@@ -9,8 +9,8 @@ use std::{io, path::Path, sync::Arc};
 
 /// Fetches what a task needs into its sandbox. Until all is there nobody else gets at it; where something cannot be
 /// fetched, the rest may still be on its way, and the sandbox stays closed.
-pub(super) async fn fill(launch: &Arc<TaskLaunch>, cache: &Path) -> Result<(), String> {
-    let access = aside(launch, |launch| make(launch, |sandbox, _| sandbox::make_closed(sandbox))).await?;
+pub(super) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, cache: &Path) -> Result<(), String> {
+    let access = aside(launch, move |launch| make(launch, &group, |sandbox, _| sandbox::make_closed(sandbox))).await?;
     let fetched = fetch::fetch(&launch.task.command.uris, &launch.sandbox, access.owner(), cache).await;
     fetched.map_err(|error| kit::exit::chain(&error))?;
     let hand_over = move |launch: &TaskLaunch| {
@@ -21,14 +21,18 @@ pub(super) async fn fill(launch: &Arc<TaskLaunch>, cache: &Path) -> Result<(), S
 }
 
 /// Makes a task's sandbox, if it is not there. The engine must not make it: it would be root's.
-pub(super) async fn make_sandbox(launch: &Arc<TaskLaunch>) -> Result<(), String> {
-    aside(launch, |launch| make(launch, sandbox::make)).await.map(drop)
+pub(super) async fn make_sandbox(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) -> Result<(), String> {
+    aside(launch, move |launch| make(launch, &group, sandbox::make)).await.map(drop)
 }
 
 /// Makes a sandbox in this way, with the directories that it has from elsewhere; says who gets at it.
-fn make(launch: &TaskLaunch, by: impl FnOnce(&Path, Access) -> io::Result<()>) -> Result<Access, String> {
+fn make(
+    launch: &TaskLaunch,
+    group: &[Arc<TaskLaunch>],
+    by: impl FnOnce(&Path, Access) -> io::Result<()>,
+) -> Result<Access, String> {
     let access = Access::to(launch)?;
-    let made = by(&launch.sandbox, access).and_then(|()| directories::prepare(launch, access));
+    let made = by(&launch.sandbox, access).and_then(|()| directories::prepare(launch, group, access));
     made.map_err(|error| format!("cannot make the sandbox {}: {error}", launch.sandbox.display()))?;
     Ok(access)
 }
@@ -94,7 +98,7 @@ mod tests {
             assert_eq!(state(), (own, 0o700), "while it is filled");
             stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nhi").await.unwrap();
         };
-        let (filled, ()) = tokio::join!(fill(&launch, place.path()), serve);
+        let (filled, ()) = tokio::join!(fill(&launch, Vec::new(), place.path()), serve);
         filled.unwrap();
         assert_eq!(state(), (user.map_or(own, |user| user.uid), 0o750));
         assert_eq!(std::fs::read_to_string(sandbox.join("file")).unwrap(), "hi");

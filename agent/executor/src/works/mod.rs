@@ -75,13 +75,13 @@ impl Works {
     }
 
     /// Fetches what the task needs into its sandbox.
-    pub(crate) fn prepare(&mut self, launch: Arc<TaskLaunch>) {
+    pub(crate) fn prepare(&mut self, group: Vec<Arc<TaskLaunch>>, launch: Arc<TaskLaunch>) {
         // The other tasks of its pod may end during the fetch, and their memory has to stay. The start reports errors.
         let _ = self.namespaces.open(&launch.task);
         let (events, cache) = (self.events.clone(), self.options.cache.clone());
         let task = launch.task.id.clone();
         let fetch = tokio::spawn(async move {
-            let result = filling::fill(&launch, &cache).await;
+            let result = filling::fill(&launch, group, &cache).await;
             let _ = events.send(Event::Input(Input::Prepared { task: launch.task.id.clone(), result })).await;
         });
         self.fetches.insert(task, fetch.abort_handle());
@@ -95,7 +95,7 @@ impl Works {
         self.containers.abandon(task);
     }
 
-    pub(crate) fn start(&mut self, launch: Arc<TaskLaunch>) {
+    pub(crate) fn start(&mut self, group: Vec<Arc<TaskLaunch>>, launch: Arc<TaskLaunch>) {
         self.fetches.remove(&launch.task.id);
         let rotation = match self.options.docker.rotation.of(&launch.task) {
             Ok(rotation) => rotation,
@@ -103,7 +103,7 @@ impl Works {
         };
         if launch.task.container.is_some() {
             self.contained.insert(launch.task.id.clone(), Arc::clone(&launch));
-            self.containers.start(&self.place, launch);
+            self.containers.start(&self.place, launch, group);
             return;
         }
         let ipc = match self.namespaces.open(&launch.task) {

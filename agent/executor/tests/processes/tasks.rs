@@ -126,6 +126,12 @@ async fn processes_share_private_ipc_only_by_name() {
         assert_eq!(world.outcome(task).await.state, TaskState::Finished, "{}", world.file(name, "stderr"));
         assert_eq!(world.file(name, "stdout"), seen);
     }
+    for (name, label) in [("job", proto_types::task::OWNER_LABEL), ("app", proto_types::task::PATH_LABEL)] {
+        let mut task = private(name, "3:pod", "true");
+        task.labels.insert(label.to_owned(), "another".to_owned());
+        assert_eq!(world.outcome(task).await.state, TaskState::Finished);
+        assert_eq!(world.file(name, "stdout"), "3\n", "the same name of another owner");
+    }
     let [first, second, alone] = ["first", "second", "alone"].map(|task| world.file(task, "ipc"));
     assert!(first == second && first != alone);
     assert_ne!(Path::new(first.trim()), fs::read_link("/proc/self/ns/ipc").unwrap());
