@@ -1,7 +1,7 @@
 //! The keys that admit processes to the agents of a job.
 //!
-//! Links to ZooKeeper are not encrypted. So a framework that has joined a cluster only stores a seed, from which it
-//! derives the key with a secret of the cluster. Jobs that started before it joined keep their stored key.
+//! Links to ZooKeeper are not encrypted. So the framework of a secured cluster only stores a seed, from which it
+//! derives the key with a secret of the cluster. Jobs that started before the cluster was secured keep their stored key.
 
 use batch_core::{DeriveKey, slurm::SECURED_KEY};
 use membership::Member;
@@ -12,7 +12,7 @@ const SEED: &str = "seed-";
 
 /// Draws what is stored for a new attempt.
 pub(crate) fn draw(member: &Member) -> String {
-    let kind = if member.has_joined() { SEED } else { "" };
+    let kind = if member.is_open() { "" } else { SEED };
     format!("{kind}{:032x}", rand::random::<u128>())
 }
 

@@ -12,8 +12,11 @@ use crate::{
     run_spec::RunSpec,
 };
 use access::{Forbidden, Identity, Kind, Permission};
-use proto_types::TaskId;
-use std::collections::BTreeSet;
+use proto_types::{
+    TaskId, TaskInfo,
+    container::{Container, Network, OF_TASK},
+};
+use std::{collections::BTreeSet, sync::Arc};
 
 /// What a caller is about to do.
 #[derive(Clone, Copy)]
@@ -134,14 +137,32 @@ fn may_leave_role(caller: &Identity, id: &PathId) -> Result<(), Forbidden> {
 /// Checks the user, the privileges and the secrets of the tasks that a definition would launch.
 fn may_run(caller: &Identity, spec: &RunSpec) -> Result<(), Refused> {
     let about = |why: Forbidden| Forbidden(format!("{}: {why}", spec.id()));
-    for task in sample_tasks(spec).map_err(|why| Refused::Argument(format!("{}: {why}", spec.id())))? {
+    let tasks = sample_tasks(spec).map_err(|why| Refused::Argument(format!("{}: {why}", spec.id())))?;
+    for task in &tasks {
+        if joins_stranger(task, &tasks) {
+            let why = |why| Forbidden(format!("the network or IPC of another container is not its own: {why}"));
+            caller.require(&Permission::Privileged).map_err(why).map_err(about)?;
+        }
         // Only a rollback brings back a definition without a user. It runs as the server's or the agent's user.
         if task.command.user.is_none() {
             caller.require(&Permission::RunAs("root".to_owned())).map_err(about)?;
         }
-        access::tasks::authorise(caller, &task).map_err(about)?;
+        access::tasks::authorise(caller, task).map_err(about)?;
     }
     Ok(spec.secrets().values().try_for_each(|source| may_read_secret(caller, source)).map_err(about)?)
+}
+
+/// Whether a task enters a namespace that is not one of its own instance. The master allows that within a framework, and
+/// everybody's apps are in the same one.
+fn joins_stranger(task: &TaskInfo, instance: &[Arc<TaskInfo>]) -> bool {
+    let Some(Container::Docker(docker)) = &task.container else { return false };
+    let network = match &docker.network {
+        Network::Named(name) => Some(name),
+        _ => None,
+    };
+    let ipc = docker.options.iter().filter(|option| option.name == "ipc").map(|option| &option.value);
+    let is_own = |name: &str| instance.iter().any(|own| name.strip_prefix(OF_TASK) == Some(own.id.as_str()));
+    network.into_iter().chain(ipc).any(|name| name.contains(':') && !is_own(name))
 }
 
 /// The file `shop/db/password` of the secrets' directory belongs to the group `/shop/db`.

@@ -153,6 +153,7 @@ fn new_definitions_need_their_users_and_privileges() {
         (parameter("user", "0"), "run-as:0"),
         (parameter("volume", "/:/host"), "privileged"),
         (parameter("cap-add", "SYS_ADMIN"), "privileged"),
+        (parameter("ipc", "task:bank_web.instance-1"), "privileged"),
         (docker(json!({"privileged": true})), "privileged"),
         (json!({"container": {"type": "MESOS", "volumes": [volume]}}), "privileged"),
         (json!({"fetch": [{"uri": "file:///etc/hosts"}]}), "privileged"),

@@ -107,7 +107,10 @@ async fn send(site: &Site, report: &StepReport) -> Option<()> {
     let url = address.at(&format!("/v1/jobs/{}/steps", site.variable("SLURM_JOB_ID"))).ok()?;
     // The framework that started a job without a secured key had not joined, and may still have no TLS.
     let credential = if link::is_secured(&report.key) {
-        credentials::of_task()?
+        // The report has the key in it, so it must never be sent without TLS.
+        let mut token = credentials::of_task()?.token()?.clone();
+        token.fingerprints.retain(|fingerprint| fingerprint != access::token::UNSECURED);
+        Credential::of_token(token, "with the credential of this task")
     } else {
         Credential::of_keyring(Arc::default(), "")
     };
