@@ -59,9 +59,16 @@ cargo fmt --all --check
 features=(--features proffer/sabotage)
 cargo clippy --workspace "${features[@]}",e2e/past-releases --all-targets --quiet -- -D warnings
 # Built once for all tests that run it; each of them is a process of its own.
-PROFFER_TEST_BINARY=$(cargo build --workspace "${features[@]}" --bins --message-format json-render-diagnostics |
-    grep -o '"executable":"[^"]*/proffer"' | tail -n 1 | cut -d '"' -f 4)
-export PROFFER_TEST_BINARY
+built=$(cargo build --workspace "${features[@]}" --bins --message-format json-render-diagnostics |
+    grep -o '"executable":"[^"]*"' | cut -d '"' -f 4)
+# Tasks of secured clusters run these programs as other Unix users, to whom this directory may be closed.
+programs=$(mktemp -d)
+trap 'rm -rf "$programs"' EXIT
+chmod 755 "$programs"
+while read -r program; do
+    ln "$program" "$programs" 2>/dev/null || cp "$program" "$programs"
+done <<<"$built"
+export PROFFER_TEST_BINARY=$programs/proffer
 
 if command -v cargo-nextest >/dev/null 2>&1; then
     cargo nextest run --workspace "${features[@]}" --no-fail-fast "$@"

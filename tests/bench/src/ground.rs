@@ -11,7 +11,6 @@ use e2e::{
     zookeeper::Ensemble,
 };
 use nix::sys::signal::Signal;
-use proffer_proto::v1::{AccountChange, PrincipalLimits};
 use std::path::PathBuf;
 use tempfile::TempDir;
 
@@ -27,13 +26,6 @@ pub(crate) const fn size(measured: usize) -> usize {
 /// A cluster without security, with so many agents with these resources, whose registry is in a directory.
 pub(crate) fn plan(agents: usize, resources: &str) -> Plan {
     Plan { profile: PROFILE, security: Security::Open, ..Plan::agents(agents, resources) }
-}
-
-/// Has the schedulers of this process use a cluster from now on, with no limit on how often they call.
-async fn enter(pass: &Pass) -> Result<()> {
-    pass.credential().adopt();
-    let limits = Some(PrincipalLimits { calls: Some(0), ..PrincipalLimits::default() });
-    pass.change_administrator(AccountChange { limits, ..AccountChange::default() }).await
 }
 
 /// Where registries are.
@@ -69,7 +61,7 @@ impl Ground {
             plan.master = vec!["--zk".to_owned(), ensemble.address(&format!("/bench{}", self.paths))];
         }
         let cluster = plan.start().await?;
-        enter(&cluster.pass).await?;
+        cluster.pass.credential().adopt();
         Ok(cluster)
     }
 }
@@ -119,7 +111,7 @@ impl Masters {
     pub(crate) async fn start_secured(flags: &[&str]) -> Result<Self> {
         let mut masters = Self::start(1, &[flags, &["--secure"]].concat()).await?;
         masters.pass = Pass::founded(&masters.running[0].0, &masters.newest_directory()).await?;
-        enter(&masters.pass).await?;
+        masters.pass.credential().adopt();
         Ok(masters)
     }
 

@@ -110,7 +110,8 @@ impl Site {
     /// # Errors
     /// They are not in time.
     pub async fn connected(&self, agents: u64) -> Result<()> {
-        let count = |output: &str| serde_json::from_str::<Value>(output).ok()?["cluster"]["agents"]["connected"].as_u64();
+        let count =
+            |output: &str| serde_json::from_str::<Value>(output).ok()?["cluster"]["agents"]["connected"].as_u64();
         self.eventually("status --json", |output| count(output) == Some(agents)).await.map(drop)
     }
 

@@ -6,7 +6,7 @@ mod scripts;
 use assert_cmd::{Command, assert::Assert};
 use e2e::{
     batch::Batch,
-    cluster::{Cluster, Plan},
+    cluster::{Cluster, Plan, Security},
 };
 use std::{path::Path, time::Duration};
 use tempfile::TempDir;
@@ -25,9 +25,27 @@ struct Site {
 }
 
 impl Site {
+    /// One where nobody needs a credential, and the Unix socket identifies users.
     fn start() -> Self {
-        let mut plan = Plan::agents(3, "cpus:8;mem:16000;ports:[29000-29999]");
-        plan.binary = Some(env!("CARGO_BIN_EXE_proffer").into());
+        Self::with(Security::Open)
+    }
+
+    /// A secured one, where commands find the administrator's login in their working directory. So do its jobs, which
+    /// run as another Unix user if the test is root.
+    fn secured() -> Self {
+        let site = Self::with(Security::Secured);
+        let token = site.cluster.pass.tokens().unwrap().administrator.reveal();
+        site.output(&format!("proffer login $PROFFER_MASTER --token {token}"));
+        if nix::unistd::Uid::effective().is_root() {
+            site.output("proffer user change admin --unix-user daemon && chown -R daemon .");
+        }
+        site
+    }
+
+    fn with(security: Security) -> Self {
+        let mut plan = Plan { security, ..Plan::agents(3, "cpus:8;mem:16000;ports:[29000-29999]") };
+        // That of the harness is in a place that other Unix users can reach.
+        plan.binary = matches!(security, Security::Open).then(|| env!("CARGO_BIN_EXE_proffer").into());
         for (number, flags) in (1..).zip(&mut plan.agents) {
             flags.push(format!("--hostname=127.0.0.{number}"));
             flags.push(format!("--gpu-devices={}", if number == 3 { "GPU-a,GPU-b" } else { "none" }));
@@ -41,10 +59,17 @@ impl Site {
     /// Runs a line of bash, with Slurm's commands and `proffer` in its `PATH`.
     fn run(&self, line: &str) -> Assert {
         let programs = self.cluster.binary().parent().unwrap_or(Path::new("."));
-        let path = format!("{}:{}:{}", self.batch.links.display(), programs.display(), std::env::var("PATH").unwrap());
+        // The test's own directories may be closed to the user of the jobs.
+        let others = if self.cluster.pass.tokens().is_some() {
+            "/usr/bin:/bin".to_owned()
+        } else {
+            std::env::var("PATH").unwrap()
+        };
+        let path = format!("{}:{}:{others}", self.batch.links.display(), programs.display());
         let mut command = Command::new("bash");
         command
             .env("PATH", path)
+            .env("XDG_CONFIG_HOME", self.directory.path().join(".config"))
             .env("PROFFER_BATCH", &self.batch.api.address)
             .env("PROFFER_MASTER", &self.cluster.address);
         command.env("LC_ALL", "C.UTF-8").current_dir(&self.directory).args(["-c", line]).timeout(PATIENCE).assert()

@@ -11,8 +11,12 @@ fn file(name: &str) -> PathBuf {
 }
 
 fn check(name: &str) {
+    check_on(&Site::start(), name);
+}
+
+fn check_on(site: &Site, name: &str) {
     let wanted = std::fs::read_to_string(file(&format!("cases/{name}.out"))).unwrap();
-    Site::start().run(&format!("bash '{}'", file(&format!("cases/{name}.sh")).display())).stdout(wanted);
+    site.run(&format!("bash '{}'", file(&format!("cases/{name}.sh")).display())).stdout(wanted);
 }
 
 /// The output of a line that finds the tools from PyPI in `PATH`, and the files of `tools/` in its directory.
@@ -66,6 +70,23 @@ fn an_allreduce_works_with_srun_and_mpirun_of_both_families() {
 #[test]
 fn gpus_cores_and_exclusive_agents_belong_to_one_job() {
     check("devices");
+}
+
+#[test]
+fn steps_and_mpi_work_over_tls() {
+    let site = Site::secured();
+    check_on(&site, "steps");
+    check_on(&site, "mpi");
+}
+
+#[test]
+fn jobs_of_a_secured_cluster_submit_others_with_the_login() {
+    check_on(&Site::secured(), "chain");
+}
+
+#[test]
+fn a_job_of_a_secured_cluster_requeues_itself() {
+    check_on(&Site::secured(), "checkpoint");
 }
 
 #[test]

@@ -109,8 +109,7 @@ async fn an_agent_whose_clock_jumps_ends_nothing() -> Result<()> {
     world.launch(vec![limited]).await?;
     let mut ids = BTreeSet::from(["limited".to_owned()]);
     world.all_reach(&ids, TaskState::TaskRunning).await?;
-    // More than an hour back, the certificate that the master has just got would not be valid yet.
-    for (round, offset) in ["+4h", "-30m"].into_iter().enumerate() {
+    for (round, offset) in ["+2h", "-3h"].into_iter().enumerate() {
         clock.set(offset)?;
         ids.extend(world.launch_waiting(&format!("t{round}-"), 1).await?);
         looks_at_its_disk(&world).await?;
