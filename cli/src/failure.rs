@@ -33,7 +33,8 @@ pub(crate) fn report(error: &anyhow::Error) -> ExitCode {
     if is_broken_pipe(error) {
         return ExitCode::SUCCESS;
     }
-    eprintln!("proffer: {}", kit::passwords::hide(&one_line(&format!("{error:#}"))));
+    // A refusal that concerns no single field begins with an empty one.
+    eprintln!("proffer: {}", kit::passwords::hide(&one_line(format!("{error:#}").trim_start_matches(": "))));
     ExitCode::from(code(error))
 }
 

@@ -3,9 +3,10 @@
 use crate::{
     master_option::MasterOption,
     output::{self, Output},
-    security::overview,
+    security::{call, overview},
 };
-use anyhow::Result;
+use access::{Permission, Permissions};
+use anyhow::{Result, ensure};
 use clap::Args;
 use proffer_framework::operator::v1;
 use serde_json::json;
@@ -25,6 +26,15 @@ pub(crate) struct Options {
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.master.operator();
     let cluster = operator.cluster().await?;
+    let caller = call!(operator, who_am_i, v1::WhoAmIRequest {})?.identity.unwrap_or_default();
+    // The master would show an empty cluster.
+    let may_view = caller.permissions.parse::<Permissions>().is_ok_and(|all| all.include(&Permission::View));
+    ensure!(
+        may_view,
+        "{} lacks the permission view; an administrator ({}) can grant it",
+        caller.principal,
+        caller.administrators.join(", ")
+    );
     let access = overview(&mut operator, false).await?;
     if options.json {
         let warnings = access.warnings.iter().map(|one| json!({ "message": one.message, "remedy": one.remedy }));

@@ -94,10 +94,10 @@ pub(crate) async fn login(options: Options) -> Result<ExitCode> {
     logins::remove(&token.fingerprints).context("cannot remove the earlier login")?;
     let path = Login { token: Token { fingerprints, ..token }, addresses }.save().context("cannot store the login")?;
     let identity = answer.identity.unwrap_or_default();
+    let may = if identity.permissions.is_empty() { "none" } else { &identity.permissions };
     output::text(&format!(
-        "logged in as {}, who may: {}; stored in {}",
+        "logged in as {}, with the permissions: {may}; stored in {}",
         identity.principal,
-        identity.permissions,
         path.display()
     ))?;
     Ok(ExitCode::SUCCESS)

@@ -99,6 +99,7 @@ fn stay_logged_in(token: &str) {
         }
     };
     eprintln!("The cluster asks everybody for a credential from now on. {here}");
+    eprintln!("Apps and jobs that name no user no longer start as root; give `user: root` to those that need it.");
 }
 
 impl Listed for v1::Identity {

@@ -32,8 +32,8 @@ pub(crate) struct Operators {
     pub(crate) transfers: Arc<Transfers>,
 }
 
-fn sight<T>(request: &Request<T>) -> Sight {
-    Sight::of(Caller::of(request.extensions()).identity())
+fn sight<T>(request: &Request<T>) -> Result<Sight, Status> {
+    Ok(Sight::of(caller(request)?.0.identity()))
 }
 
 /// Who makes a call for which the table of routes has asked for `operate`. The audit log gets its object.
@@ -126,14 +126,14 @@ impl OperatorService for Operators {
     type ReadFilesStream = Chunks;
 
     async fn get_cluster(&self, request: Request<v1::GetClusterRequest>) -> Result<Response<v1::Cluster>, Status> {
-        Ok(Response::new(lists::cluster(&*self.handle.model()?, &sight(&request))))
+        Ok(Response::new(lists::cluster(&*self.handle.model()?, &sight(&request)?)))
     }
 
     async fn list_agents(
         &self,
         request: Request<v1::ListAgentsRequest>,
     ) -> Result<Response<v1::ListAgentsResponse>, Status> {
-        let sight = sight(&request);
+        let sight = sight(&request)?;
         let page = page_request(request.into_inner().page)?;
         Ok(Response::new(lists::agents(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
     }
@@ -142,7 +142,7 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::ListFrameworksRequest>,
     ) -> Result<Response<v1::ListFrameworksResponse>, Status> {
-        let sight = sight(&request);
+        let sight = sight(&request)?;
         let page = page_request(request.into_inner().page)?;
         Ok(Response::new(lists::frameworks(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
     }
@@ -151,7 +151,7 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::ListTasksRequest>,
     ) -> Result<Response<v1::ListTasksResponse>, Status> {
-        let sight = sight(&request);
+        let sight = sight(&request)?;
         let request = request.into_inner();
         let page = page_request(request.page.clone())?;
         Ok(Response::new(lists::tasks(&*self.handle.model()?, &sight, &page, &request).map_err(unlisted)?))
@@ -161,7 +161,7 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::ListOffersRequest>,
     ) -> Result<Response<v1::ListOffersResponse>, Status> {
-        let sight = sight(&request);
+        let sight = sight(&request)?;
         let page = page_request(request.into_inner().page)?;
         Ok(Response::new(lists::offers(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
     }
@@ -170,13 +170,13 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::ListRolesRequest>,
     ) -> Result<Response<v1::ListRolesResponse>, Status> {
-        let sight = sight(&request);
+        let sight = sight(&request)?;
         let page = page_request(request.into_inner().page)?;
         Ok(Response::new(lists::roles(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
     }
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Changes>, Status> {
-        let sight = sight(&request);
+        let sight = sight(&request)?;
         let kinds = Kinds::new(&request.into_inner())?;
         Ok(Response::new(watch::changes(&self.handle.model()?, kinds, sight)))
     }

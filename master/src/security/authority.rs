@@ -11,8 +11,9 @@ use std::time::Duration;
 /// How long an authority is valid: ten years.
 const LIFETIME: Duration = Duration::from_secs(3653 * 24 * 3600);
 
-/// Certificates are valid from so long before they are issued, for machines whose clocks are a little behind.
-const BACKDATING: Duration = Duration::from_secs(3600);
+/// Certificates are valid from so long before they are issued, for machines whose clocks are behind, as they are
+/// when local time is taken for UTC.
+const BACKDATING: Duration = Duration::from_secs(12 * 3600);
 
 /// Who gets a certificate.
 #[derive(Debug)]

@@ -5,6 +5,7 @@
 
 pub mod certificate;
 mod client;
+mod closing;
 mod keyring;
 mod server;
 mod trust;
@@ -15,6 +16,7 @@ pub use rustls::{pki_types::CertificateDer, sign::CertifiedKey};
 pub use trust::{Flaw, check};
 
 pub(crate) use client::configuration as client_configuration;
+pub(crate) use closing::Closing;
 pub(crate) use server::{Acceptor, FIRST_BYTE, Shown};
 
 use rustls::crypto::CryptoProvider;
