@@ -117,6 +117,9 @@ impl Office {
         keeper.ended.cancel();
         self.security.lead(None);
         self.health.set(false).await;
+        if let Err(status) = keeper.write_copy().await {
+            tracing::warn!("{}", status.message());
+        }
         kept.map(|()| driven.unwrap_or_else(|failed| std::panic::resume_unwind(failed.into_panic())).err())
     }
 }

@@ -91,13 +91,21 @@ impl Keeper {
         self.keep_current().await?;
         let records = self.state.load().records.clone();
         if !records.ptr_eq(copied) {
-            let (directory, written) = (self.policy.directory.clone(), records.clone());
-            let done = tokio::task::spawn_blocking(move || copy::write(&directory, &written)).await;
-            done.unwrap_or_else(|error| Err(error.into()))
-                .map_err(|error| Status::internal(format!("cannot write the copy: {error}")))?;
+            self.write_copy().await?;
             *copied = records;
         }
         Ok(())
+    }
+
+    /// Writes the present records into this master's directory, if it can read them.
+    pub(crate) async fn write_copy(&self) -> Result<(), Status> {
+        let (directory, state) = (self.policy.directory.clone(), self.state.load_full());
+        if state.directory.settings.is_none() {
+            return Ok(());
+        }
+        let written = tokio::task::spawn_blocking(move || copy::write(&directory, &state.records)).await;
+        let written = written.unwrap_or_else(|error| Err(error.into()));
+        written.map_err(|error| Status::internal(format!("cannot write the copy of the records: {error}")))
     }
 
     /// Brings the settings in line with this master's flags, and renews its certificate if that is due.
