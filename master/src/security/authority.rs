@@ -25,7 +25,7 @@ pub(super) struct Holder<'a> {
 
 /// Creates an authority. The previous one, if any, signs its key too.
 pub(super) fn create(previous: Option<&Authority>, now_ms: u64) -> Result<Authority, Error> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mut parameters = parameters(Vec::new(), now_ms, LIFETIME)?;
     parameters
         .distinguished_name

@@ -180,7 +180,8 @@ impl Member {
             return Ok((request, String::new()));
         }
         let failed = |error: rcgen::Error| Error::Refused(format!("cannot make a key: {error}"));
-        let key = KeyPair::generate().map_err(failed)?;
+        // A handshake with P-384, the default, costs ten times as much, and a new leader has one with every agent.
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(failed)?;
         request.signing_request =
             CertificateParams::default().serialize_request(&key).and_then(|one| one.pem()).map_err(failed)?;
         Ok((request, key.serialize_pem()))

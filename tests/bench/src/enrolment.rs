@@ -31,7 +31,7 @@ pub(crate) async fn enrol(pass: &Pass, agents: usize) -> Result<Vec<Papers>> {
 }
 
 async fn enrol_one(mut client: MembershipServiceClient<Channel>, token: String, index: usize) -> Result<Papers> {
-    let key = KeyPair::generate().context("make a key")?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).context("make a key")?;
     let signing_request = CertificateParams::default().serialize_request(&key)?.pem()?;
     let request =
         EnrolRequest { kind: "agent".to_owned(), token, signing_request, hosts: vec![format!("simulated{index}")] };
