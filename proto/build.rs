@@ -3,13 +3,18 @@
 use prost::Message;
 use std::{env, error::Error, path::PathBuf};
 
-const PROTOS: [&str; 11] = [
+const PROTOS: [&str; 16] = [
     "v1/types.proto",
     "v1/scheduler.proto",
     "v1/executor.proto",
     "v1/agent.proto",
     "v1/operator.proto",
     "v1/access.proto",
+    "v1/status.proto",
+    "v1/usage.proto",
+    "v1/history.proto",
+    "v1/rehearsal.proto",
+    "v1/terminal.proto",
     "storage/v1/registry.proto",
     "storage/v1/journal.proto",
     "storage/v1/launcher.proto",

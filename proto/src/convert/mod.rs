@@ -17,6 +17,7 @@ mod framework;
 mod health;
 pub mod link;
 mod offer;
+mod problem;
 mod reconcile;
 pub mod registration;
 mod reservation;

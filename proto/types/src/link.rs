@@ -3,7 +3,7 @@
 use crate::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, KillPolicy, Resources, Role, TaskInfo, TaskKey,
     TaskStatus, VolumeId,
-    task::{ExecutorInfo, Launch, OWNER_LABEL, PATH_LABEL},
+    task::{ExecutorInfo, JOB_LABEL, Launch, OWNER_LABEL, PATH_LABEL},
 };
 use std::{sync::Arc, time::Duration};
 
@@ -77,7 +77,7 @@ impl PastTask {
         let name = info.map(|info| crate::weight::shortened(info.name.clone(), Self::MESSAGE_MAX)).unwrap_or_default();
         let resources = info.map(|info| info.resources.clone()).unwrap_or_default();
         let label = |name: &str| info?.labels.get_key_value(name).filter(|(_, value)| value.len() <= Self::MESSAGE_MAX);
-        let labels = [OWNER_LABEL, PATH_LABEL].into_iter().filter_map(label);
+        let labels = [OWNER_LABEL, PATH_LABEL, JOB_LABEL].into_iter().filter_map(label);
         let labels = labels.map(|(name, value)| (name.clone(), value.clone())).collect();
         Self { key, executor, role, name, resources, latest, labels }
     }

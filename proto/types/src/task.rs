@@ -15,6 +15,9 @@ pub const OWNER_LABEL: &str = "proffer.owner";
 /// The label of a task that names its app or pod. Who may deploy there may see it and read its files.
 pub const PATH_LABEL: &str = "proffer.path";
 
+/// The label of a task that holds the number of its job.
+pub const JOB_LABEL: &str = "proffer.job";
+
 /// A task among all tasks: ids are unique within a framework.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskKey {

@@ -1,0 +1,117 @@
+//! Names one object of the cluster in problems, the history and usage.
+
+use crate::{
+    AgentId, FrameworkId, Labels, TaskKey,
+    task::{JOB_LABEL, PATH_LABEL},
+};
+
+/// What sort of object a [`Subject`] is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum SubjectKind {
+    /// An agent.
+    Agent,
+    /// A framework.
+    Framework,
+    /// A task.
+    Task,
+    /// An executor.
+    Executor,
+    /// A role.
+    Role,
+    /// A master or another server, by its address.
+    Server,
+    /// An app or a pod, by its path.
+    App,
+    /// A deployment.
+    Deployment,
+    /// A job, by its number.
+    Job,
+}
+
+/// One object of the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Subject {
+    /// What sort of object it is.
+    pub kind: SubjectKind,
+    /// Its id.
+    pub id: String,
+    /// The framework of a task, executor, app, deployment or job, if that is known.
+    pub framework: Option<FrameworkId>,
+    /// Its name for people. Empty: the id.
+    pub name: String,
+}
+
+impl SubjectKind {
+    const ALL: [Self; 9] = [
+        Self::Agent,
+        Self::Framework,
+        Self::Task,
+        Self::Executor,
+        Self::Role,
+        Self::Server,
+        Self::App,
+        Self::Deployment,
+        Self::Job,
+    ];
+
+    /// Its word in the API.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Agent => "agent",
+            Self::Framework => "framework",
+            Self::Task => "task",
+            Self::Executor => "executor",
+            Self::Role => "role",
+            Self::Server => "server",
+            Self::App => "app",
+            Self::Deployment => "deployment",
+            Self::Job => "job",
+        }
+    }
+
+    /// The kind of this name, in any letter case.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(name))
+    }
+}
+
+impl Subject {
+    /// An object without a framework and a name.
+    #[must_use]
+    pub fn new(kind: SubjectKind, id: impl ToString) -> Self {
+        Self { kind, id: id.to_string(), framework: None, name: String::new() }
+    }
+
+    /// An agent, which people know by its hostname.
+    #[must_use]
+    pub fn agent(id: &AgentId, hostname: &str) -> Self {
+        Self::new(SubjectKind::Agent, id).named(hostname)
+    }
+
+    /// A task.
+    #[must_use]
+    pub fn task(key: &TaskKey) -> Self {
+        Self::new(SubjectKind::Task, &key.task).of(&key.framework)
+    }
+
+    /// The app or job that a task with these labels is part of.
+    #[must_use]
+    pub fn parent(framework: &FrameworkId, labels: &Labels) -> Option<Self> {
+        let labelled = |label, kind| labels.get(label).map(|id| Self::new(kind, id).of(framework));
+        labelled(PATH_LABEL, SubjectKind::App).or_else(|| labelled(JOB_LABEL, SubjectKind::Job))
+    }
+
+    /// The same object in this framework.
+    #[must_use]
+    pub fn of(self, framework: &FrameworkId) -> Self {
+        Self { framework: Some(framework.clone()), ..self }
+    }
+
+    /// The same object with this name for people.
+    #[must_use]
+    pub fn named(self, name: &str) -> Self {
+        Self { name: name.to_owned(), ..self }
+    }
+}
