@@ -9,6 +9,9 @@ use std::{net::SocketAddr, path::Path};
 /// Stands in for a directory that cannot be entered: nothing is found below it, and nothing can be written.
 const NOWHERE: &str = "/dev/null";
 
+/// The master of a secured cluster, unless the operator names another one.
+const LOCAL_MASTER: &str = "127.0.0.1:5050";
+
 /// Why a role cannot join.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
@@ -24,7 +27,8 @@ pub enum JoinError {
 pub(crate) struct Applicant<'a> {
     pub(crate) options: &'a membership::Options,
     pub(crate) directory: &'a Path,
-    pub(crate) master: &'a str,
+    /// None: the operator has named none.
+    pub(crate) master: Option<&'a str>,
     pub(crate) listen: SocketAddr,
     pub(crate) guard: &'a GuardOptions,
     pub(crate) is_insecure: bool,
@@ -35,15 +39,18 @@ impl Applicant<'_> {
     pub(crate) async fn join(self, stop: &CancellationToken) -> Result<Option<Member>, JoinError> {
         let has_credentials = self.directory.join(membership::DIRECTORY).try_exists();
         let is_asked = self.options.join.is_some() || self.options.ca.is_some();
-        // Users of a real Marathon have no master, whatever PROFFER_MASTER says.
-        let masters = (is_asked || matches!(has_credentials, Ok(true))).then(|| self.master.parse::<Masters>());
+        let masters = match is_asked || matches!(has_credentials, Ok(true)) {
+            true => Some(self.master.unwrap_or(LOCAL_MASTER).parse::<Masters>().map_err(JoinError::Master)?),
+            // Users of a real Marathon need no master, so a wrong PROFFER_MASTER does not stop them.
+            false => self.master.and_then(|master| master.parse().ok()),
+        };
         // A role that keeps nothing may be started in a directory of another user.
         let is_homeless = !is_asked && self.directory.try_exists().is_err();
         let setup = Setup {
             kind: Kind::Service,
             options: self.options,
             directory: if is_homeless { Path::new(NOWHERE) } else { self.directory },
-            masters: masters.transpose().map_err(JoinError::Master)?,
+            masters,
             listen: self.listen,
             advertise: None,
             guard: self.guard,

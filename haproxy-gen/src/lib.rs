@@ -12,8 +12,10 @@
 //! **Architecture invariant:** nothing that goes wrong (a source, a label, a template, a file, HAProxy itself) takes away
 //! what is served already.
 
+mod announcer;
 mod apply;
 mod compose;
+mod console;
 pub mod dns;
 mod driver;
 mod hosts;
@@ -33,8 +35,10 @@ pub use joining::JoinError;
 pub use options::{Options, PROGRAM};
 pub use web::routes;
 
+use announcer::Announcer;
 use apply::{files::Files, haproxy::Haproxy, program::Program};
 use compose::Composer;
+use console::Console;
 use driver::{Driver, Parts};
 use kit::{guard::Guard, shutdown::CancellationToken};
 use membership::Member;
@@ -44,6 +48,10 @@ use prometheus_client::registry::Registry;
 use source::SourceMetrics;
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
 use web::Asked;
+use web_console::Cluster;
+
+/// Its name in announcements and on pages.
+const ROLE: &str = "haproxy-gen";
 
 /// What an error follows from.
 type Cause = Box<dyn std::error::Error + Send + Sync>;
@@ -183,9 +191,15 @@ async fn serve(
     let asked = Asked { board: shown, files: files.clone(), master: haproxy.master().clone(), stop: stop_streams };
     let ends_serving = serving.clone().drop_guard();
     let guard = Guard::new(&options.guard).with_gate(member.gate(routes(), format!("haproxy-gen {own}")));
-    let server = tokio::spawn(kit::serve::serve(listener, guard, web::router(asked, Arc::new(registry)), serving));
+    let cluster = (member.has_joined() || options.master.is_some()).then(|| Cluster::new(member.clone()));
+    let pages = console::balancer::router(Console { role: ROLE, cluster, stop: serving.clone() }, Arc::clone(&board));
+    let router = web::router(asked, Arc::new(registry)).merge(pages);
+    let guard = guard.with_error_pages(web_console::error_pages);
+    let server = tokio::spawn(kit::serve::serve(listener, guard, router, serving));
     ready(own);
+    let reporter = announcer::reporter(ROLE, own, &options.source, files.directory());
     let driver = Driver::new(Parts {
+        announcer: Announcer::start(reporter, member, &stop),
         composer: Composer::of(options, own, &files, &memory),
         snapshots,
         releases: source::release(&options.source, options.speaker.clone(), stop.child_token()),

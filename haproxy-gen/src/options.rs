@@ -70,15 +70,10 @@ pub struct Options {
     /// Allow unauthenticated access to --listen and --stats from other machines.
     #[arg(long)]
     pub(crate) insecure: bool,
-    /// Master address, only used with a secured cluster: one or several separated by commas, or zk://...
-    #[arg(
-        long,
-        env = "PROFFER_MASTER",
-        hide_env_values = true,
-        default_value = "127.0.0.1:5050",
-        value_name = "HOST:PORT"
-    )]
-    master: String,
+    /// Master to report problems to, and to join in a secured cluster: one or several separated by commas, or zk://...
+    /// Default: 127.0.0.1:5050 in a secured cluster, otherwise none.
+    #[arg(long, env = "PROFFER_MASTER", hide_env_values = true, value_name = "HOST:PORT")]
+    pub(crate) master: Option<String>,
     #[command(flatten)]
     membership: membership::Options,
     #[command(flatten)]
@@ -177,7 +172,7 @@ impl Options {
         Applicant {
             options: &self.membership,
             directory: &self.dir,
-            master: &self.master,
+            master: self.master.as_deref(),
             listen: self.listen,
             guard: &self.guard,
             is_insecure: self.insecure,

@@ -3,14 +3,16 @@
 use crate::source::Snapshot;
 use haproxy_gen_core::{
     labels::Effect,
-    model::{Built, ServerState},
+    model::{self, Built, Server, ServerState},
+    problems::Findings,
 };
+use proto_types::problem::Problem;
 use serde::Serialize;
 use std::{collections::BTreeSet, sync::Arc, time::SystemTime};
 use tokio::sync::watch;
 
 /// How all is.
-#[derive(Debug, Clone, Default, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Status {
     /// What keeps HAProxy from being as it is wanted.
@@ -23,10 +25,19 @@ pub(crate) struct Status {
     pub(crate) loaded_at: Option<String>,
     /// Why it had to.
     pub(crate) loaded_because: Vec<String>,
+    /// The time of `loaded_at` in milliseconds since 1970.
+    #[serde(skip)]
+    pub(crate) loaded_ms: Option<u64>,
+    /// The current problems, the worst first.
+    #[serde(skip)]
+    pub(crate) problems: Vec<Problem>,
+    /// The reports as the core made them.
+    #[serde(skip)]
+    built_reports: Arc<[model::Report]>,
 }
 
 /// How the source is.
-#[derive(Debug, Clone, Default, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Source {
     /// Why it cannot be reached, while it cannot.
     pub(crate) away: Option<String>,
@@ -50,7 +61,7 @@ pub(crate) struct Report {
 }
 
 /// A service.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Service {
     pub(crate) name: String,
     pub(crate) app: String,
@@ -60,12 +71,14 @@ pub(crate) struct Service {
     pub(crate) ready: usize,
     /// Servers that get no more.
     pub(crate) draining: usize,
+    #[serde(skip)]
+    pub(crate) servers: Arc<[Server]>,
 }
 
 impl Status {
     /// Notes what became of the apps.
     pub(crate) fn note(&mut self, built: &Built) {
-        let report = |report: &haproxy_gen_core::model::Report| Report {
+        let report = |report: &model::Report| Report {
             app: report.app.to_string(),
             port: report.port,
             label: report.label.clone(),
@@ -81,6 +94,7 @@ impl Status {
             tracing::warn!("{app} {label}: {why}; {effect}: {remedy}");
         }
         self.reports = reports;
+        self.built_reports = built.reports.as_slice().into();
         let services = built.model.services.values().map(|service| {
             let ready = service.servers.values().filter(|server| server.state == ServerState::Ready).count();
             Service {
@@ -90,6 +104,7 @@ impl Status {
                 vhosts: service.vhosts.iter().map(ToString::to_string).collect(),
                 ready,
                 draining: service.servers.len() - ready,
+                servers: service.servers.values().cloned().collect(),
             }
         });
         self.services = services.collect();
@@ -104,9 +119,15 @@ impl Status {
         };
     }
 
+    /// The facts from which the core computes the problems.
+    pub(crate) fn findings<'a>(&'a self, snapshot: &'a Snapshot) -> Findings<'a> {
+        Findings { trouble: self.trouble.as_deref(), reports: &self.built_reports, ..snapshot.findings() }
+    }
+
     /// Notes that HAProxy has read its configuration.
     pub(crate) fn note_load(&mut self, because: Vec<String>) {
         self.loaded_at = Some(humantime::format_rfc3339_seconds(SystemTime::now()).to_string());
+        self.loaded_ms = Some(kit::moment::now());
         self.loaded_because = because;
     }
 }
@@ -116,9 +137,11 @@ impl Status {
 pub(crate) struct Board(watch::Sender<Arc<Status>>);
 
 impl Board {
-    /// Shows another one.
-    pub(crate) fn show(&self, status: Status) {
-        self.0.send_replace(Arc::new(status));
+    /// Shows this one, if it differs from the last one.
+    pub(crate) fn show(&self, status: &Status) {
+        if *self.read() != *status {
+            self.0.send_replace(Arc::new(status.clone()));
+        }
     }
 
     /// The last one.

@@ -3,7 +3,7 @@
 
 use crate::{
     apply::{files::Files, master::Master},
-    notices, redaction,
+    console, notices, redaction,
     status::Board,
 };
 use access::Permission;
@@ -37,7 +37,9 @@ pub(crate) struct Asked {
 #[must_use]
 pub fn routes() -> Table {
     let page = |path| Route::new("GET", path, Need::View);
-    Table::new(&[
+    let own = [
+        page("/"),
+        page(console::balancer::SERVERS),
         Route::new("GET", "/_haproxy_health_check", Need::Nothing),
         page("/status"),
         page("/_haproxy_status"),
@@ -46,7 +48,8 @@ pub fn routes() -> Table {
         page("/_haproxy_getvhostmap"),
         page("/_haproxy_getappmap"),
         page("/_haproxy_getpids"),
-    ])
+    ];
+    Table::new(&[&own[..], &web_console::ROUTES].concat())
 }
 
 /// All that can be asked.

@@ -19,5 +19,6 @@ pub mod apply;
 pub mod dns;
 pub mod labels;
 pub mod model;
+pub mod problems;
 pub mod render;
 pub mod source;

@@ -37,7 +37,9 @@ struct Part {
 pub(super) struct Metrics {
     answers: Family<Outcome, Counter>,
     took: Family<Part, Histogram, fn() -> Histogram>,
-    changes: Gauge,
+    changes: Counter,
+    /// The same count under its old name.
+    old_changes: Gauge,
     unnamed: Gauge,
     complete: Gauge,
 }
@@ -48,14 +50,17 @@ impl Metrics {
         let metrics = Self {
             answers: Family::default(),
             took: Family::new_with_constructor(|| Histogram::new(SECONDS)),
-            changes: Gauge::default(),
+            changes: Counter::default(),
+            old_changes: Gauge::default(),
             unnamed: Gauge::default(),
             complete: Gauge::default(),
         };
+        registry.register("proffer_dns_name_changes", "Changes of names", metrics.changes.clone());
+        let registry = registry.sub_registry_with_prefix("dns");
         let help = "Answers by whose names were asked about and by response code";
         registry.register("answers", help, metrics.answers.clone());
         registry.register_with_unit("answer", "How long answers took", Unit::Seconds, metrics.took.clone());
-        registry.register("changes", "Changes of names since the start", metrics.changes.clone());
+        registry.register("changes", "Old name of proffer_dns_name_changes_total", metrics.old_changes.clone());
         registry.register("unnamed", "Apps and agents that have no name; the log says why", metrics.unnamed.clone());
         registry.register("complete", "Whether the source has told its apps", metrics.complete.clone());
         metrics
@@ -71,7 +76,8 @@ impl Metrics {
     }
 
     pub(super) fn on_names(&self, names: &Names, unnamed: usize) {
-        self.changes.set(names.zone.serial().into());
+        self.changes.inc_by(u64::from(names.zone.serial()).saturating_sub(self.changes.get()));
+        self.old_changes.set(names.zone.serial().into());
         self.unnamed.set(i64::try_from(unnamed).unwrap_or(i64::MAX));
         self.complete.set(names.are_complete().into());
     }

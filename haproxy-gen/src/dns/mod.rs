@@ -17,6 +17,7 @@ mod forward;
 mod metrics;
 mod names;
 mod options;
+mod page;
 mod publisher;
 mod server;
 mod web;
@@ -27,6 +28,8 @@ pub use web::routes;
 
 use crate::{
     JoinError,
+    announcer::{self, Announcer},
+    console::Console,
     source::{self, SourceMetrics},
 };
 use answer::Authority;
@@ -42,6 +45,10 @@ use publisher::Publisher;
 use server::Handler;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 use web::Asked;
+use web_console::Cluster;
+
+/// Its name in announcements and on pages.
+const ROLE: &str = "dns";
 
 /// How long a connection may be silent.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
@@ -100,26 +107,30 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     let (listener, http) = kit::listen::tcp(http, member.may_be_public()).await?;
 
     let mut registry = Registry::default();
-    let measured = registry.sub_registry_with_prefix("dns");
-    let (metrics, of_source) = (Metrics::register(measured), SourceMetrics::register(measured));
+    let metrics = Metrics::register(&mut registry);
+    let of_source = SourceMetrics::register(registry.sub_registry_with_prefix("dns"));
     let snapshots = source::follow(&options.source, BTreeMap::new(), of_source, stop.child_token());
     let mut zone = Zone::new(names.clone());
     let outward = own.ip().is_unspecified().then(|| kit::listen::outward_address(own.ip())).flatten();
     zone.set_server(&[outward.unwrap_or(own.ip())]);
-    let names_now = Names { zone, snapshot: Arc::default() };
-    let publisher = Publisher::new(names_now, snapshots, cluster::follow(masters), metrics.clone());
+    let names_now = Names { zone, snapshot: Arc::default(), problems: Vec::new() };
+    let announcer = Announcer::start(announcer::reporter(ROLE, http, &options.source, &options.dir), &member, &stop);
+    let publisher = Publisher::new(names_now, snapshots, cluster::follow(masters), metrics.clone(), announcer);
     let board = publisher.board();
 
     let authority = Authority::new(&names, options.ttl_s(), board.clone());
     let asked = Asked {
         serial_base: authority.serial_base(),
-        board,
+        board: board.clone(),
         config: Arc::new(options.shown(own, http)),
         framework: options.framework_name.as_str().into(),
     };
     let serving = stop.child_token();
     let guard = Guard::new(&options.guard).with_gate(member.gate(routes(), format!("dns {http}")));
-    let web = tokio::spawn(kit::serve::serve(listener, guard, web::router(asked, Arc::new(registry)), serving.clone()));
+    let console = Console { role: ROLE, cluster: Some(Cluster::new(member.clone())), stop: serving.clone() };
+    let router = web::router(asked, Arc::new(registry)).merge(page::router(page::Parts { console, board, dns: own }));
+    let guard = guard.with_error_pages(web_console::error_pages);
+    let web = tokio::spawn(kit::serve::serve(listener, guard, router, serving.clone()));
     let forwarder = Arc::new(Forwarder::new(&options.forward, own));
     let mut server = Server::new(Handler { authority, forwarder: Arc::clone(&forwarder), metrics });
     server.register_socket(datagrams);

@@ -3,7 +3,10 @@
 use crate::source::Snapshot;
 use arc_swap::ArcSwap;
 use haproxy_gen_core::dns::Zone;
+use proto_types::problem::Problem;
 use std::sync::Arc;
+use tokio::sync::watch;
+use web_console::Ticks;
 
 /// The names at one moment.
 #[derive(Debug, Clone)]
@@ -12,6 +15,8 @@ pub(super) struct Names {
     pub(super) zone: Zone,
     /// The apps that they follow from.
     pub(super) snapshot: Arc<Snapshot>,
+    /// The current problems, the worst first.
+    pub(super) problems: Vec<Problem>,
 }
 
 impl Names {
@@ -23,21 +28,30 @@ impl Names {
 
 /// Where the last names stand.
 #[derive(Debug, Clone)]
-pub(super) struct Board(Arc<ArcSwap<Names>>);
+pub(super) struct Board {
+    names: Arc<ArcSwap<Names>>,
+    changes: watch::Sender<()>,
+}
 
 impl Board {
     /// Shows the first names.
     pub(super) fn new(names: Names) -> Self {
-        Self(Arc::new(ArcSwap::from_pointee(names)))
+        Self { names: Arc::new(ArcSwap::from_pointee(names)), changes: watch::Sender::default() }
     }
 
     /// Shows other names.
     pub(super) fn show(&self, names: Names) {
-        self.0.store(Arc::new(names));
+        self.names.store(Arc::new(names));
+        self.changes.send_replace(());
     }
 
     /// The last names.
     pub(super) fn read(&self) -> Arc<Names> {
-        self.0.load_full()
+        self.names.load_full()
+    }
+
+    /// One tick whenever names are shown.
+    pub(super) fn ticks(&self) -> Ticks {
+        web_console::ticks(self.changes.subscribe())
     }
 }

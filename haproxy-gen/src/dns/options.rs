@@ -32,12 +32,12 @@ pub struct Options {
     pub(crate) insecure: bool,
     /// Directory for credentials and the audit log. It is only created in a secured cluster.
     #[arg(long, env = "PROFFER_DNS_DIR", default_value = "proffer-dns", value_name = "DIRECTORY")]
-    dir: PathBuf,
+    pub(crate) dir: PathBuf,
     #[command(flatten)]
     membership: membership::Options,
     #[command(flatten)]
     pub(crate) guard: GuardOptions,
-    /// Port of metrics and of Mesos-DNS's HTTP API. Port 0 takes a free one.
+    /// Port of the web page, of metrics and of Mesos-DNS's HTTP API. Port 0 takes a free one.
     #[arg(long, env = "PROFFER_DNS_HTTP_PORT", default_value_t = 8123, value_name = "PORT")]
     pub(crate) http_port: u16,
     /// The domain of all names.
@@ -77,7 +77,7 @@ impl Options {
         Applicant {
             options: &self.membership,
             directory: &self.dir,
-            master: &self.master,
+            master: Some(&self.master),
             listen: self.listen,
             guard: &self.guard,
             is_insecure: self.insecure,

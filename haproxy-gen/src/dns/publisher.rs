@@ -5,9 +5,10 @@ use super::{
     metrics::Metrics,
     names::{Board, Names},
 };
-use crate::{hosts::Hosts, source::Snapshot};
+use crate::{announcer::Announcer, hosts::Hosts, source::Snapshot};
 use haproxy_gen_core::{
     dns::{Agent, Master, Scheduler, Unnamed, Zone},
+    problems::{Findings, SOURCE_PATIENCE},
     source::{App, AppId},
 };
 use imbl::ordmap::DiffItem;
@@ -19,7 +20,7 @@ use std::{
 };
 use tokio::{
     sync::watch,
-    time::{Instant, sleep_until},
+    time::{Instant, sleep, sleep_until},
 };
 
 /// How often addresses of hosts are looked up again although nothing happened.
@@ -43,6 +44,7 @@ pub(super) struct Publisher {
     unnamed_apps: BTreeMap<AppId, Unnamed>,
     unnamed_agents: Vec<Unnamed>,
     metrics: Metrics,
+    announcer: Announcer,
     board: Board,
 }
 
@@ -52,6 +54,7 @@ impl Publisher {
         snapshots: watch::Receiver<Arc<Snapshot>>,
         clusters: watch::Receiver<Arc<Cluster>>,
         metrics: Metrics,
+        announcer: Announcer,
     ) -> Self {
         let board = Board::new(names.clone());
         Self {
@@ -65,6 +68,7 @@ impl Publisher {
             unnamed_apps: BTreeMap::new(),
             unnamed_agents: Vec::new(),
             metrics,
+            announcer,
             board,
         }
     }
@@ -83,6 +87,8 @@ impl Publisher {
                 changed = self.clusters.changed() => if changed.is_err() { return },
                 () = self.hosts.found() => self.look_at = Instant::now(),
                 () = sleep_until(self.look_at) => {}
+                // An unreachable source becomes a problem by lasting.
+                () = sleep(SOURCE_PATIENCE / 3), if self.names.snapshot.away.is_some() => {}
             }
         }
     }
@@ -104,7 +110,9 @@ impl Publisher {
         if self.names.zone.serial() != serial {
             tracing::debug!(serial = self.names.zone.serial(), "names changed");
         }
-        self.metrics.on_names(&self.names, self.unnamed_apps.len() + self.unnamed_agents.len());
+        let unnamed: Vec<Unnamed> = self.unnamed_apps.values().chain(&self.unnamed_agents).cloned().collect();
+        self.names.problems = self.announcer.update(Findings { unnamed: &unnamed, ..self.names.snapshot.findings() });
+        self.metrics.on_names(&self.names, unnamed.len());
         self.board.show(self.names.clone());
     }
 

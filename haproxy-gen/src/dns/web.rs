@@ -30,6 +30,7 @@ pub(super) struct Asked {
 #[must_use]
 pub fn routes() -> Table {
     let paths = [
+        "/",
         "/v1/version",
         "/v1/config",
         "/v1/hosts/{host}",
@@ -38,7 +39,7 @@ pub fn routes() -> Table {
         "/v1/enumerate",
         "/v1/axfr",
     ];
-    Table::new(&paths.map(|path| Route::new("GET", path, Need::View)))
+    Table::new(&[&paths.map(|path| Route::new("GET", path, Need::View))[..], &web_console::ROUTES].concat())
 }
 
 /// All that can be asked.

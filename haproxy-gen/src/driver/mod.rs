@@ -11,6 +11,7 @@ pub(crate) use trouble::Trouble;
 use load::Rejected;
 
 use crate::{
+    announcer::Announcer,
     apply::{files::Files, haproxy::Haproxy, program::Program},
     compose::{Apps, Composed, Composer},
     memory::Memory,
@@ -84,6 +85,7 @@ pub(crate) struct Parts {
     pub(crate) stop_haproxy: bool,
     pub(crate) metrics: Metrics,
     pub(crate) board: Arc<Board>,
+    pub(crate) announcer: Announcer,
 }
 
 /// The driver.
@@ -162,8 +164,9 @@ impl Driver {
         }
         self.status.trouble = trouble;
         self.status.note_source(&snapshot);
+        self.status.problems = self.parts.announcer.update(self.status.findings(&snapshot));
         self.parts.metrics.on_status(&self.status);
-        self.parts.board.show(self.status.clone());
+        self.parts.board.show(&self.status);
         approached.unwrap_or(LOOK)
     }
 

@@ -28,7 +28,10 @@ pub use releases::{Releases, Speaker, release};
 use api::Api;
 use clap::Args;
 use follow::Follower;
-use haproxy_gen_core::source::{Apps, Refused, TaskId};
+use haproxy_gen_core::{
+    problems::Findings,
+    source::{Apps, Refused, TaskId},
+};
 use kit::{api_address::ApiAddress, shutdown::CancellationToken};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
@@ -73,6 +76,14 @@ pub struct Snapshot {
     pub unread: Vec<Refused>,
     /// Why the source cannot be reached, while it cannot.
     pub away: Option<String>,
+}
+
+impl Snapshot {
+    /// The facts about the source from which the core computes problems.
+    pub(crate) fn findings(&self) -> Findings<'_> {
+        let apps = self.apps.as_ref().map(Apps::len);
+        Findings { away: self.away.as_deref(), apps, unread: &self.unread, ..Findings::default() }
+    }
 }
 
 /// Follows the source until it is asked to stop or nobody watches any more. Begins with what was known of the tasks'

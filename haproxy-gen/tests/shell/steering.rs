@@ -259,6 +259,8 @@ async fn an_app_that_haproxy_refuses_is_left_out_and_named(haproxy: PathBuf) {
     balancer.serves("taken.org", "good").await;
     let heard = balancer.hears("/taken").await;
     assert!(heard.starts_with("event: report\ndata: {\"app\":\"/odd\""), "{heard}");
+    let page = balancer.ask("/").await;
+    assert!(page.contains("2 problems") && page.contains("gets no traffic from HAProxy"), "{page}");
     // What was in the way goes away by itself.
     drop(taken);
     let page = format!("http://127.0.0.1:{port}/");
@@ -295,6 +297,8 @@ async fn templates_with_errors_change_nothing_and_servers_still_come(haproxy: Pa
     // A mistake that spoils every service is not the fault of their labels.
     fs::write(templates.join("backend.cfg"), "backend {{ service.name }}\n  mode http\n  balnace x\n").unwrap();
     balancer.shows("HAProxy's complaint is told", trouble("unknown keyword 'balnace'")).await;
+    let page = balancer.ask("/").await;
+    assert!(page.contains("cannot update HAProxy") && page.contains("balnace"), "{page}");
     balancer.serves("web.org", "one").await;
     stream.tell(Some("1-1"), &update("web", two, "TASK_RUNNING"));
     stream.tell(Some("1-2"), &update("web", one, "TASK_KILLED"));

@@ -1,0 +1,288 @@
+//! The problems of a load balancer or a name server: wrong labels, a rejected configuration, an unreachable source.
+
+use crate::{
+    dns::Unnamed,
+    labels::Effect,
+    model::Report,
+    source::{AppId, Refused},
+};
+use proto_types::{
+    problem::{Problem, ProblemKind, Severity},
+    subject::{Subject, SubjectKind},
+    time::Wall,
+    wording::{count, shell_word},
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// How long the source may be unreachable before that is a problem. A restart or an election takes less.
+pub const SOURCE_PATIENCE: Duration = Duration::from_secs(15);
+
+/// The server that has the problems.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Reporter {
+    /// `haproxy-gen` or `dns`.
+    pub role: &'static str,
+    /// Where its pages are reached, as host:port.
+    pub address: String,
+    /// The addresses of its source, without credentials.
+    pub source: String,
+    /// Its own directory.
+    pub directory: String,
+}
+
+/// What the server knows at one moment.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Findings<'a> {
+    /// Why HAProxy does not have the wanted configuration.
+    pub trouble: Option<&'a str>,
+    /// Why the source is unreachable.
+    pub away: Option<&'a str>,
+    /// The number of known apps. None: the source has never answered.
+    pub apps: Option<usize>,
+    /// The parts of the source's answers that cannot be read.
+    pub unread: &'a [Refused],
+    /// The labels, ports and tasks that HAProxy does not serve as requested.
+    pub reports: &'a [Report],
+    /// The apps and agents without a DNS name.
+    pub unnamed: &'a [Unnamed],
+}
+
+/// Identifies a problem for as long as it lasts, also when its reason changes.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    Configuration,
+    Source,
+    Unread,
+    App(AppId),
+    AgentNames,
+}
+
+/// A problem without its start time.
+struct Draft {
+    cause: Cause,
+    severity: Severity,
+    title: String,
+    reason: String,
+    remedy: String,
+}
+
+/// Turns findings into problems, and remembers when each began.
+#[derive(Debug)]
+pub struct Problems {
+    reporter: Reporter,
+    since: BTreeMap<Cause, Wall>,
+}
+
+impl Problems {
+    /// Starts without problems.
+    #[must_use]
+    pub fn new(reporter: Reporter) -> Self {
+        Self { reporter, since: BTreeMap::new() }
+    }
+
+    /// The current problems, the worst first. The same findings give the same problems at any later time, except that
+    /// an unreachable source only counts after [`SOURCE_PATIENCE`].
+    pub fn update(&mut self, findings: Findings<'_>, now: Wall) -> Vec<Problem> {
+        let drafts = self.reporter.drafts(findings);
+        let began = |draft: &Draft| (draft.cause.clone(), self.since.get(&draft.cause).copied().unwrap_or(now));
+        self.since = drafts.iter().map(began).collect();
+        let has_lasted = |since: Wall| Duration::from_millis(now.0.saturating_sub(since.0)) >= SOURCE_PATIENCE;
+        let mut problems: Vec<Problem> = drafts
+            .into_iter()
+            .map(|draft| (self.since[&draft.cause], draft))
+            .filter(|(since, draft)| draft.cause != Cause::Source || has_lasted(*since))
+            .map(|(since, draft)| self.reporter.problem(draft, since))
+            .collect();
+        problems.sort_by_key(|problem| problem.severity);
+        problems
+    }
+}
+
+impl Reporter {
+    fn drafts(&self, findings: Findings<'_>) -> Vec<Draft> {
+        let mut by_app: BTreeMap<&AppId, Vec<&Report>> = BTreeMap::new();
+        for report in findings.reports {
+            by_app.entry(&report.app).or_default().push(report);
+        }
+        let mut drafts = Vec::new();
+        drafts.extend(findings.trouble.map(|trouble| self.configuration(trouble)));
+        drafts.extend(findings.away.map(|why| self.unreachable(why, findings.apps)));
+        drafts.extend(self.unread(findings.unread));
+        drafts.extend(by_app.into_values().filter_map(|reports| misrouted(&reports)));
+        drafts.extend(findings.unnamed.iter().filter_map(unnamed_app));
+        drafts.extend(unnamed_agents(findings.unnamed));
+        drafts
+    }
+
+    fn problem(&self, draft: Draft, since: Wall) -> Problem {
+        let Draft { cause, severity, title, reason, remedy } = draft;
+        let server = Subject::new(SubjectKind::Server, &self.address).named(&self.name());
+        let subjects = match cause {
+            Cause::App(app) => vec![Subject::new(SubjectKind::App, app), server],
+            _ => vec![server],
+        };
+        Problem { kind: ProblemKind::Traffic, severity, since, subjects, title, reason, remedy }
+    }
+
+    fn name(&self) -> String {
+        format!("{} {}", self.role, self.address)
+    }
+
+    fn configuration(&self, trouble: &str) -> Draft {
+        Draft {
+            cause: Cause::Configuration,
+            severity: Severity::Critical,
+            title: format!("{} cannot update HAProxy", self.name()),
+            reason: format!(
+                "{}. Changes of apps may not reach HAProxy. A dry run with haproxy-gen's flags checks the configuration.",
+                sentence(trouble)
+            ),
+            remedy: format!(
+                "proffer haproxy-gen --dry-run --marathon {} --dir {}",
+                shell_word(&self.source),
+                shell_word(&self.directory)
+            ),
+        }
+    }
+
+    fn unreachable(&self, why: &str, apps: Option<usize>) -> Draft {
+        let effect = match apps {
+            Some(apps) => format!("It serves the last known state of {}.", count(apps as u64, "app")),
+            None => "It has not learned of any app since its start.".to_owned(),
+        };
+        Draft {
+            cause: Cause::Source,
+            severity: if apps.is_some() { Severity::Warning } else { Severity::Critical },
+            title: format!("{} cannot reach Marathon", self.name()),
+            reason: format!("The last request failed: {}. {effect}", why.trim_end_matches('.')),
+            remedy: self.list_apps(),
+        }
+    }
+
+    fn unread(&self, unread: &[Refused]) -> Option<Draft> {
+        let first = &unread.first()?.malformed;
+        Some(Draft {
+            cause: Cause::Unread,
+            severity: Severity::Warning,
+            title: format!("{} cannot read {} of Marathon's answers", self.name(), count(unread.len() as u64, "part")),
+            reason: format!("The affected apps and tasks keep their last known state. The first error is: {first}."),
+            remedy: self.list_apps(),
+        })
+    }
+
+    fn list_apps(&self) -> String {
+        format!("proffer app list --marathon {}", shell_word(&self.source))
+    }
+}
+
+/// One problem for all reports about an app. It describes the report with the worst effect.
+fn misrouted(reports: &[&Report]) -> Option<Draft> {
+    let is_left_out = |report: &Report| matches!(report.effect, Effect::AppLeftOut | Effect::PortLeftOut);
+    let worst = reports.iter().min_by_key(|report| (!is_left_out(report), report.effect == Effect::Ignored))?;
+    let Report { app, label, why, remedy, effect, .. } = worst;
+    let title = match effect {
+        Effect::AppLeftOut => format!("{app} gets no traffic from HAProxy"),
+        Effect::PortLeftOut => format!("A port of {app} gets no traffic from HAProxy"),
+        Effect::TaskLeftOut => format!("An instance of {app} gets no traffic from HAProxy"),
+        Effect::RouteLeftOut | Effect::ListenerLeftOut => format!("HAProxy serves {app} only in part"),
+        Effect::Ignored => format!("HAProxy ignores a setting of {app}"),
+    };
+    let more = match reports.len() - 1 {
+        0 => String::new(),
+        others => format!(" The app has {} on haproxy-gen's page.", count(others as u64, "more report")),
+    };
+    Some(Draft {
+        cause: Cause::App(app.clone()),
+        severity: if is_left_out(worst) { Severity::Critical } else { Severity::Warning },
+        title,
+        reason: format!("{label}: {why}. {}. {}.{more}", sentence(&effect.to_string()), sentence(remedy)),
+        remedy: match label.starts_with("HAPROXY_") && *effect != Effect::Ignored {
+            true => format!("proffer app update {app} {}", shell_word(&format!("labels.{label}=VALUE"))),
+            false => format!("proffer app show {app}"),
+        },
+    })
+}
+
+fn unnamed_app(unnamed: &Unnamed) -> Option<Draft> {
+    let app = unnamed.app.as_ref()?;
+    Some(Draft {
+        cause: Cause::App(app.clone()),
+        severity: Severity::Warning,
+        title: format!("{app} has no DNS name"),
+        reason: format!("{}. Choose a shorter or plainer id.", sentence(&unnamed.why)),
+        remedy: format!("proffer app show {app}"),
+    })
+}
+
+fn unnamed_agents(unnamed: &[Unnamed]) -> Option<Draft> {
+    let agents: Vec<&Unnamed> = unnamed.iter().filter(|unnamed| unnamed.app.is_none()).collect();
+    Some(Draft {
+        cause: Cause::AgentNames,
+        severity: Severity::Warning,
+        title: format!("DNS has no name for {}", count(agents.len() as u64, "agent")),
+        reason: format!("The first reason is: {}. Start the agent with a plainer --hostname.", agents.first()?.why),
+        remedy: "proffer agents".to_owned(),
+    })
+}
+
+/// The text with a capital first letter and without a full stop.
+fn sentence(text: &str) -> String {
+    let mut letters = text.trim_end_matches('.').chars();
+    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn problems() -> Problems {
+        let (address, source, directory) = ("lb1:9092".into(), "http://m1:8080".into(), "/var/lib/lb".into());
+        Problems::new(Reporter { role: "haproxy-gen", address, source, directory })
+    }
+
+    fn report(app: &str, label: &str, effect: Effect) -> Report {
+        let (why, remedy) = ("is no port".to_owned(), "write a number".to_owned());
+        Report { app: AppId::new(app).unwrap(), port: Some(0), label: label.to_owned(), why, remedy, effect }
+    }
+
+    #[test]
+    fn an_app_has_one_problem_with_its_worst_label() {
+        let reports = [
+            report("/api", "HAPROXY_0_TYPO", Effect::Ignored),
+            report("/web", "HAPROXY_0_TYPO", Effect::Ignored),
+            report("/web", "HAPROXY_0_PORT", Effect::PortLeftOut),
+        ];
+        let found = problems().update(Findings { reports: &reports, ..Findings::default() }, Wall(7));
+        let [web, api] = &found[..] else { panic!("{found:?}") };
+        assert_eq!((web.severity, api.severity), (Severity::Critical, Severity::Warning));
+        assert_eq!(web.subjects[0], Subject::new(SubjectKind::App, "/web"));
+        assert_eq!(
+            web.reason,
+            "HAPROXY_0_PORT: is no port. The port is left out. Write a number. \
+             The app has 1 more report on haproxy-gen's page."
+        );
+        assert_eq!(web.remedy, "proffer app update /web labels.HAPROXY_0_PORT=VALUE");
+    }
+
+    #[test]
+    fn a_short_absence_of_the_source_is_no_problem() {
+        let (mut problems, well) = (problems(), Findings { apps: Some(3), ..Findings::default() });
+        let away = Findings { away: Some("connection refused"), ..well };
+        for (findings, now) in [(away, 0), (well, 10_000), (away, 11_000), (away, 25_999)] {
+            assert_eq!(problems.update(findings, Wall(now)), []);
+        }
+        let found = problems.update(away, Wall(26_000));
+        assert_eq!((found[0].since, found[0].severity), (Wall(11_000), Severity::Warning));
+        assert!(found[0].reason.ends_with("connection refused. It serves the last known state of 3 apps."));
+    }
+
+    #[test]
+    fn a_problem_keeps_its_start_while_its_reason_changes() {
+        let mut problems = problems();
+        let mut since = |trouble, now| {
+            problems.update(Findings { trouble, ..Findings::default() }, Wall(now)).first().map(|found| found.since.0)
+        };
+        let starts = [since(Some("a"), 1), since(Some("b"), 2), since(None, 3), since(Some("a"), 4)];
+        assert_eq!(starts, [Some(1), Some(1), None, Some(4)]);
+    }
+}

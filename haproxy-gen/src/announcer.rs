@@ -1,0 +1,57 @@
+//! Tells the leading master about this server and its problems.
+
+use crate::source::SourceOptions;
+use haproxy_gen_core::problems::{Findings, Problems, Reporter};
+use kit::shutdown::CancellationToken;
+use membership::Member;
+use proffer_framework::operator::v1::Announcement;
+use proto_types::{problem::Problem, time::Wall};
+use std::{net::SocketAddr, path::Path};
+use tokio::sync::watch;
+
+/// The most problems that an announcement may contain.
+const PROBLEMS_MAX: usize = 200;
+
+/// Keeps a server's list of problems, and announces it.
+#[derive(Debug)]
+pub(crate) struct Announcer {
+    problems: Problems,
+    announcements: watch::Sender<Announcement>,
+}
+
+/// Describes a server whose pages listen at `listen`.
+pub(crate) fn reporter(role: &'static str, listen: SocketAddr, source: &SourceOptions, directory: &Path) -> Reporter {
+    let outward = listen.ip().is_unspecified().then(|| kit::listen::outward_address(listen.ip())).flatten();
+    Reporter {
+        role,
+        address: SocketAddr::new(outward.unwrap_or(listen.ip()), listen.port()).to_string(),
+        source: source.marathon.iter().map(ToString::to_string).collect::<Vec<_>>().join(","),
+        directory: directory.display().to_string(),
+    }
+}
+
+impl Announcer {
+    /// Announces the server until `stop`, if `member` knows a master.
+    pub(crate) fn start(reporter: Reporter, member: &Member, stop: &CancellationToken) -> Self {
+        let (announcements, announced) = watch::channel(Announcement {
+            role: reporter.role.to_owned(),
+            address: reporter.address.clone(),
+            url: format!("{}://{}", member.scheme(), reporter.address),
+            ..Announcement::default()
+        });
+        member.announce(announced, stop);
+        Self { problems: Problems::new(reporter), announcements }
+    }
+
+    /// The current problems. The master hears of them if they have changed.
+    pub(crate) fn update(&mut self, findings: Findings<'_>) -> Vec<Problem> {
+        let problems = self.problems.update(findings, Wall(kit::moment::now()));
+        let announced: Vec<_> = problems.iter().take(PROBLEMS_MAX).cloned().map(Into::into).collect();
+        self.announcements.send_if_modified(|announcement| {
+            let is_news = announcement.problems != announced;
+            announcement.problems = announced;
+            is_news
+        });
+        problems
+    }
+}
