@@ -1,7 +1,7 @@
 //! Long-running services through Marathon's v2 REST API: the shell around `marathon_lite_core`.
 //!
 //! ```text
-//!   api/            many tasks; read, check, ask, render
+//!   api/, console/  many tasks; read, check, ask, render
 //!     |     \
 //!   term     view, events      snapshots and a log that readers keep places in
 //!     v     ^
@@ -14,11 +14,14 @@
 //! or done before what it follows from is stored.
 
 mod api;
+mod app_metrics;
 mod backup;
 mod callbacks;
 mod clock;
+mod console;
 mod driver;
 mod events;
+mod history;
 mod homes;
 mod metrics;
 mod office;
@@ -30,34 +33,26 @@ mod term;
 pub use api::routes;
 pub use options::{EventSubscriber, Options};
 
-use access::Kind;
 use api::Api;
-use coordination::{Address, Embedded, ObjectChange, Store, ZooKeeper};
-use framework_durable::{Seat, proxy::Proxy};
-use kit::{guard::Guard, shutdown::CancellationToken};
-use membership::{Member, Setup};
+use console::Console;
+use framework_durable::{Instance, Service};
+use kit::shutdown::CancellationToken;
+use marathon_lite_core::app::Timestamp;
 use metrics::Metrics;
 use office::MarathonOffice;
 use std::{net::SocketAddr, sync::Arc};
+use term::Term;
+use web_console::Cluster;
 
 /// Why marathon-lite cannot run.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It cannot listen.
-    #[error(transparent)]
-    Listen(#[from] kit::listen::Error),
-    /// Others could not reach it.
-    #[error(transparent)]
-    Advertise(#[from] kit::advertise::Error),
     /// There are no secrets where they should be.
     #[error("--secrets-dir")]
     Secrets(#[source] std::io::Error),
-    /// It cannot join the cluster.
+    /// It cannot join, listen or lead.
     #[error(transparent)]
-    Join(#[from] membership::Error),
-    /// It cannot lead.
-    #[error(transparent)]
-    Term(#[from] framework_durable::Error),
+    Instance(#[from] framework_durable::Error),
 }
 
 impl Error {
@@ -65,82 +60,34 @@ impl Error {
     #[must_use]
     pub fn is_usage(&self) -> bool {
         match self {
-            Self::Listen(_) | Self::Advertise(_) | Self::Secrets(_) | Self::Join(_) => true,
-            Self::Term(error) => error.is_usage(),
+            Self::Secrets(_) => true,
+            Self::Instance(error) => error.is_usage(),
         }
     }
 }
 
-/// Runs marathon-lite until it is asked to stop: on the store in its directory, or, if a ZooKeeper is named, in turn with
-/// others on the store there. `ready` hears the address once it leads, or at once where others may.
+/// Runs marathon-lite until it is asked to stop. `ready` hears the address once it leads, or at once if others may lead.
 ///
 /// # Errors
-/// If it cannot listen, its store cannot be used, or the framework cannot run.
+/// If it cannot join or listen, its store cannot be used, or the framework cannot run.
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
-    match options.zk.clone() {
-        None => run_on(&Embedded::objects(options.dir.clone()), options, stop, ready).await,
-        Some(address) => {
-            let store = ZooKeeper::objects(address).with_session_timeout(options.zk_session_timeout);
-            run_on(&store, options, stop, ready).await
-        }
-    }
-}
-
-/// Runs marathon-lite on any store.
-async fn run_on(
-    store: &dyn Store<ObjectChange>,
-    options: Options,
-    stop: CancellationToken,
-    ready: impl FnOnce(SocketAddr),
-) -> Result<(), Error> {
-    kit::limits::raise_open_files();
-    // Whoever was first has set the same.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let secrets =
         secrets::store(options.secrets_dir.as_deref(), options.secrets_env.as_deref()).map_err(Error::Secrets)?;
-    let Some(member) = stop.run_until_cancelled(Box::pin(Member::start(setup(&options), &stop))).await.transpose()?
-    else {
-        return Ok(());
-    };
-    let (listener, bound) = kit::listen::tcp(options.listen, member.may_be_public()).await?;
-    let electors = options.zk.as_ref().map(Address::servers).unwrap_or_default();
-    let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
-    let seat = Arc::new(Seat::new(address.clone(), store.leader()));
-    let (metrics, registry) = Metrics::new(&seat);
+    let Some((instance, listener)) = Instance::start(&options.instance, stop).await? else { return Ok(()) };
+    let (metrics, registry) = Metrics::new(&instance.seat);
+    instance.announce(|term: &Term, now| term.view().problems(Timestamp::from_millis(now.wall.0)));
     let api = Api {
-        seat: Arc::clone(&seat),
-        shown: Arc::new(options.shown(bound, &address)),
+        seat: Arc::clone(&instance.seat),
+        shown: Arc::new(options.shown(instance.bound, instance.seat.address())),
         metrics: registry,
         counts: Arc::clone(&metrics),
-        proxy: Arc::new(Proxy::new(member.credential())),
+        proxy: instance.proxy(),
+        rehearsals: api::Rehearsals::new(&options, secrets.clone()),
     };
-    let serving = stop.child_token();
-    let ends_serving = serving.clone().drop_guard();
-    let origins = &options.access_control_allow_origin;
-    let gate = member.gate(routes(), format!("marathon {address}"));
-    let guard = Guard::new(&options.guard).known_as(&address).with_origins(origins).with_gate(gate);
-    let server = tokio::spawn(kit::serve::serve(listener, guard, api::router(api), serving));
-    let office = MarathonOffice { options, member: member.clone(), secrets, seat, metrics };
-    let held = framework_durable::hold(&office, store, &address, &stop, || ready(bound)).await;
-    drop(ends_serving);
-    if held.is_ok() {
-        let _ = server.await;
-    }
-    member.history().flush().await;
-    Ok(held?)
-}
-
-/// What it says about itself when it joins.
-fn setup(options: &Options) -> Setup<'_> {
-    Setup {
-        kind: Kind::Service,
-        options: &options.membership,
-        directory: &options.dir,
-        // The framework says what is wrong with the address.
-        masters: options.master.parse().ok(),
-        listen: options.listen,
-        advertise: options.advertise.as_deref(),
-        guard: &options.guard,
-        is_insecure: options.insecure,
-    }
+    let cluster = Cluster::new(instance.member.clone());
+    let console = Console { seat: Arc::clone(&api.seat), proxy: Arc::clone(&api.proxy), cluster };
+    let guard = instance.guard(&options.instance, routes()).with_origins(&options.access_control_allow_origin);
+    let guard = guard.with_error_pages(web_console::error_pages);
+    let service = Service { listeners: vec![listener], guard, router: console::around(api::router(api), console) };
+    Ok(instance.run(&MarathonOffice { options, secrets, metrics }, service, ready).await?)
 }

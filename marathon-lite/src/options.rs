@@ -2,8 +2,7 @@
 
 use crate::api::Shown;
 use clap::{Args, ValueEnum, builder::NonEmptyStringValueParser};
-use coordination::Address;
-use kit::guard::GuardOptions;
+use framework_durable::Defaults;
 use marathon_lite_core::{
     events::LogLimits,
     launch::Settings,
@@ -17,54 +16,15 @@ use std::{net::SocketAddr, path::PathBuf, time::Duration};
 /// How marathon-lite runs.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
-    /// Listening address. Port 0 takes a free one.
-    #[arg(long, env = "PROFFER_MARATHON_LISTEN", default_value = "127.0.0.1:8080", value_name = "ADDRESS")]
-    pub listen: SocketAddr,
-    /// Allow unauthenticated access from other machines.
-    #[arg(long)]
-    pub insecure: bool,
-    /// How it joins a secured cluster, and where its audit log goes.
+    /// The settings that every framework with stored state has.
     #[command(flatten)]
-    pub membership: membership::Options,
-    /// The host names that browsers may use.
-    #[command(flatten)]
-    pub guard: GuardOptions,
-    /// Address to advertise to other machines. Default: the listening address, or this machine's address on the way to
-    /// ZooKeeper if it listens on all addresses.
-    #[arg(long, env = "PROFFER_MARATHON_ADVERTISE", value_name = "HOST:PORT")]
-    pub advertise: Option<String>,
-    /// Master address. Any master works, also several separated by commas: the leader is found through it. Or the
-    /// ZooKeeper address: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
-    #[arg(
-        long,
-        env = "PROFFER_MASTER",
-        hide_env_values = true,
-        default_value = "127.0.0.1:5050",
-        value_name = "HOST:PORT"
-    )]
-    pub master: String,
-    /// ZooKeeper address with marathon-lite's own path: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
-    /// ZooKeeper elects one of several instances and stores the apps.
-    #[arg(long, env = "PROFFER_MARATHON_ZK", hide_env_values = true, value_name = "ADDRESS")]
-    pub zk: Option<Address>,
-    /// ZooKeeper session timeout. The servers may enforce a minimum and maximum.
-    #[arg(long, env = "PROFFER_MARATHON_ZK_SESSION_TIMEOUT", default_value = "10s", value_name = "TIME", value_parser = positive)]
-    pub zk_session_timeout: Duration,
-    /// Directory for the apps' state (not with --zk), this instance's certificate and its audit log.
-    #[arg(long, env = "PROFFER_MARATHON_DIR", default_value = "proffer-marathon", value_name = "DIRECTORY")]
-    pub dir: PathBuf,
-    /// The framework's name.
-    #[arg(long, env = "PROFFER_MARATHON_FRAMEWORK_NAME", default_value = "marathon", value_name = "NAME")]
-    pub framework_name: String,
+    pub instance: framework_durable::Options<MarathonDefaults>,
     /// Default role of apps.
     #[arg(long, env = "PROFFER_MARATHON_ROLE", default_value = "*", value_name = "ROLE")]
     pub role: String,
     /// User of apps that name none and were sent without a credential. Default: the agent's user.
     #[arg(long, env = "PROFFER_MARATHON_USER", value_name = "USER")]
     pub user: Option<String>,
-    /// Time that instances keep running while marathon-lite is down.
-    #[arg(long, env = "PROFFER_MARATHON_FAILOVER_TIMEOUT", default_value = "7days", value_name = "TIME", value_parser = humantime::parse_duration)]
-    pub failover_timeout: Duration,
     /// First port for automatic service ports.
     #[arg(long, env = "PROFFER_MARATHON_LOCAL_PORT_MIN", default_value_t = 10_000, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub local_port_min: u16,
@@ -107,9 +67,17 @@ pub struct Options {
     /// Origins whose web pages may send requests, separated by commas; * for all.
     #[arg(long, env = "PROFFER_MARATHON_ACCESS_CONTROL_ALLOW_ORIGIN", value_name = "ORIGIN", value_delimiter = ',')]
     pub access_control_allow_origin: Vec<String>,
-    /// TOML file with these settings, by their names here. Flags and variables take precedence.
-    #[arg(long, value_name = "FILE")]
-    pub config: Option<PathBuf>,
+}
+
+/// Its names and defaults.
+#[derive(Debug, Clone)]
+pub struct MarathonDefaults;
+
+impl Defaults for MarathonDefaults {
+    const NAME: &str = "marathon";
+    const LISTEN: &str = "127.0.0.1:8080";
+    const DIRECTORY: &str = "proffer-marathon";
+    const SESSION_TIMEOUT_MIN: Duration = TIME_MIN;
 }
 
 /// Who is told of events besides those who read the stream.
@@ -146,13 +114,13 @@ impl Options {
 
     /// Where the masters are, for people.
     fn masters(&self) -> String {
-        let masters = MasterAddress::list(&self.master).unwrap_or_default();
+        let masters = MasterAddress::list(&self.instance.master).unwrap_or_default();
         masters.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
     }
 
     pub(crate) fn shown(&self, bound: SocketAddr, address: &str) -> Shown {
         Shown {
-            framework_name: self.framework_name.clone(),
+            framework_name: self.instance.framework_name.clone(),
             role: self.role.clone(),
             http_port: bound.port(),
             marathon_config: self.marathon_config(address),
@@ -171,10 +139,10 @@ impl Options {
         let mut config = json!({
             "checkpoint": true,
             "executor": "//cmd",
-            "failover_timeout": self.failover_timeout.as_secs(),
+            "failover_timeout": self.instance.failover_timeout.as_secs(),
             "features": features,
-            "framework_name": self.framework_name,
-            "ha": self.zk.is_some(),
+            "framework_name": self.instance.framework_name,
+            "ha": self.instance.zk.is_some(),
             "hostname": host,
             "local_port_min": self.local_port_min,
             "local_port_max": self.local_port_max,
@@ -200,9 +168,9 @@ impl Options {
     }
 
     fn zookeeper_config(&self) -> Value {
-        let timeout = u64::try_from(self.zk_session_timeout.as_millis()).unwrap_or(u64::MAX);
+        let timeout = u64::try_from(self.instance.zk_session_timeout.as_millis()).unwrap_or(u64::MAX);
         json!({
-            "zk": self.zk.as_ref().map(ToString::to_string).unwrap_or_default(),
+            "zk": self.instance.zk.as_ref().map(ToString::to_string).unwrap_or_default(),
             "zk_timeout": u64::try_from(self.request_timeout.as_millis()).unwrap_or(u64::MAX),
             "zk_session_timeout": timeout,
             "zk_connection_timeout": timeout,
@@ -215,9 +183,5 @@ impl Options {
 const TIME_MIN: Duration = Duration::from_millis(100);
 
 fn positive(text: &str) -> Result<Duration, String> {
-    let time = humantime::parse_duration(text).map_err(|error| error.to_string())?;
-    if time < TIME_MIN {
-        return Err(format!("must be at least {}", humantime::format_duration(TIME_MIN)));
-    }
-    Ok(time)
+    framework_durable::time_of_at_least(text, TIME_MIN)
 }

@@ -1,8 +1,17 @@
-//! Why a framework cannot lead.
+//! Why a framework cannot run.
 
-/// Why a framework cannot lead, and another term would not make it better.
+/// Why a framework cannot run, and another term would not make it better.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    /// It cannot listen.
+    #[error(transparent)]
+    Listen(#[from] kit::listen::Error),
+    /// Others could not reach it.
+    #[error(transparent)]
+    Advertise(#[from] kit::advertise::Error),
+    /// It cannot join the cluster.
+    #[error(transparent)]
+    Join(#[from] membership::Error),
     /// Its store cannot be used.
     #[error("{option}: the store cannot be opened")]
     Store {
@@ -32,7 +41,7 @@ impl Error {
     pub fn is_usage(&self) -> bool {
         use proffer_framework::Error as Framework;
         match self {
-            Self::Store { .. } => true,
+            Self::Listen(_) | Self::Advertise(_) | Self::Join(_) | Self::Store { .. } => true,
             Self::Framework(error) => matches!(
                 error,
                 Framework::Role(_) | Framework::Address { .. } | Framework::Election { .. } | Framework::IdFile { .. }

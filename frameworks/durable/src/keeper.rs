@@ -137,6 +137,11 @@ impl<M: Machine> Keeper<M> {
         self.held.len()
     }
 
+    /// Whether nothing waits to be stored or done.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.commits.is_empty() && self.held.is_empty()
+    }
+
     /// Ends the term's writing. When this returns, another term may begin.
     pub async fn close(self) {
         self.storage.close().await;

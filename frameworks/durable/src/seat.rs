@@ -12,13 +12,15 @@ pub struct Seat<T> {
     /// Who leads if others may.
     elected: Option<watch::Receiver<Sighting>>,
     term: ArcSwapOption<T>,
+    /// Counts new terms, views and problems.
+    pub(crate) changes: watch::Sender<u64>,
 }
 
 impl<T> Seat<T> {
     /// Nobody leads yet.
     #[must_use]
     pub fn new(address: String, elected: Option<watch::Receiver<Sighting>>) -> Self {
-        Self { address, elected, term: ArcSwapOption::empty() }
+        Self { address, elected, term: ArcSwapOption::empty(), changes: watch::Sender::new(0) }
     }
 
     /// How others reach this instance, `host:port`.
@@ -62,10 +64,24 @@ impl<T> Seat<T> {
     /// This instance leads from now on.
     pub fn take(&self, term: Arc<T>) {
         self.term.store(Some(term));
+        self.touch();
     }
 
     /// This instance leads no more; the term that it had.
     pub fn leave(&self) -> Option<Arc<T>> {
-        self.term.swap(None)
+        let term = self.term.swap(None);
+        self.touch();
+        term
+    }
+
+    /// Changes when a term of this instance begins or ends, and with every new view or list of problems.
+    #[must_use]
+    pub fn changes(&self) -> watch::Receiver<u64> {
+        self.changes.subscribe()
+    }
+
+    /// Wakes those who follow the changes.
+    pub(crate) fn touch(&self) {
+        self.changes.send_modify(|count| *count += 1);
     }
 }

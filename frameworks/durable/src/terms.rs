@@ -1,44 +1,15 @@
 //! Terms: waiting for one's turn, leading, and stepping down.
 
-use crate::Error;
-use coordination::{Candidate, Fate, ObjectChange, Objects, Store, Tenure, objects::CommitError};
+use crate::{Error, Instance, Office, Shell, TermOf, driver::Driver};
+use coordination::{Candidate, Fate, Objects, Tenure, objects::CommitError};
 use kit::shutdown::CancellationToken;
-use proffer_framework::{Framework, Scheduler};
+use proffer_framework::Framework;
 use proto_types::Epoch;
-use std::{future::poll_fn, pin::pin, task::Poll, time::Duration};
+use std::{future::poll_fn, pin::pin, sync::Arc, task::Poll, time::Duration};
 use tokio::sync::oneshot;
 
 /// Before the next term, if one ended by a fault: so that a fault that stays does not keep the machine busy.
 const PAUSE: Duration = Duration::from_secs(1);
-
-/// What an instance does when it is its turn.
-pub trait Office: Sync {
-    /// What leads.
-    type Driver: Driver;
-
-    /// Rebuilds everything from the store, and begins to answer.
-    ///
-    /// # Errors
-    /// What another term would not make better.
-    fn take(&self, objects: Objects) -> Result<(Self::Driver, Framework), Error>;
-
-    /// Answers no more.
-    fn leave(&self);
-}
-
-/// What leads for a term, as the framework's scheduler.
-pub trait Driver: Scheduler + 'static {
-    /// Says that the term is over, because something could not be stored. Asked for once.
-    fn unstored(&mut self) -> oneshot::Receiver<CommitError>;
-
-    /// Is cancelled when somebody wants this instance to lead no more.
-    fn abdicated(&self) -> CancellationToken {
-        CancellationToken::new()
-    }
-
-    /// Ends the term's writing. When this returns, another term may begin.
-    fn close(self) -> impl Future<Output = ()> + Send;
-}
 
 /// Why a term is over.
 #[derive(Debug)]
@@ -63,17 +34,17 @@ enum After {
 }
 
 /// Leads whenever it is this instance's turn, until asked to stop. `ready` is called once it leads, or at once where others
-/// may. `address` is how others reach this instance.
+/// may.
 ///
 /// # Errors
 /// What another term would not make better.
-pub async fn hold(
-    office: &impl Office,
-    store: &dyn Store<ObjectChange>,
-    address: &str,
-    stop: &CancellationToken,
+pub(crate) async fn hold<O: Office>(
+    office: &O,
+    instance: &Instance<TermOf<O>>,
     ready: impl FnOnce(),
 ) -> Result<(), Error> {
+    let Instance { member, seat, stop, .. } = instance;
+    let (store, address) = (instance.store.as_ref(), seat.address());
     let elected = store.leader().is_some();
     let mut ready = Some(ready);
     if elected && let Some(ready) = ready.take() {
@@ -94,13 +65,18 @@ pub async fn hold(
         // From now on another store, or an empty one, is somebody's mistake.
         candidate.cluster = Some(objects.cluster().clone());
         tracing::info!(epoch = objects.epoch().0, address, "leading");
-        let (driver, framework) = office.take(objects)?;
+        let (taken, framework) = office.take(instance, objects)?;
+        let driver = Driver::new(taken, member.clone(), seat.changes.clone());
+        seat.take(Arc::clone(driver.term()));
         if let Some(ready) = ready.take() {
             ready();
         }
         let handle = framework.handle();
         let (driver, ended) = lead(driver, framework, tenure, stop.clone()).await;
-        office.leave();
+        if let Some(term) = seat.leave() {
+            term.end();
+            office.leave(&term);
+        }
         driver.close().await;
         if let (Ended::Framework(proffer_framework::Error::Superseded(_)), Some(later)) =
             (&ended, handle.superseded_by())
@@ -157,16 +133,16 @@ fn judge(ended: Ended, elected: bool) -> Result<After, Error> {
 
 /// Leads until the term is over, in a task of its own, where a message between the framework's driver and its streams wakes
 /// no thread.
-async fn lead<D: Driver>(
-    mut driver: D,
+async fn lead<S: Shell>(
+    mut driver: Driver<S>,
     framework: Framework,
     mut tenure: Tenure,
     stop: CancellationToken,
-) -> (D, Ended) {
+) -> (Driver<S>, Ended) {
     let leading = Box::pin(async move {
         let ended = {
             let unstored = driver.unstored();
-            let abdicated = driver.abdicated();
+            let abdicated = driver.term().abdicated();
             work(framework.run(&mut driver), &mut tenure, unstored, &abdicated, &stop).await
         };
         (driver, ended)

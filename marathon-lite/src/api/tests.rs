@@ -13,7 +13,7 @@ use axum::{
     body::Body,
     http::{HeaderMap, Method, Request, StatusCode},
 };
-use framework_durable::{Inbox, Seat, proxy::Proxy};
+use framework_durable::{Seat, proxy::Proxy};
 use kit::gate::Caller;
 use marathon_lite_core::{
     app::{AppDefinition, HealthCheck, HealthProtocol, PathId, PortDefinition, ReadinessCheck, Timestamp, VersionInfo},
@@ -148,6 +148,7 @@ fn view() -> View {
         steps: steps.into(),
         current_step: 0,
         is_rollback: false,
+        principal: None,
     };
     let successor = Some(Successor { id: DeploymentId("d-1".into()), is_rollback: true });
     let why = Some("it was too slow".into());
@@ -158,6 +159,7 @@ fn view() -> View {
         at: at(1500),
         failure: why,
         successor,
+        outline: None,
     };
     let versions = [(at(1000), Arc::new(old)), (at(2000), Arc::new(web))].into_iter().collect();
     View {
@@ -178,6 +180,7 @@ fn view() -> View {
         restarts: imbl::OrdMap::new(),
         app_versions: imbl::OrdMap::unit(path("/shop/web"), versions),
         pod_versions: imbl::OrdMap::new(),
+        homes: Default::default(),
         root_versions: [(at(1), Root::new(at(1))), (at(2000), root.clone())].into_iter().collect(),
         root,
     }
@@ -196,7 +199,7 @@ impl World {
     fn with(view: View, result: Option<Result<Answer, Refused>>) -> Self {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let bell = proffer_framework::Framework::builder("test").build().unwrap().handle();
-        let (inbox, mut messages) = Inbox::new(bell);
+        let (common, mut messages) = framework_durable::Term::new(view, bell, Duration::from_millis(500));
         let asked = Asked::default();
         let recorded = Arc::clone(&asked);
         tokio::spawn(async move {
@@ -215,7 +218,7 @@ impl World {
         });
         let events = Arc::new(Events::new(3, LogLimits { events: 100, ..LogLimits::DEFAULT }));
         let callbacks = Callbacks::new(reqwest::Client::new(), Arc::clone(&events), &[]);
-        let term = Arc::new(Term::new(view, inbox, events, callbacks, Duration::from_millis(500)));
+        let term = Arc::new(Term::new(common, events, callbacks));
         let seat = Arc::new(Seat::new("h0:8080".into(), None));
         seat.take(Arc::clone(&term));
         let shown = Shown {
@@ -230,7 +233,7 @@ impl World {
         let (counts, metrics) = Metrics::new(&seat);
         let proxy = Arc::new(Proxy::new(kit::credentials::Credential::of_keyring(Arc::default(), "")));
         Self {
-            api: Api { seat, shown: Arc::new(shown), metrics, counts, proxy },
+            api: Api { seat, shown: Arc::new(shown), metrics, counts, proxy, rehearsals: Default::default() },
             term,
             asked,
             caller: Caller::unchecked(),

@@ -3,6 +3,8 @@
 //! One input leads to writes, which are gathered into one commit, and to deeds. Whatever acts on the world names the commit
 //! that it rests on, so that no leader after this one can be surprised by it.
 
+pub mod rehearsal;
+
 use proto_types::Now;
 use std::{collections::BTreeMap, fmt};
 

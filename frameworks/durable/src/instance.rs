@@ -1,0 +1,140 @@
+//! One process of a framework: it joins the cluster, listens, and leads when it is its turn.
+
+use crate::{Defaults, Error, Office, Options, Seat, Shell, proxy::Proxy, terms};
+use axum::Router;
+use coordination::{Address, Embedded, ObjectChange, Store, ZooKeeper};
+use kit::{gate::Table, guard::Guard, listen::Listener, shutdown::CancellationToken};
+use membership::{Member, Setup};
+use proffer_framework::{Builder, Framework};
+use std::{net::SocketAddr, sync::Arc};
+
+/// Where the framework's id is kept: in the directory, or below the path in ZooKeeper.
+const ID_NAME: &str = "framework-id";
+
+/// One process of a framework. `T` is its term.
+pub struct Instance<T> {
+    /// Its membership in the cluster.
+    pub member: Member,
+    /// Who leads.
+    pub seat: Arc<Seat<T>>,
+    /// Where it listens.
+    pub bound: SocketAddr,
+    /// Its role, such as `batch`.
+    pub(crate) role: &'static str,
+    pub(crate) store: Box<dyn Store<ObjectChange>>,
+    /// Is cancelled when the process is asked to stop.
+    pub(crate) stop: CancellationToken,
+}
+
+/// What an instance serves, and where.
+pub struct Service {
+    /// Its sockets.
+    pub listeners: Vec<Listener>,
+    /// What checks every request.
+    pub guard: Guard,
+    /// Its routes.
+    pub router: Router,
+}
+
+impl<T> Instance<T> {
+    /// Joins the cluster and begins to listen. It uses the store in its directory or, if a ZooKeeper is named, takes turns
+    /// with others on the store there. None: it was asked to stop before it had joined.
+    ///
+    /// # Errors
+    /// It cannot join or listen, or others could not reach it.
+    pub async fn start<D: Defaults>(
+        options: &Options<D>,
+        stop: CancellationToken,
+    ) -> Result<Option<(Self, Listener)>, Error> {
+        let store: Box<dyn Store<ObjectChange>> = match options.zk.clone() {
+            None => Box::new(Embedded::objects(options.dir.clone())),
+            Some(address) => Box::new(ZooKeeper::objects(address).with_session_timeout(options.zk_session_timeout)),
+        };
+        kit::limits::raise_open_files();
+        // Whoever was first has set the same.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let joined = stop.run_until_cancelled(Box::pin(Member::start(setup(options), &stop))).await;
+        let Some(member) = joined.transpose()? else { return Ok(None) };
+        let (listener, bound) = kit::listen::tcp(options.listen, member.may_be_public()).await?;
+        let electors = options.zk.as_ref().map(Address::servers).unwrap_or_default();
+        let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
+        let seat = Arc::new(Seat::new(address, store.leader()));
+        Ok(Some((Self { member, seat, bound, role: D::NAME, store, stop }, listener)))
+    }
+
+    /// The address of its pages.
+    #[must_use]
+    pub fn url(&self) -> String {
+        format!("{}://{}", self.member.scheme(), self.seat.address())
+    }
+
+    /// Passes requests on to the leader, with this instance's credential.
+    #[must_use]
+    pub fn proxy(&self) -> Arc<Proxy> {
+        Arc::new(Proxy::new(self.member.credential()))
+    }
+
+    /// Checks requests against this table of routes.
+    #[must_use]
+    pub fn guard<D: Defaults>(&self, options: &Options<D>, routes: Table) -> Guard {
+        let address = self.seat.address();
+        let gate = self.member.gate(routes, format!("{} {address}", self.role));
+        Guard::new(&options.guard).known_as(address).with_gate(gate)
+    }
+
+    /// The framework of a term, still without roles. The epoch is its incarnation, so only a later leader can take over.
+    #[must_use]
+    pub fn framework<D: Defaults>(&self, options: &Options<D>, epoch: u64) -> Builder {
+        let builder = Framework::builder(&options.framework_name)
+            .master(&options.master)
+            .failover_timeout(options.failover_timeout)
+            .webui_url(self.url())
+            .incarnation(epoch)
+            .explicit_acknowledgements();
+        match &options.zk {
+            Some(address) => builder.id_in_zookeeper(address.below(ID_NAME).reveal()),
+            None => builder.id_file(options.dir.join(ID_NAME)),
+        }
+    }
+
+    /// Serves, and leads whenever it is its turn, until it is asked to stop. `ready` hears the address once it leads, or at
+    /// once if others may lead.
+    ///
+    /// # Errors
+    /// Its store cannot be used, or the framework cannot run.
+    pub async fn run<O: Office<Shell: Shell<Term = T>>>(
+        self,
+        office: &O,
+        Service { listeners, guard, router }: Service,
+        ready: impl FnOnce(SocketAddr),
+    ) -> Result<(), Error> {
+        let serving = self.stop.child_token();
+        let ends_serving = serving.clone().drop_guard();
+        let serve =
+            |listener| tokio::spawn(kit::serve::serve(listener, guard.clone(), router.clone(), serving.clone()));
+        let servers: Vec<_> = listeners.into_iter().map(serve).collect();
+        let bound = self.bound;
+        let held = terms::hold(office, &self, || ready(bound)).await;
+        drop(ends_serving);
+        for server in servers.into_iter().filter(|_| held.is_ok()) {
+            let _ = server.await;
+        }
+        self.member.flush().await;
+        held
+    }
+}
+
+/// What it says about itself when it joins.
+fn setup<D: Defaults>(options: &Options<D>) -> Setup<'_> {
+    Setup {
+        kind: access::Kind::Service,
+        options: &options.membership,
+        directory: &options.dir,
+        // The framework reports a wrong address.
+        masters: options.master.parse().ok(),
+        listen: options.listen,
+        advertise: options.advertise.as_deref(),
+        guard: &options.guard,
+        is_insecure: options.insecure,
+    }
+}

@@ -1,0 +1,101 @@
+//! The settings that every such framework has.
+
+use clap::Args;
+use coordination::Address;
+use kit::guard::GuardOptions;
+use std::{marker::PhantomData, net::SocketAddr, path::PathBuf, time::Duration};
+
+/// What differs between the [`Options`] of frameworks.
+pub trait Defaults: 'static {
+    /// Its role, such as `batch`. This is the default of `--framework-name`, and part of the variables' names.
+    const NAME: &str;
+    /// The default of `--listen`.
+    const LISTEN: &str;
+    /// The default of `--dir`.
+    const DIRECTORY: &str;
+    /// The least `--zk-session-timeout` that is accepted.
+    const SESSION_TIMEOUT_MIN: Duration;
+}
+
+/// How an instance runs.
+#[derive(Debug, Clone, Args)]
+#[group(id = "instance")]
+pub struct Options<D: Defaults> {
+    /// Listening address. Port 0 takes a free one.
+    #[arg(long, env = variable::<D>("LISTEN"), default_value = D::LISTEN, value_name = "ADDRESS")]
+    pub listen: SocketAddr,
+    /// Allow unauthenticated access from other machines.
+    #[arg(long)]
+    pub insecure: bool,
+    /// How it joins a secured cluster, and where its audit log goes.
+    #[command(flatten)]
+    pub membership: membership::Options,
+    /// The host names that browsers may use.
+    #[command(flatten)]
+    pub guard: GuardOptions,
+    /// Address to advertise to other machines. Default: the listening address, or this machine's address on the way to
+    /// ZooKeeper if it listens on all addresses.
+    #[arg(long, env = variable::<D>("ADVERTISE"), value_name = "HOST:PORT")]
+    pub advertise: Option<String>,
+    /// Master address. Any master works, also several separated by commas: the leader is found through it. Or the
+    /// ZooKeeper address: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
+    #[arg(
+        long,
+        env = "PROFFER_MASTER",
+        hide_env_values = true,
+        default_value = "127.0.0.1:5050",
+        value_name = "HOST:PORT"
+    )]
+    pub master: String,
+    /// ZooKeeper address with this framework's own path: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
+    /// ZooKeeper elects one of several instances and stores the framework's state.
+    #[arg(long, env = variable::<D>("ZK"), hide_env_values = true, value_name = "ADDRESS")]
+    pub zk: Option<Address>,
+    /// ZooKeeper session timeout. The servers may enforce a minimum and maximum.
+    #[arg(
+        long,
+        env = variable::<D>("ZK_SESSION_TIMEOUT"),
+        default_value = "10s",
+        value_name = "TIME",
+        value_parser = |text: &str| time_of_at_least(text, D::SESSION_TIMEOUT_MIN)
+    )]
+    pub zk_session_timeout: Duration,
+    /// Directory for the credentials, the audit log and, without --zk, the framework's state.
+    #[arg(long, env = variable::<D>("DIR"), default_value = D::DIRECTORY, value_name = "DIRECTORY")]
+    pub dir: PathBuf,
+    /// The framework's name.
+    #[arg(long, env = variable::<D>("FRAMEWORK_NAME"), default_value = D::NAME, value_name = "NAME")]
+    pub framework_name: String,
+    /// Time that tasks keep running while the framework is down.
+    #[arg(
+        long,
+        env = variable::<D>("FAILOVER_TIMEOUT"),
+        default_value = "7days",
+        value_name = "TIME",
+        value_parser = humantime::parse_duration
+    )]
+    pub failover_timeout: Duration,
+    /// TOML file with these settings, by their names here. Flags and variables take precedence.
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
+    #[arg(skip)]
+    defaults: PhantomData<D>,
+}
+
+/// The name of a framework's variable, such as `PROFFER_BATCH_LISTEN`.
+fn variable<D: Defaults>(setting: &str) -> &'static str {
+    // The command line lives as long as the process, and is made a few times at most.
+    format!("PROFFER_{}_{setting}", D::NAME.to_uppercase()).leak()
+}
+
+/// Reads a flag's time, such as `10s`.
+///
+/// # Errors
+/// It is no time, or shorter than `least`.
+pub fn time_of_at_least(text: &str, least: Duration) -> Result<Duration, String> {
+    let time = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    if time < least {
+        return Err(format!("must be at least {}", humantime::format_duration(least)));
+    }
+    Ok(time)
+}

@@ -1,0 +1,117 @@
+//! What a framework adds to the common driver.
+
+use crate::{Keeper, Term, Ticket};
+use durable_core::Machine;
+use membership::Member;
+use proffer_framework::{AgentId, Context, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus};
+use std::{collections::BTreeMap, ops::Deref, time::Duration};
+
+/// A framework's own part of the driver: it turns reports and messages into inputs, and carries out deeds.
+pub trait Shell: Send + 'static {
+    /// Its core.
+    type Core: Machine;
+    /// What those who answer requests send to the driver.
+    type Message: Send;
+    /// The common term with the framework's additions.
+    type Term: Deref<Target = Term<<Self::Core as Machine>::View, Self::Message>> + Send + Sync;
+
+    /// The core's input for a report. None: the core need not know.
+    fn input_for(&mut self, report: Report) -> Option<<Self::Core as Machine>::Input>;
+
+    /// Hands an input to the core.
+    fn handle(&mut self, keeper: &mut Keeper<Self::Core>, input: <Self::Core as Machine>::Input) {
+        keeper.handle(input);
+    }
+
+    /// Takes a message from the inbox.
+    fn on_message(&mut self, keeper: &mut Keeper<Self::Core>, message: Self::Message);
+
+    /// Carries out a deed. Everything that it rests on is stored and shown. `member` records events for the history.
+    fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, deed: <Self::Core as Machine>::Deed);
+
+    /// Everything up to this ticket is stored. If that needed a write, it took this long.
+    fn on_stored(&mut self, _ticket: Ticket, _took: Option<Duration>) {}
+
+    /// Everything that can be done now is done. This many deeds still wait for the store.
+    fn on_settled(&mut self, _held: usize) {}
+}
+
+/// What the master or the clock reports.
+#[derive(Debug)]
+pub enum Report {
+    /// The framework has subscribed.
+    Subscribed {
+        /// Its id.
+        framework: FrameworkId,
+        /// Whether the previous session continues.
+        resumed: bool,
+    },
+    /// The connection to the master is lost.
+    Disconnected,
+    /// New offers.
+    Offers(Vec<Offer>),
+    /// These offers are void.
+    Rescinded(Vec<OfferId>),
+    /// A task's status.
+    Update(TaskStatus),
+    /// The master refused to launch a task.
+    Rejected {
+        /// The task.
+        task: TaskId,
+        /// The reason.
+        rejection: Rejection,
+    },
+    /// An executor sent a message.
+    Message {
+        /// Its agent.
+        agent: AgentId,
+        /// The executor.
+        executor: ExecutorId,
+        /// The message.
+        data: Vec<u8>,
+    },
+    /// An agent or an executor has failed.
+    Failure {
+        /// The agent.
+        agent: AgentId,
+        /// The executor. None: the agent itself.
+        executor: Option<ExecutorId>,
+        /// The reason.
+        message: String,
+    },
+    /// Time has passed.
+    Tick,
+}
+
+/// The requests that the core has not answered yet, by number.
+#[derive(Debug)]
+pub struct Requests<T> {
+    waiting: BTreeMap<u64, T>,
+    last: u64,
+}
+
+impl<T> Default for Requests<T> {
+    fn default() -> Self {
+        Self { waiting: BTreeMap::new(), last: 0 }
+    }
+}
+
+impl<T> Requests<T> {
+    /// Keeps a request, and returns its number.
+    pub fn add(&mut self, request: T) -> u64 {
+        self.last += 1;
+        self.waiting.insert(self.last, request);
+        self.last
+    }
+
+    /// Removes a request in order to answer it.
+    pub fn take(&mut self, number: u64) -> Option<T> {
+        self.waiting.remove(&number)
+    }
+
+    /// How many wait.
+    #[must_use]
+    pub fn waiting(&self) -> usize {
+        self.waiting.len()
+    }
+}

@@ -1,0 +1,134 @@
+//! A term of leadership, as those see it who answer requests.
+
+use crate::{Inbox, proxy::Unanswered};
+use kit::shutdown::CancellationToken;
+use proffer_framework::{FrameworkId, Handle};
+use std::{
+    sync::{Arc, OnceLock},
+    time::{Duration, Instant},
+};
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    time::timeout,
+};
+
+/// A term that shows views of type `V`, and whose driver takes messages of type `M`.
+#[derive(Debug)]
+pub struct Term<V, M> {
+    view: watch::Sender<Arc<V>>,
+    inbox: Inbox<M>,
+    framework: Handle,
+    framework_id: OnceLock<FrameworkId>,
+    over: CancellationToken,
+    abdicated: CancellationToken,
+    patience: Duration,
+    begun: Instant,
+}
+
+impl<V, M> Term<V, M> {
+    /// A term that begins with this view, and where its driver reads the messages. `patience` is how long an answer may
+    /// take, including the time to store it.
+    #[must_use]
+    pub fn new(view: V, framework: Handle, patience: Duration) -> (Self, mpsc::Receiver<M>) {
+        let (inbox, messages) = Inbox::new(framework.clone());
+        let term = Self {
+            view: watch::Sender::new(Arc::new(view)),
+            inbox,
+            framework,
+            framework_id: OnceLock::new(),
+            over: CancellationToken::new(),
+            abdicated: CancellationToken::new(),
+            patience,
+            begun: Instant::now(),
+        };
+        (term, messages)
+    }
+
+    /// When it began.
+    pub const fn begun(&self) -> Instant {
+        self.begun
+    }
+
+    /// The state, as stored.
+    pub fn view(&self) -> Arc<V> {
+        Arc::clone(&self.view.borrow())
+    }
+
+    /// Announces each new view. The channel closes when the term is dropped.
+    pub fn views(&self) -> watch::Receiver<Arc<V>> {
+        self.view.subscribe()
+    }
+
+    /// Shows this view from now on. Those who follow the views are only woken for news.
+    pub(crate) fn publish(&self, view: Arc<V>, is_news: bool) {
+        self.view.send_if_modified(|shown| {
+            *shown = view;
+            is_news
+        });
+    }
+
+    /// The way to the master.
+    pub const fn framework(&self) -> &Handle {
+        &self.framework
+    }
+
+    /// The framework's id, once it has subscribed in this term.
+    pub fn framework_id(&self) -> Option<&FrameworkId> {
+        self.framework_id.get()
+    }
+
+    /// The framework has subscribed. Its id never changes within a term.
+    pub(crate) fn subscribed(&self, framework: &FrameworkId) {
+        self.framework_id.get_or_init(|| framework.clone());
+    }
+
+    /// The way to the driver.
+    pub const fn inbox(&self) -> &Inbox<M> {
+        &self.inbox
+    }
+
+    /// The number of messages that wait for the driver.
+    pub fn waiting(&self) -> usize {
+        self.inbox.waiting()
+    }
+
+    /// Sends the driver a message that contains the channel for its answer, and waits for that answer.
+    ///
+    /// # Errors
+    /// The term ended or the store is too slow, so nobody knows yet whether it was done.
+    pub async fn request<A>(&self, message: impl FnOnce(oneshot::Sender<A>) -> M) -> Result<A, Unanswered> {
+        let (answer, answered) = oneshot::channel();
+        let ended =
+            || Unanswered::unavailable("this instance stopped leading; whether it was done, the next leader knows");
+        let asked = async {
+            if !self.inbox.put(message(answer)).await {
+                return Err(ended());
+            }
+            answered.await.map_err(|_| ended())
+        };
+        timeout(self.patience, asked).await.unwrap_or_else(|_| {
+            let patience = humantime::format_duration(self.patience);
+            Err(Unanswered::unavailable(format!("it was not stored within {patience}; it may still be done")))
+        })
+    }
+
+    /// Stops leading, because somebody asks for that.
+    pub fn abdicate(&self) {
+        self.abdicated.cancel();
+    }
+
+    /// Is cancelled when somebody asks this instance to stop leading.
+    pub fn abdicated(&self) -> CancellationToken {
+        self.abdicated.clone()
+    }
+
+    /// Is cancelled when the term is over.
+    pub fn over(&self) -> CancellationToken {
+        self.over.clone()
+    }
+
+    /// The term is over.
+    pub fn end(&self) {
+        self.over.cancel();
+    }
+}
