@@ -1,6 +1,6 @@
 //! The errors of this crate.
 
-/// Why an operation on the audit log failed. No error contains the PostgreSQL URL.
+/// Why an operation on a log failed. No error contains the PostgreSQL URL.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The PostgreSQL URL is malformed.

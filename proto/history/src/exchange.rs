@@ -3,6 +3,7 @@
 //! A cursor advances only after the entries are stored, so a failure repeats entries but never skips any.
 
 use crate::local::{Cursor, File};
+use crate::record::Record;
 use crate::shared::{Shared, lock};
 use crate::{Entry, Error};
 
@@ -14,41 +15,38 @@ const STORE_CHANGES_MAX: usize = 8;
 
 /// Consecutive entries of one database.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Batch {
+pub struct Batch<R = Entry> {
     /// The random id that the database got at its creation.
     pub store: String,
     /// The entries, in the order in which the database stored them.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<R>,
     /// The next read continues behind this position.
     pub position: u64,
 }
 
-impl Batch {
-    /// A batch that is not full is the last one.
-    fn is_full(&self) -> bool {
-        self.entries.len() >= BATCH_ENTRIES_MAX
-            || self.entries.iter().map(Entry::bytes).sum::<usize>() >= BATCH_BYTES_MAX
-    }
+/// A batch that is not full is the last one.
+fn is_full<R: Record>(entries: &[R]) -> bool {
+    entries.len() >= BATCH_ENTRIES_MAX || entries.iter().map(R::bytes).sum::<usize>() >= BATCH_BYTES_MAX
 }
 
-/// The [`History`](crate::History) of another process. A different process may answer each call.
+/// The [`Log`](crate::Log) of another process. A different process may answer each call.
 ///
 /// Implementations set their own timeouts. Errors are messages for people.
-pub trait Peer: Sync {
-    /// Calls [`History::receive`](crate::History::receive) on the other side.
-    fn receive(&self, from_store: &str, entries: Vec<Entry>) -> impl Future<Output = Result<String, String>> + Send;
+pub trait Peer<R = Entry>: Sync {
+    /// Calls [`Log::receive`](crate::Log::receive) on the other side.
+    fn receive(&self, from_store: &str, entries: Vec<R>) -> impl Future<Output = Result<String, String>> + Send;
 
-    /// Calls [`History::read`](crate::History::read) on the other side, and returns the whole batch.
+    /// Calls [`Log::read`](crate::Log::read) on the other side, and returns the whole batch.
     fn read(
         &self,
         for_store: &str,
         positions_of: &str,
         after: u64,
-    ) -> impl Future<Output = Result<Batch, String>> + Send;
+    ) -> impl Future<Output = Result<Batch<R>, String>> + Send;
 }
 
 /// Sends the entries that the receiving store lacks. Returns the local position up to which it has them all.
-pub(crate) async fn push<Sent>(file: &File, send: impl Fn(Vec<Entry>) -> Sent) -> Result<u64, Error>
+pub(crate) async fn push<R: Record, Sent>(file: &File<R>, send: impl Fn(Vec<R>) -> Sent) -> Result<u64, Error>
 where
     Sent: Future<Output = Result<String, String>>,
 {
@@ -77,14 +75,14 @@ where
 }
 
 /// Fetches the entries that the local file lacks.
-pub(crate) async fn pull(shared: &Shared, peer: &impl Peer) -> Result<(), Error> {
+pub(crate) async fn pull<R: Record>(shared: &Shared<R>, peer: &impl Peer<R>) -> Result<(), Error> {
     let file = shared.local.open().await?;
     let mut store = lock(&shared.last_pulled).clone();
     let mut changes = 0;
     while changes < STORE_CHANGES_MAX {
         let after = file.cursor(Cursor::Pulled(&store)).await?;
         let batch = peer.read(&file.store, &store, after).await.map_err(Error::Peer)?;
-        let is_last = !batch.is_full();
+        let is_last = !is_full(&batch.entries);
         let Batch { store: sender, entries, mut position } = batch;
         shared.receive(&sender, entries).await?;
         if sender != store {
@@ -105,5 +103,5 @@ pub(crate) async fn pull(shared: &Shared, peer: &impl Peer) -> Result<(), Error>
 }
 
 fn unstable_peer() -> Error {
-    Error::Peer("the other side keeps changing its audit database".to_owned())
+    Error::Peer("the other side keeps changing its database".to_owned())
 }

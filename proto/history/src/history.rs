@@ -1,4 +1,4 @@
-//! The handle through which a process uses its audit log.
+//! The handle through which a process uses its audit log or its events.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,23 +6,31 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use crate::record::Record;
+use crate::search::Search;
 use crate::shared::Shared;
-use crate::{Batch, Entry, Error, Filter, Peer, Settings, exchange, retention, spool, writer};
+use crate::{Batch, Entry, Error, Event, EventFilter, Filter, Peer, Settings, exchange, retention, spool, writer};
 
-/// The audit log of one process. Clones are cheap and share it.
+/// The audit log of one process.
+pub type History = Log<Entry>;
+
+/// The events of one process. They need a file of their own, so they never take room from the audit log.
+pub type EventLog = Log<Event>;
+
+/// The entries of one sort that a process stores. Clones are cheap and share them.
 #[derive(Clone)]
-pub struct History {
-    shared: Arc<Shared>,
-    _tasks: Arc<Tasks>,
+pub struct Log<R> {
+    shared: Arc<Shared<R>>,
+    _tasks: Arc<Tasks<R>>,
 }
 
 /// Ends the background tasks when the last handle is dropped.
-struct Tasks {
-    shared: Arc<Shared>,
+struct Tasks<R> {
+    shared: Arc<Shared<R>>,
     _aborted_on_drop: JoinSet<()>,
 }
 
-impl Drop for Tasks {
+impl<R> Drop for Tasks<R> {
     fn drop(&mut self) {
         // The writer is not aborted, so that it can write the last entries.
         self.shared.queue.close();
@@ -30,6 +38,30 @@ impl Drop for Tasks {
 }
 
 impl History {
+    /// Flushes, then returns matching entries ordered by time and id.
+    ///
+    /// With PostgreSQL, it sends pending entries and reads there. If PostgreSQL fails, it reads the local file.
+    ///
+    /// # Errors
+    /// The local file is needed and cannot be read, or a database has a newer schema.
+    pub async fn query(&self, filter: &Filter) -> Result<Vec<Entry>, Error> {
+        self.flush().await;
+        self.search(filter).await
+    }
+}
+
+impl EventLog {
+    /// Returns matching events, the newest first. It reads like [`History::query`], but does not flush.
+    ///
+    /// # Errors
+    /// The local file is needed and cannot be read, or a database has a newer schema.
+    pub async fn query(&self, filter: &EventFilter) -> Result<Vec<Event>, Error> {
+        self.search(filter).await
+    }
+}
+
+#[expect(private_bounds, reason = "only this crate defines sorts of records")]
+impl<R: Record> Log<R> {
     /// Starts the background tasks on the current tokio runtime. They end when the last clone is dropped.
     ///
     /// An existing file is opened at once. A missing file is created on first use with mode 0600, and missing
@@ -49,8 +81,8 @@ impl History {
 
     /// Queues an entry for the local file without waiting. Sets its id and time if they are missing.
     ///
-    /// Up to 100,000 entries wait in memory. Further entries are dropped, and one entry reports their number.
-    pub fn record(&self, entry: Entry) {
+    /// Up to 100,000 entries or 64 MiB wait in memory. Further entries are dropped, and one entry reports their number.
+    pub fn record(&self, entry: R) {
         self.shared.queue.record(entry);
     }
 
@@ -59,17 +91,11 @@ impl History {
         self.shared.queue.flush().await;
     }
 
-    /// Flushes, then returns matching entries ordered by time and id.
-    ///
-    /// With PostgreSQL, it sends pending entries and reads there. If PostgreSQL fails, it reads the local file.
-    ///
-    /// # Errors
-    /// The local file is needed and cannot be read, or a database has a newer schema.
-    pub async fn query(&self, filter: &Filter) -> Result<Vec<Entry>, Error> {
-        self.flush().await;
-        if let Some(postgres) = &self.shared.postgres {
+    async fn search(&self, filter: &impl Search<R>) -> Result<Vec<R>, Error> {
+        // While PostgreSQL is known to fail, every search would wait for its timeout.
+        if let Some(postgres) = self.shared.postgres.as_ref().filter(|_| !self.shared.postgres_trouble.is_active()) {
             match spool::query(&self.shared, postgres, filter).await {
-                Err(error @ Error::Database { .. }) => tracing::debug!(%error, "searching the local audit file"),
+                Err(error @ Error::Database { .. }) => tracing::debug!(%error, "searching the local file"),
                 answer => return answer,
             }
         }
@@ -82,7 +108,7 @@ impl History {
     ///
     /// # Errors
     /// The local file cannot be opened or written. None of the entries is stored then.
-    pub async fn receive(&self, from_store: &str, entries: Vec<Entry>) -> Result<String, Error> {
+    pub async fn receive(&self, from_store: &str, entries: Vec<R>) -> Result<String, Error> {
         self.shared.receive(from_store, entries).await
     }
 
@@ -93,7 +119,7 @@ impl History {
     ///
     /// # Errors
     /// The local file cannot be read.
-    pub async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch, Error> {
+    pub async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch<R>, Error> {
         let file = self.shared.local.open().await?;
         file.read(for_store, if positions_of == file.store { after } else { 0 }).await
     }
@@ -101,23 +127,33 @@ impl History {
     /// Flushes, then sends every entry that the peer's store has not got yet.
     ///
     /// The first call to the peer has no entries and asks for its store id. Does nothing if there is no local file.
+    /// Returns the local position up to which the peer has all entries.
     ///
     /// # Errors
     /// The peer or the local file failed. The next push continues where this one stopped.
-    pub async fn push(&self, peer: &impl Peer) -> Result<(), Error> {
+    pub async fn push(&self, peer: &impl Peer<R>) -> Result<u64, Error> {
         self.flush().await;
-        if self.shared.local.exists() || self.shared.queue.waiting() > 0 {
-            let file = self.shared.local.open().await?;
-            exchange::push(file, |entries| peer.receive(&file.store, entries)).await?;
+        if !self.shared.local.exists() && self.shared.queue.waiting() == 0 {
+            return Ok(0);
         }
-        Ok(())
+        let file = self.shared.local.open().await?;
+        exchange::push(file, |entries| peer.receive(&file.store, entries)).await
+    }
+
+    /// Removes the local entries up to a position that [`push`](Self::push) has returned. No later peer gets them.
+    ///
+    /// # Errors
+    /// The local file cannot be written.
+    pub async fn forget(&self, position: u64) -> Result<(), Error> {
+        let file = self.shared.local.open().await?;
+        retention::in_steps(|| file.remove_up_to(position)).await.map(drop)
     }
 
     /// Fetches and stores every entry of the peer that this store has not got yet.
     ///
     /// # Errors
     /// The peer or the local file failed. The next pull continues where this one stopped.
-    pub async fn pull(&self, peer: &impl Peer) -> Result<(), Error> {
+    pub async fn pull(&self, peer: &impl Peer<R>) -> Result<(), Error> {
         exchange::pull(&self.shared, peer).await
     }
 
@@ -132,8 +168,8 @@ impl History {
     }
 }
 
-impl fmt::Debug for History {
+impl<R> fmt::Debug for Log<R> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_tuple("History").field(&self.shared.settings).finish()
+        formatter.debug_tuple("Log").field(&self.shared.settings).finish()
     }
 }

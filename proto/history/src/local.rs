@@ -3,6 +3,7 @@
 mod file;
 
 use std::io::{self, ErrorKind};
+use std::marker::PhantomData;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
@@ -13,16 +14,17 @@ use tokio::sync::OnceCell;
 
 pub(crate) use self::file::{Cursor, File};
 use crate::database::Dialect;
+use crate::record::Record;
 use crate::{Error, schema};
 
-pub(crate) struct Local {
+pub(crate) struct Local<R> {
     path: PathBuf,
     /// The path as errors show it.
     pub(crate) name: String,
-    file: OnceCell<File>,
+    file: OnceCell<File<R>>,
 }
 
-impl Local {
+impl<R: Record> Local<R> {
     pub(crate) fn new(path: &Path) -> Self {
         Self { path: path.to_owned(), name: path.display().to_string(), file: OnceCell::new() }
     }
@@ -32,11 +34,11 @@ impl Local {
     }
 
     /// Returns the open file. After a failure, the next call tries again.
-    pub(crate) async fn open(&self) -> Result<&File, Error> {
+    pub(crate) async fn open(&self) -> Result<&File<R>, Error> {
         self.file.get_or_try_init(|| Box::pin(self.connect())).await
     }
 
-    async fn connect(&self) -> Result<File, Error> {
+    async fn connect(&self) -> Result<File<R>, Error> {
         let failed = |error: sqlx::Error| Error::database(&self.name, error);
         create(&self.path).await.map_err(|error| Error::database(&self.name, error))?;
         let options = options(&self.path).map_err(failed)?;
@@ -45,8 +47,8 @@ impl Local {
         // FULL makes a commit survive a power failure. Peers rely on that when they advance their cursors.
         let pragmas = "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216";
         connection.execute(pragmas).await.map_err(failed)?;
-        let store = schema::prepare(&mut connection, Dialect::Sqlite, &self.name).await?;
-        Ok(File { store, name: self.name.clone(), writer, readers: pool(options, 2) })
+        let store = schema::prepare(&mut connection, R::SCHEMA, Dialect::Sqlite, &self.name).await?;
+        Ok(File { store, name: self.name.clone(), writer, readers: pool(options, 2), records: PhantomData })
     }
 }
 

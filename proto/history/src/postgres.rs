@@ -1,16 +1,19 @@
 //! The connection to PostgreSQL.
 
+use std::marker::PhantomData;
 use std::pin::Pin;
 use std::time::Duration;
 
 use sqlx::any::AnyConnectOptions;
 use sqlx::postgres::PgConnectOptions;
-use sqlx::{AnyConnection, ConnectOptions, Connection, Executor};
+use sqlx::{AnyConnection, AssertSqlSafe, ConnectOptions, Connection, Executor};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::database::{self, Dialect};
-use crate::{Entry, Error, Filter, filter, schema};
+use crate::record::Record;
+use crate::search::{self, Search};
+use crate::{Error, schema};
 
 const NAME: &str = "PostgreSQL";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -25,31 +28,33 @@ const URL_PARAMETERS: &str = "sslmode ssl-mode sslrootcert ssl-root-cert ssl-ca 
 type Work<'a, T> = Pin<Box<dyn Future<Output = Result<T, Error>> + Send + 'a>>;
 
 /// Keeps at most one idle connection. A pool would retry silently and hide why connecting fails.
-pub(crate) struct Postgres {
+pub(crate) struct Postgres<R> {
     options: AnyConnectOptions,
     idle: Mutex<Option<AnyConnection>>,
+    records: PhantomData<R>,
 }
 
-impl Postgres {
+impl<R: Record> Postgres<R> {
     pub(crate) fn new(url: &str) -> Result<Self, Error> {
-        Ok(Self { options: parse(url)?.disable_statement_logging(), idle: Mutex::new(None) })
+        Ok(Self { options: parse(url)?.disable_statement_logging(), idle: Mutex::new(None), records: PhantomData })
     }
 
     /// Stores entries that are not older than `oldest_ms`, and returns the store id.
-    pub(crate) async fn receive(&self, source: &str, entries: Vec<Entry>, oldest_ms: u64) -> Result<String, Error> {
+    pub(crate) async fn receive(&self, source: &str, entries: Vec<R>, oldest_ms: u64) -> Result<String, Error> {
         let mut connection = self.take().await?;
         let store = limited(STATEMENT_TIMEOUT, async {
             database::insert(&mut connection, Dialect::Postgres, source, &entries, oldest_ms).await?;
-            sqlx::query_scalar::<_, String>("SELECT id FROM history_store").fetch_one(&mut connection).await
+            let statement = AssertSqlSafe(format!("SELECT id FROM {}", R::SCHEMA.table));
+            sqlx::query_scalar::<_, String>(statement).fetch_one(&mut connection).await
         })
         .await?;
         self.give_back(connection).await;
         Ok(store)
     }
 
-    pub(crate) async fn query(&self, filter: &Filter) -> Result<Vec<Entry>, Error> {
+    pub(crate) async fn query(&self, filter: &impl Search<R>) -> Result<Vec<R>, Error> {
         let mut connection = self.take().await?;
-        let entries = limited(STATEMENT_TIMEOUT, filter::select(&mut connection, Dialect::Postgres, filter)).await?;
+        let entries = limited(STATEMENT_TIMEOUT, search::select(&mut connection, Dialect::Postgres, filter)).await?;
         self.give_back(connection).await;
         Ok(entries)
     }
@@ -57,7 +62,7 @@ impl Postgres {
     /// Removes one step of entries older than `oldest_ms`. Returns their number.
     pub(crate) async fn remove_old(&self, oldest_ms: u64) -> Result<u64, Error> {
         let mut connection = self.take().await?;
-        let removal = database::remove_old(&mut connection, Dialect::Postgres, oldest_ms);
+        let removal = database::remove_old::<R>(&mut connection, Dialect::Postgres, oldest_ms);
         let removed = limited(STATEMENT_TIMEOUT, removal).await?;
         self.give_back(connection).await;
         Ok(removed)
@@ -99,7 +104,8 @@ impl Postgres {
         if encoding != "UTF8" {
             return Err(Error::database(NAME, format!("the database has the encoding {encoding}. Use UTF8")));
         }
-        let prepared = timeout(STATEMENT_TIMEOUT, schema::prepare(&mut connection, Dialect::Postgres, NAME)).await;
+        let prepared =
+            timeout(STATEMENT_TIMEOUT, schema::prepare(&mut connection, R::SCHEMA, Dialect::Postgres, NAME)).await;
         prepared.map_err(|_| no_answer(STATEMENT_TIMEOUT))??;
         Ok(connection)
     }

@@ -7,17 +7,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::{Notify, oneshot, watch};
 
-use crate::entry::{now_ms, without_nul};
+use crate::Error;
+use crate::record::{Record, now_ms, without_nul};
 use crate::shared::lock;
-use crate::{Entry, Error};
 
 const WAITING_MAX: usize = 100_000;
+/// Limits the texts of the process's own entries, and separately those of other databases.
+const WAITING_BYTES_MAX: usize = 64 << 20;
 const TRANSACTION_ENTRIES_MAX: usize = 10_000;
 
-pub(crate) struct Queue {
+pub(crate) struct Queue<R> {
     id_prefix: u64,
     id_counter: AtomicU64,
-    state: Mutex<State>,
+    state: Mutex<State<R>>,
     progress: watch::Sender<Progress>,
     /// Wakes the writer because there is work.
     pub(crate) work: Notify,
@@ -26,10 +28,12 @@ pub(crate) struct Queue {
 }
 
 #[derive(Default)]
-struct State {
+struct State<R> {
     /// Entries stay here until their transaction has committed.
-    entries: VecDeque<Entry>,
-    deliveries: Vec<Delivery>,
+    entries: VecDeque<R>,
+    entries_bytes: usize,
+    deliveries: Vec<Delivery<R>>,
+    deliveries_bytes: usize,
     /// Number of entries ever accepted, including a loss report that still waits for room.
     accepted: u64,
     lost: u64,
@@ -44,20 +48,32 @@ struct Progress {
 }
 
 /// Entries of another database. The sender keeps them if the write fails, so the writer does not retry.
-pub(crate) struct Delivery {
+pub(crate) struct Delivery<R> {
     pub(crate) source: String,
-    pub(crate) entries: Vec<Entry>,
+    pub(crate) entries: Vec<R>,
     pub(crate) outcome: oneshot::Sender<Result<(), Error>>,
 }
 
 /// The content of one transaction.
-pub(crate) struct Attempt {
+pub(crate) struct Attempt<R> {
     pub(crate) number: u64,
-    pub(crate) entries: Vec<Entry>,
-    pub(crate) deliveries: Vec<Delivery>,
+    pub(crate) entries: Vec<R>,
+    pub(crate) deliveries: Vec<Delivery<R>>,
 }
 
-impl Queue {
+impl<R> Queue<R> {
+    pub(crate) fn close(&self) {
+        lock(&self.state).closed = true;
+        self.hurry();
+    }
+
+    fn hurry(&self) {
+        self.work.notify_one();
+        self.urgent.notify_one();
+    }
+}
+
+impl<R: Record> Queue<R> {
     pub(crate) fn new() -> Self {
         Self {
             id_prefix: rand::random(),
@@ -69,21 +85,23 @@ impl Queue {
         }
     }
 
-    fn complete(&self, mut entry: Entry) -> Entry {
-        if entry.id.is_empty() {
+    fn complete(&self, mut entry: R) -> R {
+        let (id, time_ms) = entry.stamp();
+        if id.is_empty() {
             // The fixed width keeps entries of the same millisecond in order.
-            entry.id = format!("{:016x}-{:010x}", self.id_prefix, self.id_counter.fetch_add(1, Ordering::Relaxed));
+            *id = format!("{:016x}-{:010x}", self.id_prefix, self.id_counter.fetch_add(1, Ordering::Relaxed));
         }
-        if entry.time_ms == 0 {
-            entry.time_ms = now_ms();
+        if *time_ms == 0 {
+            *time_ms = now_ms();
         }
         entry.normalized()
     }
 
-    pub(crate) fn record(&self, entry: Entry) {
+    pub(crate) fn record(&self, entry: R) {
         let entry = self.complete(entry);
         let mut state = lock(&self.state);
-        if state.entries.len() < WAITING_MAX {
+        if state.entries.len() < WAITING_MAX && state.entries_bytes < WAITING_BYTES_MAX {
+            state.entries_bytes += entry.bytes();
             state.entries.push_back(entry);
             state.accepted += 1;
         } else {
@@ -93,14 +111,21 @@ impl Queue {
         self.work.notify_one();
     }
 
-    pub(crate) fn deliver(&self, source: &str, entries: Vec<Entry>) -> oneshot::Receiver<Result<(), Error>> {
-        let entries = entries.into_iter().map(|entry| self.complete(entry)).collect();
+    /// None: too much is waiting already.
+    pub(crate) fn deliver(&self, source: &str, entries: Vec<R>) -> Option<oneshot::Receiver<Result<(), Error>>> {
+        let entries: Vec<R> = entries.into_iter().map(|entry| self.complete(entry)).collect();
         // The source is stored with every entry, so a peer must not be able to make it long.
         let source = without_nul(source).chars().take(64).collect();
         let (outcome, receiver) = oneshot::channel();
-        lock(&self.state).deliveries.push(Delivery { source, entries, outcome });
+        let bytes: usize = entries.iter().map(R::bytes).sum();
+        let mut state = lock(&self.state);
+        if state.deliveries_bytes >= WAITING_BYTES_MAX {
+            return None;
+        }
+        state.deliveries_bytes += bytes;
+        state.deliveries.push(Delivery { source, entries, outcome });
         self.hurry();
-        receiver
+        Some(receiver)
     }
 
     pub(crate) async fn flush(&self) {
@@ -115,19 +140,10 @@ impl Queue {
         }
     }
 
-    pub(crate) fn close(&self) {
-        lock(&self.state).closed = true;
-        self.hurry();
-    }
-
-    fn hurry(&self) {
-        self.work.notify_one();
-        self.urgent.notify_one();
-    }
-
-    pub(crate) fn begin_attempt(&self) -> Attempt {
+    pub(crate) fn begin_attempt(&self) -> Attempt<R> {
         let mut state = lock(&self.state);
         state.attempts += 1;
+        state.deliveries_bytes = 0;
         let entries = state.entries.iter().take(TRANSACTION_ENTRIES_MAX).cloned().collect();
         Attempt { number: state.attempts, entries, deliveries: mem::take(&mut state.deliveries) }
     }
@@ -135,14 +151,15 @@ impl Queue {
     /// Removes the first `count` entries, and uses the new room to report lost entries.
     pub(crate) fn written(&self, count: usize) {
         let mut state = lock(&self.state);
-        let server = state.entries.back().map(|entry| entry.server.clone()).unwrap_or_default();
-        state.entries.drain(..count);
-        if state.lost > 0 && count > 0 {
-            let lost = mem::take(&mut state.lost);
-            let message = format!("{lost} audit entries were lost because too many were waiting for the local file");
+        let loss = (state.lost > 0 && count > 0).then(|| {
+            let (lost, entries) = (mem::take(&mut state.lost), R::PLURAL);
+            let message = format!("{lost} {entries} were lost because too many were waiting for the local file");
             tracing::warn!("{message}");
-            state.entries.push_back(self.complete(Entry::loss(server, message)));
-        }
+            self.complete(R::loss(state.entries.back(), message))
+        });
+        let freed: usize = state.entries.drain(..count).map(|entry| entry.bytes()).sum();
+        state.entries_bytes = state.entries_bytes - freed + loss.as_ref().map_or(0, R::bytes);
+        state.entries.extend(loss);
         if state.entries.is_empty() {
             state.entries.shrink_to(64);
         }

@@ -1,12 +1,12 @@
-//! Where the audit log is stored, and for how long.
+//! Where a log is stored, and for how long.
 
 use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::entry::now_ms;
+use crate::record::now_ms;
 
-/// Configuration of a [`History`](crate::History).
+/// Configuration of a [`Log`](crate::Log).
 #[derive(Clone)]
 pub struct Settings {
     /// The local SQLite file.
@@ -15,10 +15,11 @@ pub struct Settings {
     pub postgres: Option<String>,
     /// Maximum age of an entry, in the local file and in PostgreSQL.
     pub keep: Duration,
-    /// Maximum number of entries in the local file. It does not apply to PostgreSQL.
+    /// Limit of the local file: a number of entries for the audit log, and bytes for events. It does not apply to
+    /// PostgreSQL.
     ///
-    /// Entries that PostgreSQL has not got yet may exceed it by the same number again, and at least by 100,000.
-    pub entries_max: u64,
+    /// Records that PostgreSQL has not got yet may exceed it by the same amount again, and at least by 100,000.
+    pub size_max: u64,
 }
 
 impl Settings {
@@ -35,7 +36,7 @@ impl fmt::Debug for Settings {
             .field("file", &self.file)
             .field("postgres", &self.postgres.as_ref().map(|_| "<hidden>"))
             .field("keep", &self.keep)
-            .field("entries_max", &self.entries_max)
+            .field("size_max", &self.size_max)
             .finish()
     }
 }

@@ -7,14 +7,15 @@ use tokio::sync::watch;
 use crate::local::Local;
 use crate::postgres::Postgres;
 use crate::queue::Queue;
+use crate::record::Record;
 use crate::trouble::Trouble;
-use crate::{Entry, Error, Settings};
+use crate::{Error, Settings};
 
-pub(crate) struct Shared {
+pub(crate) struct Shared<R> {
     pub(crate) settings: Settings,
-    pub(crate) local: Local,
-    pub(crate) postgres: Option<Postgres>,
-    pub(crate) queue: Queue,
+    pub(crate) local: Local<R>,
+    pub(crate) postgres: Option<Postgres<R>>,
+    pub(crate) queue: Queue<R>,
     /// Number of entries added to the local file since the start.
     pub(crate) added: watch::Sender<u64>,
     pub(crate) local_trouble: Trouble,
@@ -25,15 +26,15 @@ pub(crate) struct Shared {
     pub(crate) last_pulled: Mutex<String>,
 }
 
-impl Shared {
+impl<R: Record> Shared<R> {
     pub(crate) fn new(settings: Settings) -> Result<Self, Error> {
         Ok(Self {
             local: Local::new(&settings.file),
             postgres: settings.postgres.as_deref().map(Postgres::new).transpose()?,
             queue: Queue::new(),
             added: watch::Sender::new(0),
-            local_trouble: Trouble::new("the local file"),
-            postgres_trouble: Trouble::new("PostgreSQL"),
+            local_trouble: Trouble::new::<R>("the local file"),
+            postgres_trouble: Trouble::new::<R>("PostgreSQL"),
             postgres_backlog: Mutex::default(),
             last_pulled: Mutex::default(),
             settings,
@@ -41,11 +42,12 @@ impl Shared {
     }
 
     /// Stores entries of another database and returns the local store's id.
-    pub(crate) async fn receive(&self, from_store: &str, entries: Vec<Entry>) -> Result<String, Error> {
+    pub(crate) async fn receive(&self, from_store: &str, entries: Vec<R>) -> Result<String, Error> {
         let file = self.local.open().await?;
         if !entries.is_empty() {
-            let outcome = self.queue.deliver(from_store, entries).await;
-            outcome.map_err(|_| Error::database(&self.local.name, "the process is stopping"))??;
+            let busy = || Error::database(&self.local.name, "too much is waiting to be written");
+            let outcome = self.queue.deliver(from_store, entries).ok_or_else(busy)?;
+            outcome.await.map_err(|_| Error::database(&self.local.name, "the process is stopping"))??;
         }
         Ok(file.store.clone())
     }
@@ -64,7 +66,7 @@ impl Shared {
     }
 }
 
-/// Ignores poisoning, because a panic elsewhere must not stop the audit log.
+/// Ignores poisoning, because a panic elsewhere must not stop the log.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -7,8 +7,10 @@ use tokio::time::{sleep, timeout};
 
 use crate::local::Cursor;
 use crate::postgres::Postgres;
+use crate::record::Record;
+use crate::search::Search;
 use crate::shared::{Shared, lock};
-use crate::{Entry, Error, Filter, exchange};
+use crate::{Error, exchange};
 
 /// Lets entries gather, because every round costs transactions in both databases.
 const ROUND_PAUSE: Duration = Duration::from_millis(250);
@@ -16,7 +18,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// A round without new entries notices an outage or a replaced database.
 const IDLE_PAUSE: Duration = Duration::from_secs(60);
 
-pub(crate) async fn run(shared: Arc<Shared>) {
+pub(crate) async fn run<R: Record>(shared: Arc<Shared<R>>) {
     let Some(postgres) = &shared.postgres else { return };
     let mut changes = shared.added.subscribe();
     let mut backlog = Backlog::default();
@@ -41,7 +43,11 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 }
 
 /// Sends the pending entries, then searches PostgreSQL.
-pub(crate) async fn query(shared: &Shared, postgres: &Postgres, filter: &Filter) -> Result<Vec<Entry>, Error> {
+pub(crate) async fn query<R: Record>(
+    shared: &Shared<R>,
+    postgres: &Postgres<R>,
+    filter: &impl Search<R>,
+) -> Result<Vec<R>, Error> {
     postgres.check().await?;
     // If PostgreSQL refuses the newest entries, only the local file has them. A local failure does not stop the search.
     if shared.local.exists()
@@ -53,7 +59,7 @@ pub(crate) async fn query(shared: &Shared, postgres: &Postgres, filter: &Filter)
 }
 
 /// Fails with [`Error::Peer`] if PostgreSQL is the cause.
-async fn send(shared: &Shared, postgres: &Postgres) -> Result<(), Error> {
+async fn send<R: Record>(shared: &Shared<R>, postgres: &Postgres<R>) -> Result<(), Error> {
     let file = shared.local.open().await?;
     let deliver = |entries| async move {
         postgres.receive(&file.store, entries, shared.settings.oldest_ms()).await.map_err(|error| error.to_string())
@@ -72,7 +78,7 @@ struct Backlog {
 }
 
 impl Backlog {
-    async fn update(&mut self, shared: &Shared) -> Result<(), Error> {
+    async fn update<R: Record>(&mut self, shared: &Shared<R>) -> Result<(), Error> {
         let file = shared.local.open().await?;
         let delivered = file.cursor(Cursor::Postgres).await?;
         if delivered != self.delivered {

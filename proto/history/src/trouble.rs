@@ -3,27 +3,30 @@
 use std::sync::Mutex;
 
 use crate::Error;
+use crate::record::Record;
 use crate::shared::lock;
 
 pub(crate) struct Trouble {
+    /// The name of one record and of several.
+    records: [&'static str; 2],
     destination: &'static str,
     reason: Mutex<Option<String>>,
 }
 
 impl Trouble {
-    pub(crate) fn new(destination: &'static str) -> Self {
-        Self { destination, reason: Mutex::default() }
+    pub(crate) fn new<R: Record>(destination: &'static str) -> Self {
+        Self { records: [R::SINGULAR, R::PLURAL], destination, reason: Mutex::default() }
     }
 
     pub(crate) fn report(&self, error: &Error) {
         if lock(&self.reason).replace(error.to_string()).is_none() {
-            tracing::warn!(%error, "audit entries are waiting for {}", self.destination);
+            tracing::warn!(%error, "{} are waiting for {}", self.records[1], self.destination);
         }
     }
 
     pub(crate) fn clear(&self) {
         if lock(&self.reason).take().is_some() {
-            tracing::info!("{} accepts audit entries again", self.destination);
+            tracing::info!("{} accepts {} again", self.destination, self.records[1]);
         }
     }
 
@@ -33,8 +36,8 @@ impl Trouble {
 
     pub(crate) fn describe(&self, waiting: u64, lost: u64) -> Option<String> {
         let reason = lock(&self.reason).clone()?;
-        let subject = if waiting == 1 { "entry is" } else { "entries are" };
+        let (records, are) = if waiting == 1 { (self.records[0], "is") } else { (self.records[1], "are") };
         let loss = if lost == 0 { String::new() } else { format!(" ({lost} more lost)") };
-        Some(format!("{waiting} audit {subject} waiting for {}{loss}: {reason}", self.destination))
+        Some(format!("{waiting} {records} {are} waiting for {}{loss}: {reason}", self.destination))
     }
 }

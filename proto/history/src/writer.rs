@@ -8,13 +8,12 @@ use tokio::time::{sleep, timeout};
 
 use crate::Error;
 use crate::queue::Attempt;
+use crate::record::Record;
 use crate::shared::Shared;
 
-/// Every transaction waits for the disk, so entries share transactions.
-const TRANSACTION_PAUSE: Duration = Duration::from_millis(50);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-pub(crate) async fn run(shared: Arc<Shared>) {
+pub(crate) async fn run<R: Record>(shared: Arc<Shared<R>>) {
     let queue = &shared.queue;
     // Opening an existing file at once shows a damaged file or a newer schema before the first entry.
     let mut must_open = shared.local.exists();
@@ -25,7 +24,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         }
         let succeeded = attempt(&shared, must_open).await;
         must_open &= !succeeded;
-        sleep(TRANSACTION_PAUSE).await;
+        sleep(R::TRANSACTION_PAUSE).await;
         if !succeeded {
             timeout(RETRY_PAUSE, queue.urgent.notified()).await.ok();
         }
@@ -34,7 +33,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 }
 
 /// Runs one transaction and tells everybody who waits for it. Returns whether it succeeded.
-async fn attempt(shared: &Shared, is_opening: bool) -> bool {
+async fn attempt<R: Record>(shared: &Shared<R>, is_opening: bool) -> bool {
     let attempt = shared.queue.begin_attempt();
     let outcome = write(shared, &attempt).await;
     match &outcome {
@@ -59,7 +58,7 @@ async fn attempt(shared: &Shared, is_opening: bool) -> bool {
     outcome.is_ok()
 }
 
-async fn write(shared: &Shared, attempt: &Attempt) -> Result<u64, Error> {
+async fn write<R: Record>(shared: &Shared<R>, attempt: &Attempt<R>) -> Result<u64, Error> {
     let file = shared.local.open().await?;
     let received = attempt.deliveries.iter().map(|delivery| (delivery.source.as_str(), &delivery.entries[..]));
     let groups: Vec<_> = iter::once((file.store.as_str(), &attempt.entries[..])).chain(received).collect();

@@ -31,7 +31,7 @@ impl Member {
         let _detector = if is_master { self.0.leader.detector() } else { None };
         while self.0.leader.is_named() {
             changes.mark_unchanged();
-            let mut exchanged = history.push(self).await;
+            let mut exchanged = history.push(self).await.map(drop);
             if is_master && exchanged.is_ok() {
                 exchanged = history.pull(self).await;
             }

@@ -23,6 +23,9 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Masters that point at each other are followed only so far.
 const REDIRECTS_MAX: usize = 3;
 
+/// With these codes the leader has answered, and would say the same over another connection.
+const FINAL: [Code; 4] = [Code::FailedPrecondition, Code::InvalidArgument, Code::NotFound, Code::Unimplemented];
+
 pub(crate) type Client = MembershipServiceClient<Channel>;
 
 /// The way to the leading master.
@@ -59,21 +62,28 @@ impl Leader {
         std::mem::replace(&mut self.known.lock().unwrap_or_else(PoisonError::into_inner), channel)
     }
 
-    /// Makes a call at the leader. A server whose certificate is not accepted counts as `UNAUTHENTICATED`.
+    /// Makes a call of the membership service at the leader.
     pub(crate) async fn call<T, F>(&self, credential: &Credential, call: impl Fn(Client) -> F) -> Result<T, Status>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
+        self.ask(credential, |channel| call(Client::new(channel))).await
+    }
+
+    /// Makes any call at the leader. A server whose certificate is not accepted counts as `UNAUTHENTICATED`.
+    pub(crate) async fn ask<T, F>(&self, credential: &Credential, call: impl Fn(Channel) -> F) -> Result<T, Status>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
         let attempt = |channel: Channel| {
-            let answer = timeout(PATIENCE, call(Client::new(channel)));
+            let answer = timeout(PATIENCE, call(channel));
             async { answer.await.unwrap_or_else(|_| Err(Status::deadline_exceeded("the master does not answer"))) }
         };
         let known = self.known.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if let Some(channel) = known {
             match attempt(channel).await {
                 Ok(response) => return Ok(response.into_inner()),
-                // The leader has answered, and would say the same over another connection.
-                Err(status) if status.code() == Code::FailedPrecondition => return Err(status),
+                Err(status) if FINAL.contains(&status.code()) => return Err(status),
                 Err(_) => drop(self.remember(None)),
             }
         }

@@ -1,11 +1,14 @@
 //! What makes a role a member of a secured cluster: it joins with a token, keeps its certificate fresh, asks the leading
-//! master who its callers are, and hands its audit log over.
+//! master who its callers are, and hands its audit log and events over.
 //!
 //! A role that has not joined works too. It has no certificate and shows no credential, so it only listens on loopback
 //! or with `--insecure`.
 
+mod actions;
+mod announce;
 mod audit;
 mod enrol;
+mod events;
 mod follow;
 mod hosts;
 mod leader;

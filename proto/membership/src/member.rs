@@ -9,7 +9,7 @@ use crate::{
 };
 use access::Kind;
 use coordination::Masters;
-use history::History;
+use history::{EventLog, History};
 use kit::{
     credentials::Credential,
     gate::{Gate, Parts, Table, Verifier},
@@ -65,6 +65,7 @@ pub(crate) struct Inner {
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) leader: Leader,
     pub(crate) history: History,
+    pub(crate) events: EventLog,
     pub(crate) answers: Answers,
     /// Wakes the renewal before its time.
     pub(crate) renewal: Notify,
@@ -126,7 +127,8 @@ impl Member {
         let given = Given::read(&options, setup.kind)?;
         let (file, postgres) = (setup.directory.join("history/history.sqlite"), options.history.clone());
         let history =
-            History::start(history::Settings { file, postgres, keep: options.keep(), entries_max: ENTRIES_MAX })?;
+            History::start(history::Settings { file, postgres, keep: options.keep(), size_max: ENTRIES_MAX })?;
+        let events = crate::events::start(setup.kind, &options, setup.directory)?;
         if setup.is_insecure {
             tracing::warn!(
                 "--insecure: everybody who can reach {} may do everything without a credential",
@@ -142,6 +144,7 @@ impl Member {
             keyring: Arc::default(),
             leader: Leader::new(setup.masters.clone()),
             history,
+            events,
             answers: Answers::default(),
             renewal: Notify::new(),
             reloaded: Notify::new(),
@@ -153,9 +156,14 @@ impl Member {
         Ok(member)
     }
 
-    /// Renews the certificate, follows the cluster and hands the audit log over, for ever.
+    /// Renews the certificate, follows the cluster and hands the audit log and events over, for ever.
     pub async fn stay(self) {
-        tokio::join!(Box::pin(self.keep_renewing()), Box::pin(self.follow()), Box::pin(self.exchange_audit_log()));
+        tokio::join!(
+            Box::pin(self.keep_renewing()),
+            Box::pin(self.follow()),
+            Box::pin(self.exchange_audit_log()),
+            Box::pin(self.exchange_events())
+        );
     }
 
     /// Whether it has joined a cluster.
@@ -202,6 +210,17 @@ impl Member {
         hex::decode(&self.held().state.framework_key).ok().filter(|key| !key.is_empty())
     }
 
+    /// Makes a call at the leading master with this role's credential. `call` may run more than once.
+    ///
+    /// # Errors
+    /// No leader answers within a minute, or it refuses. A master of an earlier release may say `UNIMPLEMENTED`.
+    pub async fn ask<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, tonic::Status>
+    where
+        F: Future<Output = Result<tonic::Response<T>, tonic::Status>>,
+    {
+        self.0.leader.ask(&self.credential(), call).await
+    }
+
     /// Its audit log.
     #[must_use]
     pub fn history(&self) -> &History {
@@ -217,8 +236,13 @@ impl Member {
     /// The same for a server that can check credentials by itself.
     #[must_use]
     pub fn gate_with(&self, table: Table, server: String, verifier: Arc<dyn Verifier>) -> Gate {
-        let (keyring, history) = (Arc::clone(&self.0.keyring), self.0.history.clone());
-        let record = Box::new(move |event| history.record(crate::audit::entry(&server, event)));
+        let (keyring, member) = (Arc::clone(&self.0.keyring), self.clone());
+        let record = Box::new(move |seen| {
+            if let Some(action) = crate::actions::event(member.0.kind, &seen) {
+                member.record_event(action);
+            }
+            member.0.history.record(crate::audit::entry(&server, seen));
+        });
         Gate::new(Parts { keyring, verifier, table, is_insecure: self.0.is_insecure, record })
     }
 

@@ -112,7 +112,7 @@ impl Member {
         };
         let generation = *answers.generation.borrow();
         let patience = if recalled.is_some() { PATIENCE_IF_KNOWN } else { PATIENCE };
-        let asked = timeout(patience, self.ask(credential)).await;
+        let asked = timeout(patience, self.identify_at_leader(credential)).await;
         match asked.unwrap_or_else(|_| Err(Denial::Unavailable("no answer in time".to_owned()))) {
             Err(Denial::Unavailable(why)) => {
                 // A task of an agent that has not returned to a new leader says nothing about the leader.
@@ -129,7 +129,7 @@ impl Member {
         }
     }
 
-    async fn ask(&self, credential: Credential) -> Result<Verified, Denial> {
+    async fn identify_at_leader(&self, credential: Credential) -> Result<Verified, Denial> {
         let (own, request) = (self.credential(), IdentifyRequest { credential: Some(credential) });
         let answer = self.0.leader.call(&own, |mut client| {
             let request = request.clone();

@@ -1,9 +1,15 @@
-//! Identities and entries of the audit log, as they are sent.
+//! Identities, entries of the audit log and events, as they are sent.
 
 use access::{Identity, Kind, Limits, Permissions};
-use history::Entry;
+use history::{Entry, Event, Subject};
 use proffer_proto::v1;
 use proto_types::{Principal, TaskKey};
+
+/// The kind of the event in which an agent reports the last output lines of a task.
+pub const TASK_OUTPUT: &str = Event::TASK_OUTPUT;
+
+/// The detail of a task's end that says how many lines of its output are standard output. Standard error follows.
+pub const STDOUT_LINES: &str = "stdout_lines";
 
 /// An identity as it is sent.
 #[must_use]
@@ -58,4 +64,28 @@ pub fn entry(entry: Entry) -> v1::AuditEntry {
 pub fn read_entry(wire: v1::AuditEntry) -> Entry {
     let v1::AuditEntry { id, time_ms, server, principal, address, action, object, result, message, reporter } = wire;
     Entry { id, time_ms, server, principal, address, action, object, result, message, reporter }
+}
+
+/// An event as it is sent.
+#[must_use]
+pub fn event(event: Event) -> v1::HistoryEvent {
+    let Event { id, time_ms, kind, subjects, summary, is_failure, principal, owner, details, output } = event;
+    let subject = |Subject { kind, id, framework, name }| v1::Subject { kind, id, framework_id: framework, name };
+    let subjects = subjects.into_iter().map(subject).collect();
+    v1::HistoryEvent { id, time_ms, kind, subjects, summary, is_failure, principal, owner, details, output }
+}
+
+/// Reads an event.
+#[must_use]
+pub fn read_event(wire: v1::HistoryEvent) -> Event {
+    let v1::HistoryEvent { id, time_ms, kind, subjects, summary, is_failure, principal, owner, details, output } = wire;
+    let subjects = subjects.into_iter().map(read_subject).collect();
+    Event { id, time_ms, kind, subjects, summary, is_failure, principal, owner, details, output }
+}
+
+/// Reads the subject of an event.
+#[must_use]
+pub fn read_subject(wire: v1::Subject) -> Subject {
+    let v1::Subject { kind, id, framework_id, name } = wire;
+    Subject { kind, id, framework: framework_id, name }
 }

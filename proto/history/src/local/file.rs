@@ -1,19 +1,23 @@
 //! Reads and writes the open SQLite file.
 
+use std::marker::PhantomData;
+
 use sqlx::{Any, AnyPool, AssertSqlSafe, Row, Transaction};
 
-use crate::database::{self, COLUMNS, Dialect, REMOVAL_STEP, entry_of};
-use crate::entry::signed;
+use crate::database::{self, Dialect, REMOVAL_STEP};
 use crate::exchange::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX};
-use crate::{Batch, Entry, Error, Filter, filter};
+use crate::record::{Record, signed};
+use crate::search::{self, Search};
+use crate::{Batch, Error};
 
-pub(crate) struct File {
+pub(crate) struct File<R> {
     /// The random id of this database.
     pub(crate) store: String,
     pub(super) name: String,
     /// One connection of its own, so that a slow search never delays a write.
     pub(super) writer: AnyPool,
     pub(super) readers: AnyPool,
+    pub(super) records: PhantomData<R>,
 }
 
 /// Names a remembered position.
@@ -37,7 +41,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-impl File {
+impl<R: Record> File<R> {
     async fn run<T>(&self, work: impl Future<Output = sqlx::Result<T>>) -> Result<T, Error> {
         work.await.map_err(|error| Error::database(&self.name, error))
     }
@@ -47,14 +51,14 @@ impl File {
     }
 
     /// Inserts groups of entries, each with the id of its source, in one transaction. Returns the number of new ones.
-    pub(crate) async fn insert(&self, groups: &[(&str, &[Entry])], oldest_ms: u64) -> Result<u64, Error> {
+    pub(crate) async fn insert(&self, groups: &[(&str, &[R])], oldest_ms: u64) -> Result<u64, Error> {
         self.run(Box::pin(async {
             let mut transaction = self.begin().await?;
             let mut added = 0;
             for (source, entries) in groups {
                 added += database::insert(&mut transaction, Dialect::Sqlite, source, entries, oldest_ms).await?;
             }
-            commit(transaction, signed(added)).await.map(|()| added)
+            commit::<R>(transaction, signed(added)).await.map(|()| added)
         }))
         .await
     }
@@ -63,49 +67,57 @@ impl File {
     pub(crate) async fn remove_old(&self, oldest_ms: u64) -> Result<u64, Error> {
         self.run(Box::pin(async {
             let mut transaction = self.begin().await?;
-            let removed = database::remove_old(&mut transaction, Dialect::Sqlite, oldest_ms).await?;
-            commit(transaction, -signed(removed)).await.map(|()| removed)
+            let removed = database::remove_old::<R>(&mut transaction, Dialect::Sqlite, oldest_ms).await?;
+            commit::<R>(transaction, -signed(removed)).await.map(|()| removed)
         }))
         .await
     }
 
-    /// Removes one step of the first entries beyond `entries_max`, up to the position `last`. Returns their number.
-    pub(crate) async fn remove_excess(&self, entries_max: u64, last: u64) -> Result<u64, Error> {
-        let excess = self.size().await?.saturating_sub(entries_max).min(REMOVAL_STEP);
-        if excess == 0 {
-            return Ok(0);
-        }
+    /// Removes one step of the first entries beyond `size_max`, up to the position `last`. Returns their number.
+    pub(crate) async fn remove_excess(&self, size_max: u64, last: u64) -> Result<u64, Error> {
+        let excess = self.size().await?.saturating_sub(size_max).div_ceil(R::USUAL_SIZE).min(REMOVAL_STEP);
+        if excess == 0 { Ok(0) } else { self.remove(R::FIRST_TO_GO, last, excess).await }
+    }
+
+    /// Removes one step of the entries up to the position `last`. Returns their number.
+    pub(crate) async fn remove_up_to(&self, last: u64) -> Result<u64, Error> {
+        let selection = format!("SELECT position FROM {} WHERE position <= $1 LIMIT $2", R::TABLE);
+        self.remove(&selection, last, REMOVAL_STEP).await
+    }
+
+    async fn remove(&self, selection: &str, last: u64, count: u64) -> Result<u64, Error> {
+        let statement = format!("DELETE FROM {} WHERE position IN ({selection})", R::TABLE);
+        let query = sqlx::query(AssertSqlSafe(statement)).bind(signed(last)).bind(signed(count));
         self.run(Box::pin(async {
-            let statement = "DELETE FROM audit WHERE position IN (
-                SELECT position FROM audit WHERE position <= $1 ORDER BY position LIMIT $2)";
             let mut transaction = self.begin().await?;
-            let query = sqlx::query(statement).bind(signed(last)).bind(signed(excess));
             let removed = query.execute(&mut *transaction).await?.rows_affected();
-            commit(transaction, -signed(removed)).await.map(|()| removed)
+            commit::<R>(transaction, -signed(removed)).await.map(|()| removed)
         }))
         .await
     }
 
-    pub(crate) async fn query(&self, filter: &Filter) -> Result<Vec<Entry>, Error> {
+    pub(crate) async fn query(&self, filter: &impl Search<R>) -> Result<Vec<R>, Error> {
         let mut connection = self.run(Box::pin(self.readers.acquire())).await?;
-        self.run(filter::select(&mut connection, Dialect::Sqlite, filter)).await
+        self.run(search::select(&mut connection, Dialect::Sqlite, filter)).await
     }
 
     /// The next batch behind the position `after`, without the entries that came from `for_store`.
-    pub(crate) async fn read(&self, for_store: &str, after: u64) -> Result<Batch, Error> {
+    pub(crate) async fn read(&self, for_store: &str, after: u64) -> Result<Batch<R>, Error> {
         let head = self.head().await?;
         // A position from the future means that this file was restored from a backup.
         let after = if after > head { 0 } else { after };
         let statement = format!(
-            "SELECT position, {COLUMNS} FROM audit WHERE position > $1 AND position <= $2 AND source <> $3
-             ORDER BY position LIMIT {BATCH_ENTRIES_MAX}"
+            "SELECT position, {} FROM {} WHERE position > $1 AND position <= $2 AND source <> $3
+             ORDER BY position LIMIT {BATCH_ENTRIES_MAX}",
+            R::COLUMNS,
+            R::TABLE
         );
         let query = sqlx::query(AssertSqlSafe(statement)).bind(signed(after)).bind(signed(head)).bind(for_store);
         self.run(async {
             let mut batch = Batch { store: self.store.clone(), entries: Vec::new(), position: head };
             let mut bytes = 0;
             for row in query.fetch_all(&self.readers).await? {
-                let entry = entry_of(&row)?;
+                let entry = R::from_row(&row)?;
                 bytes += entry.bytes();
                 batch.entries.push(entry);
                 if bytes >= BATCH_BYTES_MAX || batch.entries.len() >= BATCH_ENTRIES_MAX {
@@ -120,32 +132,35 @@ impl File {
 
     /// The highest position ever given to an entry.
     pub(crate) async fn head(&self) -> Result<u64, Error> {
-        self.number(sqlx::query("SELECT seq FROM sqlite_sequence WHERE name = 'audit'")).await
+        self.number(sqlx::query("SELECT seq FROM sqlite_sequence WHERE name = $1").bind(R::TABLE)).await
     }
 
-    /// The number of entries.
+    /// The size, in the unit of [`Settings::size_max`](crate::Settings::size_max).
     pub(crate) async fn size(&self) -> Result<u64, Error> {
-        self.number(sqlx::query("SELECT entries FROM audit_size")).await
+        self.number(sqlx::query(R::SIZE)).await
     }
 
     /// The number of entries behind the position `after`, up to the position `last`.
     pub(crate) async fn count(&self, after: u64, last: u64) -> Result<u64, Error> {
-        let statement = "SELECT count(*) FROM audit WHERE position > $1 AND position <= $2";
-        self.number(sqlx::query(statement).bind(signed(after)).bind(signed(last))).await
+        let statement = format!("SELECT count(*) FROM {} WHERE position > $1 AND position <= $2", R::TABLE);
+        self.number(sqlx::query(AssertSqlSafe(statement)).bind(signed(after)).bind(signed(last))).await
     }
 
     /// The remembered position, or 0.
     pub(crate) async fn cursor(&self, cursor: Cursor<'_>) -> Result<u64, Error> {
         let (kind, peer) = cursor.key();
-        let statement = "SELECT position FROM audit_cursors WHERE kind = $1 AND peer = $2";
-        self.number(sqlx::query(statement).bind(kind).bind(peer)).await
+        let statement = format!("SELECT position FROM {}_cursors WHERE kind = $1 AND peer = $2", R::TABLE);
+        self.number(sqlx::query(AssertSqlSafe(statement)).bind(kind).bind(peer)).await
     }
 
     pub(crate) async fn set_cursor(&self, cursor: Cursor<'_>, position: u64) -> Result<(), Error> {
         let (kind, peer) = cursor.key();
-        let statement = "INSERT INTO audit_cursors VALUES ($1, $2, $3)
-            ON CONFLICT (kind, peer) DO UPDATE SET position = $3 WHERE position <> $3";
-        let query = sqlx::query(statement).bind(kind).bind(peer).bind(signed(position));
+        let statement = format!(
+            "INSERT INTO {}_cursors VALUES ($1, $2, $3)
+             ON CONFLICT (kind, peer) DO UPDATE SET position = $3 WHERE position <> $3",
+            R::TABLE
+        );
+        let query = sqlx::query(AssertSqlSafe(statement)).bind(kind).bind(peer).bind(signed(position));
         self.run(query.execute(&self.writer)).await.map(drop)
     }
 
@@ -160,9 +175,9 @@ impl File {
 }
 
 /// Commits and keeps the number of entries up to date, because counting them would scan the table.
-async fn commit(mut transaction: Transaction<'static, Any>, growth: i64) -> sqlx::Result<()> {
-    if growth != 0 {
-        sqlx::query("UPDATE audit_size SET entries = entries + $1").bind(growth).execute(&mut *transaction).await?;
+async fn commit<R: Record>(mut transaction: Transaction<'static, Any>, growth: i64) -> sqlx::Result<()> {
+    if let Some(statement) = R::GROWTH.filter(|_| growth != 0) {
+        sqlx::query(statement).bind(growth).execute(&mut *transaction).await?;
     }
     transaction.commit().await
 }

@@ -116,3 +116,16 @@ async fn a_push_without_entries_makes_no_call_and_no_file() {
     agent.push(&Network::new(&[], 1.0, 0)).await.unwrap();
     assert!(!directory.path().join("state").exists());
 }
+
+#[tokio::test]
+async fn a_new_leader_does_not_get_forgotten_entries() {
+    let directory = tempfile::tempdir().unwrap();
+    let [agent, old, new] = ["agent", "old", "new"].map(|name| start(&directory.path().join(name)));
+    record(&agent, 0..1200);
+    let delivered = agent.push(&Network::new(&[old], 0.0, 0)).await.unwrap();
+    record(&agent, 1200..1203);
+    agent.flush().await;
+    agent.forget(delivered).await.unwrap();
+    agent.push(&Network::new(std::slice::from_ref(&new), 0.0, 0)).await.unwrap();
+    assert_eq!(numbers(&new).await, [1200, 1201, 1202]);
+}

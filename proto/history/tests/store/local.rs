@@ -90,7 +90,7 @@ async fn one_entry_reports_an_overflow() {
 #[tokio::test]
 async fn the_first_entries_go_when_there_are_too_many() {
     let directory = tempfile::tempdir().unwrap();
-    let history = History::start(Settings { entries_max: 100, ..settings(&directory.path().join("db")) }).unwrap();
+    let history = History::start(Settings { size_max: 100, ..settings(&directory.path().join("db")) }).unwrap();
     record(&history, 0..2500);
     eventually(async || numbers(&history).await.into_iter().eq(2400..2500)).await;
 }

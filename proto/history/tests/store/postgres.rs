@@ -39,8 +39,7 @@ async fn two_writers_lose_nothing_in_an_outage() {
     let mut server = Server::create().await;
     let directory = tempfile::tempdir().unwrap();
     let [first, second] = ["first", "second"].map(|name| {
-        History::start(Settings { entries_max: 50, ..with_postgres(&directory.path().join(name), &server.url()) })
-            .unwrap()
+        History::start(Settings { size_max: 50, ..with_postgres(&directory.path().join(name), &server.url()) }).unwrap()
     });
     record(&first, 0..1500);
     record(&second, 1500..3000);
@@ -60,8 +59,8 @@ async fn two_writers_lose_nothing_in_an_outage() {
 
     server.start().await;
     eventually(async || server.count().await == Some(5000)).await;
-    assert!(numbers(&first).await.into_iter().eq(0..5000));
     eventually(async || first.trouble().is_none() && second.trouble().is_none()).await;
+    assert!(numbers(&first).await.into_iter().eq(0..5000));
 }
 
 #[tokio::test]

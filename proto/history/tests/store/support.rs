@@ -9,7 +9,7 @@ use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{ConnectOptions, Connection, Executor};
 
 pub(crate) fn settings(file: &Path) -> Settings {
-    Settings { file: file.to_owned(), postgres: None, keep: Duration::MAX, entries_max: u64::MAX }
+    Settings { file: file.to_owned(), postgres: None, keep: Duration::MAX, size_max: u64::MAX }
 }
 
 pub(crate) fn start(file: &Path) -> History {

@@ -1,11 +1,13 @@
 //! Searches the audit log.
 
-use sqlx::{AnyConnection, AssertSqlSafe};
+use sqlx::any::AnyRow;
 
 use crate::Entry;
-use crate::database::{COLUMNS, Dialect, entry_of};
-use crate::entry::{signed, without_nul};
+use crate::database::Dialect;
+use crate::record::Record;
+use crate::search::{Parameters, Search};
 
+const COLUMNS: &str = Entry::COLUMNS;
 const DEFAULT_LIMIT: u32 = 1000;
 
 /// Selects entries. An entry must meet every condition that is set.
@@ -39,44 +41,14 @@ impl Filter {
     }
 }
 
-enum Parameter {
-    Number(i64),
-    Text(String),
-}
-
-/// The values of a statement. Adding a value returns its placeholder, so no value becomes part of the SQL.
-#[derive(Default)]
-struct Parameters(Vec<Parameter>);
-
-impl Parameters {
-    fn number(&mut self, number: u64) -> String {
-        self.add(Parameter::Number(signed(number)))
+impl Search<Entry> for Filter {
+    fn statement(&self, dialect: Dialect, parameters: &mut Parameters) -> String {
+        statement(dialect, self, parameters)
     }
 
-    fn text(&mut self, text: &str) -> String {
-        self.add(Parameter::Text(without_nul(text)))
+    fn found(row: &AnyRow) -> sqlx::Result<Entry> {
+        Entry::from_row(row)
     }
-
-    fn add(&mut self, parameter: Parameter) -> String {
-        self.0.push(parameter);
-        format!("${}", self.0.len())
-    }
-}
-
-pub(crate) async fn select(
-    connection: &mut AnyConnection,
-    dialect: Dialect,
-    filter: &Filter,
-) -> sqlx::Result<Vec<Entry>> {
-    let mut parameters = Parameters::default();
-    let mut query = sqlx::query(AssertSqlSafe(statement(dialect, filter, &mut parameters)));
-    for parameter in parameters.0 {
-        query = match parameter {
-            Parameter::Number(number) => query.bind(number),
-            Parameter::Text(text) => query.bind(text),
-        };
-    }
-    query.fetch_all(connection).await?.iter().map(entry_of).collect()
 }
 
 fn statement(dialect: Dialect, filter: &Filter, parameters: &mut Parameters) -> String {
@@ -96,15 +68,14 @@ fn statement(dialect: Dialect, filter: &Filter, parameters: &mut Parameters) -> 
 }
 
 fn conditions(dialect: Dialect, filter: &Filter, parameters: &mut Parameters) -> Vec<String> {
-    let find = if dialect == Dialect::Sqlite { "instr" } else { "strpos" };
     let (since_ms, until_ms) = time_range(filter);
     let mut conditions =
         vec![format!("time_ms BETWEEN {} AND {}", parameters.number(since_ms), parameters.number(until_ms))];
     if let Some(object) = &filter.object {
-        conditions.push(format!("{find}(object, {}) > 0", parameters.text(object)));
+        conditions.push(parameters.contains(dialect, "object", object));
     }
     if let Some(action) = &filter.action {
-        conditions.push(format!("{find}(lower(action), {}) > 0", parameters.text(&action.to_ascii_lowercase())));
+        conditions.push(parameters.contains(dialect, "lower(action)", &action.to_ascii_lowercase()));
     }
     if let Some(result) = &filter.result {
         conditions.push(format!("result = {}", parameters.text(result)));

@@ -1,0 +1,142 @@
+//! Events in both databases: searches, their size limit, and their place beside the audit log.
+
+use std::path::Path;
+use std::time::Duration;
+
+use history::{Audience, Event, EventFilter, EventLog, History, Settings, Subject};
+use sqlx::sqlite::SqliteConnectOptions;
+use sqlx::{ConnectOptions, Connection, PgConnection};
+
+use crate::server::Server;
+use crate::support::{eventually, numbers, record, settings};
+
+fn subject(kind: &str, id: &str, framework: &str, name: &str) -> Subject {
+    Subject { kind: kind.into(), id: id.into(), framework: framework.into(), name: name.into() }
+}
+
+fn event(id: &str, time_ms: u64, kind: &str, subjects: &[Subject]) -> Event {
+    Event { id: id.into(), time_ms, kind: kind.into(), subjects: subjects.to_vec(), ..Event::default() }
+}
+
+fn all() -> EventFilter {
+    EventFilter { limit: u32::MAX, ..EventFilter::default() }
+}
+
+async fn check_searches(writer: &EventLog, reader: &EventLog) {
+    let (web, agent) = (subject("app", "/shop/web", "F1", ""), subject("agent", "A1", "", "Node1"));
+    let mut failed = Event {
+        summary: "Task t1 failed: 100%'; --".into(),
+        is_failure: true,
+        details: [("launched_by".into(), "user:joe".into())].into(),
+        ..event("a", 10, Event::TASK_ENDED, &[subject("task", "t1", "F1", "web"), web.clone(), agent.clone()])
+    };
+    let details = [("lines".into(), "1".into()), ("launched_by".into(), "forged".into())].into();
+    writer.record(Event { output: "last\0\n".into(), details, ..event("a/output", 10, Event::TASK_OUTPUT, &[]) });
+    writer.record(failed.clone());
+    writer.record(event("a", 10, "repeated", &[subject("app", "/other", "", "")]));
+    writer.record(event("b", 20, "agent_state", &[agent]));
+    writer.record(event("c", 20, "action", &[Subject { framework: String::new(), ..web }]));
+    writer.record(Event {
+        owner: "user:ann".into(),
+        ..event("d", 30, Event::TASK_ENDED, &[subject("task", "t1", "F2", "")])
+    });
+    writer.flush().await;
+    eventually(async || reader.query(&all()).await.unwrap().len() == 4).await;
+
+    let about = |kind, id, framework, name| EventFilter { subject: Some(subject(kind, id, framework, name)), ..all() };
+    let of = |principal: &str, path: &str| {
+        let audience = Audience { principal: principal.into(), subjects: vec![("app".into(), path.into())] };
+        EventFilter { audience: Some(audience), ..all() }
+    };
+    for (filter, expected) in [
+        (all(), "dcba"),
+        (about("", "t1", "", ""), "da"),
+        (about("task", "t1", "F1", ""), "a"),
+        (about("app", "t1", "", ""), ""),
+        (about("app", "/other", "", ""), ""),
+        (about("app", "/shop/web", "F1", ""), "ca"),
+        (about("agent", "A1", "", ""), "ba"),
+        (about("", "", "", "NODE1"), "b"),
+        (EventFilter { before: Some((20, "b".into())), ..about("", "A1", "", "") }, "a"),
+        (EventFilter { before: Some((20, "c".into())), limit: 1, ..all() }, "b"),
+        (EventFilter { since_ms: Some(11), until_ms: Some(20), ..all() }, "cb"),
+        (EventFilter { failures_only: true, ..all() }, "a"),
+        (EventFilter { kinds: vec!["action".into(), Event::TASK_ENDED.into()], ..all() }, "dca"),
+        (EventFilter { without_kinds: vec![Event::TASK_ENDED.into()], ..all() }, "cb"),
+        (EventFilter { words: vec!["tASK".into(), "%';".into()], ..all() }, "a"),
+        (EventFilter { without_words: vec!["failed".into()], ..all() }, "dcb"),
+        (of("user:ann", "/shop"), "dca"),
+        (of("user:joe", "/bank"), "a"),
+    ] {
+        let found: String = reader.query(&filter).await.unwrap().into_iter().map(|event| event.id).collect();
+        assert_eq!(found, expected, "{filter:?}");
+    }
+    failed.output = "last\u{fffd}\n".into();
+    failed.details.insert("lines".into(), "1".into());
+    assert_eq!(reader.query(&all()).await.unwrap().pop(), Some(failed));
+}
+
+#[tokio::test]
+async fn the_file_finds_events_and_joins_their_output() {
+    let directory = tempfile::tempdir().unwrap();
+    let events = EventLog::start(settings(&directory.path().join("events"))).unwrap();
+    check_searches(&events, &events).await;
+}
+
+#[tokio::test]
+async fn postgres_has_events_beside_an_unchanged_audit_log() {
+    let server = Server::create().await;
+    let directory = tempfile::tempdir().unwrap();
+    let settings = |name| Settings { postgres: Some(server.url()), ..settings(&directory.path().join(name)) };
+    let audit = History::start(settings("audit")).unwrap();
+    record(&audit, 0..3);
+    // The reader has no local events, so a failing statement cannot fall back to its file unnoticed.
+    let [writer, reader] = ["writer", "reader"].map(|name| EventLog::start(settings(name)).unwrap());
+    check_searches(&writer, &reader).await;
+
+    let number = async |statement: &'static str| -> i64 {
+        let mut connection = PgConnection::connect(&server.url()).await.unwrap();
+        sqlx::query_scalar(statement).fetch_one(&mut connection).await.unwrap()
+    };
+    let strict = EventLog::start(Settings { keep: Duration::from_secs(86_400), ..settings("strict") }).unwrap();
+    strict.record(event("new", 0, "action", &[subject("app", "/new", "", "")]));
+    eventually(async || number("SELECT count(*) FROM event_subjects").await == 1).await;
+    assert_eq!(numbers(&audit).await, [0, 1, 2]);
+    assert_eq!(number("SELECT schema_number FROM history_store").await, 1, "earlier releases refuse a higher one");
+}
+
+async fn in_file(file: &Path, statement: &'static str) -> i64 {
+    let mut connection = SqliteConnectOptions::new().filename(file).connect().await.unwrap();
+    sqlx::query_scalar(statement).fetch_one(&mut connection).await.unwrap()
+}
+
+#[tokio::test]
+async fn a_flood_pushes_out_the_oldest_events_with_their_index() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("events");
+    let events = EventLog::start(Settings { size_max: 1 << 20, ..settings(&file) }).unwrap();
+    for number in (1..=2000).rev() {
+        let subjects = [subject("task", &number.to_string(), "F1", "Name"), subject("agent", "A1", "", "")];
+        events.record(Event { output: "x".repeat(1500), ..event("", number, Event::TASK_ENDED, &subjects) });
+    }
+    events.flush().await;
+    let pages = "SELECT page_count - freelist_count FROM pragma_page_count(), pragma_freelist_count()";
+    eventually(async || in_file(&file, pages).await * 4096 <= 1 << 20).await;
+    let left = events.query(&all()).await.unwrap();
+    assert!(left.len() > 200 && left.iter().map(|event| event.time_ms).eq((1..=2000).rev().take(left.len())));
+    let strays = "SELECT (SELECT count(*) FROM event_subjects) - 3 * (SELECT count(*) FROM events)";
+    assert_eq!(in_file(&file, strays).await, 0);
+}
+
+#[tokio::test]
+async fn memory_is_limited_in_bytes_while_the_file_fails() {
+    let directory = tempfile::tempdir().unwrap();
+    let obstacle = directory.path().join("state");
+    std::fs::write(&obstacle, "").unwrap();
+    let events = EventLog::start(settings(&obstacle.join("events"))).unwrap();
+    let output = "x".repeat(16 * 1024 - 1);
+    (0..4100).for_each(|_| events.record(Event { id: "i".into(), output: output.clone(), ..Event::default() }));
+    events.flush().await;
+    let trouble = events.trouble().unwrap();
+    assert!(trouble.starts_with("4096 events are waiting for the local file (4 more lost)"), "{trouble}");
+}
