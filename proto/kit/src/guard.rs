@@ -18,6 +18,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use clap::Args;
+use futures::future::BoxFuture;
 use names::Names;
 use std::{net::IpAddr, sync::Arc};
 
@@ -46,7 +47,12 @@ struct Rules {
     origins: Vec<String>,
     /// Identifies callers. None: whoever can connect may do everything, as on a socket that only its owner can open.
     gate: Option<Gate>,
+    /// Rewrites errors for browsers. None: they stay as they are.
+    error_pages: Option<ErrorPages>,
 }
+
+/// Gives the answer to a browser that asked for this path and would get this error.
+pub type ErrorPages = fn(String, Response) -> BoxFuture<'static, Response>;
 
 /// The address of this machine at which a request arrived, among the request's extensions. Requests without it came over
 /// a Unix socket, which browsers cannot reach.
@@ -83,6 +89,12 @@ impl Guard {
     #[must_use]
     pub fn with_gate(self, gate: Gate) -> Self {
         Self(Arc::new(Rules { gate: Some(gate), ..Rules::clone(&self.0) }))
+    }
+
+    /// Shows errors to browsers as pages, also the gate's refusals.
+    #[must_use]
+    pub fn with_error_pages(self, error_pages: ErrorPages) -> Self {
+        Self(Arc::new(Rules { error_pages: Some(error_pages), ..Rules::clone(&self.0) }))
     }
 
     pub(crate) fn gate(&self) -> Option<&Gate> {
@@ -197,8 +209,14 @@ pub(crate) async fn check(State(guard): State<Guard>, request: Request, next: Ne
         Some(ArrivedAt(address)) => guard.check(&request, *address),
         None => Ok(()),
     };
+    let wants_page =
+        request.headers().get(header::ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"text/html"));
+    let page = guard.0.error_pages.filter(|_| wants_page).map(|pages| (pages, request.uri().path().to_owned()));
     match checked {
-        Ok(()) => next.run(request).await,
+        Ok(()) => match (next.run(request).await, page) {
+            (response, Some((pages, path))) if response.status().as_u16() >= 400 => pages(path, response).await,
+            (response, _) => response,
+        },
         Err(refusal) => {
             tracing::info!(path = request.uri().path(), "refused a request: {refusal}");
             // Marathon's clients print the message, all others the error.

@@ -18,6 +18,7 @@ pub mod local;
 pub mod metrics;
 pub mod moment;
 pub mod passwords;
+pub mod printable;
 pub mod program;
 pub mod requests;
 pub mod secrets;

@@ -28,6 +28,7 @@ pub mod storage;
 mod task;
 mod task_status;
 mod text;
+pub mod usage;
 mod verdict;
 
 /// Checks that a request stays so small that what it changes can be stored whole.

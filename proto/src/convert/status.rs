@@ -17,6 +17,13 @@ const WRONG_CLUSTER: &str = "WRONG_CLUSTER";
 const AMBIGUOUS: &str = "AMBIGUOUS";
 const CONFLICT: &str = "CONFLICT";
 
+/// Whether the master is of an earlier release that lacks the call. Depending on the caller's permissions, it says so
+/// in gRPC or with HTTP's 404.
+#[must_use]
+pub fn is_unknown_call(status: &Status) -> bool {
+    status.code() == Code::Unimplemented || status.code() == Code::Internal && status.message().contains("404")
+}
+
 /// What a status says to a program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Problem {

@@ -125,6 +125,18 @@ impl Operator {
             .await
     }
 
+    /// Makes a call of any of the master's services over the channel that `call` gets. It is made again at the leader if
+    /// this master is none.
+    ///
+    /// # Errors
+    /// The call failed.
+    pub async fn call<T, F>(&mut self, call: impl Fn(Channel) -> F) -> Result<T, OperatorError>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        self.ask_over(call).await
+    }
+
     /// Tells this function why a call has to wait for a leader, if that takes longer than two seconds.
     #[must_use]
     pub fn on_wait(mut self, tell: fn(&str)) -> Self {

@@ -22,7 +22,7 @@ use std::{
 use tokio::sync::watch;
 
 /// What a caller without a credential is told.
-const NO_CREDENTIAL: &str = "this cluster needs a credential: log in with `proffer login MASTER`, set PROFFER_TOKEN, or send \
+pub const NO_CREDENTIAL: &str = "this cluster needs a credential: log in with `proffer login MASTER`, set PROFFER_TOKEN, or send \
      a token over https as `Authorization: Bearer TOKEN` or as the password; agents, masters and services start with \
      --join TOKEN";
 

@@ -17,7 +17,7 @@ mod usage;
 pub use audit::{Event, Outcome};
 pub use caller::Caller;
 pub use denial::Denial;
-pub use identify::{Proof, Verified, Verifier};
+pub use identify::{NO_CREDENTIAL, Proof, Verified, Verifier};
 pub use routes::{GRPC, Need, Route, Table};
 
 use crate::tls::Keyring;

@@ -1,0 +1,107 @@
+//! Usage over the last hour, as paths for inline SVG.
+
+use crate::clock;
+use proffer_proto::v1;
+use proto_types::wording;
+use serde::Serialize;
+use std::fmt::Write;
+
+/// The width of the template's view box.
+const WIDTH: u64 = 600;
+
+/// The height of the lines in it.
+const HEIGHT: u64 = 60;
+
+/// The time from the left to the right edge, in milliseconds.
+const HOUR_MS: u64 = 3_600_000;
+
+/// A line is interrupted between points that are further apart, in milliseconds.
+const GAP_MS: u64 = 180_000;
+
+/// A resource: its name, its amount, and how that is written.
+type Resource = (&'static str, fn(&v1::Usage) -> Option<u64>, fn(u64) -> String);
+
+const RESOURCES: [Resource; 6] = [
+    ("Processors", |usage| usage.cpus_milli, wording::cpus),
+    ("Memory", |usage| usage.memory_bytes, wording::bytes),
+    ("Disk", |usage| usage.disk_bytes, wording::bytes),
+    ("Threads", |usage| usage.threads, |threads| threads.to_string()),
+    ("Received", |usage| usage.received_bytes_per_second, rate),
+    ("Sent", |usage| usage.sent_bytes_per_second, rate),
+];
+
+/// One resource over the last hour.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Chart {
+    name: &'static str,
+    latest: String,
+    /// What was requested at the end. Empty: nothing.
+    requested: String,
+    peak: String,
+    used_path: String,
+    asked_path: String,
+    from: String,
+    until: String,
+}
+
+/// A chart of every resource that was measured in the hour before `now_ms`.
+pub(crate) fn all(series: &v1::UsageSeries, now_ms: u64) -> Vec<Chart> {
+    RESOURCES.into_iter().filter_map(|resource| chart(series, resource, now_ms)).collect()
+}
+
+fn chart(series: &v1::UsageSeries, (name, amount, show): Resource, now_ms: u64) -> Option<Chart> {
+    let from_ms = now_ms.saturating_sub(HOUR_MS);
+    let line = |side: fn(&v1::UsagePoint) -> Option<&v1::Usage>| -> Vec<(u64, u64)> {
+        let value = |point: &v1::UsagePoint| Some((point.time_ms.checked_sub(from_ms)?, amount(side(point)?)?));
+        series.points.iter().filter_map(value).collect()
+    };
+    let (used, mut asked) = (line(|point| point.used.as_ref()), line(|point| point.requested.as_ref()));
+    let highest = |line: &[(u64, u64)]| line.iter().map(|(_, value)| *value).max().unwrap_or(0);
+    if highest(&asked) == 0 {
+        asked.clear();
+    }
+    let top = highest(&used).max(highest(&asked));
+    Some(Chart {
+        name,
+        latest: show(used.last()?.1),
+        requested: asked.last().map(|(_, value)| show(*value)).unwrap_or_default(),
+        peak: show(highest(&used)),
+        used_path: path(&used, top),
+        asked_path: path(&asked, top),
+        from: clock::minute(from_ms),
+        until: clock::minute(now_ms),
+    })
+}
+
+/// The path through points of milliseconds since the left edge and values up to `top`. A lone point becomes a dot.
+fn path(points: &[(u64, u64)], top: u64) -> String {
+    let (mut path, mut before) = (String::new(), None);
+    for &(time_ms, value) in points {
+        let x = time_ms.min(HOUR_MS) * WIDTH / HOUR_MS;
+        let y = u128::from(HEIGHT) - u128::from(value) * u128::from(HEIGHT) / u128::from(top.max(1));
+        let _ = match before.replace(time_ms) {
+            Some(before) if time_ms.abs_diff(before) <= GAP_MS => write!(path, "L{x} {y}"),
+            _ => write!(path, "M{x} {y}h0"),
+        };
+    }
+    path
+}
+
+fn rate(bytes_per_second: u64) -> String {
+    format!("{}/s", wording::bytes(bytes_per_second))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chart_shows_what_was_measured_and_leaves_gaps() {
+        let memory = |bytes| Some(v1::Usage { memory_bytes: Some(bytes), ..v1::Usage::default() });
+        let point = |time_ms, used| v1::UsagePoint { time_ms, requested: memory(200), used: memory(used) };
+        let points = vec![point(0, 999), point(HOUR_MS, 0), point(HOUR_MS + 60_000, 100), point(2 * HOUR_MS, 50)];
+        let [chart] = &all(&v1::UsageSeries { points }, 2 * HOUR_MS)[..] else { panic!("only memory was measured") };
+        assert_eq!(chart.used_path, "M0 60h0L10 30M600 45h0");
+        assert_eq!([&chart.latest, &chart.requested, &chart.peak], ["50 B", "200 B", "100 B"]);
+    }
+}

@@ -1,0 +1,113 @@
+//! Errors: JSON for programs, and a page for browsers.
+
+use crate::{
+    Body, Cell, Page, Section,
+    frame::Shown,
+    login,
+    render::{self, Life},
+    text::Text,
+};
+use access::Forbidden;
+use axum::{
+    http::{HeaderValue, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use futures::future::BoxFuture;
+use serde_json::Value;
+use tonic::{Code, Status};
+
+/// The most bytes of an error that are read.
+const ERROR_BYTES_MAX: usize = 1 << 20;
+
+/// Why there is no page, or why an action was not done.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Failure {
+    /// The HTTP status.
+    pub status: StatusCode,
+    /// What happened, and what to do next.
+    pub message: String,
+}
+
+impl Failure {
+    /// A failure with this status.
+    pub fn new(status: StatusCode, message: impl Into<String>) -> Self {
+        Self { status, message: message.into() }
+    }
+
+    /// The object does not exist, or the viewer may not know of it.
+    pub fn not_found(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_FOUND, message)
+    }
+}
+
+impl From<Forbidden> for Failure {
+    fn from(Forbidden(why): Forbidden) -> Self {
+        Self::new(StatusCode::FORBIDDEN, why)
+    }
+}
+
+impl From<Status> for Failure {
+    fn from(status: Status) -> Self {
+        let code = match status.code() {
+            Code::InvalidArgument | Code::OutOfRange => StatusCode::BAD_REQUEST,
+            Code::NotFound => StatusCode::NOT_FOUND,
+            Code::PermissionDenied => StatusCode::FORBIDDEN,
+            Code::FailedPrecondition | Code::AlreadyExists | Code::Aborted => StatusCode::CONFLICT,
+            Code::Internal | Code::Unknown => StatusCode::INTERNAL_SERVER_ERROR,
+            _ => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Self::new(code, status.message())
+    }
+}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        kit::web::Problem { status: self.status, field: None, message: self.message }.into_response()
+    }
+}
+
+/// Turns the console's JSON errors into pages for browsers. For `kit::guard::Guard::with_error_pages`.
+pub fn error_pages(path: String, error: Response) -> BoxFuture<'static, Response> {
+    Box::pin(async move {
+        let is_console = ["/", "/ui", login::PATH].contains(&path.as_str()) || path.starts_with("/ui/");
+        let is_page =
+            error.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"));
+        if !is_console || is_page {
+            return error;
+        }
+        let (error, body) = error.into_parts();
+        let message = message(&axum::body::to_bytes(body, ERROR_BYTES_MAX).await.unwrap_or_default());
+        let is_action = path.starts_with("/ui/actions/");
+        let life =
+            if error.status == StatusCode::SERVICE_UNAVAILABLE && !is_action { Life::Retried } else { Life::Still };
+        let page = page(if is_action { "/" } else { &path }, error.status, &message);
+        let mut response = render::answer(&page, Shown::default(), life, Text::default());
+        *response.status_mut() = error.status;
+        if let Some(challenge) = error.headers.get(header::WWW_AUTHENTICATE) {
+            // Browsers do not know this scheme, so they show the explanation before they ask for a password.
+            let silent = HeaderValue::from_static("Bearer realm=\"Proffer\"");
+            let challenge = if path == login::PATH { challenge.clone() } else { silent };
+            response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
+        }
+        response
+    })
+}
+
+fn message(body: &[u8]) -> String {
+    let json: Value = serde_json::from_slice(body).unwrap_or_default();
+    let text = json["message"].as_str().or_else(|| json["error"].as_str());
+    text.map_or_else(|| String::from_utf8_lossy(body).into_owned(), str::to_owned)
+}
+
+fn page(path: &str, status: StatusCode, message: &str) -> Page {
+    let (title, body) = match status {
+        StatusCode::UNAUTHORIZED => {
+            return login::page(path, Some(message).filter(|why| *why != kit::gate::NO_CREDENTIAL));
+        }
+        StatusCode::FORBIDDEN => ("Not allowed", Body::sentences([message])),
+        StatusCode::NOT_FOUND => ("Not found", Body::sentences([message])),
+        StatusCode::SERVICE_UNAVAILABLE | StatusCode::BAD_GATEWAY => ("Not available now", Body::down(message)),
+        _ => ("That did not work", Body::sentences([message])),
+    };
+    Page::new(title).crumb(Cell::link("First page", "/")).section(Section::new("", body))
+}

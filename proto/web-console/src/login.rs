@@ -1,0 +1,41 @@
+//! Logging in: the browser asks for the token as a password, and keeps it until it is closed.
+//!
+//! There is no cookie, because browsers send cookies to every port of a host, and tasks listen on those ports. A
+//! password only goes to the server that asked for it.
+
+use crate::{Action, Body, Page, Section, Visit, go_to, places::encode};
+use axum::response::Response;
+
+/// Only this page makes the browser ask for a password. It is at the top, so that the browser then sends the password
+/// with every request to this server.
+pub(crate) const PATH: &str = "/login";
+
+/// The gate has accepted the password. Returns to the page that the visitor wanted.
+pub(crate) async fn enter(visit: Visit) -> Response {
+    let is_own = |path: &&str| path.starts_with("/ui/") && path.bytes().all(|byte| byte.is_ascii_graphic());
+    go_to(visit.query.get("next").filter(is_own).unwrap_or("/"))
+}
+
+/// What a stranger sees instead of the page at `path`. `refusal` says why their token was not accepted.
+pub(crate) fn page(path: &str, refusal: Option<&str>) -> Page {
+    let how = [
+        "This cluster needs a token.",
+        "Press Log in, and paste your token as the password. The user name does not matter.",
+        "An administrator gives you a token with `proffer user add NAME`. Closing the browser logs you out.",
+    ];
+    Page::new("Log in")
+        .action(Action::link("Log in", format!("{PATH}?next={}", encode(path))).main())
+        .section(Section::new("", Body::sentences(refusal.into_iter().chain(how))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_login_never_leads_to_another_site() {
+        for (next, wanted) in [("/ui/tasks", "/ui/tasks"), ("//example.com", "/"), ("/ui/%0Ax", "/"), ("", "/")] {
+            assert_eq!(enter(Visit::at(&format!("/login?next={next}"))).await.headers()["location"], wanted);
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! From a page to HTML.
+
+use crate::{Failure, Page, assets, clock, frame::Shown, text::Text};
+use axum::{
+    http::{StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use minijinja::{Environment, UndefinedBehavior, syntax::SyntaxConfig, value::Serde};
+use serde::Serialize;
+use std::sync::LazyLock;
+
+/// The parts are macros, which must come first.
+const TEMPLATE: &str = concat!(
+    include_str!("../templates/parts.html"),
+    include_str!("../templates/bodies.html"),
+    include_str!("../templates/page.html")
+);
+
+/// Its ending makes the engine escape every value.
+const NAME: &str = "page.html";
+
+/// Even markup that escaped could load and run nothing.
+const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; \
+                      base-uri 'none'; frame-ancestors 'none'";
+
+static ENGINE: LazyLock<Result<Environment<'static>, minijinja::Error>> = LazyLock::new(|| {
+    let mut engine = Environment::new();
+    engine.set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).build()?);
+    engine.set_undefined_behavior(UndefinedBehavior::Strict);
+    engine.add_template(NAME, TEMPLATE)?;
+    Ok(engine)
+});
+
+/// Whether and how a page stays current.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Life {
+    /// The script updates it.
+    Live,
+    /// The browser loads it again after a few seconds.
+    Retried,
+    /// It stays as it is.
+    Still,
+}
+
+#[derive(Serialize)]
+struct Context<'a> {
+    page: &'a Page,
+    frame: Shown,
+    life: Life,
+    viewer: Text,
+    now: String,
+    zone: String,
+    assets: &'a str,
+    version: &'static str,
+}
+
+/// The page as an answer with the status 200.
+pub(crate) fn answer(page: &Page, frame: Shown, life: Life, viewer: Text) -> Response {
+    let (now, zone, version) = (clock::second(kit::moment::now()), clock::zone(), env!("CARGO_PKG_VERSION"));
+    let headers = [
+        (header::CONTENT_TYPE, "text/html; charset=utf-8"),
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::REFERRER_POLICY, "same-origin"),
+        (header::CACHE_CONTROL, "no-store"),
+    ];
+    match html(&Context { page, frame, life, viewer, now, zone, assets: &assets::STAMP, version }) {
+        Ok(html) => (headers, html).into_response(),
+        Err(why) => {
+            Failure::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the page has a fault: {why}")).into_response()
+        }
+    }
+}
+
+fn html(context: &Context<'_>) -> Result<String, String> {
+    let engine = ENGINE.as_ref().map_err(ToString::to_string)?;
+    engine.get_template(NAME).and_then(|template| template.render(Serde(context))).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests;

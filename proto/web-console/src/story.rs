@@ -1,0 +1,101 @@
+//! Problems and events as sentences in which every name is a link.
+
+use crate::{Cell, Places, clock, text::Text};
+use proffer_proto::v1;
+use proto_types::problem::Severity;
+use serde::Serialize;
+
+/// The most links behind a problem to objects that its title does not name.
+const OTHERS_MAX: usize = 8;
+
+/// A problem as a page shows it.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Trouble {
+    is_critical: bool,
+    title: Vec<Cell>,
+    since: String,
+    reason: Text,
+    remedy: Text,
+    others: Vec<Cell>,
+}
+
+/// An event as a page shows it.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Happening {
+    time: String,
+    is_failure: bool,
+    summary: Vec<Cell>,
+    principal: Text,
+}
+
+pub(crate) fn trouble(problem: &v1::Problem, places: &Places) -> Trouble {
+    let (title, others) = linked(&problem.title, &problem.subjects, places);
+    Trouble {
+        is_critical: problem.severity == Severity::Critical.name(),
+        title,
+        since: clock::minute(problem.since_ms),
+        reason: Text::sentence(&problem.reason),
+        remedy: Text::sentence(&problem.remedy),
+        others: others.into_iter().take(OTHERS_MAX).collect(),
+    }
+}
+
+pub(crate) fn happenings(events: &[v1::HistoryEvent], places: &Places) -> Vec<Happening> {
+    let happening = |event: &v1::HistoryEvent| Happening {
+        time: clock::second(event.time_ms),
+        is_failure: event.is_failure,
+        summary: linked(&event.summary, &event.subjects, places).0,
+        principal: Text::name(if event.summary.contains(&event.principal) { "" } else { &event.principal }),
+    };
+    events.iter().map(happening).collect()
+}
+
+/// The sentence in parts, with a link wherever it names an object; and links to the objects that it does not name.
+fn linked(sentence: &str, subjects: &[v1::Subject], places: &Places) -> (Vec<Cell>, Vec<Cell>) {
+    let sentence = Text::sentence(sentence);
+    let (sentence, mut found, mut others) = (sentence.as_str(), Vec::new(), Vec::new());
+    for subject in subjects {
+        let Some(href) = places.page(subject) else { continue };
+        match [subject.label(), &subject.id].into_iter().find_map(|name| Some((find_word(sentence, name)?, name))) {
+            Some((start, name)) => found.push((start, name, href)),
+            None => others.push(Cell::link(subject.label(), href)),
+        }
+    }
+    found.sort_by_key(|(start, ..)| *start);
+    let (mut parts, mut done) = (Vec::new(), 0);
+    for (start, name, href) in found {
+        if start >= done {
+            parts.extend([Cell::words(&sentence[done..start]), Cell::link(name, href)]);
+            done = start + name.len();
+        }
+    }
+    parts.push(Cell::words(&sentence[done..]));
+    (parts, others)
+}
+
+/// Where a name first stands on its own, so that job 4 is not found in "14 restarts".
+fn find_word(sentence: &str, name: &str) -> Option<usize> {
+    let is_part = |letter: char| letter.is_alphanumeric() || "/-_".contains(letter);
+    let stands_alone =
+        |start: &usize| !sentence[..*start].ends_with(is_part) && !sentence[start + name.len()..].starts_with(is_part);
+    sentence.match_indices(name).map(|(start, _)| start).filter(|_| !name.is_empty()).find(stands_alone)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_in_a_sentence_become_links() {
+        let agent = |id: &str, name: &str| v1::Subject {
+            kind: "agent".into(),
+            id: id.into(),
+            name: name.into(),
+            ..v1::Subject::default()
+        };
+        let subjects = [agent("A1", "n1"), agent("A2", "n2")];
+        let (parts, others) = linked("n12 and n1.", &subjects, &Places::at_master(""));
+        assert_eq!(parts, [Cell::words("n12 and "), Cell::link("n1", "/ui/agents/A1"), Cell::words(".")]);
+        assert_eq!(others, [Cell::link("n2", "/ui/agents/A2")]);
+    }
+}

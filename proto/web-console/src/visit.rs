@@ -1,0 +1,130 @@
+//! What a handler knows about a request for a page.
+
+use crate::{Failure, Filter};
+use axum::{
+    body::Body,
+    extract::{FromRequest, FromRequestParts, Request},
+    http::{StatusCode, request::Parts},
+    response::{IntoResponse, Redirect, Response},
+};
+use kit::gate::Caller;
+use std::{convert::Infallible, str::FromStr};
+use url::form_urlencoded;
+
+/// The script sends this header when it loads a page again.
+const REFRESH: &str = "proffer-refresh";
+
+/// The largest form, in bytes.
+const FORM_BYTES_MAX: usize = 16 * 1024;
+
+/// A request for a page. An extractor.
+#[derive(Debug, Clone)]
+pub struct Visit {
+    /// Who asks.
+    pub caller: Caller,
+    /// The parameters of the address.
+    pub query: Fields,
+    /// The path of the address, still encoded.
+    pub path: String,
+    /// Whether the script updates a page that is already shown.
+    pub is_refresh: bool,
+}
+
+/// The parameters of an address or, as an extractor, the fields of a posted form.
+#[derive(Debug, Clone, Default)]
+pub struct Fields(Vec<(String, String)>);
+
+/// Sends the browser to a page of this server after an action, so that reloading does not repeat the action.
+#[must_use]
+pub fn go_to(path: &str) -> Response {
+    Redirect::to(path).into_response()
+}
+
+impl Visit {
+    /// The visit that a request is.
+    #[must_use]
+    pub fn of(parts: &Parts) -> Self {
+        Self {
+            caller: Caller::of(&parts.extensions),
+            query: Fields::parse(parts.uri.query().unwrap_or_default().as_bytes()),
+            path: parts.uri.path().to_owned(),
+            is_refresh: parts.headers.contains_key(REFRESH),
+        }
+    }
+
+    /// What was typed into the filter.
+    #[must_use]
+    pub fn words(&self) -> &str {
+        self.query.get("q").unwrap_or_default().trim()
+    }
+
+    /// The filter.
+    #[must_use]
+    pub fn filter(&self) -> Filter {
+        Filter::new(self.words())
+    }
+
+    /// The same address with another value of one parameter.
+    pub(crate) fn with(&self, name: &str, value: &str) -> String {
+        let mut query = form_urlencoded::Serializer::new(String::new());
+        query.extend_pairs(self.query.all().filter(|(other, _)| other != name)).append_pair(name, value);
+        // A path that begins with two slashes would name another host.
+        format!("/{}?{}", self.path.trim_start_matches(['/', '\\']), query.finish())
+    }
+
+    #[cfg(test)]
+    pub(crate) fn at(address: &str) -> Self {
+        Self::of(&Request::builder().uri(address).body(()).unwrap().into_parts().0)
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for Visit {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        Ok(Self::of(parts))
+    }
+}
+
+impl Fields {
+    fn parse(bytes: &[u8]) -> Self {
+        Self(form_urlencoded::parse(bytes).into_owned().collect())
+    }
+
+    /// The fields of a posted form.
+    ///
+    /// # Errors
+    /// The form is larger than 16 KiB, or was not sent completely.
+    pub async fn posted(body: Body) -> Result<Self, Failure> {
+        let bytes = axum::body::to_bytes(body, FORM_BYTES_MAX).await;
+        let unread = |_| Failure::new(StatusCode::PAYLOAD_TOO_LARGE, "the form is incomplete or larger than 16 KiB");
+        bytes.map(|bytes| Self::parse(&bytes)).map_err(unread)
+    }
+
+    /// The first value of this name.
+    #[must_use]
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.all().find(|(other, _)| other == name).map(|(_, value)| value.as_str())
+    }
+
+    /// The value of this name, without surrounding spaces. `kind` says what it must be, such as `a whole number`.
+    ///
+    /// # Errors
+    /// It is missing or of another kind.
+    pub fn required<T: FromStr>(&self, name: &str, kind: &str) -> Result<T, Failure> {
+        let value = self.get(name).and_then(|value| value.trim().parse().ok());
+        value.ok_or_else(|| Failure::new(StatusCode::BAD_REQUEST, format!("the field {name} must be {kind}")))
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = &(String, String)> {
+        self.0.iter()
+    }
+}
+
+impl<S: Sync> FromRequest<S> for Fields {
+    type Rejection = Failure;
+
+    async fn from_request(request: Request, _: &S) -> Result<Self, Failure> {
+        Self::posted(request.into_body()).await
+    }
+}
