@@ -28,7 +28,7 @@ use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, OnceLock},
 };
-use tokio::sync::OwnedMutexGuard;
+use tokio::sync::{OwnedMutexGuard, watch};
 use tonic::Status;
 
 /// The encrypted records, by key.
@@ -55,6 +55,8 @@ pub(crate) struct Keeper {
     pub(crate) followers: Mutex<BTreeMap<String, Arc<v1::FollowRequest>>>,
     /// Cancelled when the term is over.
     pub(crate) ended: CancellationToken,
+    /// Changes with the directory.
+    pub(crate) changes: watch::Sender<()>,
     handle: Arc<Handle>,
     /// Held from a decision until its changes are stored and applied.
     turn: Arc<tokio::sync::Mutex<()>>,
@@ -136,6 +138,7 @@ impl Keeper {
             is_adopted: changes.iter().any(|change| matches!(change.fact, Fact::ClusterAdopted { .. })),
             followers: Mutex::default(),
             ended: CancellationToken::new(),
+            changes: watch::Sender::default(),
             handle: Arc::clone(&security.handle),
             turn: Arc::default(),
         })
@@ -208,6 +211,7 @@ impl Keeper {
             }
         }
         self.state.store(Arc::new(state));
+        self.changes.send_replace(());
         if is_news {
             self.member.hear(self.standing());
         }

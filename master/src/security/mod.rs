@@ -103,6 +103,11 @@ impl Security {
         self.keeper.store(keeper);
     }
 
+    /// The keeper of the present term, without waiting for a term that is about to begin.
+    pub(crate) fn present_keeper(&self) -> Option<Arc<Keeper>> {
+        self.keeper.load_full()
+    }
+
     /// The keeper of the present term.
     pub(crate) async fn keeper(&self) -> Result<Arc<Keeper>, Status> {
         if !self.handle.leads() {

@@ -3,8 +3,12 @@
 use super::Keeper;
 use access::{Kind, directory::Directory};
 use kit::moment;
-use master_core::effect::AgentStanding;
+use master_core::{effect::AgentStanding, problems::names};
 use proffer_proto::v1::Warning;
+use proto_types::{
+    problem::{Problem, ProblemKind, Severity},
+    time::Wall,
+};
 use std::sync::PoisonError;
 
 const DAY_MS: u64 = 24 * 3600 * 1000;
@@ -14,15 +18,120 @@ const AUTHORITY_NOTICE_MS: u64 = 365 * DAY_MS;
 const CERTIFICATE_NOTICE_MS: u64 = 14 * DAY_MS;
 const TOKEN_NOTICE_MS: u64 = 7 * DAY_MS;
 
-/// So many of a kind are named in one warning.
-const NAMED_MAX: usize = 5;
+/// The fixed words of one kind of warning.
+struct Topic {
+    kind: ProblemKind,
+    severity: Severity,
+    /// Its title as a problem.
+    title: &'static str,
+    /// Stands before the names.
+    what: &'static str,
+    /// What to do, in words. Empty: the command says it all.
+    advice: &'static str,
+    command: &'static str,
+}
 
-/// One warning about all of these, if there are any.
-fn about(what: &str, names: impl Iterator<Item = String>, remedy: &str) -> Option<Warning> {
-    let names: Vec<String> = names.collect();
-    let more = names.len().checked_sub(NAMED_MAX).filter(|more| *more > 0).map(|more| format!(" and {more} more"));
-    let message = format!("{what}: {}{}", names[..names.len().min(NAMED_MAX)].join(", "), more.unwrap_or_default());
-    (!names.is_empty()).then(|| Warning { message, remedy: remedy.to_owned() })
+const INSECURE: Topic = Topic {
+    kind: ProblemKind::Security,
+    severity: Severity::Warning,
+    title: "Servers accept every caller",
+    what: "with --insecure, everybody who can reach these may do everything",
+    advice: "secure the cluster as docs/security.md describes, and restart them without --insecure",
+    command: "proffer token create agent",
+};
+
+const ANONYMOUS: Topic = Topic {
+    title: "Agents or frameworks have not joined",
+    what: "these have no credential",
+    advice: "restart them with --join, or with a user's token",
+    ..INSECURE
+};
+
+const AUDIT_BEHIND: Topic = Topic {
+    kind: ProblemKind::Storage,
+    severity: Severity::Warning,
+    title: "The audit log is behind",
+    what: "the audit log is behind",
+    advice: "make room on the master's disk, or check --history",
+    command: "df -h",
+};
+
+const OPERATOR_CERTIFICATE: Topic = Topic {
+    kind: ProblemKind::CertificateExpiring,
+    severity: Severity::Warning,
+    title: "Your own certificates expire soon",
+    what: "--certificate expires",
+    advice: "replace the file; no restart is needed",
+    command: "proffer token list --machines",
+};
+
+const EXPIRED: Topic = Topic {
+    kind: ProblemKind::CertificateExpiring,
+    severity: Severity::Critical,
+    title: "Certificates of machines have expired",
+    what: "certificates have expired",
+    advice: "proffer ca recover; for a machine that is gone: proffer token withdraw NAME",
+    command: "proffer ca recover",
+};
+
+const NOT_RENEWED: Topic = Topic {
+    title: "Certificates of machines expire soon",
+    what: "certificates were not renewed and expire",
+    advice: "start these machines, or read their logs; for a machine that is gone: proffer token withdraw NAME",
+    ..OPERATOR_CERTIFICATE
+};
+
+const AUTHORITY: Topic = Topic {
+    title: "The certificate authority expires within a year",
+    what: "the certificate authority expires",
+    advice: "",
+    command: "proffer ca replace",
+    ..OPERATOR_CERTIFICATE
+};
+
+const PREVIOUS_AUTHORITY: Topic = Topic {
+    title: "The replacement of the certificate authority is not finished",
+    what: "the previous certificate authority is still trusted",
+    advice: "",
+    command: "proffer ca retire",
+    ..INSECURE
+};
+
+const TOKENS: Topic = Topic {
+    title: "Tokens of users expire within a week",
+    what: "tokens expire",
+    advice: "",
+    command: "proffer token create user NAME",
+    ..OPERATOR_CERTIFICATE
+};
+
+/// One topic, and everybody whom it concerns.
+struct Finding {
+    topic: &'static Topic,
+    message: String,
+}
+
+impl Topic {
+    /// One finding about all of these, if there are any.
+    fn about(&'static self, concerned: impl Iterator<Item = String>) -> Option<Finding> {
+        let concerned: Vec<String> = concerned.collect();
+        let message = || format!("{}: {}", self.what, names(concerned.iter().map(String::as_str)));
+        (!concerned.is_empty()).then(|| Finding { topic: self, message: message() })
+    }
+}
+
+impl Finding {
+    fn warning(self) -> Warning {
+        let remedy = if self.topic.advice.is_empty() { self.topic.command } else { self.topic.advice };
+        Warning { message: self.message, remedy: remedy.to_owned() }
+    }
+
+    fn problem(self, since: Wall) -> Problem {
+        let Topic { kind, severity, title, advice, command, .. } = *self.topic;
+        let reason = if advice.is_empty() { self.message } else { format!("{}. To fix it: {advice}.", self.message) };
+        let (title, remedy) = (title.to_owned(), command.to_owned());
+        Problem { kind, severity, since, subjects: Vec::new(), title, reason, remedy }
+    }
 }
 
 fn dated(name: &str, expires_ms: u64) -> String {
@@ -32,13 +141,21 @@ fn dated(name: &str, expires_ms: u64) -> String {
 impl Keeper {
     /// What an operator should do something about.
     pub(crate) fn warnings(&self) -> Vec<Warning> {
-        let trouble = self.member.history().trouble().into_iter();
-        let history = about("the audit log is behind", trouble, "make room on the master's disk, or check --history");
-        let all = self.of_openness().into_iter().chain(of_expiry(&self.directory(), moment::now()));
-        all.chain([self.of_operator_certificates(), history]).flatten().collect()
+        self.findings().map(Finding::warning).collect()
     }
 
-    fn of_openness(&self) -> [Option<Warning>; 2] {
+    /// The same as problems that begin now.
+    pub(crate) fn problems(&self, now: Wall) -> Vec<Problem> {
+        self.findings().map(|finding| finding.problem(now)).collect()
+    }
+
+    fn findings(&self) -> impl Iterator<Item = Finding> {
+        let history = AUDIT_BEHIND.about(self.member.history().trouble().into_iter());
+        let all = self.of_openness().into_iter().chain(of_expiry(&self.directory(), moment::now()));
+        all.chain([self.of_operator_certificates(), history]).flatten()
+    }
+
+    fn of_openness(&self) -> [Option<Finding>; 2] {
         let leader = self.policy.is_insecure.then(|| format!("the master at {}", self.model.leader));
         let followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
         let insecure = followers.iter().filter(|(_, follower)| follower.is_insecure).map(|(name, _)| name.clone());
@@ -52,21 +169,10 @@ impl Keeper {
         let anonymous = agents.map(|agent| format!("agent {}", agent.info.hostname));
         let anonymous = anonymous.chain(frameworks.map(|framework| format!("framework {}", framework.info.name)));
         let is_securing = !self.directory().is_open();
-        [
-            about(
-                "with --insecure, everybody who can reach these may do everything",
-                leader.into_iter().chain(insecure),
-                "secure the cluster as docs/security.md describes, and restart them without --insecure",
-            ),
-            about(
-                "these have no credential",
-                anonymous.filter(|_| is_securing),
-                "restart them with --join, or with a user's token",
-            ),
-        ]
+        [INSECURE.about(leader.into_iter().chain(insecure)), is_securing.then(|| ANONYMOUS.about(anonymous)).flatten()]
     }
 
-    fn of_operator_certificates(&self) -> Option<Warning> {
+    fn of_operator_certificates(&self) -> Option<Finding> {
         let followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
         let others =
             followers.iter().filter_map(|(name, follower)| Some((name.clone(), follower.certificate_expires_ms?)));
@@ -74,15 +180,11 @@ impl Keeper {
             self.member.operator_certificate().map(|certificate| (self.member.principal(), certificate.expires_ms));
         let soon =
             own.into_iter().chain(others).filter(|(_, expires)| *expires < moment::now() + CERTIFICATE_NOTICE_MS);
-        about(
-            "--certificate expires",
-            soon.map(|(name, expires)| dated(&name, expires)),
-            "replace the file; no restart is needed",
-        )
+        OPERATOR_CERTIFICATE.about(soon.map(|(name, expires)| dated(&name, expires)))
     }
 }
 
-fn of_expiry(directory: &Directory, now_ms: u64) -> [Option<Warning>; 5] {
+fn of_expiry(directory: &Directory, now_ms: u64) -> [Option<Finding>; 5] {
     let working = || directory.machines.iter().filter(|(_, machine)| machine.revoked.is_none());
     let expired = working().filter(|(_, machine)| machine.expires_ms <= now_ms);
     // They are renewed after half of their time.
@@ -97,29 +199,13 @@ fn of_expiry(directory: &Directory, now_ms: u64) -> [Option<Warning>; 5] {
         let expires = token.expires_ms.filter(|expires| (now_ms..now_ms + TOKEN_NOTICE_MS).contains(expires))?;
         Some(dated(&format!("{id} of {}", token.name), expires))
     });
-    let waiting = directory.outdated_machines().count();
+    let waiting = || directory.outdated_machines().count();
     [
-        about(
-            "certificates have expired",
-            expired.map(|(name, machine)| dated(name, machine.expires_ms)),
-            "proffer ca recover; for a machine that is gone: proffer token withdraw NAME",
-        ),
-        about(
-            "certificates were not renewed and expire",
-            overdue.map(|(name, machine)| dated(name, machine.expires_ms)),
-            "start these machines, or read their logs; for a machine that is gone: proffer token withdraw NAME",
-        ),
-        about(
-            "the certificate authority expires",
-            signer.into_iter().map(|one| dated(&one.fingerprint, one.expires_ms)),
-            "proffer ca replace",
-        ),
-        about(
-            "the previous certificate authority is still trusted",
-            earlier.map(|authority| format!("{}, with {waiting} machines left", authority.fingerprint)),
-            "proffer ca retire",
-        ),
-        about("tokens expire", tokens, "proffer token create user NAME"),
+        EXPIRED.about(expired.map(|(name, machine)| dated(name, machine.expires_ms))),
+        NOT_RENEWED.about(overdue.map(|(name, machine)| dated(name, machine.expires_ms))),
+        AUTHORITY.about(signer.into_iter().map(|one| dated(&one.fingerprint, one.expires_ms))),
+        PREVIOUS_AUTHORITY.about(earlier.map(|one| format!("{}, with {} machines left", one.fingerprint, waiting()))),
+        TOKENS.about(tokens),
     ]
 }
 

@@ -10,6 +10,7 @@ mod growing;
 mod offering;
 mod operating;
 mod outranked;
+mod problems;
 mod reconciling;
 mod reference;
 mod reserving;

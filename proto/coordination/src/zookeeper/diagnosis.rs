@@ -1,4 +1,4 @@
-//! Why servers begin no session: each of them is asked how it is.
+//! Asks ZooKeeper's servers how they are, for example to find out why they begin no session.
 
 use std::{io, time::Duration};
 use tokio::{
@@ -18,16 +18,24 @@ const COMMAND: &[u8] = b"srvr";
 
 /// Says for each server why it begins no session.
 pub(super) async fn why(servers: &[String]) -> String {
-    let asked: Vec<_> = servers.iter().cloned().map(|server| tokio::spawn(examine(server))).collect();
-    let mut found = Vec::new();
-    for server in asked {
-        found.extend(server.await);
-    }
-    found.join("; ")
+    let states = examine_servers(servers).await.into_iter().zip(servers).map(|(fault, server)| {
+        format!("{server}: {}", fault.as_deref().unwrap_or("runs, but began no session in time"))
+    });
+    states.collect::<Vec<_>>().join("; ")
 }
 
-async fn examine(server: String) -> String {
-    let state = match timeout(PATIENCE, ask(&server)).await {
+/// Asks all servers at once how they are. Returns the fault of each, in their order, or none if it serves.
+pub async fn examine_servers(servers: &[String]) -> Vec<Option<String>> {
+    let asked: Vec<_> = servers.iter().cloned().map(|server| tokio::spawn(examine(server))).collect();
+    let mut faults = Vec::new();
+    for server in asked {
+        faults.push(server.await.unwrap_or_else(|error| Some(error.to_string())));
+    }
+    faults
+}
+
+async fn examine(server: String) -> Option<String> {
+    Some(match timeout(PATIENCE, ask(&server)).await {
         Err(_) => "no answer in time".to_owned(),
         Ok(Err(error)) => error.to_string(),
         Ok(Ok(answer)) if answer.is_empty() => {
@@ -36,9 +44,8 @@ async fn examine(server: String) -> String {
                 .to_owned()
         }
         Ok(Ok(answer)) if answer.contains("not currently serving") => "runs, but its ensemble has no majority".to_owned(),
-        Ok(Ok(_)) => "runs, but began no session in time".to_owned(),
-    };
-    format!("{server}: {state}")
+        Ok(Ok(_)) => return None,
+    })
 }
 
 /// A server's answer. It is empty if the server closed the connection first.

@@ -17,6 +17,7 @@ mod store;
 mod watches;
 
 pub use detector::Detector;
+pub use diagnosis::examine_servers;
 pub use node::{Node, NodeError};
 pub use sightings::Sighting;
 pub use store::ZooKeeper;

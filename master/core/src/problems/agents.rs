@@ -1,0 +1,233 @@
+//! Agents that are away, have a full disk, or drain for too long.
+
+use super::{SINGLE_MAX, SUBJECTS_MAX, after, names};
+use crate::effect::{AgentStanding, AgentView};
+use proto_types::{
+    AgentId,
+    agent::Duty,
+    problem::{Problem, ProblemKind, Severity},
+    subject::Subject,
+    time::Wall,
+    wording::{count, shell_word, span},
+};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// An agent that restarts is back within this time.
+const RESTART_PATIENCE: Duration = Duration::from_secs(10);
+
+/// Agents find a new leader within this time.
+const RETURN_PATIENCE: Duration = Duration::from_secs(30);
+
+/// Tasks that are killed at a drain's deadline end within this time.
+const KILL_PATIENCE: Duration = Duration::from_secs(10);
+
+/// A drain without a deadline is overdue after this time, unless it grants its tasks more.
+const DRAIN_PATIENCE: Duration = Duration::from_secs(15 * 60);
+
+/// The agents that have a problem or may get one as time passes.
+#[derive(Debug, Default)]
+pub(super) struct Agents {
+    watched: BTreeMap<AgentId, Watched>,
+    /// The number of agents with each hostname in lower case. Commands refuse a hostname that several agents have.
+    hostnames: BTreeMap<String, usize>,
+}
+
+#[derive(Debug)]
+struct Watched {
+    view: Arc<AgentView>,
+    away_since: Option<Wall>,
+    full_since: Option<Wall>,
+    draining_since: Option<Wall>,
+}
+
+/// An agent with a problem.
+struct Case<'a> {
+    id: &'a AgentId,
+    view: &'a AgentView,
+    since: Wall,
+}
+
+impl Agents {
+    pub(super) fn note(&mut self, id: &AgentId, old: Option<&AgentView>, new: Option<&Arc<AgentView>>, now: Wall) {
+        let new = new.filter(|view| view.standing != AgentStanding::Gone);
+        let old = old.filter(|view| view.standing != AgentStanding::Gone);
+        self.rename(old.map(|view| &*view.info.hostname), new.map(|view| &*view.info.hostname));
+        let before = self.watched.remove(id);
+        let Some(view) = new else { return };
+        let (before, is_connected) = (before.as_ref(), view.standing == AgentStanding::Connected);
+        // A drained agent is expected to be switched off.
+        let is_away = !is_connected && !matches!(view.duty, Duty::Drained(_));
+        let away_since = is_away.then(|| before.and_then(|old| old.away_since).unwrap_or(view.since));
+        let full_since = (is_connected && view.disk_full).then(|| before.and_then(|old| old.full_since).unwrap_or(now));
+        let is_draining = matches!(view.duty, Duty::Draining(_));
+        let draining_since = is_draining.then(|| before.and_then(|old| old.draining_since).unwrap_or(now));
+        if away_since.or(full_since).or(draining_since).is_some() {
+            self.watched.insert(id.clone(), Watched { view: Arc::clone(view), away_since, full_since, draining_since });
+        }
+    }
+
+    fn rename(&mut self, old: Option<&str>, new: Option<&str>) {
+        if old == new {
+            return;
+        }
+        if let Some((hostname, agents)) = old.and_then(|old| self.hostnames.remove_entry(&old.to_ascii_lowercase()))
+            && agents > 1
+        {
+            self.hostnames.insert(hostname, agents - 1);
+        }
+        if let Some(new) = new {
+            *self.hostnames.entry(new.to_ascii_lowercase()).or_default() += 1;
+        }
+    }
+
+    pub(super) fn problems(&self, now: Wall) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        let mut report = |since: &dyn Fn(&Watched) -> Option<Wall>, one: fn(&Case<'_>, &str) -> Problem, many: Many| {
+            let watched = self.watched.iter();
+            let cases: Vec<_> =
+                watched.filter_map(|(id, agent)| Some(Case { id, view: &agent.view, since: since(agent)? })).collect();
+            match cases.len() > SINGLE_MAX {
+                true => problems.push(many.problem(&cases)),
+                false => problems.extend(cases.iter().map(|case| one(case, &self.argument(case)))),
+            }
+        };
+        report(&|agent| agent.unreachable_since(now), unreachable, MANY_UNREACHABLE);
+        report(&|agent| agent.full_since, disk_full, MANY_FULL);
+        report(&|agent| agent.overdue_since(now), drain_overdue, MANY_OVERDUE);
+        problems
+    }
+
+    /// The word that names this agent, and no other, in a command.
+    fn argument(&self, case: &Case<'_>) -> String {
+        let hostname = case.view.info.hostname.as_str();
+        let is_clear = hostname.starts_with(|first: char| first.is_ascii_alphanumeric())
+            && self.hostnames.get(&hostname.to_ascii_lowercase()) == Some(&1);
+        shell_word(if is_clear { hostname } else { case.id.as_str() }).into_owned()
+    }
+}
+
+impl Watched {
+    fn unreachable_since(&self, now: Wall) -> Option<Wall> {
+        let patience = match self.view.standing {
+            AgentStanding::Disconnected => RESTART_PATIENCE,
+            AgentStanding::Recovered => RETURN_PATIENCE,
+            _ => return self.away_since,
+        };
+        self.away_since.filter(|since| after(*since, patience) <= now)
+    }
+
+    fn overdue_since(&self, now: Wall) -> Option<Wall> {
+        let (began, drain) = (self.draining_since?, self.view.duty.drain()?);
+        let due = drain.deadline.unwrap_or_else(|| after(began, drain_patience(&self.view)));
+        (after(due, KILL_PATIENCE) <= now).then_some(due)
+    }
+}
+
+fn drain_patience(view: &AgentView) -> Duration {
+    view.duty.drain().and_then(|drain| drain.max_grace).unwrap_or_default().max(DRAIN_PATIENCE)
+}
+
+impl Case<'_> {
+    fn subject(&self) -> Subject {
+        Subject::agent(self.id, &self.view.info.hostname)
+    }
+
+    fn tasks(&self) -> String {
+        count(self.view.tasks.into(), "task")
+    }
+
+    fn problem(&self, kind: ProblemKind, state: &str, reason: String, remedy: String) -> Problem {
+        let severity = severity(kind, self.view.tasks.into());
+        let title = format!("Agent {} {state}", self.view.info.hostname);
+        Problem { kind, severity, since: self.since, subjects: vec![self.subject()], title, reason, remedy }
+    }
+}
+
+fn severity(kind: ProblemKind, tasks: u64) -> Severity {
+    if tasks > 0 && kind != ProblemKind::DrainOverdue { Severity::Critical } else { Severity::Warning }
+}
+
+fn unreachable(case: &Case<'_>, agent: &str) -> Problem {
+    let (cause, tasks) = match (case.view.standing, case.view.tasks) {
+        (AgentStanding::Recovered, _) => {
+            ("It has not returned since the leader changed", "Its tasks are unknown".to_owned())
+        }
+        (_, 0) => ("It does not answer", "No task is known to run there".to_owned()),
+        _ => ("It does not answer", format!("{} ran there and may still run", case.tasks())),
+    };
+    let reason = format!("{cause}. {tasks}. Start the agent again, or mark it as gone if its machine will not return.");
+    case.problem(ProblemKind::AgentUnreachable, "is unreachable", reason, format!("proffer agent gone {agent}"))
+}
+
+fn disk_full(case: &Case<'_>, agent: &str) -> Problem {
+    let reason = format!(
+        "The disk of its work directory has less than 200 MiB free, or no room for more files. It has {}, and offers \
+         no disk until there is room. Remove files there, or stop the task that fills it.",
+        case.tasks()
+    );
+    case.problem(ProblemKind::DiskFull, "has a full disk", reason, format!("proffer top --agent {agent} --sort disk"))
+}
+
+fn drain_overdue(case: &Case<'_>, agent: &str) -> Problem {
+    let (drain, tasks) = (case.view.duty.drain().unwrap_or_default(), case.tasks());
+    let (reason, remedy) = if case.view.standing != AgentStanding::Connected {
+        let reason = format!("The drain cannot end {tasks}, because the agent does not answer.");
+        (reason, format!("proffer agent gone {agent}"))
+    } else if drain.deadline.is_some() {
+        (format!("The deadline has passed, and the agent still has {tasks}."), format!("proffer why {agent}"))
+    } else {
+        let patience = span(drain_patience(case.view));
+        let reason = format!(
+            "It still has {tasks} after more than {patience}, and the drain has no deadline. At a deadline, remaining \
+             tasks are killed."
+        );
+        let mark_gone = if drain.mark_gone { " --mark-gone" } else { "" };
+        (reason, format!("proffer agent drain {agent} --deadline 1m{mark_gone}"))
+    };
+    case.problem(ProblemKind::DrainOverdue, "drains for too long", reason, remedy)
+}
+
+/// The words for many agents with the same problem.
+struct Many {
+    kind: ProblemKind,
+    state: &'static str,
+    advice: &'static str,
+    remedy: &'static str,
+}
+
+const MANY_UNREACHABLE: Many = Many {
+    kind: ProblemKind::AgentUnreachable,
+    state: "are unreachable",
+    advice: "Check the network and the power that they share.",
+    remedy: "proffer agents",
+};
+
+const MANY_FULL: Many = Many {
+    kind: ProblemKind::DiskFull,
+    state: "have a full disk",
+    advice: "They offer no disk until there is room.",
+    remedy: "proffer top --sort disk",
+};
+
+const MANY_OVERDUE: Many = Many {
+    kind: ProblemKind::DrainOverdue,
+    state: "drain for too long",
+    advice: "A drain with --deadline kills remaining tasks.",
+    remedy: "proffer agents",
+};
+
+impl Many {
+    fn problem(&self, cases: &[Case<'_>]) -> Problem {
+        let tasks = cases.iter().map(|case| u64::from(case.view.tasks)).sum();
+        let hostnames = names(cases.iter().map(|case| case.view.info.hostname.as_str()));
+        Problem {
+            kind: self.kind,
+            severity: severity(self.kind, tasks),
+            since: cases.iter().map(|case| case.since).min().unwrap_or_default(),
+            subjects: cases.iter().take(SUBJECTS_MAX).map(Case::subject).collect(),
+            title: format!("{} agents {}", cases.len(), self.state),
+            reason: format!("{hostnames} have {} together. {}", count(tasks, "task"), self.advice),
+            remedy: self.remedy.to_owned(),
+        }
+    }
+}

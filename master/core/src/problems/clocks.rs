@@ -1,0 +1,65 @@
+//! Machines whose clock differs from the leader's.
+
+use super::{SINGLE_MAX, SUBJECTS_MAX, names, on_machine};
+use proto_types::{
+    problem::{Problem, ProblemKind, Severity},
+    subject::Subject,
+    time::Wall,
+    wording::span,
+};
+use std::time::Duration;
+
+/// A clock that differs from the leader's by more than two seconds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Clock {
+    /// The agent or server, with its name.
+    pub subject: Subject,
+    /// Its machine.
+    pub host: String,
+    /// How far it is ahead, in milliseconds. Negative: it is behind.
+    pub ahead_ms: i64,
+    /// When the difference was noticed.
+    pub since: Wall,
+}
+
+const SYNCHRONISE: &str = "sudo timedatectl set-ntp true";
+
+const CONSEQUENCE: &str = "Times in logs and in the history are wrong, and certificates may be refused.";
+
+pub(super) fn problems(clocks: &[Clock]) -> Vec<Problem> {
+    if clocks.len() > SINGLE_MAX { vec![of_many(clocks)] } else { clocks.iter().map(of_one).collect() }
+}
+
+fn of_one(clock: &Clock) -> Problem {
+    let direction = if clock.ahead_ms > 0 { "ahead of" } else { "behind" };
+    Problem {
+        kind: ProblemKind::ClockDifference,
+        severity: Severity::Warning,
+        since: clock.since,
+        subjects: vec![clock.subject.clone()],
+        title: format!("The clock of {} is wrong", clock.subject.name),
+        reason: format!("It is {} {direction} the leading master's clock. {CONSEQUENCE}", difference(clock.ahead_ms)),
+        remedy: on_machine(&clock.host, SYNCHRONISE),
+    }
+}
+
+fn of_many(clocks: &[Clock]) -> Problem {
+    let largest = difference(clocks.iter().map(|clock| clock.ahead_ms.saturating_abs()).max().unwrap_or(0));
+    let machines = names(clocks.iter().map(|clock| clock.subject.name.as_str()));
+    Problem {
+        kind: ProblemKind::ClockDifference,
+        severity: Severity::Warning,
+        since: clocks.iter().map(|clock| clock.since).min().unwrap_or_default(),
+        subjects: clocks.iter().take(SUBJECTS_MAX).map(|clock| clock.subject.clone()).collect(),
+        title: format!("{} clocks differ from the leader's", clocks.len()),
+        reason: format!(
+            "{machines} differ by up to {largest}. {CONSEQUENCE} Run the command on the leader's machine first."
+        ),
+        remedy: SYNCHRONISE.to_owned(),
+    }
+}
+
+/// Rounded to seconds, so that the network's delay does not change the text.
+fn difference(milliseconds: i64) -> String {
+    span(Duration::from_secs((milliseconds.unsigned_abs() + 500) / 1000))
+}

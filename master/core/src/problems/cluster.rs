@@ -1,0 +1,91 @@
+//! Problems of the masters themselves: elections, ZooKeeper and the history.
+
+use super::after;
+use proto_types::{
+    Epoch,
+    problem::{Problem, ProblemKind, Severity},
+    subject::{Subject, SubjectKind},
+    time::Wall,
+    wording::{shell_word, span},
+};
+use std::{collections::BTreeSet, time::Duration};
+
+/// Elections count for this long.
+pub const ELECTION_WINDOW: Duration = Duration::from_secs(10 * 60);
+
+/// More leader changes within the window are a problem.
+const CHANGES_MAX: usize = 2;
+
+/// A master began to lead.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Election {
+    /// When.
+    pub time: Wall,
+    /// The epoch of its term.
+    pub epoch: Epoch,
+    /// Its address.
+    pub leader: String,
+}
+
+/// A server of the ZooKeeper ensemble.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ZooKeeperServer {
+    /// `host:port`.
+    pub address: String,
+    /// Why it does not serve. None: it serves.
+    pub fault: Option<String>,
+}
+
+pub(super) fn leader_changes(elections: &[Election], now: Wall) -> Option<Problem> {
+    // The first leader of a cluster replaces nobody.
+    let is_change = |election: &&Election| election.epoch != Epoch(1) && now < after(election.time, ELECTION_WINDOW);
+    let changes: Vec<&Election> = elections.iter().filter(is_change).collect();
+    let since = changes.iter().map(|election| election.time).min().filter(|_| changes.len() > CHANGES_MAX)?;
+    let leaders: BTreeSet<&str> = changes.iter().map(|election| election.leader.as_str()).collect();
+    Some(Problem {
+        kind: ProblemKind::LeaderChanges,
+        severity: Severity::Warning,
+        since,
+        subjects: leaders.into_iter().map(|leader| Subject::new(SubjectKind::Server, leader)).collect(),
+        title: "The leader changes often".to_owned(),
+        reason: format!(
+            "A master took over {} times in the last {}. No task starts during a change. Unless you restarted the \
+             masters, read their logs for crashes, pauses or a slow ZooKeeper.",
+            changes.len(),
+            span(ELECTION_WINDOW)
+        ),
+        remedy: "proffer history --kind leader_elected".to_owned(),
+    })
+}
+
+pub(super) fn zookeeper(servers: &[ZooKeeperServer], now: Wall) -> impl Iterator<Item = Problem> {
+    let serving = servers.iter().filter(|server| server.fault.is_none()).count();
+    servers.iter().filter_map(move |ZooKeeperServer { address, fault }| {
+        let (host, port) = address.rsplit_once(':')?;
+        Some(Problem {
+            kind: ProblemKind::Storage,
+            severity: Severity::Warning,
+            since: now,
+            subjects: Vec::new(),
+            title: format!("ZooKeeper server {address} does not serve"),
+            reason: format!(
+                "{address}: {}. {serving} of {} servers serve. Without a majority, no master can lead.",
+                fault.as_ref()?,
+                servers.len()
+            ),
+            remedy: format!("echo srvr | nc {} {}", shell_word(host.trim_matches(['[', ']'])), shell_word(port)),
+        })
+    })
+}
+
+pub(super) fn history(trouble: &str, now: Wall) -> Problem {
+    Problem {
+        kind: ProblemKind::Storage,
+        severity: Severity::Warning,
+        since: now,
+        subjects: Vec::new(),
+        title: "The history is behind".to_owned(),
+        reason: format!("{}. Make room on the leader's disk, or check --history.", trouble.trim_end_matches('.')),
+        remedy: "df -h".to_owned(),
+    }
+}

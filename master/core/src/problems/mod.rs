@@ -1,0 +1,126 @@
+//! The problems that a leading master can see by itself.
+//!
+//! A [`Survey`] follows the changes of agents and frameworks and keeps only those that need attention, so its cost does
+//! not grow with the cluster. Reasons contain no elapsed times: a problem stays equal to itself while nothing happens.
+
+mod agents;
+mod clocks;
+mod cluster;
+mod servers;
+
+pub use clocks::Clock;
+pub use cluster::{ELECTION_WINDOW, Election, ZooKeeperServer};
+pub use servers::{ServerKey, ServerReport, TooManyServers};
+
+use crate::effect::{AgentView, FrameworkView};
+use proto_types::{
+    AgentId, FrameworkId, Now,
+    problem::{Problem, ProblemKind},
+    subject::Subject,
+    time::Wall,
+    wording::shell_word,
+};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
+
+/// The most subjects of one problem.
+pub const SUBJECTS_MAX: usize = 20;
+
+/// More machines with the same problem share one entry.
+const SINGLE_MAX: usize = 3;
+
+/// The most names in one reason.
+const NAMES_MAX: usize = 5;
+
+/// What the master's shell has found out.
+#[derive(Debug, Clone, Default)]
+pub struct Observations {
+    /// Recent elections, including that of the present leader.
+    pub elections: Vec<Election>,
+    /// The wrong clocks of agents.
+    pub clocks: Vec<Clock>,
+    /// Empty: the cluster has no ZooKeeper.
+    pub zookeeper: Vec<ZooKeeperServer>,
+    /// Why the history cannot be written.
+    pub history_trouble: Option<String>,
+    /// Problems with certificates and credentials.
+    pub security: Vec<Problem>,
+}
+
+/// Computes the problems of one term.
+#[derive(Debug, Default)]
+pub struct Survey {
+    agents: agents::Agents,
+    servers: servers::Servers,
+    /// The start of each problem in the latest list, by kind, title and main subject.
+    starts: BTreeMap<(ProblemKind, String, Option<Subject>), Wall>,
+}
+
+impl Survey {
+    /// Notes that an agent is new, changed or forgotten.
+    pub fn note_agent(&mut self, id: &AgentId, old: Option<&AgentView>, new: Option<&Arc<AgentView>>, now: Now) {
+        self.agents.note(id, old, new, now.wall);
+    }
+
+    /// Notes that a framework is new, changed or forgotten.
+    pub fn note_framework(
+        &mut self,
+        id: &FrameworkId,
+        old: Option<&FrameworkView>,
+        new: Option<&Arc<FrameworkView>>,
+        now: Now,
+    ) {
+        self.servers.note_framework(id, old, new, now);
+    }
+
+    /// Notes that a server has announced itself.
+    ///
+    /// # Errors
+    /// The server is new, and the list is full.
+    pub fn note_server(&mut self, key: ServerKey, report: ServerReport, now: Now) -> Result<(), TooManyServers> {
+        self.servers.note(key, report, now)
+    }
+
+    /// The known servers by role and address, each with the time of its latest announcement and why it is down.
+    pub fn servers(&self, now: Now) -> impl Iterator<Item = (&ServerKey, Wall, Option<&'static str>)> {
+        self.servers.states(now)
+    }
+
+    /// The current problems. A problem keeps its earliest start for as long as it lasts.
+    pub fn problems(&mut self, observations: &Observations, now: Now) -> Vec<Problem> {
+        self.servers.forget(now);
+        let clocks: Vec<Clock> = observations.clocks.iter().cloned().chain(self.servers.clocks(now)).collect();
+        let mut problems = self.agents.problems(now.wall);
+        problems.extend(self.servers.problems(now));
+        problems.extend(clocks::problems(&clocks));
+        problems.extend(cluster::leader_changes(&observations.elections, now.wall));
+        problems.extend(cluster::zookeeper(&observations.zookeeper, now.wall));
+        problems.extend(observations.history_trouble.as_ref().map(|trouble| cluster::history(trouble, now.wall)));
+        problems.extend(observations.security.iter().cloned());
+        let earlier = std::mem::take(&mut self.starts);
+        for problem in &mut problems {
+            let key = (problem.kind, problem.title.clone(), problem.subjects.first().cloned());
+            problem.since = earlier.get(&key).map_or(problem.since, |since| problem.since.min(*since));
+            self.starts.insert(key, problem.since);
+        }
+        problems
+    }
+}
+
+/// A few of these names, and the number of the others: `a, b, c, d, e and 2 more`.
+pub fn names<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
+    let more = names.len().saturating_sub(NAMES_MAX);
+    let named = names.take(NAMES_MAX).collect::<Vec<_>>().join(", ");
+    if more == 0 { named } else { format!("{named} and {more} more") }
+}
+
+/// The command that runs `command` on another machine, unless that is the leader's own.
+fn on_machine(host: &str, command: &str) -> String {
+    match host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback()) {
+        true => command.to_owned(),
+        false => format!("ssh -- {} {command}", shell_word(host)),
+    }
+}
+
+fn after(moment: Wall, duration: Duration) -> Wall {
+    Wall(moment.0.saturating_add(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)))
+}

@@ -1,0 +1,250 @@
+//! The list of problems, fed with the changes of a real core.
+
+use super::world::{World, framework};
+use crate::{
+    Body, Change, Input, OperatorCall,
+    effect::{AgentView, FrameworkView},
+    problems::{Clock, Election, Observations, ServerKey, ServerReport, Survey, TooManyServers, ZooKeeperServer},
+};
+use proto_types::{
+    AgentId, Epoch, FrameworkId, FrameworkInfo,
+    link::FromAgent,
+    problem::{Problem, Severity},
+    scheduling::Wants,
+    subject::Subject,
+    time::Wall,
+};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// A world, and a survey that follows it.
+struct Surveyed {
+    world: World,
+    survey: Survey,
+    observations: Observations,
+    agents: BTreeMap<AgentId, Arc<AgentView>>,
+    frameworks: BTreeMap<FrameworkId, Arc<FrameworkView>>,
+}
+
+impl Surveyed {
+    fn new() -> Self {
+        let (survey, observations, agents, frameworks) = Default::default();
+        Self { world: World::new(), survey, observations, agents, frameworks }
+    }
+
+    fn problems(&mut self) -> Vec<Problem> {
+        let now = self.world.now;
+        for effect in std::mem::take(&mut self.world.effects) {
+            match effect.body {
+                Body::Changed(Change::Agent(id, view)) => {
+                    let old = self.agents.insert(id.clone(), Arc::clone(&view));
+                    self.survey.note_agent(&id, old.as_deref(), Some(&view), now);
+                }
+                Body::Changed(Change::Framework(id, view)) => {
+                    let old = self.frameworks.insert(id.clone(), Arc::clone(&view));
+                    self.survey.note_framework(&id, old.as_deref(), Some(&view), now);
+                }
+                _ => {}
+            }
+        }
+        self.survey.problems(&self.observations, now)
+    }
+
+    fn titles(&mut self) -> Vec<String> {
+        self.problems().into_iter().map(|problem| problem.title).collect()
+    }
+
+    fn only(&mut self) -> Problem {
+        let [problem] = self.problems().try_into().expect("exactly one problem");
+        problem
+    }
+
+    fn wait(&mut self, seconds: u64) {
+        self.problems();
+        self.world.advance(Duration::from_secs(seconds));
+    }
+
+    /// Time passes without the core, whose agents would miss their pings.
+    fn skip(&mut self, seconds: u64) {
+        self.problems();
+        self.world.now.monotonic = self.world.now.monotonic + Duration::from_secs(seconds);
+        self.world.now.wall.0 += seconds * 1000;
+    }
+
+    fn announce(&mut self, address: &str, framework: Option<&FrameworkId>, ahead_ms: u64) {
+        let clock = Wall(self.world.now.wall.0 + ahead_ms);
+        let report = ServerReport { framework: framework.cloned(), is_standby: false, clock };
+        self.survey.note_server(key(address), report, self.world.now).unwrap();
+    }
+}
+
+fn key(address: &str) -> ServerKey {
+    let [role, address, principal, machine] = ["marathon", address, "service:m", "10.0.0.1"].map(str::to_owned);
+    ServerKey { role, address, principal, machine }
+}
+
+#[test]
+fn an_agent_is_a_problem_from_its_disconnection_until_it_is_gone() {
+    let mut surveyed = Surveyed::new();
+    let (agent, scheduler) = (surveyed.world.agent("cpus:1;mem:64"), surveyed.world.scheduler("f", &["*"]));
+    surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
+    surveyed.world.give(Input::AgentLinkClosed { link: agent.link });
+    let closed = surveyed.world.now.wall;
+    surveyed.wait(9);
+    assert_eq!(surveyed.problems(), [], "it may be restarting");
+    surveyed.wait(1);
+    let early = surveyed.only();
+    assert_eq!((early.since, early.severity, &*early.remedy), (closed, Severity::Critical, "proffer agent gone host1"));
+    assert!(early.reason.contains("1 task ran there"), "{early:?}");
+    surveyed.wait(60);
+    assert_eq!(surveyed.only(), early, "the master has marked it as unreachable meanwhile");
+    surveyed.world.operate(OperatorCall::MarkAgentGone(agent.id)).unwrap();
+    assert_eq!(surveyed.problems(), []);
+}
+
+#[test]
+fn many_agents_are_one_problem_and_drained_agents_are_none() {
+    let mut surveyed = Surveyed::new();
+    let agents: Vec<_> = (0..7).map(|_| surveyed.world.agent("cpus:1")).collect();
+    surveyed.world.operate(drain(&agents[0].id, None)).unwrap();
+    agents.iter().for_each(|agent| surveyed.world.give(Input::AgentLinkClosed { link: agent.link }));
+    surveyed.wait(10);
+    let problem = surveyed.only();
+    assert_eq!((&*problem.title, problem.subjects.len()), ("6 agents are unreachable", 6));
+    assert!(problem.reason.contains("and 1 more have 0 tasks"), "{problem:?}");
+}
+
+#[test]
+fn a_command_names_an_agent_by_id_if_its_hostname_is_ambiguous() {
+    let mut surveyed = Surveyed::new();
+    let agent = surveyed.world.agent("cpus:1");
+    surveyed.world.say(&agent, FromAgent::Pong { number: 0, disk_full: true });
+    let full = surveyed.only();
+    assert_eq!((&*full.title, full.remedy.contains(" host1 ")), ("Agent host1 has a full disk", true));
+    let twin = AgentView { disk_full: false, ..AgentView::clone(&surveyed.agents[&agent.id]) };
+    surveyed.survey.note_agent(&"twin".parse().unwrap(), None, Some(&Arc::new(twin)), surveyed.world.now);
+    surveyed.skip(5);
+    let later = surveyed.only();
+    assert_eq!((later.since, later.remedy.contains(agent.id.as_str())), (full.since, true));
+    surveyed.world.say(&agent, FromAgent::Pong { number: 0, disk_full: false });
+    assert_eq!(surveyed.problems(), []);
+}
+
+fn drain(agent: &AgentId, deadline: Option<Duration>) -> OperatorCall {
+    OperatorCall::DrainAgent { agent: agent.clone(), max_grace: None, deadline, mark_gone: false }
+}
+
+#[test]
+fn a_drain_is_overdue_after_its_deadline_or_a_quarter_of_an_hour() {
+    for (deadline, due, remedy) in [(Some(60), 60, "proffer why host1"), (None, 900, "--deadline 1m")] {
+        let mut surveyed = Surveyed::new();
+        let (agent, scheduler) = (surveyed.world.agent("cpus:1;mem:64"), surveyed.world.scheduler("f", &["*"]));
+        surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
+        surveyed.world.operate(drain(&agent.id, deadline.map(Duration::from_secs))).unwrap();
+        surveyed.skip(due);
+        let since = surveyed.world.now.wall;
+        assert_eq!(surveyed.problems(), []);
+        surveyed.skip(10);
+        let problem = surveyed.only();
+        assert!(problem.since == since && problem.remedy.ends_with(remedy), "{problem:?}");
+    }
+}
+
+#[test]
+fn only_a_lasting_framework_with_tasks_misses_its_scheduler() {
+    for (timeout, has_task, problems) in [(3600, true, 1), (3600, false, 0), (15, true, 0)] {
+        let mut surveyed = Surveyed::new();
+        surveyed.world.agent("cpus:1;mem:64");
+        let info = FrameworkInfo { failover_timeout: Duration::from_secs(timeout), ..framework("f", &["*"]) };
+        let scheduler = surveyed.world.subscribe(info, 0, Wants::default(), None);
+        if has_task {
+            surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
+        }
+        surveyed.world.give(Input::SchedulerClosed { connection: scheduler.connection, too_slow: false });
+        assert_eq!(surveyed.problems(), []);
+        surveyed.skip(10);
+        assert_eq!(surveyed.problems().len(), problems, "{timeout} s, {has_task}");
+    }
+}
+
+#[test]
+fn a_server_is_down_as_soon_as_its_framework_disconnects_until_it_is_replaced() {
+    let mut surveyed = Surveyed::new();
+    surveyed.world.agent("cpus:1;mem:64");
+    let scheduler = surveyed.world.scheduler("f", &["*"]);
+    surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
+    surveyed.announce("a:1", Some(&scheduler.id), 0);
+    assert_eq!(surveyed.problems(), []);
+    surveyed.world.give(Input::SchedulerClosed { connection: scheduler.connection, too_slow: false });
+    let down = surveyed.only();
+    assert_eq!((&*down.title, down.severity), ("The marathon server at a:1 is down", Severity::Critical));
+    surveyed.skip(20);
+    assert_eq!(surveyed.only(), down, "the framework gets no entry of its own");
+    surveyed.announce("a:2", None, 0);
+    assert_eq!(surveyed.titles(), ["The scheduler of f is away"]);
+}
+
+#[test]
+fn a_silent_server_is_down_and_later_forgotten() {
+    let mut surveyed = Surveyed::new();
+    surveyed.announce("a:1", None, 0);
+    surveyed.announce("b:1", None, 0);
+    surveyed.skip(14);
+    surveyed.announce("b:1", None, 0);
+    assert_eq!(surveyed.problems(), []);
+    surveyed.skip(1);
+    assert_eq!(surveyed.titles(), ["The marathon server at a:1 is down"]);
+    surveyed.skip(600);
+    assert_eq!((surveyed.problems(), surveyed.survey.servers(surveyed.world.now).count()), (Vec::new(), 0));
+}
+
+#[test]
+fn one_sender_cannot_fill_the_list_of_servers() {
+    let mut surveyed = Surveyed::new();
+    (0..32).for_each(|port| surveyed.announce(&format!("a:{port}"), None, 0));
+    let report = ServerReport { framework: None, is_standby: false, clock: Wall(0) };
+    let mut note = |key| surveyed.survey.note_server(key, report.clone(), surveyed.world.now);
+    let other = ServerKey { principal: "service:other".to_owned(), ..key("a:99") };
+    assert_eq!([note(key("a:99")), note(key("a:0")), note(other)], [Err(TooManyServers), Ok(()), Ok(())]);
+}
+
+#[test]
+fn a_clock_is_wrong_if_two_reports_in_a_row_say_so() {
+    let mut surveyed = Surveyed::new();
+    surveyed.announce("a:1", None, 0);
+    surveyed.announce("a:1", None, 29_990);
+    assert_eq!(surveyed.problems(), []);
+    surveyed.announce("a:1", None, 29_980);
+    assert!(surveyed.only().reason.starts_with("It is 30 s ahead of"));
+    let subject = Subject::agent(&"A".parse().unwrap(), "h");
+    surveyed.observations.clocks = vec![Clock { subject, host: "h".to_owned(), ahead_ms: -90_000, since: Wall(1) }; 3];
+    assert!(surveyed.only().reason.contains("up to 90 s"));
+}
+
+#[test]
+fn three_leader_changes_are_a_problem_for_ten_minutes() {
+    let mut surveyed = Surveyed::new();
+    for epoch in 1..=5 {
+        assert_eq!(surveyed.problems().len(), usize::from(epoch > 4));
+        surveyed.skip(60);
+        let election = Election { time: surveyed.world.now.wall, epoch: Epoch(epoch), leader: "m:1".to_owned() };
+        surveyed.observations.elections.push(election);
+    }
+    let first = surveyed.only();
+    surveyed.skip(420);
+    let later = surveyed.only();
+    assert!(first.reason.contains("4 times") && later.reason.contains("3 times") && first.since == later.since);
+    surveyed.skip(60);
+    assert_eq!(surveyed.problems(), []);
+}
+
+#[test]
+fn storage_problems_keep_the_time_at_which_they_were_noticed() {
+    let mut surveyed = Surveyed::new();
+    let server = |address: &str, fault| ZooKeeperServer { address: address.to_owned(), fault };
+    surveyed.observations.zookeeper = vec![server("a:1", None), server("[::1]:2", Some("refused".to_owned()))];
+    surveyed.observations.history_trouble = Some("no space".to_owned());
+    let first = surveyed.problems();
+    assert_eq!((first.len(), &*first[0].remedy), (2, "echo srvr | nc ::1 2"));
+    surveyed.skip(5);
+    assert_eq!(surveyed.problems(), first);
+}

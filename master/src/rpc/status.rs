@@ -1,0 +1,34 @@
+//! The status for operators, and the announcements of servers.
+
+use crate::shared::Shared;
+use kit::gate::Caller;
+use proffer_proto::v1::{
+    self,
+    status_service_server::{StatusService, StatusServiceServer},
+};
+use std::sync::Arc;
+use tonic::{Request, Response, Status, service::Routes};
+
+/// Adds the service.
+pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
+    let service = StatusServiceServer::new(Statuses(shared.clone()));
+    routes.add_service(service.max_decoding_message_size(kit::serve::MESSAGE_BYTES_MAX))
+}
+
+#[derive(Debug)]
+struct Statuses(Shared);
+
+#[tonic::async_trait]
+impl StatusService for Statuses {
+    async fn get_status(&self, _: Request<v1::GetStatusRequest>) -> Result<Response<v1::ClusterStatus>, Status> {
+        // Waits for a term that is about to begin.
+        self.0.security.keeper().await?;
+        Ok(Response::new(Arc::unwrap_or_clone(self.0.board.status()?)))
+    }
+
+    async fn announce(&self, request: Request<v1::Announcement>) -> Result<Response<v1::AnnounceResponse>, Status> {
+        self.0.security.keeper().await?;
+        self.0.board.hear(&Caller::of(request.extensions()), request.into_inner())?;
+        Ok(Response::new(v1::AnnounceResponse {}))
+    }
+}

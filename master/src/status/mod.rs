@@ -1,0 +1,177 @@
+//! The status of the cluster: the problems that the core's survey finds, merged with those that servers announce.
+//!
+//! One task computes the status whenever something changes. Calls, pages and metrics share the result.
+
+mod announcement;
+mod metrics;
+mod observe;
+mod term;
+
+use crate::{
+    Options,
+    events::Events,
+    handle::Handle,
+    lists,
+    read_model::ReadModel,
+    security::{Keeper, Security, Sight},
+    usage::Usages,
+};
+use arc_swap::ArcSwapOption;
+use kit::{gate::Caller, shutdown::CancellationToken};
+use master_core::problems::ZooKeeperServer;
+use proffer_proto::v1;
+use prometheus_client::registry::Registry;
+use proto_types::Epoch;
+use std::{
+    path::PathBuf,
+    sync::{Arc, Mutex, PoisonError},
+};
+use term::Term;
+use tokio::sync::{Notify, watch};
+use tonic::Status;
+
+/// The status of the cluster, over all terms of this master.
+#[derive(Debug)]
+pub(crate) struct Board {
+    handle: Arc<Handle>,
+    security: Arc<Security>,
+    usages: Arc<Usages>,
+    events: Arc<Events>,
+    zookeeper: Option<coordination::Address>,
+    directory: PathBuf,
+    term: Mutex<Option<Term>>,
+    shown: ArcSwapOption<v1::ClusterStatus>,
+    /// Asks for an update.
+    news: Notify,
+    changes: watch::Sender<u64>,
+}
+
+impl Board {
+    /// Starts the task that keeps it up to date until `stop`.
+    pub(crate) fn start(
+        options: &Options,
+        handle: &Arc<Handle>,
+        security: &Arc<Security>,
+        usages: &Arc<Usages>,
+        events: &Arc<Events>,
+        stop: &CancellationToken,
+    ) -> Arc<Self> {
+        let board = Arc::new(Self {
+            handle: Arc::clone(handle),
+            security: Arc::clone(security),
+            usages: Arc::clone(usages),
+            events: Arc::clone(events),
+            zookeeper: options.zk.clone(),
+            directory: std::path::absolute(&options.dir).unwrap_or_else(|_| options.dir.clone()),
+            term: Mutex::default(),
+            shown: ArcSwapOption::empty(),
+            news: Notify::new(),
+            changes: watch::Sender::default(),
+        });
+        tokio::spawn(stop.clone().run_until_cancelled_owned(Arc::clone(&board).observe()));
+        board
+    }
+
+    /// Adds the metric `proffer_problems`.
+    pub(crate) fn register(self: &Arc<Self>, registry: &mut Registry) {
+        registry.register_collector(Box::new(metrics::Problems(Arc::clone(self))));
+    }
+
+    /// The latest status. It is only for callers with the permission `view`.
+    ///
+    /// # Errors
+    /// This master does not lead.
+    pub(crate) fn status(&self) -> Result<Arc<v1::ClusterStatus>, Status> {
+        let model = self.handle.model()?;
+        let is_of_term = |status: &Arc<v1::ClusterStatus>| epoch_of(status) == Some(model.epoch);
+        let first = || {
+            let keeper = self.security.present_keeper()?;
+            self.look(&model, &keeper);
+            self.update(&model, &keeper)
+        };
+        self.shown.load_full().filter(is_of_term).or_else(first).ok_or_else(|| self.handle.not_leader())
+    }
+
+    /// Changes with the problems, the servers and the term.
+    pub(crate) fn changes(&self) -> watch::Receiver<u64> {
+        self.changes.subscribe()
+    }
+
+    /// Notes what a server says about itself.
+    ///
+    /// # Errors
+    /// This master does not lead, the caller may not say this, or it is invalid.
+    pub(crate) fn hear(&self, caller: &Caller, announcement: v1::Announcement) -> Result<(), Status> {
+        let (checked, model) = (announcement::check(caller, announcement)?, self.handle.model()?);
+        // This master sent it while it stood by.
+        if checked.key.role == announcement::MASTER && checked.key.address == model.leader {
+            return Ok(());
+        }
+        if self.with_term(&model, |term| term.hear(checked)).ok_or_else(|| self.handle.not_leader())?? {
+            self.news.notify_one();
+        }
+        Ok(())
+    }
+
+    /// Works on the term of this model. None: a later term has begun.
+    fn with_term<T>(&self, model: &ReadModel, work: impl FnOnce(&mut Term) -> T) -> Option<T> {
+        let mut term = self.term.lock().unwrap_or_else(PoisonError::into_inner);
+        term.take_if(|term| term.epoch < model.epoch);
+        let term = term.get_or_insert_with(|| Term::new(model));
+        (term.epoch == model.epoch).then(|| work(term))
+    }
+
+    fn step_down(&self, epoch: Epoch) {
+        self.term.lock().unwrap_or_else(PoisonError::into_inner).take_if(|term| term.epoch == epoch);
+        self.changes.send_modify(|number| *number += 1);
+    }
+
+    /// Computes the status anew, and shows it.
+    fn update(&self, model: &ReadModel, keeper: &Keeper) -> Option<Arc<v1::ClusterStatus>> {
+        let used = self.usages.latest(None).and_then(|record| record.used).unwrap_or_default();
+        let directory = keeper.directory();
+        let authority = directory.settings.as_ref().and_then(|settings| settings.authorities.last());
+        self.with_term(model, |term| {
+            term.follow(model.snapshot());
+            let status = Arc::new(v1::ClusterStatus {
+                cluster: Some(lists::cluster(model, &Sight::of(Caller::unchecked().identity()))),
+                registry: self.registry(&term.observations.zookeeper),
+                is_secured: keeper.is_secured(),
+                authority: authority.map(|authority| authority.fingerprint.clone()).unwrap_or_default(),
+                console_url: self.console_url(),
+                used_cpus_milli: used.cpus_milli,
+                used_memory_bytes: used.memory_bytes,
+                ..term.status()
+            });
+            if self.shown.swap(Some(Arc::clone(&status))).is_none_or(|previous| differ(&previous, &status)) {
+                self.changes.send_modify(|number| *number += 1);
+            }
+            status
+        })
+    }
+
+    fn registry(&self, examined: &[ZooKeeperServer]) -> String {
+        let Some(address) = &self.zookeeper else { return format!("embedded, in {}", self.directory.display()) };
+        let (servers, faulty) = (address.servers(), examined.iter().filter(|server| server.fault.is_some()).count());
+        let (hosts, path, all) = (servers.join(","), address.path(), servers.len());
+        format!("ZooKeeper at {hosts}{path}, {} of {all} servers serve", all - faulty)
+    }
+
+    fn console_url(&self) -> String {
+        format!("{}://{}/", self.security.member.scheme(), self.security.member.advertised())
+    }
+}
+
+fn epoch_of(status: &v1::ClusterStatus) -> Option<Epoch> {
+    status.cluster.as_ref().map(|cluster| Epoch(cluster.epoch))
+}
+
+/// Whether the term, the problems or the servers differ. The times of announcements don't count.
+fn differ(old: &v1::ClusterStatus, new: &v1::ClusterStatus) -> bool {
+    let timeless = |server: &v1::ServerRecord| {
+        (server.announcement.clone().map(|said| v1::Announcement { now_ms: 0, ..said }), server.down.clone())
+    };
+    epoch_of(old) != epoch_of(new)
+        || old.problems != new.problems
+        || !old.servers.iter().map(timeless).eq(new.servers.iter().map(timeless))
+}

@@ -1,0 +1,139 @@
+//! Keeps the board up to date while this master leads, and announces this master while it stands by.
+
+use super::{Board, announcement::MASTER, term::election};
+use crate::{read_model::ReadModel, security::Keeper};
+use kit::{gate::Caller, moment, shutdown::CancellationToken};
+use master_core::problems::{Clock, ELECTION_WINDOW, Election, ZooKeeperServer};
+use proffer_proto::v1;
+use proto_types::{Epoch, subject::Subject, time::Wall};
+use std::{sync::Arc, time::Duration};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
+
+/// Between two looks at everything that changes without notice, such as the time left until a certificate expires.
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The least pause between two updates.
+const PAUSE_MIN: Duration = Duration::from_millis(25);
+
+/// The pause is also this many times as long as the update took.
+const PAUSE_FACTOR: u32 = 20;
+
+/// Between two examinations of ZooKeeper's servers.
+const ZOOKEEPER_INTERVAL: Duration = Duration::from_secs(3);
+
+/// The pause before each reading of earlier elections. Other masters may hand over their events late.
+const ELECTION_PAUSES: [Duration; 4] =
+    [Duration::ZERO, Duration::from_secs(2), Duration::from_secs(10), Duration::from_secs(60)];
+
+impl Board {
+    /// Stands by and leads in turn, for ever.
+    pub(super) async fn observe(self: Arc<Self>) {
+        let mut terms = self.handle.terms();
+        loop {
+            match self.handle.model().ok().zip(self.security.present_keeper()) {
+                Some((model, keeper)) => {
+                    keeper.ended.run_until_cancelled(Box::pin(self.lead(&model, &keeper))).await;
+                    self.step_down(model.epoch);
+                }
+                None => self.stand_by(&mut terms).await,
+            }
+        }
+    }
+
+    /// Announces this master until its next term begins.
+    async fn stand_by(&self, terms: &mut watch::Receiver<Epoch>) {
+        let (announcements, stop) = (watch::Sender::new(self.as_standby()), CancellationToken::new());
+        let _ends_announcing = stop.clone().drop_guard();
+        self.security.member.announce(announcements.subscribe(), &stop);
+        // Its pages move to https when the cluster is secured.
+        while tokio::time::timeout(LOOK_INTERVAL, terms.changed()).await.is_err() {
+            announcements.send_if_modified(|said| std::mem::replace(said, self.as_standby()) != *said);
+        }
+    }
+
+    fn as_standby(&self) -> v1::Announcement {
+        let (role, address, url) =
+            (MASTER.to_owned(), self.security.member.advertised().to_owned(), self.console_url());
+        v1::Announcement { role, address, url, is_standby: true, ..v1::Announcement::default() }
+    }
+
+    async fn lead(&self, model: &ReadModel, keeper: &Keeper) {
+        tokio::join!(self.follow(model, keeper), self.read_elections(model), self.examine_zookeeper(model));
+    }
+
+    async fn follow(&self, model: &ReadModel, keeper: &Keeper) {
+        let (mut versions, mut directory) = (model.versions(), keeper.changes.subscribe());
+        let mut next_look = Instant::now();
+        loop {
+            let begin = Instant::now();
+            if begin >= next_look {
+                self.look(model, keeper);
+                next_look = begin + LOOK_INTERVAL;
+            }
+            self.update(model, keeper);
+            sleep(PAUSE_MIN.max(begin.elapsed() * PAUSE_FACTOR).min(LOOK_INTERVAL)).await;
+            tokio::select! {
+                _ = versions.changed() => {}
+                () = self.news.notified() => {}
+                _ = directory.changed() => next_look = begin,
+                () = tokio::time::sleep_until(next_look) => {}
+            }
+        }
+    }
+
+    /// Looks at clocks, certificates and the history.
+    pub(super) fn look(&self, model: &ReadModel, keeper: &Keeper) {
+        let snapshot = model.snapshot();
+        let clocks = self.usages.clock_differences().into_iter().filter_map(|(id, ahead_ms, since)| {
+            let host = snapshot.agents.get(&id)?.info.hostname.clone();
+            Some(Clock { subject: Subject::agent(&id, &host), host, ahead_ms, since })
+        });
+        let (clocks, security) = (clocks.collect(), keeper.problems(Wall(moment::now())));
+        let history_trouble = self.events.trouble();
+        self.with_term(model, |term| {
+            let observations = &mut term.observations;
+            (observations.clocks, observations.security) = (clocks, security);
+            observations.history_trouble = history_trouble;
+        });
+    }
+
+    async fn read_elections(&self, model: &ReadModel) {
+        let own = election(model);
+        let window_ms = u64::try_from(ELECTION_WINDOW.as_millis()).unwrap_or(u64::MAX);
+        let (kinds, since_ms) = (vec!["leader_elected".to_owned()], Some(own.time.0.saturating_sub(window_ms)));
+        let request = v1::ListEventsRequest { kinds, since_ms, ..v1::ListEventsRequest::default() };
+        for pause in ELECTION_PAUSES {
+            sleep(pause).await;
+            // A history that cannot be read is a problem of its own.
+            let Ok(page) = self.events.list(&Caller::unchecked(), request.clone()).await else { continue };
+            let earlier = page.events.iter().filter_map(recorded_election).filter(|one| one.epoch < own.epoch);
+            let elections = earlier.chain([own.clone()]).collect();
+            self.with_term(model, |term| term.observations.elections = elections);
+            self.news.notify_one();
+        }
+    }
+
+    async fn examine_zookeeper(&self, model: &ReadModel) {
+        let Some(servers) = self.zookeeper.as_ref().map(coordination::Address::servers) else { return };
+        let mut previous = vec![None; servers.len()];
+        loop {
+            let faults = coordination::zookeeper::examine_servers(servers).await;
+            // A fault counts at its second sighting, since servers pause while they elect their own leader.
+            let lasting = faults.iter().zip(&previous).map(|(fault, previous)| previous.as_ref().and(fault.clone()));
+            let states =
+                servers.iter().cloned().zip(lasting).map(|(address, fault)| ZooKeeperServer { address, fault });
+            self.with_term(model, |term| term.observations.zookeeper = states.collect());
+            self.news.notify_one();
+            previous = faults;
+            sleep(ZOOKEEPER_INTERVAL).await;
+        }
+    }
+}
+
+fn recorded_election(event: &v1::HistoryEvent) -> Option<Election> {
+    let (epoch, leader) = (event.details.get("epoch")?.parse().ok()?, event.details.get("leader")?.clone());
+    Some(Election { time: Wall(event.time_ms), epoch: Epoch(epoch), leader })
+}
