@@ -25,6 +25,7 @@ pub mod json;
 pub mod kill;
 pub mod launch;
 pub mod pods;
+mod problems;
 pub mod run_spec;
 pub mod scheduler;
 pub mod scope;

@@ -7,12 +7,7 @@ use super::{
     path::path_id,
 };
 use crate::clock;
-use marathon_lite_core::{
-    app::{PathId, Timestamp},
-    instances::Restarts,
-    run_spec::RunSpec,
-    scheduler::Explanation,
-};
+use marathon_lite_core::{app::PathId, instances::Restarts, run_spec::RunSpec, scheduler::Explanation};
 use serde_json::{Map, Value, json};
 
 /// Answers `GET /v2/explain/{id}`, and `GET /v2/explain`: which apps and pods had to be started again, and how far apps are
@@ -29,7 +24,7 @@ pub(crate) fn answer(term: &Term, call: &Call) -> Answered {
                 out.insert("runs".to_owned(), runs(ended));
             }
             if let Some(restarted) = view.restarts_of(&spec) {
-                out.insert("restarts".to_owned(), restarts(spec.id(), restarted, now));
+                out.insert("restarts".to_owned(), restarts(spec.id(), restarted, view.is_restarting(&spec, now)));
             }
             if out.is_empty() {
                 return None;
@@ -37,30 +32,29 @@ pub(crate) fn answer(term: &Term, call: &Call) -> Answered {
             out.insert("id".to_owned(), spec.id().as_str().into());
             Some(Value::Object(out))
         };
-        let apps = view.root.apps().cloned().map(RunSpec::App);
-        let all = apps.chain(view.root.pods().cloned().map(RunSpec::Pod));
-        return ok(&json!({"explanations": all.filter_map(of_one).collect::<Vec<_>>()}));
+        return ok(&json!({"explanations": view.specs().filter_map(of_one).collect::<Vec<_>>()}));
     }
     let id = call.readable(term, path_id(&call.parts()[2..])?)?;
     let missing = || Failure::not_found(format!("App '{id}' does not exist"));
-    ok(&render(&id, &view.explain(&id, now).ok_or_else(missing)?, now))
+    let is_loop = RunSpec::find(&view.root, &id).is_some_and(|spec| view.is_restarting(&spec, now));
+    ok(&render(&id, &view.explain(&id, now).ok_or_else(missing)?, is_loop))
 }
 
-fn render(id: &PathId, explanation: &Explanation, now: Timestamp) -> Value {
+fn render(id: &PathId, explanation: &Explanation, is_loop: bool) -> Value {
     let Explanation { summary, reasons, deployments, runs: ended, restarts: restarted } = explanation;
     let mut out = json!({"id": id.as_str(), "summary": summary, "reasons": reasons, "deployments": deployments});
     if let Some(ended) = *ended {
         out["runs"] = runs(ended);
     }
     if let Some(restarted) = restarted {
-        out["restarts"] = restarts(id, restarted, now);
+        out["restarts"] = restarts(id, restarted, is_loop);
     }
     out
 }
 
 /// `isLoop` says whether instances end again and again right now.
-fn restarts(id: &PathId, restarts: &Restarts, now: Timestamp) -> Value {
-    json!({"count": restarts.count, "isLoop": restarts.is_loop(now), "last": restarts.last.render(id)})
+fn restarts(id: &PathId, restarts: &Restarts, is_loop: bool) -> Value {
+    json!({"count": restarts.count, "isLoop": is_loop, "last": restarts.last.render(id)})
 }
 
 fn runs((succeeded, failed): (u32, u32)) -> Value {

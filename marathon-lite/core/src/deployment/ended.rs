@@ -1,6 +1,6 @@
 //! What became of deployments.
 
-use super::DeploymentId;
+use super::{DeploymentId, Outline};
 use crate::app::{PathId, Timestamp};
 
 /// A deployment that is over.
@@ -18,6 +18,8 @@ pub struct Ended {
     pub failure: Option<String>,
     /// What took its place.
     pub successor: Option<Successor>,
+    /// What it did. None: an earlier release stored it.
+    pub outline: Option<Outline>,
 }
 
 /// The deployment that took the place of another.

@@ -12,10 +12,12 @@
 mod canary;
 mod decide;
 mod decision;
+mod difference;
 mod ended;
 mod instance_view;
 mod layers;
 mod lock;
+mod outline;
 mod plan;
 mod planner;
 mod progress;
@@ -32,9 +34,11 @@ mod stored;
 
 pub use canary::Canary;
 pub use decision::{Decision, Kill, Outcome};
+pub use difference::{changed_fields, listed};
 pub use ended::{Ended, Successor};
 pub use instance_view::InstanceView;
 pub use lock::Lock;
+pub use outline::{Described, Outline};
 pub use plan::{Action, ActionKind, Deployment, DeploymentId, Step};
 pub use planner::plan;
 pub use progress::{OpenAction, Overdue, Progress};

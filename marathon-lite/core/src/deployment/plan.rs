@@ -11,6 +11,14 @@ use std::{collections::BTreeSet, fmt, sync::Arc};
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DeploymentId(pub String);
 
+impl DeploymentId {
+    /// Its first eight characters, for people.
+    #[must_use]
+    pub fn short(&self) -> &str {
+        self.0.get(..8).unwrap_or(&self.0)
+    }
+}
+
 impl fmt::Display for DeploymentId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0)
@@ -38,6 +46,8 @@ pub struct Deployment {
     /// Whether it sets back what another one changed. Such a one is never set back itself by a deadline: two versions that
     /// both fail would take turns for ever.
     pub is_rollback: bool,
+    /// Who began it. None: marathon-lite itself, or a caller without a credential.
+    pub principal: Option<String>,
 }
 
 /// Actions that go on side by side.

@@ -38,6 +38,7 @@ pub fn plan(
         current_step: 0,
         progress,
         is_rollback: false,
+        principal: None,
     }
 }
 

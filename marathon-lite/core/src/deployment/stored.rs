@@ -8,7 +8,7 @@ use crate::{
     app::{AppDefinition, PathId, Timestamp},
     group::{Changed, Group, Root},
     pods::PodDefinition,
-    stored::{Read, Stored, Wrong, bytes, moment, number, parse, path, sound},
+    stored::{Read, Stored, Wrong, bytes, moment, number, parse, path, sound, text},
 };
 use serde_json::{Map, Value, json};
 use std::{collections::BTreeMap, sync::Arc};
@@ -44,6 +44,7 @@ impl Deployment {
         bytes(&json!({
             "version": self.version.millis(),
             "rollback": self.is_rollback,
+            "principal": self.principal,
             "apps": apps.iter().map(|change| versions_of(change, |app| app.version)).collect::<Value>(),
             "pods": pods.iter().map(|change| versions_of(change, |pod| pod.version)).collect::<Value>(),
             "groups": target.changed_groups(original).iter().map(groups_of).collect::<Value>(),
@@ -87,6 +88,7 @@ pub(crate) fn recover(
         current_step: 0,
         progress: Progress::default(),
         is_rollback: plan.may("rollback", Value::as_bool)?.unwrap_or(false),
+        principal: plan.may("principal", text)?,
     };
     let app = |id: &PathId, version| {
         let current = current.app(id).filter(|app| app.version == version).cloned();

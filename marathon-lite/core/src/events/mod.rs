@@ -11,6 +11,7 @@ mod health;
 mod id;
 mod instances;
 mod log;
+mod record;
 mod system;
 
 #[cfg(test)]
@@ -31,6 +32,7 @@ pub use health::{
 pub use id::{EventId, InvalidEventId};
 pub use instances::{instance_changed, status_update, unknown_instance_terminated};
 pub use log::{EventLog, LogLimits, Lost, Told};
+pub use record::Record;
 pub use system::{
     event_stream_attached, event_stream_detached, events_lost, framework_message, scheduler_disconnected,
     scheduler_registered, scheduler_reregistered, subscribe, unsubscribe,

@@ -51,6 +51,7 @@ fn deployment() -> Deployment {
         current_step: 1,
         progress: crate::deployment::Progress::default(),
         is_rollback: false,
+        principal: None,
     }
 }
 

@@ -1,11 +1,8 @@
 //! How often instances had to be started again, because they ended although nobody had asked for that.
 
-use super::TaskFailure;
+use super::{Instance, Streak, TaskFailure};
 use crate::app::Timestamp;
 use std::time::Duration;
-
-/// After this time without another end an app is no longer considered to be restarting.
-const CALM_AFTER: Duration = Duration::from_secs(600);
 
 /// The unexpected ends of an app's instances. Each is followed by another instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,79 +11,67 @@ pub struct Restarts {
     pub config_version: Timestamp,
     /// How many there were.
     pub count: u32,
-    /// How many of the last ones followed each other within ten minutes.
-    pub in_a_row: u32,
+    /// The latest early failures in a row, if any.
+    pub streak: Option<Streak>,
     /// The last one.
     pub last: TaskFailure,
 }
 
 impl Restarts {
-    /// With one more end, of an instance of this configuration.
+    /// With the end of one more instance. `delay_max` is the app's longest launch delay.
     #[must_use]
-    pub fn with(before: Option<&Self>, config_version: Timestamp, last: TaskFailure) -> Self {
+    pub fn with(before: Option<&Self>, instance: &Instance, last: TaskFailure, delay_max: Duration) -> Self {
+        let config_version = instance.config_version;
         let before = before.filter(|before| before.config_version == config_version);
-        let (count, in_a_row) = before.map_or((0, 0), |before| {
-            (before.count, if before.is_recent(last.timestamp) { before.in_a_row } else { 0 })
-        });
-        Self { config_version, count: count.saturating_add(1), in_a_row: in_a_row.saturating_add(1), last }
-    }
-
-    /// Whether instances end again and again: then the app does not run, even if an instance is there right now.
-    #[must_use]
-    pub fn is_loop(&self, now: Timestamp) -> bool {
-        self.in_a_row > 1 && self.is_recent(now)
-    }
-
-    fn is_recent(&self, now: Timestamp) -> bool {
-        now.since(self.last.timestamp) < CALM_AFTER
+        let streak = Streak::with(before.and_then(|before| before.streak.as_ref()), instance, &last, delay_max);
+        Self { config_version, count: before.map_or(1, |before| before.count.saturating_add(1)), streak, last }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proto_types::{TaskId, TaskState};
+    use crate::app::PathId;
+    use proto_types::{AgentId, TaskId, TaskState};
 
     fn at(seconds: u64) -> Timestamp {
         Timestamp::from_millis(seconds * 1000)
     }
 
-    fn end(second: u64) -> TaskFailure {
-        TaskFailure {
-            task: TaskId::new("web.1").unwrap(),
-            state: TaskState::Failed,
-            message: "exit code 1".into(),
-            host: "h1".into(),
-            agent: None,
-            timestamp: at(second),
-            version: at(1),
-        }
+    /// The restarts after an instance of a configuration ran from one second to another.
+    fn after(before: Option<&Restarts>, config: u64, (start, end): (u64, u64), state: TaskState) -> Restarts {
+        let (task, agent) = (TaskId::new("web.1").unwrap(), AgentId::new("a1").unwrap());
+        let instance = Instance::new(task.clone(), PathId::parse("/web").unwrap(), agent, "h1".into(), at(start));
+        let instance = Instance { config_version: at(config), started_at: Some(at(start)), ..instance };
+        let (message, host) = ("exit code 1".into(), "h1".into());
+        let last = TaskFailure { task, state, message, host, agent: None, timestamp: at(end), version: at(config) };
+        Restarts::with(before, &instance, last, Duration::from_secs(300))
     }
 
-    /// The count after ends at these seconds, the last ones in a row, and whether that is a loop a second later.
-    fn after(ends: &[u64]) -> (u32, u32, bool) {
-        let mut restarts = None;
-        for second in ends {
-            restarts = Some(Restarts::with(restarts.as_ref(), at(1), end(*second)));
-        }
-        let restarts = restarts.unwrap();
-        (restarts.count, restarts.in_a_row, restarts.is_loop(at(ends[ends.len() - 1] + 1)))
+    /// The length of the streak after these runs.
+    fn streak(runs: &[(u64, u64)], state: TaskState) -> u32 {
+        let restarts = runs.iter().fold(None, |before, run| Some(after(before.as_ref(), 1, *run, state))).unwrap();
+        assert_eq!(restarts.count as usize, runs.len());
+        restarts.streak.map_or(0, |streak| streak.count)
     }
 
     #[test]
-    fn instances_that_end_again_and_again_are_a_loop() {
-        assert_eq!(after(&[10]), (1, 1, false));
-        assert_eq!(after(&[10, 20, 300]), (3, 3, true));
-        assert_eq!(after(&[10, 20, 5000]), (3, 1, false));
-        let twice = Restarts::with(Some(&Restarts::with(None, at(1), end(10))), at(1), end(20));
-        assert!(twice.is_loop(at(619)) && !twice.is_loop(at(620)));
+    fn only_early_failures_in_a_row_make_a_streak() {
+        let failed = |runs| streak(runs, TaskState::Failed);
+        assert_eq!(failed(&[(10, 13), (14, 17), (317, 320)]), 3);
+        assert_eq!(failed(&[(10, 210), (211, 400), (401, 620)]), 3, "each ran for minutes");
+        assert_eq!(failed(&[(10, 13), (14, 17), (18, 100)]), 1, "the last one had proved itself");
+        assert_eq!(failed(&[(10, 13), (14, 17), (5000, 5003)]), 1, "a long time passed");
+        assert_eq!(failed(&[(0, 9000), (0, 9010), (0, 9020)]), 0, "old instances of a large app");
+        assert_eq!(failed(&[(9000, 9003), (0, 9004), (9005, 9008)]), 2, "an old instance changes nothing");
+        assert_eq!(streak(&[(10, 13), (10, 13), (10, 13)], TaskState::Gone), 0, "their agent is gone");
     }
 
     #[test]
     fn each_configuration_is_counted_by_itself() {
-        let first = Restarts::with(None, at(1), end(10));
-        let next = Restarts::with(Some(&first), at(15), end(20));
+        let first = after(None, 1, (5, 10), TaskState::Failed);
+        let next = after(Some(&first), 15, (16, 20), TaskState::Failed);
         assert_eq!((next.config_version, next.count), (at(15), 1));
-        assert_eq!(Restarts::with(Some(&next), at(1), end(30)).count, 1, "it was rolled back");
+        assert_eq!(after(Some(&next), 1, (25, 30), TaskState::Failed).count, 1, "it was rolled back");
     }
 }

@@ -52,7 +52,7 @@ impl Marathon {
             return Ok(Answer::Planned(Box::new(plan)));
         }
         let (group, created) = (edited.group.unwrap_or_else(|| group_of(edit)), edited.created);
-        match self.deploy(edited.root, force, false) {
+        match self.deploy(caller, edited.root, force, false) {
             Ok(deployment) => {
                 self.publish(events::group_change_success(self.wall(), &group, version));
                 Ok(Answer::Deployed { deployment, version, created })
@@ -91,7 +91,7 @@ impl Marathon {
             let editor = Editor { view: &self.view, support: &self.config.support, version };
             let root = editor.scaled(counts)?;
             self.authorise(caller, Intent::Deploy { target: &root, force })?;
-            Answer::Deployed { deployment: self.deploy(root, force, false)?, version, created: None }
+            Answer::Deployed { deployment: self.deploy(caller, root, force, false)?, version, created: None }
         } else {
             Answer::Killed(found.clone())
         };
@@ -124,12 +124,13 @@ impl Marathon {
         let deployment = self.view.deployments.get(id).cloned().ok_or_else(missing)?;
         if !back {
             self.cancel(id, "it was cancelled", None);
+            self.record_end(id);
             return Ok(Answer::Done);
         }
         let version = self.next_version();
         let target = revert(&self.view.root, &deployment, version);
         self.authorise(caller, Intent::Deploy { target: &target, force: true })?;
-        Ok(Answer::Deployed { deployment: self.take_back(&deployment)?, version, created: None })
+        Ok(Answer::Deployed { deployment: self.take_back(caller, &deployment)?, version, created: None })
     }
 
     fn reset_delay(&mut self, app: &PathId) -> Result<Answer, Refused> {

@@ -7,12 +7,13 @@ use super::{
 use crate::{
     app::PathId,
     deployment::{ActionKind, Deployment, DeploymentId, Successor, plan, revert},
-    events,
+    events::{self, Record},
     group::Root,
     json::Report,
     run_spec::RunSpec,
     validate,
 };
+use access::Identity;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// How often it is looked whether careful steps may go on and deadlines have passed.
@@ -21,7 +22,13 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 impl Marathon {
     /// Makes `target` what is wanted, and begins to bring it about. Without `force` nothing is done if other deployments
     /// are in the way; with it they are cancelled.
-    pub(super) fn deploy(&mut self, target: Root, force: bool, is_rollback: bool) -> Result<DeploymentId, Refused> {
+    pub(super) fn deploy(
+        &mut self,
+        caller: Option<&Identity>,
+        target: Root,
+        force: bool,
+        is_rollback: bool,
+    ) -> Result<DeploymentId, Refused> {
         let id = DeploymentId(self.ids.uuid());
         let version = self.next_version();
         let mut deployment = plan(&self.view.root, &target, &BTreeSet::new(), id.clone(), version);
@@ -37,10 +44,12 @@ impl Marathon {
             deployment = plan(&self.view.root, &target, &restarts, id.clone(), version);
         }
         deployment.is_rollback = is_rollback;
+        deployment.principal = caller.map(|caller| caller.principal.to_string());
         for other in &in_the_way {
             let reason = if is_rollback { "it was rolled back" } else { "another deployment took its place" };
             let successor = Successor { id: id.clone(), is_rollback };
             self.cancel(other, reason, Some(successor));
+            self.record_end(other);
         }
         let changes = Changes::between(&self.view.root, &target);
         self.tell_checks(&changes);
@@ -54,6 +63,7 @@ impl Marathon {
         }
         self.outbox.put(&Key::Deployment(id.clone()), deployment.stored_plan());
         self.view.locks.extend(deployment.locks());
+        self.record(Record::started(&id, version, &deployment.outline()));
         self.put_step(deployment);
         self.begin_step(&id);
         Ok(id)
@@ -83,13 +93,17 @@ impl Marathon {
     }
 
     /// Sets back what a deployment changed, by another one.
-    pub(super) fn take_back(&mut self, deployment: &Deployment) -> Result<DeploymentId, Refused> {
+    pub(super) fn take_back(
+        &mut self,
+        caller: Option<&Identity>,
+        deployment: &Deployment,
+    ) -> Result<DeploymentId, Refused> {
         let root = revert(&self.view.root, deployment, self.next_version());
         // Apps come back with their versions, so that those of their instances that are left are not replaced.
         let report = Report::default();
         validate::root(&self.view.root, &root, &report);
         report.finish().map_err(Refused::Request)?;
-        self.deploy(root, true, true)
+        self.deploy(caller, root, true, true)
     }
 
     /// Goes on to the next step, if the current one is done.
@@ -105,6 +119,7 @@ impl Marathon {
         if deployment.is_over() {
             self.forget(id);
             self.remember_end(&deployment, None, None);
+            self.record_end(id);
             self.publish(events::deployment_success(self.wall(), &deployment));
         } else {
             self.put_step(deployment);
@@ -132,10 +147,11 @@ impl Marathon {
                 self.cancel(&deployment.id, &overdue.reason, None);
                 // What was made since may be in its way; then it stays as it is.
                 if overdue.rollback
-                    && let Ok(rollback) = self.take_back(&deployment)
+                    && let Ok(rollback) = self.take_back(None, &deployment)
                 {
                     self.remember_rollback(&deployment.id, rollback);
                 }
+                self.record_end(&deployment.id);
             }
         }
     }

@@ -4,7 +4,7 @@ use super::RequestId;
 use crate::{
     app::{AppDefinition, Timestamp},
     deployment::{Deployment, DeploymentId},
-    events::Event,
+    events::{Event, Record},
     health::Probe,
     instances::Instance,
     json::Refusal,
@@ -50,6 +50,8 @@ pub enum Body {
     Reply(RequestId, Result<Answer, Refused>),
     /// Tell subscribers.
     Publish(Event),
+    /// Add an entry to the cluster's history.
+    Record(Box<Record>),
 }
 
 /// What a request came to.
@@ -108,7 +110,8 @@ impl Deed for Body {
             // Asked before its launch left, an instance would be said not to exist.
             | Self::Reconcile(_)
             | Self::Reply(..)
-            | Self::Publish(_) => true,
+            | Self::Publish(_)
+            | Self::Record(_) => true,
             Self::Decline(..)
             | Self::Suppress
             | Self::Revive

@@ -1,12 +1,13 @@
 //! Remembers what became of deployments, for those who wait for them: also if a leader went meanwhile.
 
 use super::{
-    Marathon,
+    Body, Marathon,
     stored::{self, Key},
 };
 use crate::{
     app::PathId,
     deployment::{Deployment, DeploymentId, Ended, Successor},
+    events::Record,
     scope::is_within,
 };
 use std::sync::Arc;
@@ -29,6 +30,7 @@ impl Marathon {
             at: self.wall(),
             failure: failure.map(str::to_owned),
             successor,
+            outline: Some(deployment.outline()),
         });
         while self.view.ended.len() > ENDED_MAX {
             let oldest = self.view.ended.values().min_by_key(|ended| ended.at).map(|ended| ended.id.clone());
@@ -44,6 +46,25 @@ impl Marathon {
             let successor = Some(Successor { id: rollback, is_rollback: true });
             self.put_end(Ended { successor, ..Ended::clone(ended) });
         }
+    }
+
+    /// Adds the end of a deployment to the history, once its successor is known.
+    pub(super) fn record_end(&mut self, id: &DeploymentId) {
+        if let Some(record) = self.view.ended.get(id).and_then(|ended| Record::ended(ended)) {
+            self.record(record);
+        }
+    }
+
+    /// The previous leader may have died between storing and recording. The history ignores the entries that it has.
+    pub(super) fn record_again(&mut self) {
+        let running = self.view.deployments.values().map(|one| Record::started(&one.id, one.version, &one.outline()));
+        let started = |ended: &Ended| Some(Record::started(&ended.id, ended.version, ended.outline.as_ref()?));
+        let ended = self.view.ended.values().flat_map(|ended| [started(ended), Record::ended(ended)]).flatten();
+        self.outbox.extend(running.chain(ended).map(|record| Body::Record(Box::new(record))));
+    }
+
+    pub(super) fn record(&mut self, record: Record) {
+        self.outbox.push(Body::Record(Box::new(record)));
     }
 
     fn put_end(&mut self, ended: Ended) {

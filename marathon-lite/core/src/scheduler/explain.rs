@@ -32,8 +32,7 @@ impl View {
     #[must_use]
     pub fn explain(&self, id: &PathId, now: Timestamp) -> Option<Explanation> {
         let spec = RunSpec::find(&self.root, id)?;
-        let all: Vec<&Instance> =
-            self.instances.get(id).into_iter().flat_map(|all| all.values()).map(|one| &**one).collect();
+        let all: Vec<&Instance> = self.instances_of(id).collect();
         let (wanted, waiting) = (spec.instances(), self.queue.get(id));
         let serving = all.iter().map(|one| u32::from(one.serves())).sum::<u32>();
         let restarts = self.restarts_of(&spec);
@@ -57,7 +56,7 @@ impl View {
             let times = times(restarts.count);
             if reasons.contains(&failure) { times } else { format!("{times}; {failure}") }
         });
-        let is_loop = !is_over && restarts.is_some_and(|restarts| restarts.is_loop(now));
+        let is_loop = self.is_restarting(&spec, now);
         reasons.extend(restarted.clone().filter(|_| is_loop));
         let is_well = reasons.is_empty() && (serving >= wanted || is_over);
         if !is_well {

@@ -60,8 +60,8 @@ impl Marathon {
     pub(super) fn restarted(&mut self, instance: &Instance, end: TaskFailure) {
         let (id, config) = (&instance.app, instance.config_version);
         // Those of other configurations are about to be replaced anyway.
-        if RunSpec::find(&self.view.root, id).is_some_and(|spec| spec.config_version() == config) {
-            let restarts = Restarts::with(self.view.restarts.get(id), config, end);
+        if let Some(spec) = RunSpec::find(&self.view.root, id).filter(|spec| spec.config_version() == config) {
+            let restarts = Restarts::with(self.view.restarts.get(id), instance, end, spec.backoff().max);
             self.outbox.put(&Key::Restarts(id.clone()), stored::restarts(&restarts));
             self.view.restarts.insert(id.clone(), restarts);
         }
@@ -117,12 +117,7 @@ impl Marathon {
 
     /// What the app or pod said when an instance was launched from it; none: that version is not kept any more.
     pub(super) fn spec_of(&self, instance: &Instance) -> Option<RunSpec> {
-        let (id, config) = (&instance.app, instance.config_version);
-        let now = RunSpec::find(&self.view.root, id).filter(|spec| spec.config_version() == config);
-        let kept = || self.view.kept_spec(instance);
-        // What is being stopped has no versions any more.
-        let before = || RunSpec::find(&self.view.deployment_of(id)?.original, id);
-        now.or_else(kept).or_else(before)
+        self.view.spec_of(instance)
     }
 }
 

@@ -87,6 +87,7 @@ impl Machine for Marathon {
         self.tell_interest();
         self.keep_delays();
         self.view.instances = self.instances.by_app().clone();
+        self.view.homes = self.homes.clone();
         self.view.queue = self.queue.items().clone();
         self.outbox.flush(effects);
     }
@@ -165,6 +166,7 @@ impl Marathon {
 
     /// A new leader takes up everything where it is.
     fn take_up(&mut self) {
+        self.record_again();
         self.dirty_deployments.extend(self.view.deployments.keys().cloned());
         self.dirty.extend(self.view.root.apps().map(|app| app.id.clone()));
         self.dirty.extend(self.view.root.pods().map(|pod| pod.id.clone()));
@@ -189,6 +191,7 @@ impl Marathon {
             }
         }
         self.view.instances = self.instances.by_app().clone();
+        self.view.homes = self.homes.clone();
     }
 
     /// The time for records.

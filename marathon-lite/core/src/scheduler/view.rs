@@ -4,6 +4,7 @@ use crate::{
     app::{AppDefinition, PathId, Timestamp},
     deployment::{Deployment, DeploymentId, Ended, Lock, Step},
     group::Root,
+    homes::Homes,
     instances::{Instance, Restarts, RunProgress, TaskFailure},
     launch::QueueItem,
     pods::PodDefinition,
@@ -23,6 +24,8 @@ pub struct View {
     pub framework: Option<FrameworkId>,
     /// The instances of each app and pod that has any.
     pub instances: OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
+    /// Where instances with data live, for dry runs. Empty in a part of the view.
+    pub homes: Homes,
     /// The deployments that are under way, by their id.
     pub deployments: OrdMap<DeploymentId, Arc<Deployment>>,
     /// The apps and pods that these deployments change.
@@ -56,9 +59,10 @@ impl View {
             root: self.root.within(scope),
             framework: self.framework.clone(),
             instances: scope.select(&self.instances),
+            homes: Homes::default(),
             deployments: deployments.collect(),
             locks: scope.select(&self.locks),
-            ended: ended.map(|(id, ended)| (id.clone(), Arc::clone(ended))).collect(),
+            ended: ended.map(|(id, ended)| (id.clone(), part_of_ended(ended, scope))).collect(),
             queue: scope.select(&self.queue),
             failures: scope.select(&self.failures),
             restarts: scope.select(&self.restarts),
@@ -75,9 +79,19 @@ impl View {
         self.deployments.get(&self.locks.get(id)?.deployment)
     }
 
+    /// The app or pod that an instance was launched from, as far as that is known.
+    pub(super) fn spec_of(&self, instance: &Instance) -> Option<RunSpec> {
+        let (id, config) = (&instance.app, instance.config_version);
+        let now = RunSpec::find(&self.root, id).filter(|spec| spec.config_version() == config);
+        // What is being stopped has no versions any more.
+        let before = || RunSpec::find(&self.deployment_of(id)?.original, id);
+        now.or_else(|| self.kept_spec(instance)).or_else(before)
+    }
+
     /// The app or pod as it was when an instance was launched from it, if that version is kept. One that was only scaled since may
     /// stand for it.
-    pub(super) fn kept_spec(&self, instance: &Instance) -> Option<RunSpec> {
+    #[must_use]
+    pub fn kept_spec(&self, instance: &Instance) -> Option<RunSpec> {
         [instance.version, instance.config_version].into_iter().find_map(|version| {
             let app = || self.app_versions.get(&instance.app)?.get(&version).cloned().map(RunSpec::App);
             app().or_else(|| self.pod_versions.get(&instance.app)?.get(&version).cloned().map(RunSpec::Pod))
@@ -91,4 +105,13 @@ fn part_of(deployment: &Deployment, scope: &Scope) -> Option<Arc<Deployment>> {
         |step: &Step| Step { actions: step.actions.iter().filter(|one| scope.contains(&one.id)).cloned().collect() };
     let part = || Deployment { steps: deployment.steps.iter().map(own).collect(), ..deployment.clone() };
     deployment.actions().any(|action| scope.contains(&action.id)).then(|| Arc::new(part()))
+}
+
+/// An ended deployment whose outline has only the actions in a scope.
+fn part_of_ended(ended: &Ended, scope: &Scope) -> Arc<Ended> {
+    let mut part = ended.clone();
+    if let Some(outline) = &mut part.outline {
+        outline.actions.retain(|action| scope.contains(&action.id));
+    }
+    Arc::new(part)
 }

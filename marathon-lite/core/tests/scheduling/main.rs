@@ -10,6 +10,8 @@ mod homes;
 mod large;
 mod limits;
 mod permissions;
+mod problems;
+mod rehearsing;
 mod requests;
 mod resident_pods;
 mod roles;

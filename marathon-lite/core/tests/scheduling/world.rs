@@ -6,7 +6,7 @@ use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
 use marathon_lite_core::{
     app::PathId,
     deployment::DeploymentId,
-    events::Event,
+    events::{Event, Record},
     health::ProbeResult,
     instances::Instance,
     scheduler::{Answer, Body, Command, Config, Edit, Input, Marathon, Refused, RequestId, View},
@@ -36,8 +36,9 @@ pub(crate) struct World {
     pub(crate) store: BTreeMap<String, Vec<u8>>,
     pub(crate) now: Now,
     pub(crate) events: Vec<Event>,
+    pub(crate) records: Vec<Record>,
     pub(crate) probes: BTreeMap<(TaskId, Option<usize>), ()>,
-    config: Config,
+    pub(crate) config: Config,
     committed: u64,
     effects: VecDeque<Effect<Body>>,
     answers: BTreeMap<RequestId, Result<Answer, Refused>>,
@@ -72,6 +73,7 @@ impl World {
             store: BTreeMap::new(),
             now,
             events: Vec::new(),
+            records: Vec::new(),
             probes: BTreeMap::new(),
             config,
             committed: 0,
@@ -229,6 +231,7 @@ impl World {
             Body::StopProbes(task) => self.probes.retain(|(probed, _), ()| *probed != task),
             Body::Reply(request, answer) => drop(self.answers.insert(request, answer)),
             Body::Publish(event) => self.events.push(event),
+            Body::Record(record) => self.records.push(*record),
         }
     }
 

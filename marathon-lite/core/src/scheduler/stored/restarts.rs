@@ -2,15 +2,19 @@
 
 use super::failure::{failure_of, failure_value};
 use crate::{
-    instances::Restarts,
-    stored::{Read, Stored, bytes, moment, number, parse},
+    instances::{Restarts, Streak},
+    stored::{Read, Stored, bytes, moment, number, parse, sound, text},
 };
-use serde_json::json;
+use serde_json::{Value, json};
+use std::time::Duration;
 
 pub(in crate::scheduler) fn restarts(restarts: &Restarts) -> Vec<u8> {
-    let Restarts { config_version, count, in_a_row, last } = restarts;
+    let Restarts { config_version, count, streak, last } = restarts;
+    // Earlier releases need `inARow`.
+    let in_a_row = streak.as_ref().map_or(1, |streak| streak.count);
     bytes(&json!({
         "configVersion": config_version.millis(), "count": count, "inARow": in_a_row, "last": failure_value(last),
+        "streak": streak.as_ref().map(streak_value),
     }))
 }
 
@@ -20,7 +24,29 @@ pub(in crate::scheduler) fn read_restarts(bytes: &[u8]) -> Read<Restarts> {
     Ok(Restarts {
         config_version: stored.need("configVersion", moment)?,
         count: stored.need("count", number)?,
-        in_a_row: stored.need("inARow", number)?,
+        streak: stored.get("streak").map(streak_of).transpose()?,
         last: failure_of(stored.need("last", Some)?)?,
+    })
+}
+
+fn streak_value(streak: &Streak) -> Value {
+    let Streak { count, repeats, since, until, shortest, longest, hosts } = streak;
+    let millis = |duration: &Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+    json!({
+        "count": count, "repeats": repeats, "since": since.millis(), "until": until.millis(),
+        "shortest": millis(shortest), "longest": millis(longest), "hosts": hosts,
+    })
+}
+
+fn streak_of(value: &Value) -> Read<Streak> {
+    let stored = Stored::of(value)?;
+    Ok(Streak {
+        count: stored.need("count", number)?,
+        repeats: stored.need("repeats", Value::as_bool)?,
+        since: stored.need("since", moment)?,
+        until: stored.need("until", moment)?,
+        shortest: Duration::from_millis(stored.need("shortest", number)?),
+        longest: Duration::from_millis(stored.need("longest", number)?),
+        hosts: stored.each("hosts", |host| sound(host, text))?.into_iter().collect(),
     })
 }

@@ -1,0 +1,109 @@
+//! Apps and pods whose instances keep failing.
+
+use super::{excerpt, wall};
+use crate::{
+    app::Timestamp,
+    deployment::listed,
+    instances::{HOSTS_MAX, Restarts, Streak, TaskFailure},
+    run_spec::RunSpec,
+    scheduler::View,
+};
+use proto_types::{
+    TaskState,
+    problem::{Problem, ProblemKind, Severity},
+    subject::{Subject, SubjectKind},
+    wording::{count, span},
+};
+use std::time::Duration;
+
+/// This many early failures in a row are a problem. Lists show the state RESTARTING one failure earlier.
+const FAILURES_MIN: u32 = 3;
+
+/// A change counts as the cause if the first failing instance started within this time after it.
+const CAUSED_WITHIN: Duration = Duration::from_secs(300);
+
+impl View {
+    /// Whether instances end again and again. Then the app does not work, even if an instance runs right now.
+    #[must_use]
+    pub fn is_restarting(&self, spec: &RunSpec, now: Timestamp) -> bool {
+        self.streak_of(spec, now).is_some()
+    }
+
+    /// The streak of failures that is going on.
+    fn streak_of(&self, spec: &RunSpec, now: Timestamp) -> Option<(&Restarts, &Streak)> {
+        let restarts = self.restarts_of(spec)?;
+        let streak = restarts.streak.as_ref().filter(|streak| streak.repeats)?;
+        let ended = self.ended_runs(spec).map_or(0, |(succeeded, failed)| succeeded.saturating_add(failed));
+        let (instances, waits) = (self.instances_of(spec.id()), self.queue.contains_key(spec.id()));
+        let goes_on = spec.instances() > ended && streak.goes_on(instances, waits, spec.backoff().max, now);
+        goes_on.then_some((restarts, streak))
+    }
+
+    pub(super) fn crash_loop(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
+        let (restarts, streak) = self.streak_of(spec, now).filter(|(_, streak)| streak.count >= FAILURES_MIN)?;
+        let (id, last) = (spec.id(), &restarts.last);
+        let mut reason = format!("{} {}", frequency(streak), ending(streak, last));
+        let began_after = streak.since.since(spec.config_version());
+        let is_since_change = began_after <= CAUSED_WITHIN.saturating_add(streak.longest);
+        let fields = if is_since_change { self.last_change(spec) } else { Vec::new() };
+        if !fields.is_empty() {
+            reason += &format!(" It began {} after the change of {}.", span(began_after), listed(&fields));
+        }
+        let mut subjects = vec![self.subject(SubjectKind::App, id), self.subject(SubjectKind::Task, &last.task)];
+        let only_agent = last.agent.as_ref().filter(|_| streak.hosts.len() == 1);
+        subjects.extend(only_agent.map(|agent| Subject::agent(agent, &last.host)));
+        let rollback = if fields.is_empty() { None } else { self.rollback_command(spec) };
+        Some(Problem {
+            kind: ProblemKind::CrashLoop,
+            severity: Severity::Critical,
+            since: wall(streak.since),
+            subjects,
+            title: format!("{id} keeps failing"),
+            reason,
+            remedy: rollback.unwrap_or_else(|| format!("proffer history {id}")),
+        })
+    }
+
+    /// The command that reverts the last change of an app or pod, if there is one.
+    fn rollback_command(&self, spec: &RunSpec) -> Option<String> {
+        if let Some(deployment) = self.deployment_of(spec.id()) {
+            let is_cause = deployment.version == spec.config_version() && !deployment.is_rollback;
+            if is_cause {
+                return Some(format!("proffer deployment rollback {}", deployment.id));
+            }
+        }
+        let target = self.rollback_target(spec).filter(|_| !spec.is_pod())?;
+        let force = if self.locks.contains_key(spec.id()) { " --force" } else { "" };
+        Some(format!("proffer app rollback {} {}{force}", spec.id(), target.version()))
+    }
+}
+
+/// `14 restarts in 21 minutes, on 5 agents, so no single machine is to blame.`
+fn frequency(streak: &Streak) -> String {
+    let place = match (streak.hosts.first(), streak.hosts.len()) {
+        (Some(host), 1) => format!("all on {host}"),
+        (_, HOSTS_MAX..) => format!("on {HOSTS_MAX} or more agents, so no single machine is to blame"),
+        (_, agents) => format!("on {agents} agents, so no single machine is to blame"),
+    };
+    let took = streak.until.since(streak.since).max(Duration::from_secs(1));
+    format!("{} in {}, {place}.", count(streak.count.into(), "restart"), span(took))
+}
+
+/// `Each instance ends after about 3 s. The last one failed: “exited with code 3”.`
+fn ending(streak: &Streak, last: &TaskFailure) -> String {
+    let (shortest, longest) = (streak.shortest, streak.longest);
+    let life = if longest < Duration::from_secs(1) {
+        "within a second".to_owned()
+    } else if longest <= shortest.saturating_add(Duration::from_secs(1).max(shortest / 4)) {
+        format!("after about {}", span(longest))
+    } else {
+        format!("after {} to {}", span(shortest), span(longest))
+    };
+    let end = match last.state {
+        TaskState::Finished => "ended without an error, but a service must keep running",
+        TaskState::Killed => "was killed",
+        _ => "failed",
+    };
+    let message = if last.message.is_empty() { String::new() } else { format!(": “{}”", excerpt(&last.message)) };
+    format!("Each instance ends {life}. The last one {end}{message}.")
+}

@@ -1,0 +1,83 @@
+//! Deployments that make no progress.
+
+use super::{excerpt, sentence, waiting::obstacle, wall};
+use crate::{
+    app::{PathId, Timestamp},
+    deployment::{Deployment, OpenAction},
+    run_spec::RunSpec,
+    scheduler::View,
+};
+use proto_types::{
+    problem::{Problem, ProblemKind, Severity},
+    subject::SubjectKind,
+    wording::count,
+};
+use std::time::Duration;
+
+/// A deployment without progress for this long is a problem. Draining adds to it.
+const STUCK_AFTER: Duration = Duration::from_secs(120);
+
+/// The same if its instances find no place, because waiting rarely helps then.
+const UNPLACED_AFTER: Duration = Duration::from_secs(10);
+
+/// The most apps among the subjects of a problem.
+const NAMED_MAX: usize = 19;
+
+impl View {
+    /// The problem of a deployment that makes no progress.
+    #[must_use]
+    pub fn stuck(&self, deployment: &Deployment, now: Timestamp) -> Option<Problem> {
+        // A view for a caller has only that caller's actions, but the progress of all.
+        let open = deployment.step()?.actions.iter().filter_map(|one| Some((one, deployment.progress.open(&one.id)?)));
+        let mut stalled: Vec<_> =
+            open.filter(|(action, open)| self.is_stalled(deployment, &action.id, open, now)).collect();
+        stalled.sort_by_key(|(_, open)| open.progressed_at);
+        let &(action, open) = stalled.first()?;
+        let id = &action.id;
+        let (step, steps) = (deployment.current_step + 1, deployment.steps.len());
+        let (what, cause) = (deployment.describe(action), self.cause(id, now));
+        let mut reason = format!("Step {step} of {steps} makes no progress: {what}. {cause}");
+        if stalled.len() > 1 {
+            reason += &format!(" The step also waits for {}.", count(stalled.len() as u64 - 1, "other app"));
+        }
+        let own = self.subject(SubjectKind::Deployment, &deployment.id).named(deployment.id.short());
+        let apps = stalled.iter().take(NAMED_MAX).map(|(action, _)| self.subject(SubjectKind::App, &action.id));
+        // Reverting a rollback would bring the broken version back.
+        let verb = if deployment.is_rollback { "show" } else { "rollback" };
+        Some(Problem {
+            kind: ProblemKind::DeploymentStuck,
+            severity: Severity::Warning,
+            since: wall(open.progressed_at),
+            subjects: [own].into_iter().chain(apps).collect(),
+            title: format!("Deployment {} of {id} is stuck", deployment.id.short()),
+            reason,
+            remedy: format!("proffer deployment {verb} {}", deployment.id),
+        })
+    }
+
+    fn is_stalled(&self, deployment: &Deployment, id: &PathId, open: &OpenAction, now: Timestamp) -> bool {
+        let drains = [&deployment.original, &deployment.target].map(|root| RunSpec::find(root, id)?.drain());
+        let patience = if self.without_place(id, now).is_some() { UNPLACED_AFTER } else { STUCK_AFTER };
+        let patience = patience.saturating_add(drains.into_iter().flatten().max().unwrap_or_default());
+        // The pause of a canary step is planned.
+        open.canary.good_since.is_none() && now.since(open.progressed_at) >= patience
+    }
+
+    /// Why a deployment waits for an app or pod, as a sentence.
+    fn cause(&self, id: &PathId, now: Timestamp) -> String {
+        if RunSpec::find(&self.root, id).is_some_and(|spec| self.is_restarting(&spec, now)) {
+            return "The new instances keep failing.".to_owned();
+        }
+        if let Some((item, _)) = self.without_place(id, now) {
+            return sentence(&format!(
+                "there is no place for {}: {}",
+                count(item.count.into(), "instance"),
+                obstacle(item, now)
+            ));
+        }
+        match self.explain(id, now).and_then(|explanation| explanation.reasons.into_iter().next()) {
+            Some(reason) => format!("Instances are not ready: {}.", excerpt(&reason)),
+            None => "Old instances have not ended yet.".to_owned(),
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Apps and pods whose instances find no place or stay unhealthy.
+
+use super::{excerpt, sentence, wall, why};
+use crate::{
+    app::{PathId, Timestamp},
+    instances::{CheckHealth, Instance, Restarts},
+    launch::{self, QueueItem},
+    run_spec::RunSpec,
+    scheduler::View,
+};
+use proto_types::{
+    problem::{Problem, ProblemKind, Severity},
+    subject::SubjectKind,
+    wording::count,
+};
+use std::time::Duration;
+
+/// Instances that find no place for this long are a problem.
+const UNPLACED_AFTER: Duration = Duration::from_secs(10);
+
+/// Instances that are unhealthy for this long are a problem.
+const UNHEALTHY_AFTER: Duration = Duration::from_secs(30);
+
+/// The most instances among the subjects of a problem.
+const NAMED_MAX: usize = 3;
+
+impl View {
+    /// The instances of an app or pod that have found no place for too long, and since when.
+    pub(super) fn without_place(&self, id: &PathId, now: Timestamp) -> Option<(&QueueItem, Timestamp)> {
+        let item = self.queue.get(id)?;
+        let since = item.last_used_at.map_or(item.since, |used| used.max(item.since));
+        // A launch delay may have ended a moment ago, and then no offer has been tried yet.
+        let may_be_delayed = |restarts: &Restarts| {
+            now.since(restarts.last.timestamp) < item.spec.backoff().max.saturating_add(UNPLACED_AFTER)
+        };
+        let is_untried = item.last_unused_at.is_none_or(|unused| unused < since) && item.blocked.is_none();
+        let is_delayed =
+            item.delayed_until.is_some() || is_untried && self.restarts_of(&item.spec).is_some_and(may_be_delayed);
+        (!is_delayed && now.since(since) >= UNPLACED_AFTER).then_some((&**item, since))
+    }
+
+    pub(super) fn unplaced(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
+        let (item, since) = self.without_place(spec.id(), now)?;
+        let title = format!("{} cannot start {}", spec.id(), count(item.count.into(), "instance"));
+        Some(self.lacking(spec, since, title, &sentence(&obstacle(item, now))))
+    }
+
+    pub(super) fn unhealthy(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
+        let sick: Vec<_> = self.instances_of(spec.id()).filter_map(|one| Some((one, sickness(one, now)?))).collect();
+        let &(first, (check, since)) = sick.iter().min_by_key(|(_, (_, since))| *since)?;
+        let cause = check.last_failure_cause.as_deref().filter(|cause| !cause.is_empty());
+        let cause = cause.map(|cause| format!(": “{}”", excerpt(cause))).unwrap_or_default();
+        let failures = count(check.consecutive_failures.into(), "health check");
+        let title = format!("{} has {}", spec.id(), count(sick.len() as u64, "unhealthy instance"));
+        let mut problem =
+            self.lacking(spec, since, title, &format!("On {}, {failures} failed in a row{cause}.", first.host));
+        let tasks = sick.iter().flat_map(|(one, _)| one.tasks()).take(NAMED_MAX);
+        problem.subjects.extend(tasks.map(|task| self.subject(SubjectKind::Task, task)));
+        Some(problem)
+    }
+
+    /// The problem of an app or pod with too few serving instances.
+    fn lacking(&self, spec: &RunSpec, since: Timestamp, title: String, cause: &str) -> Problem {
+        let serving = self.instances_of(spec.id()).filter(|one| one.serves()).count();
+        Problem {
+            kind: ProblemKind::AppWaiting,
+            severity: if serving == 0 { Severity::Critical } else { Severity::Warning },
+            since: wall(since),
+            subjects: vec![self.subject(SubjectKind::App, spec.id())],
+            title,
+            reason: format!("{cause} Instances in service: {serving} of {}.", spec.instances()),
+            remedy: why(spec),
+        }
+    }
+}
+
+/// The weightiest reason why instances find no place. It has no running times, so that the problem does not change
+/// every second.
+pub(super) fn obstacle(item: &QueueItem, now: Timestamp) -> String {
+    let has_reason = item.processed > 0 || item.blocked.is_some();
+    let reason = has_reason.then(|| launch::explain(item, now).into_iter().next()).flatten();
+    reason.unwrap_or_else(|| "the master offers nothing: the agents are full, or a quota is used up".to_owned())
+}
+
+/// The check that has failed for too long, and the time when the instance was last known to be well.
+fn sickness(instance: &Instance, now: Timestamp) -> Option<(&CheckHealth, Timestamp)> {
+    let fails = |check: &&CheckHealth| check.alive == Some(false) && check.consecutive_failures > 0;
+    let check = instance.health.iter().find(fails).filter(|_| instance.runs() && !instance.goal_stopped)?;
+    let since = check.last_success.or(instance.started_at)?;
+    // With a long interval between checks, the last success is already old at the first failure.
+    let failing_since = if check.consecutive_failures > 1 { since } else { check.last_failure.unwrap_or(since) };
+    (now.since(failing_since) >= UNHEALTHY_AFTER).then_some((check, since))
+}
