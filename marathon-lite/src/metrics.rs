@@ -2,7 +2,7 @@
 //!
 //! What happens is counted where it happens; how much there is of what is read from the view when somebody asks.
 
-use crate::term::Term;
+use crate::{app_metrics::AppMetrics, term::Term};
 use axum::http::StatusCode;
 use framework_durable::Seat;
 use marathon_lite_core::scheduler::View;
@@ -72,6 +72,7 @@ impl Metrics {
         marathon.register("effects_held", "Effects that wait for the store", metrics.effects_held.clone());
         marathon.register("requests_waiting", "Requests without an answer", metrics.requests_waiting.clone());
         marathon.register_collector(Box::new(State(Arc::clone(seat))));
+        registry.register_collector(Box::new(AppMetrics(Arc::clone(seat))));
         (Arc::new(metrics), Arc::new(registry))
     }
 

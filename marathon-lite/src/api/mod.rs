@@ -25,6 +25,7 @@ mod progress;
 mod query;
 mod queue;
 mod redact;
+mod rehearsal;
 mod routes;
 mod seen_events;
 mod sight;
@@ -38,7 +39,10 @@ mod tests;
 
 pub(crate) use call::Call;
 pub(crate) use errors::Failure;
+pub(crate) use progress::Advance;
+pub(crate) use rehearsal::Rehearsals;
 pub use routes::routes;
+pub(crate) use sight::Seen;
 
 use crate::{metrics::Metrics, term::Term};
 use axum::{
@@ -101,6 +105,8 @@ pub(crate) struct Api {
     pub(crate) counts: Arc<Metrics>,
     /// Passes requests on to the leader.
     pub(crate) proxy: Arc<Proxy>,
+    /// What dry runs need.
+    pub(crate) rehearsals: Rehearsals,
 }
 
 impl Api {
@@ -165,7 +171,7 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
     if parts.method == Method::OPTIONS {
         return Ok(([(header::ALLOW, "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS")], "").into_response());
     }
-    let mut call = call_of(&parts);
+    let mut call = Call::of(&parts);
     if let Some(answered) = system::of_any_instance(api, &call) {
         return answered;
     }
@@ -183,7 +189,8 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
     let version = parts.version;
     match call.segments.get(1).map(String::as_str) {
         Some("apps") => apps::answer(api, &term, &call).await,
-        Some("apply") => apply::answer(&term, &call).await,
+        Some("apply") => apply::answer(api, &term, &call).await,
+        Some("rehearsal") => rehearsal::answer(api, &term, &call).await,
         Some("explain") => explain::answer(&term, &call),
         Some("groups") => groups::answer(api, &term, &call).await,
         Some("deployments") => deployments::answer(&term, &call).await,
@@ -199,19 +206,22 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
     }
 }
 
-fn call_of(parts: &Parts) -> Call {
-    // The server leaves the body of an answer to HEAD out.
-    let method = if parts.method == Method::HEAD { Method::GET } else { parts.method.clone() };
-    let uri = parts.uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string);
-    Call {
-        method,
-        segments: path::of_request(parts.uri.path()),
-        query: Query::parse(parts.uri.query().unwrap_or_default()),
-        uri,
-        headers: parts.headers.clone(),
-        body: Bytes::new(),
-        client: client(parts),
-        caller: Caller::of(&parts.extensions),
+impl Call {
+    /// A request whose body is not read yet.
+    pub(crate) fn of(parts: &Parts) -> Self {
+        // The server leaves the body of an answer to HEAD out.
+        let method = if parts.method == Method::HEAD { Method::GET } else { parts.method.clone() };
+        let uri = parts.uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string);
+        Self {
+            method,
+            segments: path::of_request(parts.uri.path()),
+            query: Query::parse(parts.uri.query().unwrap_or_default()),
+            uri,
+            headers: parts.headers.clone(),
+            body: Bytes::new(),
+            client: client(parts),
+            caller: Caller::of(&parts.extensions),
+        }
     }
 }
 

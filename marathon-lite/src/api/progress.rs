@@ -1,7 +1,6 @@
 //! How far a deployment is, and what became of it, for those who wait for it. Marathon only has a list of those that are
 //! under way.
 
-use super::app_info::all;
 use marathon_lite_core::{
     app::{PathId, Timestamp},
     deployment::{Deployment, Ended},
@@ -15,24 +14,47 @@ pub(crate) fn progress(deployment: &Deployment, view: &View, now: Timestamp) -> 
     deployment.affected().into_iter().map(|id| of_one(deployment, id, view, now)).collect()
 }
 
-fn of_one(deployment: &Deployment, id: &PathId, view: &View, now: Timestamp) -> Value {
-    let wanted = RunSpec::find(&deployment.target, id);
-    let (mut launched, mut running, mut serving, mut old) = (0, 0, 0, 0);
-    for instance in all(view.instances.get(id)).filter(|instance| instance.condition.is_active()) {
-        let is_new = wanted.as_ref().is_some_and(|spec| spec.config_version() == instance.config_version);
-        if is_new && !instance.goal_stopped {
-            launched += 1;
-            running += u32::from(instance.runs());
-            serving += u32::from(instance.serves());
-        } else {
-            old += 1;
+/// The instances of one app or pod in a deployment.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Advance {
+    /// Those that the deployment wants.
+    pub(crate) wanted: u32,
+    /// Launched instances of the new version.
+    pub(crate) launched: u32,
+    /// Those of them that run.
+    pub(crate) running: u32,
+    /// Those of them that are healthy and ready.
+    pub(crate) serving: u32,
+    /// Instances that still have to end.
+    pub(crate) old: u32,
+}
+
+impl Advance {
+    /// Counts them.
+    pub(crate) fn of(deployment: &Deployment, id: &PathId, view: &View) -> Self {
+        let spec = RunSpec::find(&deployment.target, id);
+        let mut advance = Self { wanted: spec.as_ref().map_or(0, RunSpec::instances), ..Self::default() };
+        for instance in view.instances_of(id).filter(|instance| instance.condition.is_active()) {
+            let is_new = spec.as_ref().is_some_and(|spec| spec.config_version() == instance.config_version);
+            if is_new && !instance.goal_stopped {
+                advance.launched += 1;
+                advance.running += u32::from(instance.runs());
+                advance.serving += u32::from(instance.serves());
+            } else {
+                advance.old += 1;
+            }
         }
+        advance
     }
+}
+
+fn of_one(deployment: &Deployment, id: &PathId, view: &View, now: Timestamp) -> Value {
+    let Advance { wanted, launched, running, serving, old } = Advance::of(deployment, id, view);
     let is_open = deployment.progress.open(id).is_some();
     let explanation = is_open.then(|| view.explain(id, now)).flatten();
     json!({
         "id": id.as_str(),
-        "instances": wanted.map_or(0, |spec| spec.instances()),
+        "instances": wanted,
         "launched": launched,
         "running": running,
         "serving": serving,

@@ -12,6 +12,14 @@ const ROUTES: &[Route] = &[
     Route::new("GET", "/ping", Nothing),
     Route::new("GET", "/", Caller),
     Route::new("GET", "/ui", Caller),
+    Route::new("GET", "/ui/apps/**", Caller),
+    Route::new("GET", "/ui/deployments", Caller),
+    Route::new("GET", "/ui/deployments/{id}", Caller),
+    Route::new("GET", "/ui/output", Caller).stream(),
+    Route::new("POST", "/ui/actions/scale", Caller).changes("change app"),
+    Route::new("POST", "/ui/actions/restart", Caller).changes("restart app"),
+    Route::new("POST", "/ui/actions/rollback", Caller).changes("change app"),
+    Route::new("POST", "/ui/actions/rollback-deployment", Caller).changes("roll back deployment"),
     Route::new("GET", "/metrics/prometheus", View),
     Route::new("GET", "/v2/apps", Caller),
     Route::new("POST", "/v2/apps", Caller).changes("create app"),
@@ -60,6 +68,7 @@ const ROUTES: &[Route] = &[
     Route::new("DELETE", "/v2/pods/**", Caller).changes("delete pod"),
     Route::new("GET", "/v2/queue", Caller),
     Route::new("DELETE", "/v2/queue/**/delay", Caller).changes("reset delay"),
+    Route::new("POST", "/v2/rehearsal", View),
     Route::new("GET", "/v2/tasks", Caller),
     Route::new("POST", "/v2/tasks/delete", Caller).changes("kill tasks"),
     Route::new("POST", "/v2/tasks/{task}/drained", Caller).changes("report task drained"),
@@ -68,7 +77,7 @@ const ROUTES: &[Route] = &[
 /// All routes of marathon-lite.
 #[must_use]
 pub fn routes() -> Table {
-    Table { split, ..Table::new(ROUTES) }
+    Table { split, ..Table::new(&[ROUTES, &web_console::ROUTES].concat()) }
 }
 
 /// The parts that the server sees. What is asked of a pod is a part of its own, with its colons.

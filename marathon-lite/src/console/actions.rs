@@ -1,0 +1,132 @@
+//! The buttons of apps, pods and deployments, and what pressing them does.
+//!
+//! Each one becomes the command that the REST API would send, so the core checks the same permissions, and the audit log
+//! gets the same entry.
+
+use super::{Scene, page_path, path_id};
+use crate::{
+    api::{self, Call},
+    driver::Notice,
+    term::Term,
+};
+use axum::{http::StatusCode, response::Response};
+use marathon_lite_core::{
+    app::{PathId, Timestamp},
+    deployment::{Deployment, DeploymentId, changed_fields, listed},
+    events::pod_updated,
+    pods::PodDefinition,
+    run_spec::RunSpec,
+    scheduler::{Answer, Command, Edit, deploys},
+};
+use proto_types::{subject::SubjectKind, wording::count};
+use serde_json::{Value, json};
+use web_console::{Action, Failure, Fields, clock, go_to};
+
+/// The buttons of an app or pod that the viewer may use.
+pub(super) fn of_spec(scene: &Scene<'_>, spec: &RunSpec, has_problem: bool) -> Vec<Action> {
+    let (id, instances) = (spec.id(), spec.instances());
+    if deploys(&scene.visit.caller, id).is_err() {
+        return Vec::new();
+    }
+    let in_the_way = scene.view.deployment_of(id);
+    let (cancels, force) = match in_the_way {
+        Some(deployment) => (format!(" This cancels deployment {}.", deployment.id.short()), " --force"),
+        None => (String::new(), ""),
+    };
+    let button = |label: &str, name: &str, explanation: String, arguments: &str| {
+        let action = Action::post(label, format!("/ui/actions/{name}"), explanation + &cancels);
+        let action = action.hidden("app", id).hidden("force", in_the_way.is_some());
+        // Pods have no such commands.
+        if spec.is_pod() { action } else { action.command(format!("proffer app {name} {id}{arguments}{force}")) }
+    };
+    let explanation = format!("Starts or stops instances of {id} until this many run. Others keep running.");
+    let scale = button("Scale", "scale", explanation, " N").number("instances", "Instances", instances.into());
+    let restart = (!spec.is_pod() && instances > 0).then(|| {
+        let explanation = format!("Replaces every instance of {id}, as gradually as its upgrade strategy says.");
+        button("Restart", "restart", explanation, "")
+            .confirm(format!("Restart {}", count(instances.into(), "instance")))
+    });
+    let rollback = scene.view.rollback_target(spec).map(|target| {
+        let (version, fields) = (target.version(), listed(&changed_fields(spec, &target)));
+        let (time, instances) = (clock::second(version.millis()), count(target.instances().into(), "instance"));
+        let explanation = format!("Returns {id} to its version of {time}, with {instances}. That changes {fields}.");
+        let label = format!("Roll back to {}", clock::minute(version.millis()));
+        let action = button(&label, "rollback", explanation, &format!(" {version}")).hidden("version", version);
+        if has_problem { action.main() } else { action }
+    });
+    [scale].into_iter().chain(restart).chain(rollback).collect()
+}
+
+/// The button of a running deployment, if the viewer may use it. `deployment` must have all its actions.
+pub(super) fn of_deployment(scene: &Scene<'_>, deployment: &Deployment) -> Option<Action> {
+    deployment.actions().try_for_each(|action| deploys(&scene.visit.caller, &action.id)).ok()?;
+    let explanation = "Stops this deployment and reverts all its changes. Apps that it created are removed.";
+    let action =
+        Action::post("Roll back", "/ui/actions/rollback-deployment", explanation).confirm("Revert its changes");
+    Some(action.hidden("deployment", &deployment.id).command(format!("proffer deployment rollback {}", deployment.id)))
+}
+
+/// Answers `POST /ui/actions/{name}` with the way to the page that shows the result.
+///
+/// # Errors
+/// Why nothing was done.
+pub(super) async fn carry_out(term: &Term, call: &Call, name: &str, fields: &Fields) -> Result<Response, Failure> {
+    if name == "rollback-deployment" {
+        let id = DeploymentId(fields.required("deployment", "a deployment's id")?);
+        let shown = match call.ask(term, Command::EndDeployment { id: id.clone(), revert: true }, None).await? {
+            // A rollback that has nothing to do has no page.
+            Answer::Deployed { deployment, .. } if term.view().deployments.contains_key(&deployment) => deployment,
+            _ => id,
+        };
+        return Ok(go_to(&page_path(SubjectKind::Deployment, &shown.0)));
+    }
+    let id = call.changeable(path_id(&fields.required::<String>("app", "the path of an app")?)?)?;
+    let (edit, notice) = edit(term, call, name, &id, fields)?;
+    call.ask(term, Command::Edit { edit, force: fields.get("force") == Some("true"), dry_run: false }, notice).await?;
+    Ok(go_to(&page_path(SubjectKind::App, id.as_str())))
+}
+
+/// The edit that an action on an app or pod stands for, and what subscribers are told about it.
+fn edit(term: &Term, call: &Call, name: &str, id: &PathId, fields: &Fields) -> Result<(Edit, Option<Notice>), Failure> {
+    let view = term.view();
+    let instances = || fields.required::<u32>("instances", "a whole number that is not negative");
+    let version = || fields.required::<Timestamp>("version", "a version from the list of versions");
+    let of_app = |body: Value| {
+        (Edit::UpdateApp { id: id.clone(), body, partial: true, create: false }, Some(Notice::of_app(call, id)))
+    };
+    let of_pod = |pod: &PodDefinition| {
+        call.caller.does("change pod");
+        (Edit::UpdatePod { id: id.clone(), body: pod.render().into() }, Some(Notice::pod(call, pod_updated)))
+    };
+    match (name, view.root.pod(id)) {
+        ("scale", None) => Ok(of_app(json!({"instances": instances()?}))),
+        ("scale", Some(pod)) => Ok(of_pod(&PodDefinition { instances: instances()?, ..PodDefinition::clone(pod) })),
+        ("restart", _) => Ok((Edit::RestartApp(id.clone()), None)),
+        ("rollback", None) => Ok(of_app(json!({"version": version()?.to_string()}))),
+        ("rollback", Some(_)) => {
+            let version = version()?;
+            let kept = view.pod_versions.get(id).and_then(|versions| versions.get(&version));
+            kept.map(|pod| of_pod(pod))
+                .ok_or_else(|| Failure::not_found(format!("version {version} of {id} is not kept")))
+        }
+        _ => Err(Failure::not_found("there is no such action")),
+    }
+}
+
+impl From<api::Failure> for Failure {
+    fn from(failure: api::Failure) -> Self {
+        let body = json!(failure.body);
+        if body.get("deployments").is_some() {
+            let message =
+                "a deployment is changing this app, so nothing was done. Load the app's page again to replace it";
+            return Self::new(StatusCode::CONFLICT, message);
+        }
+        let details = body["details"].as_array().into_iter().flatten().flat_map(|detail| {
+            let path = detail["path"].as_str().unwrap_or_default();
+            let errors = detail["errors"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            errors.map(move |error| format!("{path}: {error}"))
+        });
+        let parts: Vec<String> = body["message"].as_str().map(str::to_owned).into_iter().chain(details).collect();
+        Self::new(failure.status, parts.join(". "))
+    }
+}

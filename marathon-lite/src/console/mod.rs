@@ -1,0 +1,195 @@
+//! The web pages: apps, pods and deployments.
+//!
+//! Pages are built from the view, as far as the caller sees it. Actions are the commands of the REST API. A standby passes
+//! every request on to the leader.
+
+mod actions;
+mod app;
+mod apps;
+mod definition;
+mod deployment;
+mod deployments;
+mod instances;
+mod output;
+mod standing;
+
+use crate::{
+    api::{Call, Seen},
+    clock,
+    term::Term,
+};
+use axum::{
+    Router,
+    extract::{Request, State},
+    http::Method,
+    middleware::{self, Next},
+    response::{IntoResponse, Response},
+};
+use framework_durable::{
+    Seat,
+    proxy::{Leader, Proxy, Unanswered, who},
+};
+use futures::StreamExt;
+use marathon_lite_core::app::{PathId, Timestamp};
+use proffer_proto::v1;
+use proto_types::{
+    problem::Problem,
+    subject::{Subject, SubjectKind},
+};
+use std::sync::Arc;
+use web_console::{
+    Area, Body, Cell, Cluster, Failure, Fields, Frame, Page, Section, Visit,
+    places::{self, MARATHON},
+};
+
+/// The lists of this server, with their paths.
+const TABS: [(&str, &str); 2] = [("Apps and pods", "/ui/"), ("Deployments", "/ui/deployments")];
+
+/// What the pages are made from. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Console {
+    /// Who leads.
+    pub(crate) seat: Arc<Seat<Term>>,
+    /// Passes requests on to the leader.
+    pub(crate) proxy: Arc<Proxy>,
+    /// The way to the master.
+    pub(crate) cluster: Cluster,
+}
+
+/// One visit, with everything that its page needs.
+struct Scene<'a> {
+    visit: &'a Visit,
+    view: Seen,
+    now: Timestamp,
+    frame: Frame,
+    cluster: &'a Cluster,
+}
+
+/// Adds the pages to the routes of the API. Both split a path in the same way as the gate.
+pub(crate) fn around(api: Router, console: Console) -> Router {
+    api.layer(middleware::from_fn_with_state(console, intercept)).merge(web_console::router())
+}
+
+async fn intercept(State(console): State<Console>, request: Request, next: Next) -> Response {
+    if request.uri().path().starts_with("/v2/") {
+        return next.run(request).await;
+    }
+    let (parts, body) = request.into_parts();
+    let call = Call::of(&parts);
+    let is_page = match call.parts().as_slice() {
+        // Programs still get the redirect to `/v2/info` from `/` and `/ui`.
+        [] | ["ui"] => call.method == Method::GET && (call.accepts("text/html") || parts.uri.path() == "/ui/"),
+        ["ui", ..] => call.method != Method::OPTIONS,
+        _ => false,
+    };
+    if !is_page {
+        return next.run(Request::from_parts(parts, body)).await;
+    }
+    let answered = match who(&console.seat).await {
+        Ok(Leader::Here(term)) => Box::pin(console.answer(&term, &call, &Visit::of(&parts), body)).await,
+        // Streams are passed on too, because a page may only connect to its own server.
+        Ok(Leader::At(leader)) => {
+            console.proxy.pass_on(&console.seat, &leader, false, parts, body).await.map_err(unanswered)
+        }
+        Err(why) => Err(unanswered(why)),
+    };
+    answered.into_response()
+}
+
+fn unanswered(Unanswered { status, message }: Unanswered) -> Failure {
+    Failure::new(status, message)
+}
+
+impl Console {
+    async fn answer(
+        &self,
+        term: &Term,
+        call: &Call,
+        visit: &Visit,
+        body: axum::body::Body,
+    ) -> Result<Response, Failure> {
+        let parts = call.parts();
+        let scene = || self.scene(term, call, visit);
+        match (call.method.as_str(), parts.get(1..).unwrap_or_default()) {
+            ("GET", []) => Ok(apps::page(&scene().await).await),
+            ("GET", ["apps", path @ ..]) => {
+                let id = call.readable_group(term, path_id(&path.join("/"))?)?;
+                if id.is_root() || term.view().root.group(&id).is_some() {
+                    return Ok(web_console::go_to(&group_path(&id)));
+                }
+                app::page(&scene().await, &call.readable(term, id)?).await
+            }
+            ("GET", ["deployments"]) => Ok(deployments::page(&scene().await)),
+            ("GET", ["deployments", id]) => deployment::page(&scene().await, &term.view(), id).await,
+            ("GET", ["changes"]) => {
+                let ticks = web_console::ticks(self.seat.changes()).take_until(term.over().cancelled_owned());
+                Ok(web_console::changes([ticks.boxed()]))
+            }
+            ("GET", ["output"]) => output::follow(&self.cluster, &call.view(term), visit).await,
+            ("POST", ["actions", name]) => actions::carry_out(term, call, name, &Fields::posted(body).await?).await,
+            _ => Err(Failure::not_found("there is no such page")),
+        }
+    }
+
+    async fn scene<'a>(&'a self, term: &Term, call: &Call, visit: &'a Visit) -> Scene<'a> {
+        let mut frame = self.cluster.frame("marathon-lite", visit).await;
+        let view = call.view(term);
+        frame.places = frame.places.seen_from(MARATHON, view.framework.as_ref().map_or("", |id| id.as_str()));
+        Scene { visit, view, now: clock::timestamp(), frame, cluster: &self.cluster }
+    }
+}
+
+impl Scene<'_> {
+    fn render(&self, page: &Page) -> Response {
+        page.render(&self.frame, Area::Services, self.visit)
+    }
+
+    /// The framework's id. Empty: it has never subscribed.
+    fn framework(&self) -> &str {
+        self.view.framework.as_ref().map_or("", |id| id.as_str())
+    }
+
+    /// The section with these problems. A page leaves it out if there are none.
+    fn problems(&self, problems: impl IntoIterator<Item = Problem>) -> Section {
+        let problems: Vec<v1::Problem> = problems.into_iter().map(Into::into).collect();
+        Section::new("", Body::problems(&problems, &self.frame.places))
+    }
+
+    /// The latest events of an object, without those that also name an app that the viewer may not see.
+    ///
+    /// # Errors
+    /// Why the master does not tell.
+    async fn events(&self, subject: &Subject) -> Result<Vec<v1::HistoryEvent>, String> {
+        let mut events = self.cluster.events(Section::timeline_request(subject)).await?;
+        let is_shown = |subject: &v1::Subject| {
+            subject.kind != SubjectKind::App.name()
+                || PathId::parse(&subject.id).is_ok_and(|id| self.view.sight.shows(&id))
+        };
+        events.retain(|event| event.subjects.iter().all(is_shown));
+        Ok(events)
+    }
+
+    fn timeline(&self, subject: &Subject, events: &Result<Vec<v1::HistoryEvent>, String>) -> Section {
+        Section::timeline(subject, events.as_deref().map_err(String::as_str), &self.frame.places)
+    }
+}
+
+/// The id of an app, pod or group in an address or a form.
+fn path_id(text: &str) -> Result<PathId, Failure> {
+    let id = PathId::parse(&format!("/{}", text.trim_start_matches('/')));
+    id.map_err(|error| Failure::not_found(format!("this is not the path of an app: {error}")))
+}
+
+/// The path of the page of an app, pod or deployment.
+fn page_path(kind: SubjectKind, id: &str) -> String {
+    places::path(kind, "", id).unwrap_or_default()
+}
+
+/// The path of the list with the apps and pods of a group.
+fn group_path(group: &PathId) -> String {
+    if group.is_root() { "/ui/".to_owned() } else { format!("/ui/?q={}", places::encode(&format!("{group}/"))) }
+}
+
+fn app_link(id: &PathId) -> Cell {
+    Cell::link(id.as_str(), page_path(SubjectKind::App, id.as_str()))
+}
