@@ -23,6 +23,8 @@ needed=(
     "postgresql:/usr/lib/postgresql"
     "prometheus:/usr/bin/prometheus"
     "chromium:/usr/bin/chromium"
+    "chromium-driver:/usr/bin/chromedriver"
+    "promtool:/usr/bin/promtool"
     "iproute2:/usr/bin/ss"
     "util-linux:/usr/bin/nsenter"
     "curl:/usr/bin/curl"

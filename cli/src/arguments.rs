@@ -1,8 +1,8 @@
 //! What may stand on the command line.
 
 use crate::{
-    completions, demo, files, job, kill, lists, logs, maintenance, map, role, roles, run, security, services, slurm,
-    status, teardown, up, why,
+    completions, copy, demo, exec, files, history, job, kill, lists, logs, maintenance, map, role, roles, run, security, services, slurm,
+    status, teardown, top, up, why,
 };
 use clap::{CommandFactory, Parser, Subcommand};
 
@@ -39,8 +39,12 @@ pub(crate) enum Command {
     Pod(services::pod::Options),
     /// Follow deployments, and roll them back.
     Deployment(services::deployment::Options),
-    /// Show the state of the cluster, and warn of what needs attention.
+    /// Show the state of the cluster and its current problems.
     Status(status::Options),
+    /// Show the resources that tasks and agents really use.
+    Top(top::Options),
+    /// Show what happened to a task, app, agent or job.
+    History(history::Options),
     /// List the agents.
     Agents(lists::ListOptions),
     /// List the frameworks.
@@ -55,6 +59,10 @@ pub(crate) enum Command {
     Logs(logs::Options),
     /// List the files in a task's sandbox, or print one.
     Files(files::Options),
+    /// Run a command or open a terminal inside a running task.
+    Exec(exec::Options),
+    /// Copy files to or from a running task.
+    Cp(copy::Options),
     /// Kill a task.
     Kill(kill::Options),
     /// Explain the state of an agent, framework, task, role, app or job, and why it waits.

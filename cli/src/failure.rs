@@ -7,6 +7,9 @@ use proffer_framework::{
 };
 use std::process::ExitCode;
 
+/// Longer messages are cut. They may quote users' text.
+const MESSAGE_CHARACTERS_MAX: usize = 16_000;
+
 /// It was asked for wrongly.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
@@ -34,7 +37,8 @@ pub(crate) fn report(error: &anyhow::Error) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     // A refusal that concerns no single field begins with an empty one.
-    eprintln!("proffer: {}", kit::passwords::hide(&one_line(format!("{error:#}").trim_start_matches(": "))));
+    let message = kit::passwords::hide(&one_line(format!("{error:#}").trim_start_matches(": ")));
+    eprintln!("proffer: {}", kit::printable::line(&message, MESSAGE_CHARACTERS_MAX));
     ExitCode::from(code(error))
 }
 

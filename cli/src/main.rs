@@ -7,9 +7,12 @@
 mod agent;
 mod arguments;
 mod completions;
+mod copy;
 mod demo;
+mod exec;
 mod failure;
 mod files;
+mod history;
 mod interrupts;
 mod job;
 mod kill;
@@ -21,6 +24,7 @@ mod master_option;
 mod output;
 mod polling;
 mod reading;
+mod rehearsal;
 mod reservation;
 mod role;
 mod roles;
@@ -31,6 +35,7 @@ mod slurm;
 mod status;
 mod subject;
 mod teardown;
+mod top;
 mod up;
 mod why;
 
@@ -52,6 +57,10 @@ fn main() -> ExitCode {
     if arguments.get(1).is_some_and(|command| command == agent_executor::MOUNTED) {
         // It becomes a task's program, whose environment says nothing of this one's settings.
         return roles::mounted(&arguments[2..]);
+    }
+    if arguments.get(1).is_some_and(|command| command == agent_executor::visit::COMMAND) {
+        // It enters a task's namespaces, which only a process of one thread may do.
+        return agent_executor::visit::run();
     }
     kit::passwords::hide_in_arguments();
     let arguments = match kit::configuration::layer(&arguments::command(), arguments) {
@@ -120,6 +129,10 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Pod(options) => services::pod::run(options).await,
         Command::Deployment(options) => services::deployment::run(options).await,
         Command::DemoService => demo::serve().await,
+        Command::Top(options) => top::run(options).await,
+        Command::History(options) => history::run(options).await,
+        Command::Exec(options) => exec::run(options).await,
+        Command::Cp(options) => copy::run(options).await,
         Command::Agents(options) => lists::agents::run(options).await,
         Command::Frameworks(options) => lists::frameworks::run(options).await,
         Command::Tasks(options) => lists::tasks::run(options).await,

@@ -80,6 +80,11 @@ impl Handle {
         sighting.leader.as_ref().filter(|leader| leader.address == self.address).map(|leader| leader.epoch)
     }
 
+    /// Changes whenever this master begins a term.
+    pub(crate) fn terms(&self) -> watch::Receiver<Epoch> {
+        self.led.subscribe()
+    }
+
     /// Whether this master leads.
     pub(crate) fn leads(&self) -> bool {
         self.term.load().is_some()

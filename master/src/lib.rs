@@ -11,7 +11,9 @@
 //! **Architecture invariant:** only the driver touches the core; only the read model answers lists.
 
 mod adopt;
+mod console;
 mod driver;
+mod events;
 mod handle;
 mod http;
 mod lists;
@@ -26,6 +28,9 @@ mod registry;
 mod routes;
 mod rpc;
 mod security;
+mod shared;
+mod status;
+mod usage;
 mod weights;
 
 pub use adopt::{Adopt, adopt};
@@ -40,6 +45,7 @@ use membership::{Member, Setup};
 use metrics::Metrics;
 use office::Office;
 use security::{Policy, Security};
+use shared::Shared;
 use std::{net::SocketAddr, sync::Arc};
 
 /// Why a master cannot run.
@@ -119,21 +125,22 @@ pub async fn run_on(
     let member = member.map_err(SecurityError::Member)?;
     let handle = Arc::new(Handle::new(store.leader(), address.clone()));
     let security = Arc::new(Security::new(member.clone(), Policy::of(&options), Arc::clone(&handle)));
-    let metrics = Arc::new(Metrics::new(&handle));
-    let (services, names) = rpc::services(&handle, &security);
-    let pages = http::router(&handle, metrics.registry());
-    let (router, health) = kit::web::with_grpc(services, &names, pages).map_err(Error::Reflection)?;
     let serving = stop.child_token();
     let ends_serving = serving.clone().drop_guard();
+    let shared = Shared::start(&options, &handle, &security, &serving);
+    let metrics = Arc::new(Metrics::new(&shared));
+    let (services, names) = rpc::services(&shared);
+    let pages = http::router(&handle, metrics.registry()).merge(console::router(&shared));
+    let (router, health) = kit::web::with_grpc(services, &names, pages).map_err(Error::Reflection)?;
     let gate = member.gate_with(routes(), format!("master {address}"), Arc::clone(&security) as _);
-    let guard = Guard::new(&options.guard).known_as(&address).with_gate(gate);
+    let guard = Guard::new(&options.guard).known_as(&address).with_gate(gate).with_error_pages(web_console::error_pages);
     tokio::spawn(serving.clone().run_until_cancelled_owned(member.clone().reload()));
     let server = tokio::spawn(kit::serve::serve(listener, guard, router, serving));
     let office = Office { options, address, handle, security, metrics, health, stop };
     let held = Box::pin(office.hold(store, || ready(bound))).await;
     drop(ends_serving);
     let _ = server.await;
-    member.history().flush().await;
+    member.flush().await;
     held
 }
 

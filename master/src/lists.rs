@@ -121,10 +121,7 @@ pub(crate) fn tasks(
     };
     let stamp = (model.epoch, snapshot.version);
     let filled = match &agent {
-        Some(agent) if framework.is_none() => {
-            let placed = on_agent(&snapshot, agent, begin);
-            page.fill(stamp, placed.filter_map(|key| Some((key, snapshot.tasks.get(key)?))).filter_map(record))
-        }
+        Some(agent) if framework.is_none() => page.fill(stamp, on_agent(&snapshot, agent, begin).filter_map(record)),
         _ => {
             let range = snapshot.tasks.range((begin, Bound::Unbounded));
             page.fill(stamp, range.take_while(|(key, _)| within(key)).filter_map(record))
@@ -135,11 +132,11 @@ pub(crate) fn tasks(
 }
 
 /// The tasks of an agent, from a key on.
-fn on_agent<'a>(
+pub(crate) fn on_agent<'a>(
     snapshot: &'a Snapshot,
     agent: &'a AgentId,
     begin: Bound<TaskKey>,
-) -> impl Iterator<Item = &'a TaskKey> {
+) -> impl Iterator<Item = (&'a TaskKey, &'a Arc<TaskView>)> {
     let first = || TaskKey { framework: FrameworkId::new(LEAST).expect("a space is an id"), task: least() };
     let begin = match begin {
         Bound::Unbounded => Bound::Included((agent.clone(), first())),
@@ -147,7 +144,16 @@ fn on_agent<'a>(
         Bound::Excluded(key) => Bound::Excluded((agent.clone(), key)),
     };
     let range = snapshot.by_agent.range((begin, Bound::Unbounded));
-    range.take_while(move |(of, _)| of == agent).map(|(_, key)| key)
+    range.take_while(move |(of, _)| of == agent).filter_map(|(_, key)| snapshot.tasks.get_key_value(key))
+}
+
+/// The tasks of a framework.
+pub(crate) fn of_framework<'a>(
+    snapshot: &'a Snapshot,
+    framework: &'a FrameworkId,
+) -> impl Iterator<Item = (&'a TaskKey, &'a Arc<TaskView>)> {
+    let first = TaskKey { framework: framework.clone(), task: least() };
+    snapshot.tasks.range(first..).take_while(move |(key, _)| key.framework == *framework)
 }
 
 /// The least of all ids: none is empty, and no character that may stand in one comes before the space.

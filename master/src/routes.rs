@@ -1,5 +1,6 @@
 //! Every call and every page of a master, and who may ask for it.
 
+use crate::console;
 use kit::gate::{GRPC, Need, Route, Table};
 
 /// A call of a service in the package `proffer.v1`.
@@ -71,6 +72,21 @@ const ACCESS: [Route; 9] = [
     call!("Access", "ListAudit", Operate),
 ];
 
+const MONITORING: [Route; 12] = [
+    call!("Status", "GetStatus", View),
+    call!("Status", "Announce", Machine),
+    call!("Usage", "ReportUsage", Agent),
+    call!("Usage", "ListUsage", Caller),
+    call!("Usage", "GetUsageSeries", Caller),
+    call!("History", "ListEvents", Caller),
+    call!("History", "ReportEvents", Machine),
+    call!("History", "ReplicateEvents", Master),
+    call!("Rehearsal", "RehearseWithout", View),
+    call!("Rehearsal", "ListVacancies", View),
+    call!("Terminal", "Exec", Caller).changes("run command in task").stream(),
+    call!("Terminal", "Copy", Caller).changes("copy files of task").stream(),
+];
+
 const OTHERS: [Route; 10] = [
     Route::new(GRPC, "/grpc.health.v1.Health/Check", Need::Nothing),
     Route::new(GRPC, "/grpc.health.v1.Health/Watch", Need::Nothing),
@@ -87,5 +103,17 @@ const OTHERS: [Route; 10] = [
 /// Every call and every page of a master, and who may ask for it.
 #[must_use]
 pub fn routes() -> Table {
-    Table::new(&[&SCHEDULERS[..], &MACHINES, &OPERATORS, &ACCESS, &OTHERS].concat())
+    Table::new(
+        &[
+            &SCHEDULERS[..],
+            &MACHINES,
+            &OPERATORS,
+            &ACCESS,
+            &MONITORING,
+            &OTHERS,
+            &console::ROUTES,
+            &web_console::ROUTES,
+        ]
+        .concat(),
+    )
 }

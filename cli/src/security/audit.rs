@@ -118,7 +118,7 @@ impl Printer {
 
     fn print(&mut self, entries: &[v1::AuditEntry]) -> Result<()> {
         if self.is_json {
-            return Ok(entries.iter().try_for_each(|entry| output::text(&line(entry)))?);
+            return Ok(entries.iter().try_for_each(|entry| output::raw(&line(entry)))?);
         }
         let table = output::table(&COLUMNS, entries.iter().map(cells));
         match (std::mem::replace(&mut self.has_head, true), table.split_once('\n')) {

@@ -39,7 +39,7 @@ pub(crate) fn router(handle: &Arc<Handle>, metrics: Arc<Registry>) -> Router {
 }
 
 /// A standby sends everybody to the leader.
-async fn redirect(State(handle): State<Arc<Handle>>, request: Request, next: Next) -> Response {
+pub(crate) async fn redirect(State(handle): State<Arc<Handle>>, request: Request, next: Next) -> Response {
     match handle.leader() {
         Some(leader) if !handle.leads() => {
             let path = request.uri().path_and_query().map_or("/", |path| path.as_str());

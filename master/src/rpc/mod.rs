@@ -5,16 +5,23 @@ mod agent;
 mod authorise;
 mod farewell;
 mod files;
+mod history;
 mod membership;
 mod operator;
 mod records;
+mod rehearsal;
 mod scheduler;
+mod status;
+mod terminal;
+mod usage;
 mod watch;
 
+pub(crate) use files::Transfers;
+pub(crate) use operator::Operators;
+pub(crate) use rehearsal::without as rehearse_without;
 pub(crate) use records::{agent_record, framework_record, role_record, task_record};
 
-use crate::{handle::Handle, security::Security};
-use files::Transfers;
+use crate::shared::Shared;
 use proffer_proto::convert::registration::AGENT_MESSAGE_BYTES_MAX;
 use proffer_proto::v1::{
     access_service_server::AccessServiceServer, agent_service_server::AgentServiceServer,
@@ -26,21 +33,20 @@ use tokio::sync::Semaphore;
 use tonic::{server::NamedService, service::Routes};
 
 /// The services of a master, and their names.
-pub(crate) fn services(handle: &Arc<Handle>, security: &Arc<Security>) -> (Routes, [&'static str; 5]) {
-    let transfers = Arc::new(Transfers::default());
+pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
+    let Shared { handle, security, transfers, .. } = shared;
     let turns = Arc::new(Semaphore::new(agent::REGISTRATIONS_MAX));
     let agents = agent::Agents {
         handle: Arc::clone(handle),
         security: Arc::clone(security),
         turns,
-        transfers: Arc::clone(&transfers),
+        transfers: Arc::clone(transfers),
     };
-    let operators = operator::Operators { handle: Arc::clone(handle), transfers };
     let schedulers = scheduler::Schedulers { handle: Arc::clone(handle), security: Arc::clone(security) };
     let max = kit::serve::MESSAGE_BYTES_MAX;
     let schedulers = SchedulerServiceServer::new(schedulers).max_decoding_message_size(max);
     let agents = AgentServiceServer::new(agents).max_decoding_message_size(AGENT_MESSAGE_BYTES_MAX);
-    let operators = OperatorServiceServer::new(operators).max_decoding_message_size(max);
+    let operators = OperatorServiceServer::new(Operators::of(shared)).max_decoding_message_size(max);
     let administrators = AccessServiceServer::new(access::Administrators { security: Arc::clone(security) });
     let members = MembershipServiceServer::new(membership::Members {
         security: Arc::clone(security),
@@ -48,6 +54,8 @@ pub(crate) fn services(handle: &Arc<Handle>, security: &Arc<Security>) -> (Route
     });
     let names = [name(&schedulers), name(&agents), name(&operators), name(&administrators), name(&members)];
     let services = Routes::new(schedulers).add_service(agents).add_service(operators);
+    let further = [status::add, usage::add, history::add, rehearsal::add, terminal::add];
+    let services = further.into_iter().fold(services, |services, add| add(services, shared));
     (services.add_service(administrators).add_service(members), names)
 }
 

@@ -12,8 +12,11 @@ const WIDTH: u64 = 600;
 /// The height of the lines in it.
 const HEIGHT: u64 = 60;
 
-/// The time from the left to the right edge, in milliseconds.
+/// The longest time from the left to the right edge, in milliseconds.
 const HOUR_MS: u64 = 3_600_000;
+
+/// The shortest. A young object's chart begins with its first measurement, so that its line is more than a dot.
+const SPAN_MS_MIN: u64 = 120_000;
 
 /// A line is interrupted between points that are further apart, in milliseconds.
 const GAP_MS: u64 = 180_000;
@@ -50,7 +53,8 @@ pub(crate) fn all(series: &v1::UsageSeries, now_ms: u64) -> Vec<Chart> {
 }
 
 fn chart(series: &v1::UsageSeries, (name, amount, show): Resource, now_ms: u64) -> Option<Chart> {
-    let from_ms = now_ms.saturating_sub(HOUR_MS);
+    let span_ms = now_ms.saturating_sub(series.points.first()?.time_ms).clamp(SPAN_MS_MIN, HOUR_MS);
+    let from_ms = now_ms.saturating_sub(span_ms);
     let line = |side: fn(&v1::UsagePoint) -> Option<&v1::Usage>| -> Vec<(u64, u64)> {
         let value = |point: &v1::UsagePoint| Some((point.time_ms.checked_sub(from_ms)?, amount(side(point)?)?));
         series.points.iter().filter_map(value).collect()
@@ -66,18 +70,18 @@ fn chart(series: &v1::UsageSeries, (name, amount, show): Resource, now_ms: u64) 
         latest: show(used.last()?.1),
         requested: asked.last().map(|(_, value)| show(*value)).unwrap_or_default(),
         peak: show(highest(&used)),
-        used_path: path(&used, top),
-        asked_path: path(&asked, top),
+        used_path: path(&used, span_ms, top),
+        asked_path: path(&asked, span_ms, top),
         from: clock::minute(from_ms),
         until: clock::minute(now_ms),
     })
 }
 
 /// The path through points of milliseconds since the left edge and values up to `top`. A lone point becomes a dot.
-fn path(points: &[(u64, u64)], top: u64) -> String {
+fn path(points: &[(u64, u64)], span_ms: u64, top: u64) -> String {
     let (mut path, mut before) = (String::new(), None);
     for &(time_ms, value) in points {
-        let x = time_ms.min(HOUR_MS) * WIDTH / HOUR_MS;
+        let x = time_ms.min(span_ms) * WIDTH / span_ms;
         let y = u128::from(HEIGHT) - u128::from(value) * u128::from(HEIGHT) / u128::from(top.max(1));
         let _ = match before.replace(time_ms) {
             Some(before) if time_ms.abs_diff(before) <= GAP_MS => write!(path, "L{x} {y}"),

@@ -1,6 +1,6 @@
 //! The one address of every object's page, on whichever server has it.
 
-use crate::Cell;
+use crate::{Cell, text::abridged};
 use proffer_proto::v1;
 use proto_types::subject::{Subject, SubjectKind};
 use std::fmt::Write;
@@ -116,9 +116,9 @@ impl Places {
     }
 
     /// An object's name, as a link if it has a page.
-    pub fn link(&self, subject: Subject) -> Cell {
-        let subject = v1::Subject::from(subject);
-        Cell::text(subject.label()).to(self.page(&subject))
+    pub fn link(&self, subject: impl Into<v1::Subject>) -> Cell {
+        let subject = subject.into();
+        Cell::text(abridged(subject.label())).to(self.page(&subject))
     }
 }
 

@@ -1,6 +1,9 @@
 //! Problems and events as sentences in which every name is a link.
 
-use crate::{Cell, Places, clock, text::Text};
+use crate::{
+    Cell, Places, clock,
+    text::{Text, abridged, as_sentence},
+};
 use proffer_proto::v1;
 use proto_types::problem::Severity;
 use serde::Serialize;
@@ -44,10 +47,18 @@ pub(crate) fn happenings(events: &[v1::HistoryEvent], places: &Places) -> Vec<Ha
     let happening = |event: &v1::HistoryEvent| Happening {
         time: clock::second(event.time_ms),
         is_failure: event.is_failure,
-        summary: linked(&event.summary, &event.subjects, places).0,
+        summary: linked(&capitalised(event), &event.subjects, places).0,
         principal: Text::name(if event.summary.contains(&event.principal) { "" } else { &event.principal }),
     };
     events.iter().map(happening).collect()
+}
+
+/// An event's summary with a capital letter, unless it begins with a name.
+fn capitalised(event: &v1::HistoryEvent) -> String {
+    match event.subjects.iter().any(|subject| find_word(&event.summary, subject.label()) == Some(0)) {
+        true => event.summary.clone(),
+        false => as_sentence(&event.summary).trim_end_matches('.').to_owned(),
+    }
 }
 
 /// The sentence in parts, with a link wherever it names an object; and links to the objects that it does not name.
@@ -58,14 +69,14 @@ fn linked(sentence: &str, subjects: &[v1::Subject], places: &Places) -> (Vec<Cel
         let Some(href) = places.page(subject) else { continue };
         match [subject.label(), &subject.id].into_iter().find_map(|name| Some((find_word(sentence, name)?, name))) {
             Some((start, name)) => found.push((start, name, href)),
-            None => others.push(Cell::link(subject.label(), href)),
+            None => others.push(Cell::link(abridged(subject.label()), href)),
         }
     }
     found.sort_by_key(|(start, ..)| *start);
     let (mut parts, mut done) = (Vec::new(), 0);
     for (start, name, href) in found {
         if start >= done {
-            parts.extend([Cell::words(&sentence[done..start]), Cell::link(name, href)]);
+            parts.extend([Cell::words(&sentence[done..start]), Cell::link(abridged(name), href)]);
             done = start + name.len();
         }
     }

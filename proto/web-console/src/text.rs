@@ -42,3 +42,36 @@ pub(crate) fn as_sentence(message: &str) -> String {
     }
     sentence
 }
+
+/// A name without the last 28 characters of a UUID in it. The first eight tell instances apart well enough.
+pub(crate) fn abridged(name: &str) -> String {
+    let is_uuid = |part: &[u8]| {
+        let fits = |(at, byte): (usize, &u8)| {
+            if [8, 13, 18, 23].contains(&at) { *byte == b'-' } else { byte.is_ascii_hexdigit() }
+        };
+        part.iter().enumerate().all(fits)
+    };
+    match name.as_bytes().windows(36).take(NAME_MAX).position(is_uuid) {
+        Some(start) => format!("{}…{}", &name[..start + 8], &name[start + 36..]),
+        None => name.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_uuid_in_a_name_is_shortened() {
+        assert_eq!(abridged("wäb.78b7dff6-0e03-4034-8959-9bd7e4e146c2.main"), "wäb.78b7dff6….main");
+        assert_eq!(abridged("78b7dff6-0e03-4034-8959-9bd7e4e146c"), "78b7dff6-0e03-4034-8959-9bd7e4e146c");
+    }
+
+    #[test]
+    fn names_keep_their_letter_case_in_a_sentence() {
+        assert_eq!(
+            ["it waits", "user:joe may not.", "n1 is full"].map(as_sentence),
+            ["It waits.", "user:joe may not.", "n1 is full."]
+        );
+    }
+}

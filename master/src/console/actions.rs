@@ -1,0 +1,147 @@
+//! The buttons that a viewer may use, and what pressing them does.
+
+use super::scene::Scene;
+use access::Permission;
+use axum::{http::StatusCode, response::Response};
+use master_core::effect::{AgentStanding, AgentView, FrameworkView, TaskView};
+use proffer_proto::v1::{self, operator_service_server::OperatorService};
+use proto_types::{
+    AgentId, FrameworkId, TaskKey,
+    agent::Duty,
+    subject::SubjectKind,
+    wording::{count, shell_word},
+};
+use web_console::{Action, Failure, Fields, go_to, places};
+
+pub(super) const DRAIN: &str = "/ui/actions/drain";
+pub(super) const DEACTIVATE: &str = "/ui/actions/deactivate";
+pub(super) const REACTIVATE: &str = "/ui/actions/reactivate";
+pub(super) const GONE: &str = "/ui/actions/gone";
+pub(super) const KILL: &str = "/ui/actions/kill";
+pub(super) const TEARDOWN: &str = "/ui/actions/teardown";
+
+type Done = Result<Response, Failure>;
+
+pub(super) fn of_agent(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Action> {
+    if !scene.visit.caller.may(&Permission::Operate) || agent.standing == AgentStanding::Gone {
+        return Vec::new();
+    }
+    let (name, mut actions) = (&agent.info.hostname, Vec::new());
+    let button = |label, path, verb, explanation: String| {
+        Action::post(label, path, explanation).hidden("agent", id).command(command(scene, verb, id, name))
+    };
+    if agent.duty == Duty::Active {
+        let explanation = format!("No new tasks start on {name}. Its tasks keep running.");
+        actions.push(button("Deactivate", DEACTIVATE, "deactivate", explanation).confirm(format!("Deactivate {name}")));
+    }
+    if agent.duty.drain().is_none() {
+        actions.push(Action::link("Drain…", format!("{}/drain", agent_page(id.as_str()))));
+    }
+    if agent.duty != Duty::Active {
+        let explanation = format!("New tasks start on {name} again. Tasks that were told to end still end.");
+        actions.push(button("Reactivate", REACTIVATE, "reactivate", explanation).confirm(format!("Reactivate {name}")));
+    }
+    if agent.standing != AgentStanding::Connected {
+        let tasks = count(agent.tasks.into(), "task");
+        let explanation = format!(
+            "Removes {name} permanently and reports {tasks} as gone. Its volumes are given up. This cannot be undone."
+        );
+        actions.push(button("Mark as gone", GONE, "gone", explanation).confirm(format!("Remove {name} permanently")));
+    }
+    actions
+}
+
+/// The form that starts a drain.
+pub(super) fn drain(scene: &Scene, id: &AgentId, agent: &AgentView) -> Action {
+    let (name, tasks) = (&agent.info.hostname, count(agent.tasks.into(), "task"));
+    let explanation = format!(
+        "Ends {tasks} on {name}, and starts no new ones there. Each task's framework decides whether to replace it."
+    );
+    Action::post(format!("Drain {name}"), DRAIN, explanation)
+        .hidden("agent", id)
+        .text("deadline", "Kill remaining tasks after (optional, such as 10m)", "")
+        .command(command(scene, "drain", id, name))
+}
+
+/// The command for an agent, with its hostname unless another agent has the same.
+fn command(scene: &Scene, verb: &str, id: &AgentId, hostname: &str) -> String {
+    let is_shared = scene.snapshot.agents.iter().any(|(other, agent)| other != id && agent.info.hostname == hostname);
+    format!("proffer agent {verb} {}", shell_word(if is_shared { id.as_str() } else { hostname }))
+}
+
+pub(super) fn of_task(scene: &Scene, key: &TaskKey, task: &TaskView) -> Option<Action> {
+    let may = scene.visit.caller.may(&Permission::Operate) || scene.sight.owns_task(&scene.snapshot, key);
+    let explanation = "Asks the task to end, and kills it after its grace period. Its framework may start another one.";
+    let kill = Action::post("Kill", KILL, explanation).confirm("Kill this task");
+    let kill = kill.hidden("framework", &key.framework).hidden("task", &key.task);
+    (may && !task.latest.state.is_terminal())
+        .then(|| kill.command(format!("proffer kill {}", shell_word(key.task.as_str()))))
+}
+
+pub(super) fn of_framework(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Option<Action> {
+    let may = scene.visit.caller.may(&Permission::Operate) || scene.sight.owns_framework(&scene.snapshot, id);
+    let (name, tasks) = (&framework.info.name, count(framework.tasks.into(), "task"));
+    let explanation = format!("Removes {name} permanently and kills {tasks}. This cannot be undone.");
+    let remove = Action::post("Remove", TEARDOWN, explanation).confirm(format!("Remove {name} and kill {tasks}"));
+    (may && !framework.removed)
+        .then(|| remove.hidden("framework", id).command(format!("proffer teardown {}", shell_word(id.as_str()))))
+}
+
+fn agent_page(id: &str) -> String {
+    places::path(SubjectKind::Agent, "", id).unwrap_or_default()
+}
+
+fn agent_of(fields: &Fields) -> Result<(String, Response), Failure> {
+    let id: String = fields.required("agent", "an agent's id")?;
+    let back = go_to(&agent_page(&id));
+    Ok((id, back))
+}
+
+pub(super) async fn start_drain(scene: Scene, fields: Fields) -> Done {
+    let (agent_id, back) = agent_of(&fields)?;
+    let deadline = fields.get("deadline").map(str::trim).filter(|text| !text.is_empty());
+    let deadline = deadline.map(humantime::parse_duration).transpose().map_err(|error| {
+        Failure::new(StatusCode::BAD_REQUEST, format!("the deadline must be a time such as 90s or 10m: {error}"))
+    })?;
+    let deadline_ms = deadline.map(|deadline| u64::try_from(deadline.as_millis()).unwrap_or(u64::MAX));
+    let (operators, request) = scene.call(v1::DrainAgentRequest { agent_id, deadline_ms, ..Default::default() });
+    operators.drain_agent(request).await?;
+    Ok(back)
+}
+
+pub(super) async fn deactivate(scene: Scene, fields: Fields) -> Done {
+    let (agent_id, back) = agent_of(&fields)?;
+    let (operators, request) = scene.call(v1::DeactivateAgentRequest { agent_id });
+    operators.deactivate_agent(request).await?;
+    Ok(back)
+}
+
+pub(super) async fn reactivate(scene: Scene, fields: Fields) -> Done {
+    let (agent_id, back) = agent_of(&fields)?;
+    let (operators, request) = scene.call(v1::ReactivateAgentRequest { agent_id });
+    operators.reactivate_agent(request).await?;
+    Ok(back)
+}
+
+pub(super) async fn mark_gone(scene: Scene, fields: Fields) -> Done {
+    let (agent_id, back) = agent_of(&fields)?;
+    let (operators, request) = scene.call(v1::MarkAgentGoneRequest { agent_id });
+    operators.mark_agent_gone(request).await?;
+    Ok(back)
+}
+
+pub(super) async fn kill(scene: Scene, fields: Fields) -> Done {
+    let framework_id: String = fields.required("framework", "a framework's id")?;
+    let task_id: String = fields.required("task", "a task's id")?;
+    let page = places::path(SubjectKind::Task, &framework_id, &task_id);
+    let (operators, request) = scene.call(v1::KillTaskRequest { framework_id, task_id, ..Default::default() });
+    operators.kill_task(request).await?;
+    Ok(go_to(page.as_deref().unwrap_or("/ui/tasks")))
+}
+
+pub(super) async fn teardown(scene: Scene, fields: Fields) -> Done {
+    let framework_id = fields.required("framework", "a framework's id")?;
+    let (operators, request) = scene.call(v1::TeardownFrameworkRequest { framework_id });
+    operators.teardown_framework(request).await?;
+    Ok(go_to("/ui/frameworks"))
+}

@@ -1,0 +1,117 @@
+//! The list of agents, and the page of one agent.
+
+use super::{
+    actions, offers,
+    scene::Scene,
+    sections::{amounts, capacity, unless_empty},
+    tasks,
+};
+use crate::{lists, read_model::Snapshot};
+use axum::{extract::Path, response::Response};
+use master_core::effect::{AgentStanding, AgentView};
+use proffer_proto::v1::explain_subject_request::Subject as Question;
+use proto_types::{AgentId, agent::Duty, subject::Subject, wording};
+use std::{ops::Bound, sync::Arc};
+use web_console::{Area, Body, Cell, Failure, Figure, Filter, List, Page, Section, Tone, clock};
+
+pub(super) async fn list_page(scene: Scene) -> Response {
+    let mut agents: Vec<_> = scene.snapshot.agents.iter().collect();
+    agents.sort_by_key(|(_, agent)| (state(agent).0, agent.info.hostname.as_str()));
+    let columns = ["Agent", "State", "Tasks", "Processors used", "Memory used", "Requested", "Attributes", "Version"];
+    let none = "No agent has joined. Start one with `proffer agent`.";
+    let list = List::new(&scene.visit, &columns, none).of(
+        agents,
+        |filter, (id, agent)| passes(filter, id, agent),
+        |(id, agent)| row(&scene, id, agent),
+    );
+    scene.render(&Page::new("Agents").section(Section::new("", list)), Area::Agents)
+}
+
+pub(super) fn passes(filter: &Filter, id: &AgentId, agent: &AgentView) -> bool {
+    let (info, attributes) = (&agent.info, agent.info.attributes.to_string());
+    let [region, zone] = [&info.region, &info.zone].map(|place| place.as_deref().unwrap_or_default());
+    filter.admits(&[id.as_str(), &info.hostname, state(agent).1, &attributes, region, zone, &info.version])
+}
+
+fn row(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Cell> {
+    let (info, (tone, state)) = (&agent.info, state(agent));
+    let used = scene.used(&Subject::agent(id, ""));
+    let [cpus, memory] = amounts(used.as_ref(), |name| info.resources.scalar(name));
+    let requested = proffer_proto::v1::Usage::requested(|name| agent.used.scalar(name));
+    let requested =
+        format!("{} cpus, {}", wording::cpus(requested.cpus_milli()), wording::bytes(requested.memory_bytes()));
+    vec![
+        scene.agent_link(id, &info.hostname),
+        Cell::state(tone, state),
+        Cell::number(agent.tasks),
+        cpus,
+        memory,
+        Cell::number(requested),
+        Cell::text(info.attributes.to_string()),
+        Cell::text(&info.version),
+    ]
+}
+
+pub(super) fn state(agent: &AgentView) -> (Tone, &'static str) {
+    match (agent.standing, agent.duty) {
+        (AgentStanding::Gone, _) => (Tone::Off, "gone"),
+        (AgentStanding::Connected, _) if agent.disk_full => (Tone::Bad, "disk full"),
+        (AgentStanding::Connected, Duty::Active) => (Tone::Good, "active"),
+        (AgentStanding::Connected, Duty::Draining(_)) => (Tone::Busy, "draining"),
+        (AgentStanding::Connected, duty) => (Tone::Off, duty.name()),
+        (_, Duty::Drained(_)) => (Tone::Off, "drained, away"),
+        (AgentStanding::Unreachable, _) => (Tone::Bad, "unreachable"),
+        (AgentStanding::Disconnected, _) => (Tone::Warn, "disconnected"),
+        (AgentStanding::Recovered, _) => (Tone::Warn, "not back yet"),
+    }
+}
+
+/// The agent with this id.
+pub(super) fn find<'a>(snapshot: &'a Snapshot, id: &str) -> Result<(&'a AgentId, &'a Arc<AgentView>), Failure> {
+    let found = AgentId::new(id).ok().and_then(|id| snapshot.agents.get_key_value(&id));
+    found.ok_or_else(|| Failure::not_found(format!("there is no agent {id}; the history may still have its events")))
+}
+
+pub(super) async fn page(scene: Scene, Path(id): Path<String>) -> Result<Response, Failure> {
+    let (id, agent) = find(&scene.snapshot, &id)?;
+    let (subject, (tone, state)) = (Subject::agent(id, &agent.info.hostname), state(agent));
+    let (why, timeline) = tokio::join!(scene.why(Question::AgentId(id.to_string())), scene.timeline(&subject));
+    let mut figures = vec![Figure::new("Tasks", agent.tasks).note(offers::of_agent(agent))];
+    let used = scene.used(&subject).unwrap_or_default();
+    figures.extend(capacity(&agent.info.resources.quantities(), &agent.used.quantities(), &used));
+    let tasks = lists::on_agent(&scene.snapshot, id, Bound::Unbounded);
+    let page = Page::new(&agent.info.hostname)
+        .crumb(Cell::link("Agents", "/ui/agents"))
+        .state(tone, state)
+        .summary(format!("{} for {}", agent.standing.name(), clock::age(agent.since.0)))
+        .actions(actions::of_agent(&scene, id, agent))
+        .section(scene.problems_of(std::slice::from_ref(&subject)))
+        .section(Section::new("", Body::figures(figures)))
+        .section(Section::new("Tasks", tasks::list(&scene, tasks, "No task runs here.")))
+        .section(scene.last_hour(Some(&subject)))
+        .section(why)
+        .pair(timeline, Section::new("Details", facts(id, agent)));
+    Ok(scene.render(&page, Area::Agents))
+}
+
+fn facts(id: &AgentId, agent: &AgentView) -> Body {
+    let info = &agent.info;
+    let maintenance = agent.unavailability.map(|planned| match planned.end {
+        Some(end) => format!("from {} until {}", clock::minute(planned.start.0), clock::minute(end.0)),
+        None => format!("from {}", clock::minute(planned.start.0)),
+    });
+    let deadline = agent.duty.drain().and_then(|drain| drain.deadline).map(|deadline| Cell::time(deadline.0));
+    Body::listed_facts([
+        ("Id", vec![Cell::code(id.as_str())]),
+        ("Address", unless_empty(&info.address, Cell::text)),
+        ("Resources", vec![Cell::code(info.resources.to_string())]),
+        ("Attributes", unless_empty(&info.attributes, Cell::code)),
+        ("Region", info.region.iter().map(Cell::text).collect()),
+        ("Zone", info.zone.iter().map(Cell::text).collect()),
+        ("Reservations", agent.reservations.iter().map(|reservation| Cell::code(reservation.id.as_str())).collect()),
+        ("Maintenance", maintenance.iter().map(Cell::text).collect()),
+        ("Drain deadline", deadline.into_iter().collect()),
+        ("Isolation", unless_empty(&info.isolation, Cell::text)),
+        ("Version", unless_empty(&info.version, Cell::text)),
+    ])
+}

@@ -1,0 +1,43 @@
+//! The page before a drain: a dry run, and the button that starts the real one.
+
+use super::{actions, agents, scene::Scene};
+use crate::rpc::rehearse_without;
+use axum::{extract::Path, response::Response};
+use proffer_proto::v1;
+use proto_types::wording::{count, shell_word};
+use web_console::{Area, Body, Cell, Failure, Filter, List, Page, Section, Tone};
+
+pub(super) async fn page(scene: Scene, Path(id): Path<String>) -> Result<Response, Failure> {
+    let (id, agent) = agents::find(&scene.snapshot, &id)?;
+    let moves = rehearse_without(&scene.snapshot, std::slice::from_ref(id))?.moves;
+    let (tone, verdict) = match (moves.iter().filter(|one| one.to.is_none()).count(), moves.len()) {
+        (_, 0) => (Tone::Good, "no task has to move".to_owned()),
+        (0, _) => (Tone::Good, "other agents have room".to_owned()),
+        (stranded, _) => (Tone::Warn, format!("no room for {}", count(stranded as u64, "task"))),
+    };
+    let passes = |filter: &Filter, one: &&v1::Move| {
+        let [task, to] = [&one.task, &one.to].map(|subject| subject.as_ref().map_or("", v1::Subject::label));
+        filter.admits(&[task, to, &one.reason])
+    };
+    let list = List::new(&scene.visit, &["Task", "Could move to", "Reason"], "No task runs here.");
+    let caveat = format!(
+        "by resources alone; proffer agent drain --dry-run {} also checks constraints",
+        shell_word(&agent.info.hostname)
+    );
+    let page = Page::new(format!("Drain {}", agent.info.hostname))
+        .crumb(Cell::link("Agents", "/ui/agents"))
+        .crumb(scene.agent_link(id, &agent.info.hostname))
+        .state(tone, verdict)
+        .section(Section::new("What would happen", list.of(&moves, passes, |one| row(&scene, one))).note(caveat))
+        .section(Section::new("", Body::form(actions::drain(&scene, id, agent))));
+    Ok(scene.render(&page, Area::Agents))
+}
+
+fn row(scene: &Scene, one: &v1::Move) -> Vec<Cell> {
+    let link = |subject: &v1::Subject| scene.places.link(subject.clone());
+    vec![
+        one.task.as_ref().map_or_else(Cell::none, link),
+        one.to.as_ref().map_or_else(|| Cell::state(Tone::Warn, "no place to go"), link),
+        Cell::sentence(&one.reason),
+    ]
+}

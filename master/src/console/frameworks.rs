@@ -1,0 +1,119 @@
+//! The list of frameworks, and the page of one framework.
+
+use super::{
+    actions,
+    scene::Scene,
+    sections::{amounts, unless_empty},
+    tasks,
+};
+use crate::lists;
+use access::Permission;
+use axum::{extract::Path, response::Response};
+use master_core::effect::FrameworkView;
+use proffer_proto::v1::explain_subject_request::Subject as Question;
+use proto_types::{
+    FrameworkId, Role,
+    subject::{Subject, SubjectKind},
+    wording,
+};
+use web_console::{Area, Body, Cell, Failure, Filter, List, Page, Section, Tone, clock};
+
+/// The pages that share one entry of the navigation.
+pub(super) const TABS: [(&str, &str); 2] = [("Frameworks", "/ui/frameworks"), ("Offers", "/ui/offers")];
+
+pub(super) async fn list_page(scene: Scene) -> Response {
+    let mut frameworks: Vec<_> = scene.snapshot.frameworks.iter().collect();
+    frameworks.retain(|(id, framework)| scene.sees_framework(id, framework));
+    frameworks.sort_by_key(|(_, framework)| (state(framework).0, framework.info.name.as_str()));
+    let columns = ["Framework", "State", "Roles", "Tasks", "Processors", "Memory", "Its own pages"];
+    let list = List::new(&scene.visit, &columns, "No framework has subscribed.").of(
+        frameworks,
+        |filter, (id, framework)| passes(filter, id, framework),
+        |(id, framework)| row(&scene, id, framework),
+    );
+    scene.render(&Page::new("Frameworks").tabs(&TABS, "Frameworks").section(Section::new("", list)), Area::Frameworks)
+}
+
+pub(super) fn passes(filter: &Filter, id: &FrameworkId, framework: &FrameworkView) -> bool {
+    let roles = role_names(framework);
+    filter.admits(&[id.as_str(), &framework.info.name, state(framework).1, &roles, framework.principal.as_str()])
+}
+
+fn row(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Vec<Cell> {
+    let (tone, state) = state(framework);
+    let used = scene.used(&Subject::new(SubjectKind::Framework, id)).filter(|_| may_inspect(scene, id));
+    let [cpus, memory] = amounts(used.as_ref(), |name| framework.used.get(name));
+    let roles = match &framework.info.roles[..] {
+        [only] => scene.role_link(only),
+        _ => Cell::text(role_names(framework)),
+    };
+    let tasks = Cell::number(framework.tasks);
+    vec![scene.framework_link(id), Cell::state(tone, state), roles, tasks, cpus, memory, own_pages(framework)]
+}
+
+/// Users see that marathon-lite and the batch framework exist, but not what these use.
+fn may_inspect(scene: &Scene, id: &FrameworkId) -> bool {
+    scene.sight.is_complete() || scene.sight.owns_framework(&scene.snapshot, id)
+}
+
+fn role_names(framework: &FrameworkView) -> String {
+    framework.info.roles.iter().map(Role::as_str).collect::<Vec<_>>().join(", ")
+}
+
+/// The link to its `webui_url`, while its scheduler is there.
+fn own_pages(framework: &FrameworkView) -> Cell {
+    let url = &framework.info.webui_url;
+    Cell::text(url).to(Some(url.clone()).filter(|url| framework.connected && !url.starts_with('/')))
+}
+
+pub(super) fn state(framework: &FrameworkView) -> (Tone, &'static str) {
+    match (framework.removed, framework.connected) {
+        (true, _) => (Tone::Off, "removed"),
+        (false, true) => (Tone::Good, "connected"),
+        (false, false) => (Tone::Warn, "scheduler away"),
+    }
+}
+
+pub(super) async fn page(scene: Scene, Path(name): Path<String>) -> Result<Response, Failure> {
+    let found = FrameworkId::new(&name).ok().and_then(|id| scene.snapshot.frameworks.get_key_value(&id));
+    let found = found.filter(|(id, framework)| scene.sees_framework(id, framework));
+    let (id, framework) =
+        found.ok_or_else(|| Failure::not_found(format!("there is no framework {name} that you may see")))?;
+    let (subject, (tone, state)) = (Subject::new(SubjectKind::Framework, id), state(framework));
+    let (why, timeline) = tokio::join!(scene.why(Question::FrameworkId(name.clone())), scene.timeline(&subject));
+    let last_hour = match may_inspect(&scene, id) {
+        true => scene.last_hour(Some(&subject)),
+        false => Section::last_hour(Body::down(scene.visit.caller.lacks(&Permission::View).0)),
+    };
+    let tasks = tasks::list(&scene, lists::of_framework(&scene.snapshot, id), "It has no tasks.");
+    let page = Page::new(&framework.info.name)
+        .crumb(Cell::link("Frameworks", "/ui/frameworks"))
+        .state(tone, state)
+        .summary(wording::count(framework.tasks.into(), "active task"))
+        .actions(actions::of_framework(&scene, id, framework))
+        .section(scene.problems_of(std::slice::from_ref(&subject)))
+        .pair(why, Section::new("Details", facts(&scene, id, framework)))
+        .section(Section::new("Tasks", tasks))
+        .pair(last_hour, timeline);
+    Ok(scene.render(&page, Area::Frameworks))
+}
+
+fn facts(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Body {
+    let info = &framework.info;
+    let role = |role: &Role| {
+        scene.role_link(role).note(if framework.suppressed.contains(role) { "wants no offers" } else { "" })
+    };
+    Body::listed_facts([
+        ("Id", vec![Cell::code(id.as_str())]),
+        ("Its own pages", (!info.webui_url.is_empty()).then(|| own_pages(framework)).into_iter().collect()),
+        ("Roles", info.roles.iter().map(role).collect()),
+        ("Requested", unless_empty(&framework.used, Cell::code)),
+        ("Offered", unless_empty(&framework.offered, Cell::code)),
+        (
+            "Registered",
+            vec![Cell::text(clock::minute(framework.registered.0)).note(format!("by {}", framework.principal))],
+        ),
+        ("Failover timeout", vec![Cell::text(wording::span(info.failover_timeout))]),
+        ("Removed if away until", framework.deadline.iter().map(|deadline| Cell::time(deadline.0)).collect()),
+    ])
+}

@@ -1,0 +1,41 @@
+//! The history of the cluster, or of one object.
+
+use super::scene::Scene;
+use axum::response::Response;
+use proffer_proto::v1;
+use web_console::{Area, Body, Cell, Page, Section};
+
+/// The kind of the event that a task's end is.
+pub(super) const TASK_ENDED: &str = "task_ended";
+
+const TABS: [(&str, &str); 3] =
+    [("Everything", "/ui/history"), ("Failures", "/ui/history?only=failures"), ("Actions", "/ui/history?only=actions")];
+
+pub(super) async fn page(scene: Scene) -> Response {
+    let value = |name| scene.visit.query.get(name).unwrap_or_default().to_owned();
+    let subject =
+        v1::Subject { kind: value("kind"), id: value("id"), framework_id: value("framework"), name: String::new() };
+    let (subject, only) = (Some(subject).filter(|subject| !subject.id.is_empty()), value("only"));
+    let request = v1::ListEventsRequest {
+        subject: subject.clone(),
+        words: scene.visit.words().to_owned(),
+        failures_only: only == "failures",
+        kinds: (only == "actions").then(|| "action".to_owned()).into_iter().collect(),
+        page_token: value("page"),
+        ..v1::ListEventsRequest::default()
+    };
+    let body = match scene.shared.events.list(&scene.visit.caller, request).await {
+        Ok(events) => Body::history(&scene.visit, &events, &scene.places),
+        Err(status) => Body::down(status.message()),
+    };
+    let page = match subject {
+        Some(subject) => {
+            Page::new(format!("History of {} {}", subject.kind, subject.id)).crumb(Cell::link("History", "/ui/history"))
+        }
+        None => {
+            let current = TABS.iter().find(|(label, _)| label.eq_ignore_ascii_case(&only)).unwrap_or(&TABS[0]);
+            Page::new("History").tabs(&TABS, current.0)
+        }
+    };
+    scene.render(&page.section(Section::new("", body)), Area::History)
+}

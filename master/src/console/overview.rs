@@ -1,0 +1,95 @@
+//! The first page: what is wrong, then the cluster as a whole.
+
+use super::{roles, scene::Scene, sections::capacity, tasks};
+use axum::response::Response;
+use master_core::effect::AgentStanding;
+use proffer_proto::v1;
+use proto_types::{TaskState, wording};
+use web_console::{Area, Body, Cell, Figure, Page, Section, Tone, clock};
+
+/// The most roles and events on this page.
+const ROWS_MAX: u32 = 8;
+
+pub(super) async fn page(scene: Scene) -> Response {
+    if !scene.sight.is_complete() {
+        return scene.render(&own_tasks(&scene), Area::Overview);
+    }
+    let title = match scene.problems().len() {
+        0 => "Nothing needs attention".to_owned(),
+        1 => "1 thing needs attention".to_owned(),
+        count => format!("{count} things need attention"),
+    };
+    let shares = Section::new("Who uses it", roles::largest(&scene, ROWS_MAX as usize));
+    let page = Page::new(title)
+        .section(Section::new("", Body::problems(scene.problems(), &scene.places)))
+        .section(Section::new("Cluster", Body::figures(figures(&scene))))
+        .pair(shares.more("All roles", Some("/ui/roles".to_owned())), recent(&scene).await)
+        .section(Section::new("Servers", servers(&scene)).note(&scene.status.registry))
+        .section(scene.last_hour(None));
+    scene.render(&page, Area::Overview)
+}
+
+/// The page of somebody who may only see what is theirs.
+fn own_tasks(scene: &Scene) -> Page {
+    let why = scene.visit.caller.lacks(&access::Permission::View).0;
+    Page::new("Your tasks")
+        .section(Section::new("", tasks::list(scene, scene.snapshot.tasks.iter(), "No task runs for you.")))
+        .section(Section::new("Cluster", Body::down(why)))
+}
+
+fn figures(scene: &Scene) -> Vec<Figure> {
+    let counts = &scene.snapshot.counts;
+    let standing = |standing| counts.agents.get(&standing).copied().unwrap_or(0);
+    let away = [AgentStanding::Unreachable, AgentStanding::Disconnected, AgentStanding::Recovered];
+    let duties = counts.duties.iter().filter(|(duty, _)| **duty != "active").map(|(duty, count)| (*count, *duty));
+    let exceptions = list(away.into_iter().map(|one| (standing(one), one.name())).chain(duties));
+    let connected = standing(AgentStanding::Connected);
+    let usual = if connected == 0 { "none has joined" } else { "all in service" };
+    let agents = Figure::new("Agents", connected).of(connected + away.into_iter().map(standing).sum::<u64>());
+    let tasks = |state| counts.tasks.get(&state).copied().unwrap_or(0);
+    let others = [
+        (tasks(TaskState::Staging) + tasks(TaskState::Starting), "starting"),
+        (tasks(TaskState::Killing), "ending"),
+        (tasks(TaskState::Unreachable), "unreachable"),
+    ];
+    let frameworks = || format!("in {}", wording::count(counts.frameworks_connected, "framework"));
+    let used = scene.shared.usages.latest(None).and_then(|record| record.used).unwrap_or_default();
+    let mut figures = vec![
+        agents.note(exceptions.as_deref().unwrap_or(usual)),
+        Figure::new("Running tasks", tasks(TaskState::Running)).note(list(others).unwrap_or_else(frameworks)),
+    ];
+    figures.extend(capacity(&counts.total, &counts.used, &used));
+    figures
+}
+
+/// Such as `1 unreachable, 2 draining`. None: all counts are 0.
+fn list<'a>(counts: impl IntoIterator<Item = (u64, &'a str)>) -> Option<String> {
+    let parts = counts.into_iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}"));
+    parts.reduce(|list, part| format!("{list}, {part}"))
+}
+
+/// The latest events. Ends of tasks would drown all others.
+async fn recent(scene: &Scene) -> Section {
+    let without_kinds = vec![super::history::TASK_ENDED.to_owned()];
+    let events = scene.events(v1::ListEventsRequest { without_kinds, limit: ROWS_MAX, ..Default::default() }).await;
+    let body = events.map_or_else(Body::down, |events| Body::timeline(&events, &scene.places));
+    Section::new("What happened", body).more("All events", Some("/ui/history".to_owned()))
+}
+
+fn servers(scene: &Scene) -> Body {
+    let leader = scene.status.cluster.iter().map(|cluster| {
+        let state = Cell::state(Tone::Good, "leads").note(format!("for {}", clock::age(cluster.elected_ms)));
+        vec![Cell::text("master"), Cell::text(&cluster.leader), state, Cell::text(&cluster.version)]
+    });
+    let others = scene.status.servers.iter().filter_map(|server| {
+        let said = server.announcement.as_ref()?;
+        let state = match (server.down.as_str(), said.is_standby) {
+            ("", false) => Cell::state(Tone::Good, "up"),
+            ("", true) => Cell::state(Tone::Good, "stands by"),
+            (why, _) => Cell::state(Tone::Off, "down").note(why),
+        };
+        let address = Cell::text(&said.address).to(server.down.is_empty().then(|| said.url.clone()));
+        Some(vec![Cell::text(&said.role), address, state, Cell::text(&said.version)])
+    });
+    Body::table(&["Role", "Address", "State", "Version"], leader.chain(others), "")
+}

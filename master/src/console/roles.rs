@@ -1,0 +1,96 @@
+//! The tree of roles with their shares, and the page of one role.
+
+use super::{scene::Scene, sections::unless_empty, tasks};
+use axum::{extract::Path, response::Response};
+use master_core::effect::RoleView;
+use proffer_proto::v1::{self, explain_subject_request::Subject as Question};
+use proto_types::{
+    Role, Scalar,
+    subject::{Subject, SubjectKind},
+};
+use std::cmp::Reverse;
+use web_console::{Area, Body, Cell, Failure, List, Page, Section};
+
+/// The share of the whole cluster, in the unit of [`RoleView::share_milli`].
+const WHOLE: u64 = 1000;
+
+/// The most frameworks that a role's page names.
+const FRAMEWORKS_MAX: usize = 20;
+
+pub(super) async fn list_page(scene: Scene) -> Response {
+    let mut roles: Vec<_> = scene.snapshot.roles.iter().filter(|(role, _)| scene.sight.role(role.as_str())).collect();
+    // By their parts, so that `a-b` does not come between `a` and `a/b`.
+    roles.sort_by(|(one, _), (other, _)| one.as_str().split('/').cmp(other.as_str().split('/')));
+    let row = |(role, view): (&Role, &std::sync::Arc<RoleView>)| {
+        vec![
+            scene.role_link(role).indented(role.as_str().matches('/').count()),
+            share(&scene, role, view),
+            Cell::number(Scalar::from_milli(view.weight_milli)),
+            Cell::text(view.allocated.to_string()),
+            Cell::text(view.guarantee.to_string()),
+            Cell::text(view.limit.to_string()),
+            Cell::number(view.frameworks.len()),
+        ]
+    };
+    let columns = ["Role", "Share", "Weight", "Allocated", "Guarantee", "Limit", "Frameworks"];
+    let list = List::new(&scene.visit, &columns, "No framework uses a role, and none is configured.");
+    let list = list.of(roles, |filter, (role, _)| filter.admits(&[role.as_str()]), row);
+    let page = Page::new("Roles").summary("A share is the largest part of any resource, with the roles below.");
+    scene.render(&page.section(Section::new("", list)), Area::Roles)
+}
+
+/// The roles with the largest shares.
+pub(super) fn largest(scene: &Scene, most: usize) -> Body {
+    let mut roles: Vec<_> = scene.snapshot.roles.iter().filter(|(_, view)| !view.frameworks.is_empty()).collect();
+    roles.sort_by_key(|(_, view)| Reverse(view.share_milli));
+    let rows = roles.into_iter().take(most).map(|(role, view)| {
+        let others = view.frameworks.len() - 1;
+        let first = view.frameworks.get_min().map_or_else(Cell::none, |id| scene.framework_link(id));
+        let frameworks = if others == 0 { first } else { first.note(format!("and {others} more")) };
+        vec![scene.role_link(role), frameworks, share(scene, role, view)]
+    });
+    Body::table(&["Role", "Frameworks", "Share"], rows, "No framework has subscribed.")
+}
+
+/// A role's dominant share as allocated, and as really used.
+fn share(scene: &Scene, role: &Role, view: &RoleView) -> Cell {
+    let total = v1::Usage::requested(|name| scene.snapshot.counts.total.get(name));
+    let used = scene.used(&Subject::new(SubjectKind::Role, role)).unwrap_or_default();
+    let part = |used: u64, total| used.saturating_mul(WHOLE).checked_div(total).unwrap_or(0);
+    let used = part(used.cpus_milli(), total.cpus_milli()).max(part(used.memory_bytes(), total.memory_bytes()));
+    let share = Cell::text(format!("{} %", (view.share_milli + 5) / 10)).note(format!("{} % used", (used + 5) / 10));
+    share.bar(view.share_milli, used, WHOLE)
+}
+
+pub(super) async fn page(scene: Scene, Path(name): Path<String>) -> Result<Response, Failure> {
+    let found = Role::new(&name).ok().and_then(|role| scene.snapshot.roles.get_key_value(&role));
+    let found = found.filter(|_| scene.sight.role(&name));
+    let (role, view) = found.ok_or_else(|| Failure::not_found(format!("there is no role {name} that you may see")))?;
+    let subject = Subject::new(SubjectKind::Role, role);
+    let (why, timeline) = tokio::join!(scene.why(Question::Role(name.clone())), scene.timeline(&subject));
+    let tasks = scene.snapshot.tasks.iter().filter(|(_, task)| task.role.is_within(role));
+    let page = Page::new(&name)
+        .crumb(Cell::link("Roles", "/ui/roles"))
+        .section(scene.problems_of(std::slice::from_ref(&subject)))
+        .pair(why, Section::new("Details", facts(&scene, role, view)))
+        .section(Section::new("Tasks", tasks::list(&scene, tasks, "No task runs in this role.")))
+        .pair(scene.last_hour(Some(&subject)), timeline);
+    Ok(scene.render(&page, Area::Roles))
+}
+
+fn facts(scene: &Scene, role: &Role, view: &RoleView) -> Body {
+    let is_seen = |id: &&proto_types::FrameworkId| {
+        scene.snapshot.frameworks.get(*id).is_some_and(|framework| scene.sees_framework(id, framework))
+    };
+    let frameworks = view.frameworks.iter().filter(is_seen).take(FRAMEWORKS_MAX);
+    Body::listed_facts([
+        ("Share", vec![share(scene, role, view)]),
+        ("Weight", vec![Cell::text(Scalar::from_milli(view.weight_milli).to_string())]),
+        ("Allocated", unless_empty(&view.allocated, Cell::code)),
+        ("Guarantee", unless_empty(&view.guarantee, Cell::code)),
+        ("Limit", unless_empty(&view.limit, Cell::code)),
+        ("Reserved", unless_empty(&view.reserved, Cell::code)),
+        ("Below", role.parent().iter().map(|parent| scene.role_link(parent)).collect()),
+        ("Frameworks", frameworks.map(|id| scene.framework_link(id)).collect()),
+    ])
+}

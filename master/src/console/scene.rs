@@ -1,0 +1,103 @@
+//! Everything that one page of the master is made from.
+
+use crate::{
+    read_model::Snapshot,
+    rpc::{Operators, framework_record},
+    security::Sight,
+    shared::Shared,
+};
+use axum::{extract::FromRequestParts, http::request::Parts, response::Response};
+use master_core::effect::FrameworkView;
+use proffer_proto::v1;
+use proto_types::{
+    AgentId, FrameworkId, TaskKey,
+    subject::{Subject, SubjectKind},
+};
+use std::sync::Arc;
+use web_console::{Area, Cell, Failure, Frame, Page, Places, Visit};
+
+/// A visit, and the state at that moment. An extractor, which fails if this master does not lead.
+pub(super) struct Scene {
+    pub(super) shared: Shared,
+    pub(super) visit: Visit,
+    pub(super) sight: Sight,
+    pub(super) snapshot: Arc<Snapshot>,
+    pub(super) status: Arc<v1::ClusterStatus>,
+    pub(super) places: Places,
+    leader: String,
+}
+
+impl FromRequestParts<Shared> for Scene {
+    type Rejection = Failure;
+
+    async fn from_request_parts(parts: &mut Parts, shared: &Shared) -> Result<Self, Failure> {
+        let (visit, model, status) = (Visit::of(parts), shared.handle.model()?, shared.board.status()?);
+        Ok(Self {
+            shared: shared.clone(),
+            sight: Sight::of(visit.caller.identity()),
+            visit,
+            snapshot: model.snapshot(),
+            places: Places::of("", &status.servers),
+            status,
+            leader: model.leader.clone(),
+        })
+    }
+}
+
+impl Scene {
+    pub(super) fn render(&self, page: &Page, area: Area) -> Response {
+        let frame = Frame::new(&self.leader, self.places.clone());
+        page.render(&Frame { problems: self.problems().len(), ..frame }, area, &self.visit)
+    }
+
+    /// The cluster's problems, if the viewer may see them.
+    pub(super) fn problems(&self) -> &[v1::Problem] {
+        if self.sight.is_complete() { &self.status.problems } else { &[] }
+    }
+
+    /// The operators' service, and the visitor's request to it. So pages have the same checks as the API.
+    pub(super) fn call<T>(&self, message: T) -> (Operators, tonic::Request<T>) {
+        let mut request = tonic::Request::new(message);
+        request.extensions_mut().insert(self.visit.caller.clone());
+        (Operators::of(&self.shared), request)
+    }
+
+    /// What an object uses now.
+    pub(super) fn used(&self, subject: &Subject) -> Option<v1::Usage> {
+        self.shared.usages.latest(Some(subject))?.used
+    }
+
+    /// Whether the viewer may read a task's files, and so also see it.
+    pub(super) fn is_own(&self, key: &TaskKey) -> bool {
+        self.sight.owns_task(&self.snapshot, key) || self.visit.caller.task.as_ref() == Some(key)
+    }
+
+    pub(super) fn sees_task(&self, key: &TaskKey) -> bool {
+        self.sight.is_complete() || self.is_own(key)
+    }
+
+    pub(super) fn sees_framework(&self, id: &FrameworkId, framework: &FrameworkView) -> bool {
+        self.sight.is_complete() || self.sight.framework(&framework_record(id, framework))
+    }
+
+    /// An agent's hostname, as a link if the viewer may see agents.
+    pub(super) fn agent_link(&self, id: &AgentId, hostname: &str) -> Cell {
+        if self.sight.is_complete() { self.places.link(Subject::agent(id, hostname)) } else { Cell::text(hostname) }
+    }
+
+    pub(super) fn framework_name<'a>(&'a self, id: &'a FrameworkId) -> &'a str {
+        self.snapshot.frameworks.get(id).map_or(id.as_str(), |framework| &framework.info.name)
+    }
+
+    pub(super) fn framework_link(&self, id: &FrameworkId) -> Cell {
+        self.places.link(Subject::new(SubjectKind::Framework, id).named(self.framework_name(id)))
+    }
+
+    /// A role's name, as a link if it has a page that the viewer may see.
+    pub(super) fn role_link(&self, role: &proto_types::Role) -> Cell {
+        match self.sight.role(role.as_str()) && self.snapshot.roles.contains_key(role) {
+            true => self.places.link(Subject::new(SubjectKind::Role, role)),
+            false => Cell::text(role.as_str()),
+        }
+    }
+}

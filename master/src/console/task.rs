@@ -1,0 +1,135 @@
+//! The page of one task, also of one that only the history knows, and its output.
+
+use super::{actions, history::TASK_ENDED, scene::Scene, sections::unless_empty, tasks};
+use access::{Forbidden, Permission};
+use axum::{extract::Path, response::Response};
+use master_core::effect::TaskView;
+use proffer_proto::v1::{self, explain_subject_request::Subject as Question};
+use proto_types::{TaskKey, container::Container, subject::Subject, wording::shell_word};
+use tonic::Status;
+use web_console::{
+    Area, Body, Cell, Failure, Page, Section, Tone, clock,
+    output::{self, Chunks, Source},
+};
+
+/// The most labels that are shown.
+const LABELS_MAX: usize = 30;
+
+pub(super) async fn page(scene: Scene, Path((framework, id)): Path<(String, String)>) -> Result<Response, Failure> {
+    let unknown = || Failure::not_found(format!("there is no task {id} that you may see, and the history has none"));
+    let key = key_of(&framework, &id).ok_or_else(unknown)?;
+    let subject = Subject::task(&key);
+    let events = scene.events(Section::timeline_request(&subject)).await;
+    let end = events.iter().flatten().find(|event| event.kind == TASK_ENDED);
+    let (page, details) = match (scene.snapshot.tasks.get(&key).filter(|_| scene.sees_task(&key)), end) {
+        (Some(task), _) => (known(&scene, &key, task).await, facts(&scene, &key, task)),
+        (None, Some(end)) => (remembered(&key, end), remembered_facts(&scene, end)),
+        (None, None) => return Err(unknown()),
+    };
+    let page = page
+        .crumb(Cell::link("Tasks", "/ui/tasks"))
+        .section(Section::new("Output", output_of(&scene, &key, end).await))
+        .section(scene.last_hour(Some(&subject)))
+        .pair(
+            Section::new("Details", details),
+            Section::timeline(&subject, events.as_deref().map_err(String::as_str), &scene.places),
+        );
+    Ok(scene.render(&page, Area::Tasks))
+}
+
+/// The top of the page of a task that the master knows.
+async fn known(scene: &Scene, key: &TaskKey, task: &TaskView) -> Page {
+    let (tone, state) = tasks::state(task);
+    let subjects: Vec<_> = tasks::parent(key, task).into_iter().chain([Subject::task(key)]).collect();
+    Page::new(key.task.as_str())
+        .state(tone, state)
+        .summary(format!("since {}", clock::second(task.latest.timestamp.0)))
+        .actions(actions::of_task(scene, key, task))
+        .section(scene.problems_of(&subjects))
+        .section(scene.why(Question::Task(key.to_string())).await)
+}
+
+/// The top of the page of a task that ended earlier.
+fn remembered(key: &TaskKey, end: &v1::HistoryEvent) -> Page {
+    let state = end.details.get("state").map_or_else(|| "ended".to_owned(), |state| state.to_lowercase());
+    Page::new(key.task.as_str())
+        .state(if end.is_failure { Tone::Bad } else { Tone::Off }, state)
+        .summary(format!("since {}", clock::second(end.time_ms)))
+        .section(Section::new("Why", Body::sentences([&end.summary])))
+}
+
+fn facts(scene: &Scene, key: &TaskKey, task: &TaskView) -> Body {
+    let info = task.info.iter();
+    let command = info.clone().flat_map(|info| {
+        let (command, words) = (&info.command, info.command.arguments.iter().map(|word| shell_word(word)));
+        let line = if command.shell || command.arguments.is_empty() {
+            command.value.clone()
+        } else {
+            words.collect::<Vec<_>>().join(" ")
+        };
+        unless_empty(kit::passwords::hide(&line), Cell::code)
+    });
+    let image = info
+        .clone()
+        .filter_map(|info| info.container.as_ref())
+        .map(|Container::Docker(docker)| Cell::code(&docker.image));
+    let labels = info.clone().flat_map(|info| &info.labels).take(LABELS_MAX);
+    Body::listed_facts([
+        ("Name", info.clone().flat_map(|info| unless_empty(&info.name, Cell::text)).collect()),
+        ("Part of", tasks::parent_link(scene, key, task).into_iter().collect()),
+        ("Framework", vec![scene.framework_link(&key.framework)]),
+        ("Agent", vec![scene.agent_link(&task.agent, &task.hostname)]),
+        ("Role", vec![scene.role_link(&task.role)]),
+        ("Command", command.collect()),
+        ("Image", image.collect()),
+        ("User", info.clone().flat_map(|info| &info.command.user).map(Cell::text).collect()),
+        ("Resources", info.map(|info| Cell::code(info.resources.to_string())).collect()),
+        ("Exit code", task.latest.exit_code.iter().map(|code| Cell::text(code.to_string())).collect()),
+        ("Labels", labels.map(|(name, value)| Cell::text(format!("{name}={value}"))).collect()),
+    ])
+}
+
+fn remembered_facts(scene: &Scene, end: &v1::HistoryEvent) -> Body {
+    let link = |subject: &v1::Subject| scene.places.link(subject.clone());
+    let subjects = end.subjects.iter().skip(1).map(|subject| (subject.kind.clone(), link(subject)));
+    let detail = |(label, name): (&str, _)| Some((label.to_owned(), Cell::text(end.details.get(name)?)));
+    let details = [("name", "name"), ("exit code", "exit_code"), ("signal", "signal"), ("launched by", "launched_by")];
+    Body::facts(subjects.chain(details.into_iter().filter_map(detail)))
+}
+
+async fn output_of(scene: &Scene, key: &TaskKey, end: Option<&v1::HistoryEvent>) -> Body {
+    if let Err(why) = may_read(scene, key).await {
+        return Body::down(why.0);
+    }
+    let agent = end.and_then(|end| end.details.get("agent_id")).filter(|_| !scene.snapshot.tasks.contains_key(key));
+    let (framework, agent) = (key.framework.to_string(), agent.cloned().unwrap_or_default());
+    let task = output::Task { framework, id: key.task.to_string(), agent };
+    output::live(scene, &task, end.map_or("", |end| &end.output), &scene.visit).await
+}
+
+/// Follows a task's output.
+pub(super) async fn follow(scene: Scene) -> Result<Response, Failure> {
+    let task = output::Task::of(&scene.visit)?;
+    let key = key_of(&task.framework, &task.id).ok_or_else(|| Failure::not_found("there is no such task"))?;
+    may_read(&scene, &key).await?;
+    Ok(output::follow(&scene, &task, &scene.visit).await)
+}
+
+async fn may_read(scene: &Scene, key: &TaskKey) -> Result<(), Forbidden> {
+    let caller = &scene.visit.caller;
+    match caller.require(&Permission::Operate) {
+        Err(_) if scene.is_own(key) || scene.shared.events.was_own_task(caller, key).await => Ok(()),
+        checked => checked,
+    }
+}
+
+fn key_of(framework: &str, id: &str) -> Option<TaskKey> {
+    Some(TaskKey { framework: framework.parse().ok()?, task: id.parse().ok()? })
+}
+
+impl Source for Scene {
+    async fn read(&self, request: v1::FileRequest) -> Result<Chunks, Status> {
+        let (operators, request) = self.call(request);
+        Ok(v1::operator_service_server::OperatorService::read_files(&operators, request).await?.into_inner())
+    }
+}
