@@ -33,12 +33,14 @@ impl Agents {
         let mut source = self.0.lock().await;
         if source.asked.is_none_or(|asked| asked.elapsed() >= pause) {
             source.asked = Some(Instant::now());
-            let records =
-                source.operator.agents().await?.into_iter().filter(|record| record.state() != AgentState::Gone);
-            source.last = records
-                .filter_map(|mut record| Some(Agent { info: record.info.take()?.try_into().ok()?, record }))
-                .collect();
+            source.last = present(source.operator.agents().await?).collect();
         }
         Ok(Arc::clone(&source.last))
     }
+}
+
+/// The agents among these records that are not gone.
+pub(crate) fn present(records: Vec<AgentRecord>) -> impl Iterator<Item = Agent> {
+    let records = records.into_iter().filter(|record| record.state() != AgentState::Gone);
+    records.filter_map(|mut record| Some(Agent { info: record.info.take()?.try_into().ok()?, record }))
 }

@@ -1,10 +1,11 @@
 //! The batch framework's part of the driver: inputs for the core, and what its deeds mean.
 
 use crate::term::Term;
-use batch_core::{Answer, Batch, Body, Command, Input, Refused, RequestId};
+use batch_core::{Answer, Batch, Body, Command, Event, Input, Refused, RequestId};
 use framework_durable::{Keeper, Report, Requests, Shell};
 use membership::Member;
 use proffer_framework::Context;
+use proffer_proto::v1;
 use tokio::sync::oneshot;
 
 /// What a client wants.
@@ -43,7 +44,7 @@ impl Shell for BatchShell {
         keeper.handle(Input::Command { request, command });
     }
 
-    fn carry_out(&mut self, context: &mut Context<'_>, _member: &Member, deed: Body) {
+    fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, deed: Body) {
         match deed {
             Body::Accept { acceptances, all_or_nothing: true } => context.accept_all_or_nothing(acceptances),
             Body::Accept { acceptances, all_or_nothing: false } => {
@@ -55,6 +56,7 @@ impl Shell for BatchShell {
             Body::Suppress => context.suppress(),
             Body::Revive => context.revive(),
             Body::Reconcile(queries) => context.reconcile(queries),
+            Body::Record(event) => member.record_event(history_event(*event)),
             Body::Reply(request, answer) => {
                 if let Some(waiting) = self.requests.take(request.0) {
                     // Whoever asked may have gone.
@@ -62,5 +64,19 @@ impl Shell for BatchShell {
                 }
             }
         }
+    }
+}
+
+fn history_event(event: Event) -> v1::HistoryEvent {
+    v1::HistoryEvent {
+        id: event.id,
+        time_ms: event.at.0,
+        kind: event.kind.to_owned(),
+        subjects: vec![event.subject.into()],
+        summary: event.summary,
+        is_failure: event.is_failure,
+        owner: event.owner,
+        details: event.details.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
+        ..v1::HistoryEvent::default()
     }
 }

@@ -13,6 +13,7 @@ mod keys;
 mod metrics;
 mod office;
 mod options;
+mod survey;
 mod term;
 
 pub use api::routes;
@@ -20,12 +21,13 @@ pub use batch_steps as step;
 pub use framework_durable::Error;
 pub use options::Options;
 
-use api::Api;
+use api::{Api, Console};
 use framework_durable::{Instance, Service};
 use kit::shutdown::CancellationToken;
 use metrics::Metrics;
 use office::BatchOffice;
 use std::{net::SocketAddr, sync::Arc};
+use survey::Survey;
 
 /// Runs the framework until it is asked to stop. `ready` hears the address once it leads, or at once if others may lead.
 ///
@@ -37,10 +39,16 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
         tracing::warn!(%error, "cannot listen on the Unix socket, so users of this machine are not identified");
     });
     let (metrics, registry) = Metrics::new(&instance.seat);
-    let api = Api { seat: Arc::clone(&instance.seat), proxy: instance.proxy(), metrics: registry };
+    let mut survey = Survey::new(Arc::clone(&instance.seat));
+    let console = Console {
+        cluster: web_console::Cluster::new(instance.member.clone()),
+        descriptions: survey.descriptions(),
+        problems: instance.announce(move |term, now| survey.problems(term, now)),
+    };
+    let api = Api { seat: Arc::clone(&instance.seat), proxy: instance.proxy(), metrics: registry, console };
     let service = Service {
         listeners: socket.into_iter().chain([listener]).collect(),
-        guard: instance.guard(&options.instance, routes()),
+        guard: instance.guard(&options.instance, routes()).with_error_pages(web_console::error_pages),
         router: api::router(api),
     };
     instance.run(&BatchOffice { options, metrics }, service, ready).await

@@ -1,6 +1,7 @@
 //! What is measured: values handed in, no globals.
 
 use crate::term::Term;
+use batch_core::{Job, View};
 use framework_durable::Seat;
 use prometheus_client::{
     collector::Collector,
@@ -9,6 +10,9 @@ use prometheus_client::{
     registry::Registry,
 };
 use std::{collections::BTreeMap, fmt, sync::Arc};
+
+/// The most jobs with metrics of their own.
+const JOBS_MAX: usize = 500;
 
 /// What is counted.
 #[derive(Debug, Default)]
@@ -22,6 +26,17 @@ struct State {
     state: &'static str,
 }
 
+#[derive(Debug, EncodeLabelSet)]
+struct OfJob {
+    job_id: u64,
+}
+
+#[derive(Debug, EncodeLabelSet)]
+struct OfJobInState {
+    job_id: u64,
+    state: &'static str,
+}
+
 impl Metrics {
     /// What is counted, and where it is shown.
     pub(crate) fn new(seat: &Arc<Seat<Term>>) -> (Arc<Self>, Arc<Registry>) {
@@ -30,6 +45,7 @@ impl Metrics {
         let batch = registry.sub_registry_with_prefix("batch");
         batch.register("terms", "Terms begun by this process", metrics.terms.clone());
         batch.register_collector(Box::new(Jobs(Arc::clone(seat))));
+        registry.register_collector(Box::new(EachJob(Arc::clone(seat))));
         (Arc::new(metrics), Arc::new(registry))
     }
 }
@@ -56,12 +72,8 @@ impl Collector for Jobs {
         let view = term.view();
         gauge("jobs", "Jobs that are remembered", view.jobs.len())?;
         let mut elements: BTreeMap<&'static str, u32> = BTreeMap::new();
-        for tally in view.jobs.values().map(|job| job.tally) {
-            *elements.entry("waiting").or_default() += tally.waiting();
-            *elements.entry("active").or_default() += tally.active;
-            *elements.entry("completed").or_default() += tally.completed;
-            *elements.entry("cancelled").or_default() += tally.cancelled;
-            *elements.entry("failed").or_default() += tally.over() - tally.completed - tally.cancelled;
+        for (state, count) in view.jobs.values().flat_map(|job| by_state(job)) {
+            *elements.entry(state).or_default() += count;
         }
         let mut metric =
             encoder.encode_descriptor("elements", "Runs of jobs by where they stand", None, MetricType::Gauge)?;
@@ -70,4 +82,55 @@ impl Collector for Jobs {
         }
         Ok(())
     }
+}
+
+/// The number of a job's elements in each state.
+const fn by_state(job: &Job) -> [(&'static str, u32); 5] {
+    let tally = &job.tally;
+    [
+        ("waiting", tally.waiting()),
+        ("active", tally.active),
+        ("completed", tally.completed),
+        ("cancelled", tally.cancelled),
+        ("failed", tally.unsuccessful()),
+    ]
+}
+
+/// The jobs that have not ended, one by one.
+struct EachJob(Arc<Seat<Term>>);
+
+impl fmt::Debug for EachJob {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("EachJob")
+    }
+}
+
+impl Collector for EachJob {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        self.0.term().map_or(Ok(()), |term| encode_jobs(&mut encoder, &term.view()))
+    }
+}
+
+fn encode_jobs(encoder: &mut DescriptorEncoder<'_>, view: &View) -> fmt::Result {
+    let mut jobs: Vec<&Job> = view.unended().collect();
+    jobs.sort_by_key(|job| job.tally.active == 0);
+    let omitted = jobs.split_off(jobs.len().min(JOBS_MAX)).len();
+    let help = "Jobs that have not ended and have no metrics of their own";
+    let mut metric = encoder.encode_descriptor("proffer_batch_jobs_omitted", help, None, MetricType::Gauge)?;
+    metric.encode_gauge(&i64::try_from(omitted).unwrap_or(i64::MAX))?;
+    let help = "Elements of a job by state";
+    let mut metric = encoder.encode_descriptor("proffer_batch_job_elements", help, None, MetricType::Gauge)?;
+    for job in &jobs {
+        for (state, count) in by_state(job) {
+            metric.encode_family(&OfJobInState { job_id: job.id.0, state })?.encode_gauge(&i64::from(count))?;
+        }
+    }
+    let mut gauge = |name: &str, help: &str, value: fn(&Job) -> f64| {
+        let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+        jobs.iter().try_for_each(|job| metric.encode_family(&OfJob { job_id: job.id.0 })?.encode_gauge(&value(job)))
+    };
+    let help = "Failed attempts of a job's elements that are retried";
+    gauge("proffer_batch_job_failed_attempts", help, |job| job.failures.into())?;
+    let help = "When a job was submitted";
+    gauge("proffer_batch_job_submit_timestamp_seconds", help, |job| job.submitted_ms as f64 / 1000.0)
 }

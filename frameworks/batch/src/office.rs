@@ -6,6 +6,7 @@ use coordination::Objects;
 use durable_core::Machine;
 use framework_durable::{Error, Instance, Keeper, Office, Taken};
 use proffer_framework::{Framework, MasterAddress, operator::Operator};
+use proto_types::Role;
 use std::{sync::Arc, time::Duration};
 
 /// How long an answer may take, including the time to store it.
@@ -35,7 +36,9 @@ impl Office for BatchOffice {
             .map_err(|error| Error::Stored(error.to_string()))?;
         let masters = MasterAddress::list(&options.instance.master).map_err(Error::Framework)?;
         let (common, messages) = framework_durable::Term::new(core.view(), framework.handle(), PATIENCE);
-        let term = Arc::new(Term { common, agents: Agents::new(Operator::of(masters)), derive_key });
+        let operator = Operator::of(masters);
+        let role = Role::new(&options.role).map_err(|error| Error::Framework(proffer_framework::Error::Role(error)))?;
+        let term = Arc::new(Term { common, agents: Agents::new(operator.clone()), operator, role, derive_key });
         let keeper = Keeper::new(core, objects, framework.handle());
         Ok((Taken { shell: BatchShell::default(), keeper, term, messages }, framework))
     }

@@ -2,12 +2,18 @@
 
 use crate::{agents::Agents, api::Failure, driver::Message};
 use batch_core::{Answer, Command, DeriveKey, View};
+use proffer_framework::operator::Operator;
+use proto_types::Role;
 use std::ops::Deref;
 
 /// A term.
 pub(crate) struct Term {
     /// The view, and the ways to the driver and the master.
     pub(crate) common: framework_durable::Term<View, Message>,
+    /// Asks the master about the cluster.
+    pub(crate) operator: Operator,
+    /// The role of all jobs.
+    pub(crate) role: Role,
     /// The cluster's agents.
     pub(crate) agents: Agents,
     /// Makes the keys that clients get for steps.

@@ -81,7 +81,7 @@ impl<T> Seat<T> {
     }
 
     /// Wakes those who follow the changes.
-    pub(crate) fn touch(&self) {
+    pub fn touch(&self) {
         self.changes.send_modify(|count| *count += 1);
     }
 }

@@ -5,7 +5,7 @@ use crate::{
     shares::Shares, waiting::Waiting,
 };
 use durable_core::{Effect, Machine, Outbox};
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 use proto_types::{AgentId, AgentInfo, FrameworkId, Now, Offer, time::Monotonic};
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
@@ -61,6 +61,10 @@ pub struct View {
     pub framework: Option<FrameworkId>,
     /// Whether the subscription stands.
     pub subscribed: bool,
+    /// The jobs that have not ended.
+    pub(crate) unended: OrdSet<JobId>,
+    /// What each user has used.
+    pub(crate) shares: Shares,
 }
 
 /// Everything that the framework knows and does, as one value: what happens goes in with the time, what is to be done
@@ -72,7 +76,6 @@ pub struct Batch {
     /// The number of the last job.
     pub(crate) last: JobId,
     pub(crate) queue: Queue,
-    pub(crate) shares: Shares,
     pub(crate) waiting: Waiting,
     /// What is launched or runs.
     pub(crate) attempts: BTreeMap<ElementId, Attempt>,
@@ -80,6 +83,8 @@ pub struct Batch {
     /// The agents that run something, and others that were offered lately.
     pub(crate) known: BTreeMap<AgentId, Arc<AgentInfo>>,
     pub(crate) releases: Releases,
+    /// When the latest retry in each array was recorded, in milliseconds since 1970.
+    pub(crate) retries_recorded: BTreeMap<JobId, u64>,
     pub(crate) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
     pub(crate) now: Now,
@@ -114,6 +119,11 @@ impl fmt::Debug for Config {
 }
 
 impl View {
+    /// The jobs that have not ended, the oldest first.
+    pub fn unended(&self) -> impl Iterator<Item = &Job> {
+        self.unended.iter().filter_map(|id| self.jobs.get(id).map(Arc::as_ref))
+    }
+
     /// A job for changing. Readers keep the copy that they have.
     pub(crate) fn job_mut(&mut self, id: JobId) -> Option<&mut Job> {
         self.jobs.get_mut(&id).map(Arc::make_mut)
@@ -191,12 +201,12 @@ impl Batch {
             view: View::default(),
             last: JobId(0),
             queue: Queue::default(),
-            shares: Shares::default(),
             waiting: Waiting::default(),
             attempts: BTreeMap::new(),
             nodes: Nodes::default(),
             known: BTreeMap::new(),
             releases: Releases::default(),
+            retries_recorded: BTreeMap::new(),
             outbox: Outbox::default(),
             now,
             asking: None,

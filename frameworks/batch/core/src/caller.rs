@@ -1,7 +1,7 @@
 //! Who asks, and what they may do.
 
 use crate::{Batch, Command, Job, Refused, Spec, View, permissions::Checked};
-use access::Identity;
+use access::{Identity, Permission};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -69,6 +69,26 @@ impl Caller {
     #[must_use]
     pub fn sees(&self, view: &View, job: &Job) -> bool {
         self.checked(view).is_none_or(|checked| checked.sees(job))
+    }
+
+    /// Whether the caller sees everybody's jobs.
+    #[must_use]
+    pub fn sees_all(&self) -> bool {
+        let Self::Checked(identity) = self else { return true };
+        identity.may(&Permission::View) || identity.may(&Permission::AllJobs)
+    }
+
+    /// Whether the caller sees what this user has used.
+    #[must_use]
+    pub fn sees_user(&self, user: &str) -> bool {
+        self.sees_all() || matches!(self, Self::Checked(identity) if crate::owner(identity) == user)
+    }
+
+    /// Whether the caller may give this command for a job.
+    #[must_use]
+    pub fn may_change(&self, view: &View, job: &Job, command: &Command) -> bool {
+        let checked = self.checked(view);
+        checked.map_or_else(|| self.controls(view, job), |checked| checked.require_change(job, command).is_ok())
     }
 
     /// Checks that the caller may see a job.

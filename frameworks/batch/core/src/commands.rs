@@ -21,6 +21,18 @@ pub(crate) fn invalid(field: &str, message: impl Into<String>) -> Refused {
     Refused::Invalid { field: field.to_owned(), message: message.into() }
 }
 
+impl Job {
+    /// Whether a request to requeue the job would run anything again.
+    #[must_use]
+    pub fn can_be_requeued(&self) -> bool {
+        self.cancelled.is_none() && !self.is_interactive() && self.tally.active + self.tally.over() > 0
+    }
+
+    fn is_interactive(&self) -> bool {
+        self.spec.slurm.is_some() && self.spec.script.is_none()
+    }
+}
+
 impl Batch {
     pub(crate) fn command(&mut self, command: Command) -> Result<Answer, Refused> {
         self.command_of(None, command)
@@ -192,7 +204,7 @@ impl Batch {
         if let Some(Cancelled { why, .. }) = &job.cancelled {
             return Err(Refused::Conflict(format!("job {id} is not run again: {why}; submit it anew")));
         }
-        if job.spec.slurm.is_some() && job.spec.script.is_none() {
+        if job.is_interactive() {
             return Err(Refused::Conflict(format!("job {id} is interactive; only jobs with a script can be requeued")));
         }
         let chosen = match elements {
@@ -211,6 +223,9 @@ impl Batch {
                 Some(_) | None => continue,
             }
             again += 1;
+        }
+        if again > 0 {
+            self.record_requeue(&job, again);
         }
         Ok(Answer::Done(again))
     }

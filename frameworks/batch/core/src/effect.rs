@@ -1,6 +1,6 @@
 //! What the framework does.
 
-use crate::{JobId, RequestId};
+use crate::{Event, JobId, RequestId};
 use durable_core::Deed;
 use proto_types::{KillPolicy, OfferId, TaskId, TaskStatus, reconcile::Query, scheduling::Acceptance};
 use std::time::Duration;
@@ -27,6 +27,8 @@ pub enum Body {
     Revive,
     /// Ask what became of tasks; of none: of all.
     Reconcile(Vec<Query>),
+    /// Add an event to the cluster's history.
+    Record(Box<Event>),
     /// Answer a request.
     Reply(RequestId, Result<Answer, Refused>),
 }
@@ -65,7 +67,12 @@ pub enum Refused {
 impl Deed for Body {
     fn waits(&self) -> bool {
         match self {
-            Self::Accept { .. } | Self::Kill(..) | Self::Acknowledge(_) | Self::Reconcile(_) | Self::Reply(..) => true,
+            Self::Accept { .. }
+            | Self::Kill(..)
+            | Self::Acknowledge(_)
+            | Self::Reconcile(_)
+            | Self::Record(_)
+            | Self::Reply(..) => true,
             Self::Decline(..) | Self::Suppress | Self::Revive => false,
         }
     }

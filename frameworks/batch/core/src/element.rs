@@ -213,6 +213,18 @@ impl Element {
         }
     }
 
+    /// `PENDING`, `STARTING`, `RUNNING`, `COMPLETING` or its outcome.
+    #[must_use]
+    pub fn state(&self) -> &'static str {
+        match self.phase {
+            Phase::Waiting { .. } => "PENDING",
+            Phase::Active { ending: Some(_) } => "COMPLETING",
+            Phase::Active { .. } if self.running_ms.is_some() => "RUNNING",
+            Phase::Active { .. } => "STARTING",
+            Phase::Over => self.outcome().map_or("COMPLETED", Outcome::name),
+        }
+    }
+
     /// How often it ran before its last attempt.
     #[must_use]
     pub const fn restarts(&self) -> u32 {

@@ -38,7 +38,7 @@ impl Batch {
             .flat_map(|element| element.ranks.iter().map(|rank| rank.agent.as_str()))
             .collect();
         self.known.retain(|agent, _| runs.contains(agent.as_str()) || self.nodes.has(agent));
-        for user in self.shares.forget_faded(self.now.wall.0) {
+        for user in self.view.shares.forget_faded(self.now.wall.0) {
             self.outbox.remove(&Key::Usage(user));
         }
     }

@@ -1,7 +1,7 @@
 //! A job with all its elements. Cloning one costs nothing: readers have the same as the core.
 
 use crate::{
-    Element, End, JobId, Outcome, Phase, Spec,
+    Element, End, JobId, Outcome, Phase, Rank, Spec,
     placing::Shape,
     spec::{Array, Dependency},
     succession::LineLength,
@@ -36,6 +36,8 @@ pub struct Job {
     pub elements: OrdMap<u32, Arc<Element>>,
     /// How many elements stand where.
     pub tally: Tally,
+    /// What its running elements have requested.
+    pub requested: Requested,
     /// When it was begun first, in milliseconds since 1970; what it waited for counts no more then.
     pub begun_ms: Option<u64>,
     /// How many attempts failed of elements that are tried again.
@@ -65,6 +67,15 @@ pub struct Cancelled {
     pub why: String,
     /// When, in milliseconds since 1970.
     pub at_ms: u64,
+}
+
+/// What tasks have requested.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Requested {
+    /// Thousandths of processors.
+    pub cpus_milli: u64,
+    /// Bytes of memory.
+    pub memory_bytes: u64,
 }
 
 /// How many elements stand where.
@@ -99,6 +110,12 @@ impl Tally {
     #[must_use]
     pub const fn over(&self) -> u32 {
         self.completed + self.cancelled + self.lost + self.timed_out + self.out_of_memory + self.failed
+    }
+
+    /// How many have ended without being completed or cancelled.
+    #[must_use]
+    pub const fn unsuccessful(&self) -> u32 {
+        self.lost + self.timed_out + self.out_of_memory + self.failed
     }
 
     /// The worst with which any is over.
@@ -144,6 +161,7 @@ impl Job {
             ready: OrdSet::new(),
             elements: OrdMap::new(),
             tally: Tally::default(),
+            requested: Requested::default(),
             begun_ms: None,
             failures: 0,
             last_failure: None,
@@ -195,8 +213,33 @@ impl Job {
         self.only_waited -= u32::from(self.elements.get(&index).is_some_and(|before| before.has_only_waited()));
         self.steps += element.steps.len();
         self.steps -= self.elements.get(&index).map_or(0, |before| before.steps.len());
+        self.count_requests(index, &element);
         self.ready.remove(&index);
         self.elements.insert(index, Arc::new(element));
+    }
+
+    /// Replaces an element's part of `requested`. A successor requests nothing until it starts.
+    fn count_requests(&mut self, index: u32, element: &Element) {
+        let sum = |element: &Element| {
+            let ranks = element.ranks.iter().filter(|_| element.is_active() && !element.waits_on_agent());
+            ranks.map(|rank| self.requested_by(rank)).fold([0_u64; 2], |[cpus, memory], one| {
+                [cpus.wrapping_add(one.cpus_milli), memory.wrapping_add(one.memory_bytes)]
+            })
+        };
+        let (before, after) = (self.elements.get(&index).map_or([0; 2], |before| sum(before)), sum(element));
+        let Requested { cpus_milli, memory_bytes } = &mut self.requested;
+        *cpus_milli = cpus_milli.wrapping_sub(before[0]).wrapping_add(after[0]);
+        *memory_bytes = memory_bytes.wrapping_sub(before[1]).wrapping_add(after[1]);
+    }
+
+    /// What one task has requested. Its record only has whole numbers, and the description lacks what depends on the agent.
+    #[must_use]
+    pub fn requested_by(&self, rank: &Rank) -> Requested {
+        let slots = if self.spec.gpu_spread().is_some() { 0.0 } else { f64::from(rank.slots) };
+        Requested {
+            cpus_milli: ((self.spec.cpus * slots).max(rank.cpus.into()) * 1000.0).round() as u64,
+            memory_bytes: ((self.spec.mem * slots).max(rank.mem.into()) * 1_048_576.0) as u64,
+        }
     }
 
     /// Everything that was never begun is over. Those that were begun and wait have to be ended one by one.

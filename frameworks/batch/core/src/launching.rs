@@ -93,8 +93,9 @@ impl Batch {
         }
         let attempt = attempts::Attempt { ends_line: Some(1), ..attempts::Attempt::of(&element, &job.spec) };
         if first.is_none() {
-            self.shares.begin(&job.user, attempt.cost);
+            self.view.shares.begin(&job.user, attempt.cost);
         }
+        self.record_array_start(id.job);
         self.attempts.insert(id, attempt);
         self.put_element(id, element);
         // The round goes on with the jobs that may begin now.
@@ -141,6 +142,6 @@ fn take_port(packing: &mut Packing, key: &str, node: u32) -> Option<(u16, Resour
 }
 
 /// Amounts as resources without a reservation.
-fn plain(amounts: &Quantities) -> Resources {
+pub(crate) fn plain(amounts: &Quantities) -> Resources {
     amounts.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect()
 }

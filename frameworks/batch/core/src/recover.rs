@@ -74,7 +74,7 @@ impl Batch {
                 self.view.jobs.insert(id, Arc::new(job));
             }
             Key::Element(id) => elements.push((id, read(bytes)?)),
-            Key::Usage(user) => self.shares.recover(user, read(bytes)?),
+            Key::Usage(user) => self.view.shares.recover(user, read(bytes)?),
         }
         Ok(())
     }
@@ -89,7 +89,7 @@ impl Batch {
                 // Whoever was asked to end may not have heard it.
                 attempt.killed = ending.map(|_| self.now.monotonic);
                 if !element.waits_on_agent() {
-                    self.shares.begin(&job.user, attempt.cost);
+                    self.view.shares.begin(&job.user, attempt.cost);
                 }
                 self.attempts.insert(id, attempt);
             }

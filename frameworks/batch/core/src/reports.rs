@@ -105,6 +105,7 @@ impl Batch {
             if element.is_successor {
                 self.on_turn(id.element);
             }
+            self.record_start(id.element, &element);
             self.show_element(id.element, Element { running_ms: Some(self.now.wall.0), ..element });
         }
     }
@@ -228,12 +229,15 @@ impl Batch {
         if is_unstarted && element.is_successor {
             element.ranks.clear();
         }
-        let usage = self.shares.end(&job.user, attempt.cost, element.begun_ms, now);
+        let usage = self.view.shares.end(&job.user, attempt.cost, element.begun_ms, now);
         self.outbox.put(&Key::Usage(job.user.clone()), stored::usage(usage));
         // While it is shared, changing the job would copy it.
         drop(job);
         match wait {
             Some(wait) => {
+                if ending.is_none() && !is_unstarted {
+                    self.record_retry(id, &element, wait);
+                }
                 let wait = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
                 self.make_wait(id, element, now.saturating_add(wait));
             }

@@ -89,7 +89,7 @@ impl Batch {
     fn begin_level(&mut self, round: &mut Round, priority: i32) -> bool {
         let now = self.now.wall.0;
         // Scores are not negative, and the bits of such numbers are in the order of the numbers.
-        let score = |batch: &Self, user: &str| batch.shares.score(user, now).to_bits();
+        let score = |batch: &Self, user: &str| batch.view.shares.score(user, now).to_bits();
         let mut turns: BinaryHeap<_> =
             self.queue.users(priority).map(|user| Reverse((score(self, user), Arc::clone(user), None))).collect();
         while let Some(Reverse((_, user, after))) = turns.pop() {

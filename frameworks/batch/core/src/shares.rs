@@ -1,6 +1,8 @@
 //! Who used how much: whoever used less goes first.
 
-use proto_types::{ResourceName, Resources};
+use crate::View;
+use imbl::OrdMap;
+use proto_types::{Now, ResourceName, Resources};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -28,9 +30,51 @@ pub(crate) struct Usage {
 /// What all users used, and what they have.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Shares {
-    used: BTreeMap<String, Usage>,
+    used: OrdMap<String, Usage>,
     /// The cost of what runs.
-    running: BTreeMap<String, f64>,
+    running: OrdMap<String, f64>,
+}
+
+/// One user's standing.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Share {
+    /// The user.
+    pub user: String,
+    /// The user with the lowest score goes first. In seconds of a processor.
+    pub score: f64,
+    /// What their ended runs still count, in seconds of a processor.
+    pub used_cpu_seconds: f64,
+    /// What their running jobs cost, in processors.
+    pub running_cpus: f64,
+    /// The number of their jobs that run.
+    pub running_jobs: u32,
+    /// The number of their other jobs that have not ended.
+    pub waiting_jobs: u32,
+}
+
+impl View {
+    /// The users who have usage or jobs that have not ended, in the order in which their jobs start.
+    #[must_use]
+    pub fn shares(&self, now: Now) -> Vec<Share> {
+        let mut shares: BTreeMap<&str, Share> = BTreeMap::new();
+        for (user, usage) in &self.shares.used {
+            shares.entry(user).or_default().used_cpu_seconds = usage.at(now.wall.0);
+        }
+        for job in self.unended() {
+            let share = shares.entry(&job.user).or_default();
+            share.running_jobs += u32::from(job.tally.active > 0);
+            share.waiting_jobs += u32::from(job.tally.active == 0);
+        }
+        let complete = |(user, share): (&str, Share)| Share {
+            user: user.to_owned(),
+            score: self.shares.score(user, now.wall.0),
+            running_cpus: self.shares.running.get(user).copied().unwrap_or_default(),
+            ..share
+        };
+        let mut shares: Vec<Share> = shares.into_iter().map(complete).collect();
+        shares.sort_by(|one, other| one.score.total_cmp(&other.score));
+        shares
+    }
 }
 
 impl Usage {
@@ -62,8 +106,13 @@ impl Shares {
     }
 
     /// Forgets the users whose usage has faded to less than one second, and returns them.
-    pub(crate) fn forget_faded(&mut self, now_ms: u64) -> impl Iterator<Item = String> {
-        self.used.extract_if(.., move |_, usage| usage.at(now_ms) < 1.0).map(|(user, _)| user)
+    pub(crate) fn forget_faded(&mut self, now_ms: u64) -> Vec<String> {
+        let faded = self.used.iter().filter(|(_, usage)| usage.at(now_ms) < 1.0);
+        let faded: Vec<String> = faded.map(|(user, _)| user.clone()).collect();
+        for user in &faded {
+            self.used.remove(user);
+        }
+        faded
     }
 
     /// Something of theirs was begun.
@@ -102,8 +151,8 @@ mod tests {
         assert_eq!(shares.score("ann", 100_000), 200.0);
         let week = 7 * 86_400_000;
         assert_eq!(shares.score("ann", 100_000 + week), 100.0);
-        assert_eq!(shares.forget_faded(7 * week).count(), 0);
-        assert_eq!(shares.forget_faded(8 * week).collect::<Vec<_>>(), ["ann"]);
+        assert_eq!(shares.forget_faded(7 * week).len(), 0);
+        assert_eq!(shares.forget_faded(8 * week), ["ann"]);
     }
 
     #[test]

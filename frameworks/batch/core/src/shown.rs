@@ -1,8 +1,7 @@
 //! Jobs as clients see them: what the server writes and the command line reads.
 
 use crate::{
-    Caller, Element, ElementId, End, Job, JobId, Phase, RankId, Refused, Spec, Tally, View, element::is_zero,
-    slurm::Slurm,
+    Caller, Element, ElementId, End, Job, JobId, RankId, Refused, Spec, Tally, View, element::is_zero, slurm::Slurm,
 };
 use proto_types::Now;
 use serde::{Deserialize, Serialize};
@@ -111,17 +110,11 @@ impl View {
     /// A job, as lists show it.
     #[must_use]
     pub fn show(&self, job: &Job, now: Now) -> ShownJob {
-        let state = match job.outcome() {
-            Some(outcome) => outcome.name(),
-            None if job.tally.active > 0 => "RUNNING",
-            None if job.spec.schedule.is_some() => "SCHEDULED",
-            None => "PENDING",
-        };
         ShownJob {
             id: job.id,
             name: job.spec.title().to_owned(),
             user: job.user.clone(),
-            state: state.to_owned(),
+            state: job.state().to_owned(),
             priority: job.spec.priority,
             submitted_ms: job.submitted_ms,
             begun_ms: job.begun_ms,
@@ -167,14 +160,15 @@ impl View {
     }
 }
 
+impl Job {
+    /// One element as clients see it. None: it has never started.
+    #[must_use]
+    pub fn run(&self, index: u32) -> Option<ShownRun> {
+        self.elements.get(&index).map(|element| run(self, index, element))
+    }
+}
+
 fn run(job: &Job, index: u32, element: &Element) -> ShownRun {
-    let state = match (element.phase, element.outcome()) {
-        (Phase::Waiting { .. }, _) => "PENDING",
-        (Phase::Active { ending: Some(_) }, _) => "COMPLETING",
-        (Phase::Active { .. }, _) if element.running_ms.is_some() => "RUNNING",
-        (Phase::Active { .. }, _) => "STARTING",
-        (Phase::Over, outcome) => outcome.map_or("COMPLETED", |outcome| outcome.name()),
-    };
     let id = ElementId { job: job.id, index };
     let tasks = (0_u32..).zip(&element.ranks).map(|(rank, place)| ShownTask {
         id: RankId { element: id, attempt: element.attempt, rank }.task(job.spec.array.is_some()).to_string(),
@@ -186,7 +180,7 @@ fn run(job: &Job, index: u32, element: &Element) -> ShownRun {
     };
     ShownRun {
         index,
-        state: state.to_owned(),
+        state: element.state().to_owned(),
         attempt: element.attempt,
         tasks: tasks.collect(),
         begun_ms: element.begun_ms,

@@ -108,7 +108,7 @@ impl Batch {
     /// A successor has started or is ending. From now on it counts for its user's share.
     pub(crate) fn on_turn(&mut self, id: ElementId) {
         if let Some((job, attempt)) = self.view.jobs.get(&id.job).zip(self.attempts.get(&id)) {
-            self.shares.begin(&job.user, attempt.cost);
+            self.view.shares.begin(&job.user, attempt.cost);
         }
         self.waiting.touch_element(id);
     }

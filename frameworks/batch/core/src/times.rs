@@ -37,6 +37,7 @@ impl Batch {
         if let Some(begin) = job.spec.begin_ms {
             self.queue.wake_at(begin, ElementId { job: id, index: 0 });
         }
+        self.record_submission(&job);
         self.view.jobs.insert(id, Arc::new(job));
         self.await_next_time(id);
         self.waiting.touch(id);

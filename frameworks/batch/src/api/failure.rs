@@ -47,6 +47,12 @@ impl From<Unanswered> for Failure {
     }
 }
 
+impl From<web_console::Failure> for Failure {
+    fn from(failure: web_console::Failure) -> Self {
+        Self::new(failure.status, failure.message)
+    }
+}
+
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
         let mut body = json!({ "message": self.message });

@@ -132,12 +132,15 @@ pub(crate) async fn show(
     let view = term.view();
     let is_brief = brief && view.jobs.get(&id).is_some_and(|job| !job.is_over());
     let mut detail = if is_brief { view.brief(&caller, id, now())? } else { view.detail(&caller, id, now())? };
-    if let Some(why) = detail.job.why.as_mut().filter(|_| !is_brief)
-        && let Some(numbers) = explain(&term, &view, id).await
-    {
-        *why = format!("{why}: {}", numbers.text);
+    if let Some(why) = detail.job.why.as_mut().filter(|_| !is_brief) {
+        *why = why_with_numbers(&term, &view, id, why).await;
     }
     Ok(Json(detail))
+}
+
+/// Why a job waits, followed by the master's numbers if it waits for room.
+pub(super) async fn why_with_numbers(term: &Term, view: &View, id: JobId, why: &str) -> String {
+    explain(term, view, id).await.map_or_else(|| why.to_owned(), |numbers| format!("{why}: {}", numbers.text))
 }
 
 /// The master's numbers of agents.

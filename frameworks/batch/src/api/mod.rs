@@ -1,17 +1,20 @@
-//! The REST API: JSON below `/v1/jobs`, and at `/v1/nodes` and `/v1/caller`.
+//! The REST API: JSON below `/v1/jobs`, and at `/v1/nodes` and `/v1/caller`. The web pages are below `/ui`.
 //!
 //! Reads are answered from the view that the driver published last. Everything else is put to the driver and answered once
 //! it is stored. A standby passes requests on to the leader.
 
 mod audit;
 mod caller;
+mod console;
 mod failure;
 mod jobs;
 mod listing;
 mod progress;
+mod rehearsal;
 mod routes;
 mod steps;
 
+pub(crate) use console::Console;
 pub(crate) use failure::Failure;
 pub use routes::routes;
 
@@ -40,6 +43,8 @@ pub(crate) struct Api {
     pub(crate) proxy: Arc<Proxy>,
     /// What is measured.
     pub(crate) metrics: Arc<Registry>,
+    /// What pages need.
+    pub(crate) console: Console,
 }
 
 /// The routes.
@@ -56,11 +61,14 @@ pub(crate) fn router(api: Api) -> Router {
         .route("/v1/jobs/{id}/steps", post(steps::record))
         .route("/v1/jobs/{id}/update", post(jobs::update))
         .route("/v1/nodes", get(listing::nodes))
+        .route(framework_durable::rehearsal::PATH, post(rehearsal::answer))
+        .merge(console::router())
         .route_layer(middleware::from_fn_with_state(api.clone(), lead))
         .route_layer(middleware::from_fn(caller::identify))
         .route_layer(middleware::from_fn(audit::describe));
     Router::new()
         .merge(led)
+        .merge(web_console::router())
         .route("/v1/caller", get(caller::recognise))
         .route("/health", get(async || "ok\n"))
         .route("/metrics", get(metrics))

@@ -1,11 +1,13 @@
 //! Who may call which route, and what the audit log calls it.
 
+use super::console;
+use framework_durable::rehearsal;
 use kit::gate::{Need, Route, Table};
 
 /// All routes of the batch framework. The core decides which jobs a caller may see and change.
 #[must_use]
 pub fn routes() -> Table {
-    Table::new(&[
+    let api = [
         // It only repeats what the client has shown.
         Route::new("GET", "/v1/caller", Need::Nothing),
         Route::new("GET", "/v1/jobs", Need::Caller),
@@ -22,5 +24,13 @@ pub fn routes() -> Table {
         // A report has the job's key, and a job that started before the cluster was secured has nothing else.
         Route::new("POST", "/v1/jobs/{id}/steps", Need::Nothing),
         Route::new("GET", "/v1/nodes", Need::Caller),
-    ])
+        Route::new("POST", rehearsal::PATH, Need::View),
+    ];
+    Table { split, ..Table::new(&[&api[..], &console::ROUTES, &web_console::ROUTES].concat()) }
+}
+
+/// The parts of a path. `/ui/` is the same page as `/ui`.
+fn split(path: &str) -> Vec<String> {
+    let path = if path == "/ui/" { "/ui" } else { path };
+    path.split('/').skip(1).map(str::to_owned).collect()
 }

@@ -13,7 +13,7 @@ use proto_types::{
     KillPolicy, ResourceName, Resources, TaskInfo,
     container::{Container, Docker},
     metering,
-    task::Command,
+    task::{Command, JOB_LABEL},
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -90,7 +90,7 @@ impl Attempt<'_> {
 
     fn labels(&self) -> BTreeMap<String, String> {
         let owner = (self.job.user != ANONYMOUS).then(|| (OWNER_LABEL.to_owned(), self.job.user.clone()));
-        owner.into_iter().chain([("job".to_owned(), self.job.id.to_string())]).collect()
+        owner.into_iter().chain(["job", JOB_LABEL].map(|label| (label.to_owned(), self.job.id.to_string()))).collect()
     }
 
     /// What people call its element: `12`, or `12_3` with an array.

@@ -79,8 +79,11 @@ impl Batch {
         let Some(job) = self.job(id).filter(|job| job.is_over() == is_indexed).cloned() else { return };
         if is_indexed {
             self.waiting.remove(&job);
+            self.view.unended.remove(&id);
+            self.record_end(&job);
         } else {
             self.waiting.indexed.insert(id);
+            self.view.unended.insert(id);
             self.await_dependencies(&job);
             self.waiting.touched.extend(self.waiting.namesakes.insert(&job));
             self.await_counterparts(&job);

@@ -1,6 +1,6 @@
 //! The framework with a small cluster around it.
 
-use batch_core::{Answer, Batch, Body, Command, Config, Input, Job, JobId, Refused, RequestId, Spec, View};
+use batch_core::{Answer, Batch, Body, Command, Config, Event, Input, Job, JobId, Refused, RequestId, Spec, View};
 use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Rejection, RejectionKind, Resources, Role, TaskId, TaskInfo,
@@ -60,6 +60,8 @@ pub(crate) struct World {
     pub(crate) batch: Batch,
     pub(crate) tasks: BTreeMap<TaskId, Task>,
     pub(crate) now: Now,
+    /// What was recorded for the history.
+    pub(crate) events: Vec<Event>,
     agents: BTreeMap<String, Agent>,
     store: BTreeMap<String, Vec<u8>>,
     committed: CommitNumber,
@@ -88,6 +90,7 @@ impl World {
             batch: Batch::new(Config::default(), now),
             tasks: BTreeMap::new(),
             now,
+            events: Vec::new(),
             agents: agents.iter().map(|(name, resources)| ((*name).to_owned(), Agent::new(name, resources))).collect(),
             store: BTreeMap::new(),
             committed: CommitNumber(0),
@@ -122,7 +125,7 @@ impl World {
     }
 
     /// The leader dies with everything that it had not done yet; another one begins with what is stored.
-    fn crash(&mut self) {
+    pub(crate) fn crash(&mut self) {
         self.effects.clear();
         self.committed = CommitNumber(0);
         self.batch = Batch::recover(Config::default(), &self.store, self.now).expect("what was stored");
@@ -209,6 +212,7 @@ impl World {
                     }
                 }
             }
+            Body::Record(event) => self.events.push(*event),
             Body::Reply(request, answer) => drop(self.answers.insert(request, answer)),
         }
     }
@@ -267,6 +271,11 @@ impl World {
     pub(crate) fn waiting(&self) -> Vec<String> {
         let waiting = self.tasks.iter().filter(|(_, task)| task.state == TaskState::Staging);
         waiting.map(|(id, _)| id.to_string()).collect()
+    }
+
+    /// Each agent with what is neither used nor offered.
+    pub(crate) fn agents(&self) -> impl Iterator<Item = (&Arc<AgentInfo>, &Resources)> {
+        self.agents.values().map(|agent| (&agent.info, &agent.free))
     }
 
     /// Another agent joins the cluster.

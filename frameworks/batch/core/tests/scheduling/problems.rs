@@ -1,0 +1,85 @@
+//! Jobs that can never start.
+
+use crate::world::World;
+use batch_core::{Cluster, Examiner};
+use proto_types::{AgentInfo, ResourceName, Role, Scalar, problem::Problem, time::Wall};
+use std::sync::Arc;
+
+fn world() -> World {
+    World::new(&[("a", "cpus:4;mem:4096"), ("b", "cpus:2;mem:4096")])
+}
+
+fn cluster(world: &World) -> Cluster {
+    Cluster { agents: world.agents().map(|(info, _)| AgentInfo::clone(info)).collect(), limits: Vec::new() }
+}
+
+fn problems(world: &World, cluster: Cluster) -> Vec<Problem> {
+    Examiner::default().examine(&world.view(), &Arc::new(cluster), world.now.wall).problems
+}
+
+#[test]
+fn each_cause_is_given_with_numbers_and_a_remedy() {
+    let mut world = world();
+    world.occupy("a", "cpus:4");
+    world.occupy("b", "cpus:2");
+    for rest in [
+        r#""cpus": 64"#,
+        r#""constraints": ["rack=z"]"#,
+        r#""cpus": 3, "tasks": 2"#,
+        r#""mem": 3000, "tasks": 2"#,
+        r#""schedule": "0 0 1 1 *""#,
+        r#""dependency": "afterok:5""#,
+        r#""dependency": "afterok:1""#,
+        r#""dependency": "afterany:7""#,
+        r#""cpus": 64, "held": true"#,
+        r#""cpus": 4"#,
+    ] {
+        world.submit("ann", &format!(r#"{{"command": ["x"], {rest}}}"#));
+    }
+    let limit = [(ResourceName::Cpus, Scalar::from_milli(9000)), (ResourceName::Mem, Scalar::from_milli(5_000_000))];
+    let limits = vec![(Role::new("hpc").unwrap(), limit.into_iter().collect())];
+    let found = problems(&world, Cluster { limits, ..cluster(&world) });
+    let lines: Vec<String> = found.iter().map(|one| format!("{} | {}", one.reason, one.remedy)).collect();
+    let wanted = [
+        "It needs 64 cpus on one agent, but the largest agent has 4 cpus. 2 other jobs are blocked by this. | proffer job \
+         cancel 1",
+        "It needs an agent with rack=z. The cluster has 2 agents, and none matches. | proffer job cancel 2",
+        "It needs 2 times 3 cpus and 512 MiB of memory. Even in an empty cluster, only 1 of 2 agents can run a task of it, \
+         with room for 1. | proffer job cancel 3",
+        "It needs 6000 MiB of memory at once, but the role hpc is limited to 5000 MiB of memory. | proffer role set hpc \
+         --limit 'cpus:9;mem:6000'",
+        "It waits for job 5 to succeed. That job has a schedule, so only its runs can succeed. | scontrol update JobId=6 \
+         Dependency=",
+    ];
+    assert_eq!(lines, wanted);
+    assert_eq!((found[0].title.as_str(), found[0].since), ("Job 1 (x) can never start", world.now.wall));
+}
+
+#[test]
+fn thousands_of_jobs_make_few_problems() {
+    let mut world = world();
+    for number in 0..2000 {
+        world.submit("ann", &format!(r#"{{"command": ["x"], "cpus": {}}}"#, 100 + number % 40));
+    }
+    let found = problems(&world, cluster(&world));
+    assert_eq!((found.len(), found[0].subjects.len()), (21, 20));
+    assert_eq!(found[0].title, "Job 1 (x) and 49 similar jobs can never start");
+    assert_eq!(found[20].title, "1000 more jobs can never start");
+}
+
+#[test]
+fn only_a_description_that_is_newer_than_the_job_proves_anything() {
+    let mut world = world();
+    world.submit("ann", r#"{"command": ["x"], "cpus": 8}"#);
+    let (mut examiner, view, now) = (Examiner::default(), world.view(), world.now.wall.0);
+    let small = cluster(&world);
+    let mut examine = |cluster: &Cluster, at| examiner.examine(&view, &Arc::new(cluster.clone()), Wall(at));
+    let unknown = examine(&Cluster::default(), 0);
+    assert!(unknown.needs_cluster && unknown.problems.is_empty());
+    let outdated = examine(&small, now - 1);
+    assert!(outdated.is_in_doubt && outdated.problems.is_empty());
+    assert_eq!(examine(&small, now).problems.len(), 1);
+    world.join("c", "cpus:8;mem:4096");
+    assert_eq!(examine(&cluster(&world), now + 5).problems, []);
+    assert_eq!(examine(&small, now + 9).problems[0].since, Wall(now + 9), "it began when the large agent was removed");
+}

@@ -1,0 +1,139 @@
+//! A job's page: its state and the reason first, then its output, tasks, history, usage and settings.
+
+use super::{
+    super::{Failure, jobs::why_with_numbers},
+    Scene, actions, cells, elements, output, problem_of,
+};
+use axum::{extract::Path, response::Response};
+use batch_core::{Job, JobId, Refused};
+use framework_durable::now;
+use proto_types::{
+    subject::SubjectKind,
+    wording::{shell_word, span},
+};
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::timeout;
+use web_console::{Body, Cell, Figure, Page, Section, Tone};
+
+/// How long the page waits for the master's numbers.
+const MASTER_PATIENCE: Duration = Duration::from_secs(1);
+
+/// The most dependencies that are listed.
+const DEPENDENCIES_MAX: usize = 20;
+
+pub(super) async fn show(scene: Scene, Path(number): Path<String>) -> Result<Response, Failure> {
+    let unknown = |_| web_console::Failure::not_found("a job's page is at /ui/jobs/NUMBER");
+    let number: JobId = number.parse().map_err(unknown)?;
+    let (job, index) = scene.view.resolve(number).ok_or(Refused::NotFound(number))?;
+    scene.caller.require_sight(&scene.view, job)?;
+    let ordered = elements::ordered(job);
+    let chosen = scene.visit.query.get("element").and_then(|index| index.parse().ok()).or(index);
+    let run = chosen.or(ordered.first().map(|(index, _)| *index)).and_then(|index| job.run(index));
+    let (cluster, subject) = (&scene.console.cluster, scene.view.subject(job));
+    let task_usage = async {
+        match job.spec.array.is_none() && job.tally.active > 0 {
+            true => cluster.usage(SubjectKind::Task, scene.framework(), Some(&subject)).await,
+            false => BTreeMap::new(),
+        }
+    };
+    let (top, output, timeline, charts, usage) = tokio::join!(
+        Box::pin(top(&scene, job)),
+        Box::pin(output::section(&scene, job, run.as_ref())),
+        Box::pin(cluster.timeline(&subject, &scene.frame.places)),
+        Box::pin(cluster.charts(&subject)),
+        Box::pin(task_usage),
+    );
+    let page = match job.spec.array {
+        Some(_) => top.section(progress(job)).section(output).section(elements::of_array(&scene, job, ordered)),
+        None => top.section(output).section(elements::of_single(&scene, job, run.as_ref(), &usage)),
+    };
+    Ok(scene.render(&page.section(charts).pair(timeline, settings(&scene, job))))
+}
+
+/// The heading, the buttons, and why the job is in its state.
+async fn top(scene: &Scene, job: &Job) -> Page {
+    let (problems, state) = (scene.problems(), cells::state_of(job));
+    let problem = problem_of(&problems, job);
+    let page = Page::new(job.mention())
+        .crumb(Cell::link("Jobs", "/ui"))
+        .state(if problem.is_some() { Tone::Warn } else { cells::tone(state) }, state)
+        .summary(summary(job))
+        .actions(actions::offered(scene, job));
+    if let Some(problem) = problem {
+        return page.section(scene.problem_section(std::slice::from_ref(problem)));
+    }
+    let retries = scene.view.show(job, now()).restarts().map(|how| format!("It has failed {how}"));
+    match why(scene, job).await.into_iter().chain(retries).collect::<Vec<_>>() {
+        sentences if sentences.is_empty() => page,
+        sentences => page.section(Section::new("Why", Body::sentences(sentences))),
+    }
+}
+
+async fn why(scene: &Scene, job: &Job) -> Option<String> {
+    if job.is_over() {
+        return job.why_ended();
+    }
+    // Problems name only the first jobs.
+    let description = scene.console.descriptions.borrow().clone();
+    let is_judged = job.tally.active == 0 && description.is_recent(now()) && description.at.0 >= job.submitted_ms;
+    if let Some(reason) = is_judged.then(|| description.cluster.why_never(job)).flatten() {
+        return Some(format!("It can never start. {reason}"));
+    }
+    let why = scene.view.why(job.id, now())?;
+    Some(timeout(MASTER_PATIENCE, why_with_numbers(&scene.term, &scene.view, job.id, &why)).await.unwrap_or(why))
+}
+
+fn summary(job: &Job) -> String {
+    let now_ms = now().wall.0;
+    match (job.begun_ms, job.ended_ms()) {
+        (Some(begun), Some(ended)) => {
+            format!("ran for {}, ended {} ago", cells::between(begun, ended), cells::between(ended, now_ms))
+        }
+        (None, Some(ended)) => format!("never started, ended {} ago", cells::between(ended, now_ms)),
+        (Some(begun), None) => format!("first started {} ago", cells::between(begun, now_ms)),
+        (None, None) => format!("submitted {} ago", cells::between(job.submitted_ms, now_ms)),
+    }
+}
+
+/// An array's elements by state.
+fn progress(job: &Job) -> Section {
+    let tally = job.tally;
+    let figures = [
+        Figure::new("Completed", tally.completed).of(tally.total),
+        Figure::new("Running", tally.active),
+        Figure::new("Waiting", tally.waiting()),
+        Figure::new("Failed", tally.unsuccessful()),
+        Figure::new("Cancelled", tally.cancelled),
+    ];
+    Section::new("", Body::figures(figures))
+}
+
+/// The job's description, without its script and environment.
+fn settings(scene: &Scene, job: &Job) -> Section {
+    let spec = &job.spec;
+    let code = |text: &Option<String>| text.iter().map(Cell::code).collect::<Vec<_>>();
+    let words: Vec<_> = spec.command.iter().map(|word| shell_word(word)).collect();
+    let command = Some(words.join(" ")).filter(|line| !line.is_empty());
+    let limit = spec.time_limit_seconds.map(|seconds| span(Duration::from_secs(seconds)));
+    let dependencies = spec.dependency.jobs.iter().take(DEPENDENCIES_MAX);
+    let facts = [
+        ("User", vec![Cell::text(&job.user)]),
+        ("Runs as", code(&spec.run_as)),
+        (if spec.script.is_some() { "Arguments" } else { "Command" }, code(&command)),
+        ("Image", code(&spec.docker)),
+        ("Directory", code(&spec.directory)),
+        ("Needs", vec![Cell::sentence(job.needs())]),
+        ("Constraints", spec.constraints.iter().map(|one| Cell::code(one.to_string())).collect()),
+        ("Array", code(&spec.array.as_ref().map(ToString::to_string))),
+        ("Depends on", dependencies.map(|one| Cell::link(one.to_string(), cells::path(one.job))).collect()),
+        (
+            "Latest run",
+            job.last_run.iter().filter_map(|id| scene.view.jobs.get(id)).map(|run| cells::link(run)).collect(),
+        ),
+        ("Priority", vec![Cell::text(spec.priority.to_string())]),
+        ("Time limit", vec![Cell::text(limit.as_deref().unwrap_or("none"))]),
+        ("Retries", vec![Cell::text(spec.retries.to_string())]),
+        ("Submitted", vec![Cell::time(job.submitted_ms)]),
+    ];
+    Section::new("Settings", Body::listed_facts(facts))
+}

@@ -1,0 +1,100 @@
+//! The lists of jobs: the queue, arrays, and jobs that have ended.
+
+use super::{Scene, TABS, cells, problem_of};
+use axum::response::Response;
+use batch_core::Job;
+use framework_durable::now;
+use proffer_proto::v1;
+use proto_types::{problem::Problem, subject::SubjectKind, wording::count};
+use std::cmp::Reverse;
+use web_console::{Body, Cell, Figure, Filter, List, Page, Section, Tone};
+
+/// The first page: problems, then the jobs that run, then those that wait.
+pub(super) async fn unended(scene: Scene) -> Response {
+    let usage = scene.console.cluster.usage(SubjectKind::Job, scene.framework(), None).await;
+    let mut jobs: Vec<&Job> = scene.view.unended().filter(|job| scene.sees(job)).collect();
+    jobs.sort_by_key(|job| (job.tally.active == 0, job.spec.held, Reverse(job.spec.priority)));
+    let (problems, figures) = (scene.problems(), figures(&jobs));
+    let columns = ["Job", "State", "User", "Priority", "Time", "CPUs", "Memory", "Why it waits"];
+    let list = List::new(&scene.visit, &columns, "No job runs or waits. Submit one with sbatch or proffer job submit.");
+    let row = |job: &Job| queue_row(&scene, job, usage.get(&job.id.to_string()), &problems);
+    let page = match (scene.view.subscribed, problems.len()) {
+        (false, _) => Page::new("Jobs").state(Tone::Bad, "no master").summary("No job can start until a master leads"),
+        (true, 0) => Page::new("Jobs").state(Tone::Good, "no problems"),
+        (true, found) => Page::new("Jobs").state(Tone::Warn, count(found as u64, "problem")),
+    };
+    let page = page.tabs(&TABS, "Queue").section(scene.problem_section(&problems)).section(Section::new("", figures));
+    scene.render(&page.section(Section::new("Queue", list.of(jobs, passes, row))))
+}
+
+/// Arrays with their elements by state. Those that have not ended come first.
+pub(super) async fn arrays(scene: Scene) -> Response {
+    let jobs = scene.view.jobs.values().rev().map(|job| &**job);
+    let mut arrays: Vec<&Job> = jobs.filter(|job| job.spec.array.is_some() && scene.sees(job)).collect();
+    arrays.sort_by_key(|job| job.is_over());
+    let columns = ["Job", "State", "User", "Ended", "Waiting", "Running", "Completed", "Failed", "Cancelled"];
+    let list = List::new(&scene.visit, &columns, "There are no arrays. Submit one with sbatch --array.");
+    let row = |job: &Job| {
+        let (tally, number) = (job.tally, u64::from);
+        let ended = Cell::text(format!("{} of {}", tally.over(), tally.total));
+        let ended = ended.bar(number(tally.over() + tally.active), number(tally.over()), number(tally.total));
+        let counts = [tally.waiting(), tally.active, tally.completed, tally.unsuccessful(), tally.cancelled];
+        leading_cells(job).into_iter().chain([ended]).chain(counts.map(Cell::number)).collect()
+    };
+    scene.render(&Page::new("Jobs").tabs(&TABS, "Arrays").section(Section::new("Arrays", list.of(arrays, passes, row))))
+}
+
+/// The jobs that have ended and are still remembered, the latest first.
+pub(super) async fn ended(scene: Scene) -> Response {
+    let jobs = scene.view.jobs.values().rev().map(|job| &**job);
+    let mut jobs: Vec<&Job> = jobs.filter(|job| job.is_over() && scene.sees(job)).collect();
+    jobs.sort_by_cached_key(|job| Reverse(job.ended_ms()));
+    let list = List::new(&scene.visit, &["Job", "State", "User", "Ended", "Ran for", "Reason"], "No job has ended.");
+    let row = |job: &Job| {
+        let ended_ms = job.ended_ms().unwrap_or_default();
+        let ran = job.begun_ms.map(|begun| cells::between(begun, ended_ms)).unwrap_or_default();
+        let rest = [Cell::time(ended_ms), Cell::number(ran), cells::sentence(job.why_ended())];
+        leading_cells(job).into_iter().chain(rest).collect()
+    };
+    let section = Section::new("Ended jobs", list.of(jobs, passes, row));
+    scene.render(&Page::new("Jobs").tabs(&TABS, "Ended").section(section))
+}
+
+fn passes(filter: &Filter, job: &&Job) -> bool {
+    filter.admits(&[&job.id.to_string(), job.spec.title(), &job.user, cells::state_of(job)])
+}
+
+/// The cells with which every row begins.
+fn leading_cells(job: &Job) -> [Cell; 3] {
+    [cells::link(job), cells::state(cells::state_of(job)), Cell::text(&job.user)]
+}
+
+fn queue_row(scene: &Scene, job: &Job, used: Option<&v1::Usage>, problems: &[Problem]) -> Vec<Cell> {
+    let (now, problem, runs) = (now(), problem_of(problems, job), job.tally.active > 0);
+    let [link, mut state, user] = leading_cells(job);
+    if problem.is_some() {
+        state = Cell::state(Tone::Warn, cells::state_of(job));
+    }
+    if job.spec.array.is_some() {
+        state = state.note(format!("{} of {} ended", job.tally.over(), job.tally.total));
+    }
+    let since_ms = job.begun_ms.filter(|_| runs).unwrap_or(job.submitted_ms);
+    let (cpus, memory) = match runs {
+        true => (Cell::cpus(used, job.requested.cpus_milli), Cell::memory(used, job.requested.memory_bytes)),
+        false => (Cell::none(), Cell::none()),
+    };
+    let why = problem.map(|problem| problem.reason.clone()).or_else(|| scene.view.why(job.id, now));
+    let time = Cell::number(cells::between(since_ms, now.wall.0));
+    vec![link, state, user, Cell::number(job.spec.priority), time, cpus, memory, cells::sentence(why)]
+}
+
+fn figures(jobs: &[&Job]) -> Body {
+    let in_state = |label, state| Figure::new(label, jobs.iter().filter(|job| cells::state_of(job) == state).count());
+    let elements = |of: fn(&Job) -> u32| count(jobs.iter().map(|job| u64::from(of(job))).sum(), "element");
+    Body::figures([
+        in_state("Running", "RUNNING").note(elements(|job| job.tally.active)),
+        in_state("Pending", "PENDING").note(elements(|job| if job.spec.held { 0 } else { job.tally.waiting() })),
+        in_state("Held", "HELD"),
+        in_state("Scheduled", "SCHEDULED"),
+    ])
+}
