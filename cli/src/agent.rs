@@ -2,6 +2,7 @@
 
 use crate::{
     master_option::MasterOption,
+    rehearsal,
     reservation::{self, Reserve, Unreserve},
     subject::{agent_ids, agent_name, agent_names, find_agents},
 };
@@ -58,10 +59,19 @@ pub(crate) struct Drain {
     /// Wait until no task runs on the agents.
     #[arg(long)]
     wait: bool,
+    /// Print where the tasks would go without draining. Exits with 1 if a task would have no place.
+    #[arg(long)]
+    dry_run: bool,
+    /// Print the dry run as JSON.
+    #[arg(long, requires = "dry_run")]
+    json: bool,
 }
 
 pub(crate) async fn run(action: Action) -> Result<ExitCode> {
     match action {
+        Action::Drain(Drain { named, dry_run: true, json, .. }) => {
+            return rehearsal::without(&named.master, &named.agents, json).await;
+        }
         Action::Drain(drain) => drain_all(drain).await?,
         Action::Deactivate(named) => {
             let mut operator = named.master.operator();

@@ -8,12 +8,13 @@ use crate::{
     instances::Instance,
     run_spec::RunSpec,
 };
+use imbl::OrdMap;
 use proto_types::{
     AgentId, OfferId, ReservationId, ReservationInfo, Resource, ResourceName, Resources, Role, Scalar, VolumeId,
     ids::ID_BYTES_MAX,
     resources::{Kind, Ranges, Value},
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 /// A home of instances of one app, of one at a time. Its ports on the agent are those of its place.
 #[derive(Debug, Clone, PartialEq)]
@@ -33,14 +34,14 @@ pub struct Claim {
     pub reservation: ReservationInfo,
 }
 
-/// All homes, by app.
+/// All homes, by app. A clone costs nothing.
 #[derive(Debug, Clone, Default)]
 pub struct Homes {
-    by_app: BTreeMap<PathId, BTreeMap<ReservationId, Home>>,
+    by_app: OrdMap<PathId, OrdMap<ReservationId, Home>>,
     /// The app or pod of each home.
-    owners: BTreeMap<ReservationId, PathId>,
+    owners: OrdMap<ReservationId, PathId>,
     /// Offers that are kept from others until the master has answered.
-    held: BTreeMap<ReservationId, Vec<OfferId>>,
+    held: OrdMap<ReservationId, Vec<OfferId>>,
 }
 
 /// What came of asking the master.
@@ -127,12 +128,12 @@ impl Home {
 impl Homes {
     /// The homes of an app.
     pub fn of_app(&self, app: &PathId) -> impl Iterator<Item = &Home> {
-        self.by_app.get(app).into_iter().flat_map(BTreeMap::values)
+        self.by_app.get(app).into_iter().flat_map(OrdMap::values)
     }
 
     /// All of them.
     pub fn iter(&self) -> impl Iterator<Item = &Home> {
-        self.by_app.values().flat_map(BTreeMap::values)
+        self.by_app.values().flat_map(OrdMap::values)
     }
 
     /// The home of this id.

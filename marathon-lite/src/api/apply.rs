@@ -1,10 +1,10 @@
 //! `/v2/apply`, which Marathon does not have: apps, groups and pods become what documents say, all at once.
 
 use super::{
-    Term,
+    Api, Term,
     call::{Answered, Call, deployment_result, ok},
     errors::Failure,
-    unexpected,
+    rehearsal, unexpected,
 };
 use crate::driver::Notice;
 use axum::http::StatusCode;
@@ -15,8 +15,8 @@ use marathon_lite_core::{
 };
 use serde_json::{Value, json};
 
-/// Answers `PUT /v2/apply`.
-pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
+/// Answers `PUT /v2/apply`. A dry run with `placements=true` also says where new instances would run.
+pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     if call.method != "PUT" || call.segments.len() > 2 {
         return Err(Failure::method("PUT"));
     }
@@ -24,7 +24,13 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
     let command = Command::Edit { edit: Edit::Apply(call.json()?), force: call.force(), dry_run };
     match call.ask(term, command, Some(Notice::app(call))).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
-        Answer::Planned(plan) => ok(&json!({"steps": render_steps(&plan.steps), "changes": changes(&plan)})),
+        Answer::Planned(plan) => {
+            let body = json!({"steps": render_steps(&plan.steps), "changes": changes(&plan)});
+            match call.query.flag("placements", false) {
+                true => rehearsal::with_placements(api, term, plan, body).await,
+                false => ok(&body),
+            }
+        }
         Answer::Killed(_) | Answer::Done => Err(unexpected()),
     }
 }

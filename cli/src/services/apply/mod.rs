@@ -1,10 +1,11 @@
 //! `proffer apply`: services are as files say, however they were before.
 
 pub(super) mod documents;
+mod placements;
 mod plan;
 
 use super::{client::Request, refusal::Refusal, waiting::ChangeOptions};
-use crate::{output::Output, usage};
+use crate::usage;
 use anyhow::Result;
 use clap::Args;
 use documents::Documents;
@@ -26,7 +27,7 @@ pub(crate) struct Options {
     /// File, directory with .json, .yaml or .yml files, or - for standard input.
     #[arg(short, long = "file", required = true, value_name = "FILE|DIR")]
     files: Vec<PathBuf>,
-    /// Print the changes without making them.
+    /// Print the changes and the places of new instances, without changing anything.
     #[arg(long)]
     dry_run: bool,
     /// Print the changes as JSON.
@@ -45,10 +46,11 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         }
         other => other,
     };
-    let planned = marathon.ask(apply().with("dryRun", true)).await.map_err(named)?.body;
+    let dry_run = apply().with("dryRun", true).with("placements", options.dry_run);
+    let planned = marathon.ask(dry_run).await.map_err(named)?.body;
     let changes = plan::changes(&planned["changes"]);
     if options.dry_run {
-        Output::new(options.json).list(&changes)?;
+        placements::print(&changes, &planned, options.json)?;
     }
     if changes.is_empty() {
         eprintln!("nothing to change: everything is as {} says", documents.sources());

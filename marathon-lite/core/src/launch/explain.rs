@@ -37,7 +37,7 @@ pub fn explain(item: &QueueItem, now: Timestamp) -> Vec<String> {
 }
 
 /// What the agents lacked that were offered last: how many of them lacked each thing, most first.
-fn agents(item: &QueueItem) -> Vec<String> {
+pub(super) fn agents(item: &QueueItem) -> Vec<String> {
     let offered = item.last_unused_offers.len();
     let mut kinds: BTreeMap<String, Kind<'_>> = BTreeMap::new();
     for unused in item.last_unused_offers.values() {

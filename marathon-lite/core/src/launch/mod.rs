@@ -32,6 +32,7 @@ mod room;
 mod seen_ports;
 mod settings;
 mod shortage;
+mod stage;
 mod tally;
 mod tasks;
 
@@ -45,6 +46,7 @@ pub use queue_item::{QueueItem, RejectCount, RejectReason, UNUSED_OFFERS_MAX, Un
 pub use room::Old;
 pub use settings::Settings;
 pub use shortage::Shortage;
+pub(crate) use stage::{Outcome, Stage};
 pub use tasks::Secrets;
 pub(crate) use tasks::sample_tasks;
 

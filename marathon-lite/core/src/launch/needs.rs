@@ -79,7 +79,7 @@ pub(super) fn amounts_of(spec: &RunSpec) -> Vec<(ResourceName, Scalar)> {
 }
 
 impl Accepted {
-    fn of(spec: &RunSpec, settings: &Settings) -> Self {
+    pub(super) fn of(spec: &RunSpec, settings: &Settings) -> Self {
         if spec.is_resident() {
             // Its home is made of what is for everybody.
             return Self { shared: true, reserved: false };

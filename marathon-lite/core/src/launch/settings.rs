@@ -1,7 +1,7 @@
 //! How launches are made, where apps say nothing.
 
-use crate::app::Timestamp;
-use proto_types::agent::Unavailability;
+use crate::{app::Timestamp, run_spec::RunSpec};
+use proto_types::{Role, agent::Unavailability};
 use std::{collections::BTreeSet, time::Duration};
 
 /// How launches are made.
@@ -46,6 +46,12 @@ impl Settings {
     /// The label with which an app says whether it may use agents with graphics processors without using those:
     /// `restricted` or `unrestricted`.
     pub const GPU_LABEL: &str = "GPU_SCHEDULING_BEHAVIOR";
+
+    /// The role whose offers an app or pod uses.
+    pub(crate) fn role_of(&self, spec: &RunSpec) -> Role {
+        // Both were validated.
+        Role::new(spec.role().unwrap_or(&self.role)).unwrap_or_else(|_| Role::any())
+    }
 
     /// When maintenance begins, if it is on or so near that nothing is launched any more.
     pub(super) fn maintenance(&self, plan: Option<Unavailability>, now: Timestamp) -> Option<Timestamp> {

@@ -1,5 +1,8 @@
 //! New ids.
 
+use crate::{app::PathId, instances::instance_id};
+use proto_types::TaskId;
+
 /// Makes UUIDs, no two alike: of version 4 by their form, though not drawn but counted and scrambled.
 #[derive(Debug, Clone)]
 pub(super) struct Ids {
@@ -11,6 +14,16 @@ impl Ids {
     /// `seed` is drawn anew by every leader.
     pub(super) const fn new(seed: u128) -> Self {
         Self { seed, count: 0 }
+    }
+
+    /// The id of a new instance.
+    pub(super) fn instance(&mut self, app: &PathId) -> TaskId {
+        loop {
+            // A path with a UUID behind it is a valid id, whatever the UUID.
+            if let Ok(id) = instance_id(app, &self.uuid()) {
+                return id;
+            }
+        }
     }
 
     /// The next one.

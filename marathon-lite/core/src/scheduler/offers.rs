@@ -2,7 +2,6 @@
 
 use super::{Body, Marathon, follow::rules};
 use crate::{
-    instances::instance_id,
     launch::{Interest, NewInstance, Situation},
     run_spec::RunSpec,
 };
@@ -14,12 +13,7 @@ impl Marathon {
         let secrets = |source: &str| config.secrets.get(source);
         let now = crate::app::Timestamp::from_millis(self.now.wall.0);
         let situation = Situation { now, instances: instances.by_app(), homes, secrets: &secrets };
-        let uses = queue.use_offers(offers, &situation, &mut |app| loop {
-            // A path with a UUID behind it is a valid id, whatever the UUID.
-            if let Ok(id) = instance_id(app, &ids.uuid()) {
-                break id;
-            }
-        });
+        let uses = queue.use_offers(offers, &situation, &mut |app| ids.instance(app));
         for one in uses {
             if let Some(claim) = one.claim {
                 self.claim(claim, one.offers);

@@ -89,6 +89,7 @@ impl Found {
                 root: Root::new(Timestamp::default()),
                 framework: None,
                 instances: OrdMap::new(),
+                homes: Homes::default(),
                 deployments: OrdMap::new(),
                 locks: OrdMap::new(),
                 ended: OrdMap::new(),

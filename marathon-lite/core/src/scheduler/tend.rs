@@ -1,11 +1,13 @@
 //! Every app gets what it wants: as many instances as it wants, of the version that it wants.
 
-use super::{Marathon, stored::Key};
+use super::{Marathon, View, stored::Key};
 use crate::{
     app::PathId,
-    constraints::surplus,
+    constraints,
     deployment::{ActionKind, Decision, Deployment, Kill, Room},
-    events, kill,
+    events,
+    instances::Instance,
+    kill,
     launch::Old,
     run_spec::RunSpec,
 };
@@ -37,7 +39,7 @@ impl Marathon {
         let now = self.wall();
         let Some(open) = deployment.progress.open(id).copied() else { return };
         let spec = RunSpec::find(&deployment.target, id);
-        let ended = spec.as_ref().map_or(0, |spec| self.ended(spec));
+        let ended = spec.as_ref().map_or(0, |spec| self.view.runs_over(spec));
         let Some(decision) = deployment.decide(id, self.instances.of_app(id), ended, now) else { return };
         let decision = if self.may_have_too_few(id, spec.as_ref()) { decision.without_kills() } else { decision };
         let decision = self.make_room(id, deployment, decision);
@@ -112,7 +114,7 @@ impl Marathon {
             }
             return;
         };
-        let count = spec.instances().saturating_sub(self.ended(&spec));
+        let count = spec.instances().saturating_sub(self.view.runs_over(&spec));
         let counts = self.instances.counts(id);
         if counts.wanted() > count && !self.may_have_too_few(id, Some(&spec)) {
             for instance in self.surplus(&spec, (counts.wanted() - count) as usize) {
@@ -131,20 +133,7 @@ impl Marathon {
 
     /// Those that go first.
     fn surplus(&self, spec: &RunSpec, count: usize) -> Vec<TaskId> {
-        let staying = self.instances.of_app(spec.id()).filter(|one| one.is_wanted());
-        let selection = spec.kill_selection();
-        let constraints = spec.constraints();
-        let balanced = |others: &[&crate::instances::Instance], missing| surplus(constraints, others, missing);
-        kill::select(staying, count, selection, balanced).iter().map(|instance| instance.id.clone()).collect()
-    }
-
-    /// How many runs of an app that runs to its end are over.
-    fn ended(&self, spec: &RunSpec) -> u32 {
-        let runs = self.view.runs.get(spec.id()).filter(|runs| runs.config_version == spec.config_version());
-        match (spec.run_once(), runs) {
-            (Some(_), Some(runs)) => runs.succeeded.saturating_add(runs.given_up),
-            _ => 0,
-        }
+        surplus(spec, self.instances.of_app(spec.id()).filter(|one| one.is_wanted()), count)
     }
 
     /// Nothing is left of it but what was remembered.
@@ -162,4 +151,21 @@ impl Marathon {
         }
         self.forget_runs(id);
     }
+}
+
+impl View {
+    /// How many runs of an app that runs to its end are over.
+    pub(super) fn runs_over(&self, spec: &RunSpec) -> u32 {
+        self.ended_runs(spec).map_or(0, |(succeeded, failed)| succeeded.saturating_add(failed))
+    }
+}
+
+/// The instances that go first if `count` of them have to.
+pub(super) fn surplus<'a>(
+    spec: &RunSpec,
+    staying: impl Iterator<Item = &'a Arc<Instance>>,
+    count: usize,
+) -> Vec<TaskId> {
+    let balanced = |others: &[&Instance], missing| constraints::surplus(spec.constraints(), others, missing);
+    kill::select(staying, count, spec.kill_selection(), balanced).iter().map(|instance| instance.id.clone()).collect()
 }

@@ -1,5 +1,6 @@
 //! A master with agents that do at once what they are told, and evidence of everything that ever ran.
 
+use durable_core::rehearsal::{Scenario, Vacancy};
 use marathon_lite_core::homes::Word;
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, KillPolicy, Now, Offer, OfferId, Rejection, RejectionKind, ReservationId,
@@ -141,6 +142,16 @@ impl Cluster {
         if !offers.is_empty() {
             self.told.push(Told::Offers(offers));
         }
+    }
+
+    /// The cluster without some agents, for a dry run.
+    pub(crate) fn scenario(&self, without: &[&str]) -> Scenario {
+        let without: BTreeSet<AgentId> = without.iter().map(|name| name.parse().expect("an id")).collect();
+        let vacancy = |(id, agent): (&AgentId, &Agent)| {
+            (id.clone(), Vacancy { info: Arc::clone(&agent.info), free: self.free(id), unavailability: None })
+        };
+        let vacancies = self.agents.iter().filter(|(id, _)| !without.contains(*id)).map(vacancy).collect();
+        Scenario { without, vacancies, headrooms: BTreeMap::new() }
     }
 
     fn free(&self, agent: &AgentId) -> Resources {

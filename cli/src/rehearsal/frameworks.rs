@@ -1,0 +1,72 @@
+//! Asks frameworks where they would replace their tasks.
+
+use anyhow::{Context, Result, bail, ensure};
+use framework_durable::rehearsal::{Answer, Decision, PATH, Question};
+use kit::{api_address::ApiAddress, servers::Servers};
+use proffer_framework::operator::v1;
+use proffer_proto::convert::resources_to_wire;
+use proto_types::Resources;
+use reqwest::{Method, StatusCode};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Asks the frameworks of the affected tasks. Returns their proposals, and a note for each framework that made none.
+pub(super) async fn ask(
+    frameworks: &[v1::FrameworkRecord],
+    without: &[String],
+    moves: &[v1::Move],
+) -> (Vec<v1::Proposal>, Vec<String>) {
+    let affected: BTreeSet<&str> = moves.iter().filter_map(|one| Some(&*one.task.as_ref()?.framework_id)).collect();
+    let mut taken: BTreeMap<String, Resources> = BTreeMap::new();
+    let (mut proposals, mut notes) = (Vec::new(), Vec::new());
+    for framework in frameworks {
+        let Some(info) = framework.info.as_ref().filter(|info| affected.contains(&*info.id)) else {
+            continue;
+        };
+        let question = Question {
+            without: without.to_vec(),
+            taken: taken.iter().map(|(agent, resources)| (agent.clone(), resources.to_string())).collect(),
+        };
+        match decisions(framework.connected, &info.webui_url, &question).await {
+            Ok(decisions) => {
+                for (Decision { task, agent, reason, .. }, resources) in decisions {
+                    if !agent.is_empty() {
+                        taken.entry(agent.clone()).or_default().add(&resources);
+                    }
+                    let (framework_id, resources) = (info.id.clone(), resources_to_wire(&resources));
+                    proposals.push(v1::Proposal { framework_id, task_id: task, agent_id: agent, resources, reason });
+                }
+            }
+            Err(why) => notes.push(format!(
+                "the tasks of {} are estimated from resources alone, without constraints: {why:#}",
+                info.name
+            )),
+        }
+    }
+    (proposals, notes)
+}
+
+/// A framework's decisions, each with its resources.
+async fn decisions(is_connected: bool, url: &str, question: &Question) -> Result<Vec<(Decision, Resources)>> {
+    const NO_DRY_RUNS: &str = "the framework has no dry runs, or is of an earlier release";
+    ensure!(is_connected, "the framework is not connected");
+    let address: ApiAddress = url.parse().ok().context("the framework has no dry runs")?;
+    // Frameworks choose their address, so it must not choose the route that gets the caller's credential.
+    let route = |server: &ApiAddress| {
+        let mut url = server.url().clone();
+        url.set_path(PATH);
+        url.set_query(None);
+        url
+    };
+    let answer = Servers::at(vec![address])?.ask(&Method::POST, route, Some(&serde_json::to_value(question)?)).await?;
+    match answer.status {
+        StatusCode::OK => {}
+        StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => bail!(NO_DRY_RUNS),
+        status => bail!("the framework answers {status}: {}", answer.json()["message"].as_str().unwrap_or("no reason")),
+    }
+    let Answer { tasks } = serde_json::from_slice(&answer.body).ok().context(NO_DRY_RUNS)?;
+    let with_resources = |decision: Decision| {
+        let resources = decision.resources.parse().context("the framework's answer is invalid")?;
+        Ok((decision, resources))
+    };
+    tasks.into_iter().map(with_resources).collect()
+}

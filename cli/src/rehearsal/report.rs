@@ -1,0 +1,94 @@
+//! Prints the result of a dry run.
+
+use crate::output::{self, Output};
+use proffer_framework::operator::v1;
+use proto_types::wording::count;
+use serde_json::{Value, json};
+use std::io;
+
+/// The most agents that the summary names.
+const NAMED_MAX: usize = 5;
+
+/// What would become of the tasks of some agents.
+pub(super) struct Report {
+    pub(super) agents: Vec<v1::AgentRecord>,
+    /// Tasks without a place come first.
+    pub(super) moves: Vec<v1::Move>,
+    /// Where the answer is less certain, and why.
+    pub(super) notes: Vec<String>,
+}
+
+impl Report {
+    /// The number of tasks without a place.
+    pub(super) fn stranded(&self) -> usize {
+        self.moves.iter().filter(|one| one.to.is_none()).count()
+    }
+
+    pub(super) fn print(&self, json: bool) -> io::Result<()> {
+        if json { Output::new(true).value(&self.json()) } else { output::text(&self.text()) }
+    }
+
+    fn json(&self) -> Value {
+        let agent = |agent: &v1::Subject| json!({"id": agent.id, "hostname": agent.name});
+        let of_move = |one: &v1::Move| {
+            let task = one.task.clone().unwrap_or_default();
+            json!({
+                "task": task.id,
+                "name": task.name,
+                "framework": task.framework_id,
+                "from": one.from.as_ref().map(agent),
+                "to": one.to.as_ref().map(agent),
+                "reason": one.to.is_none().then_some(&one.reason),
+                "estimated": one.estimated,
+            })
+        };
+        json!({
+            "without": self.agents.iter().map(|agent| &agent.id).collect::<Vec<_>>(),
+            "fits": self.stranded() == 0,
+            "moves": self.moves.iter().map(of_move).collect::<Vec<_>>(),
+            "notes": self.notes,
+        })
+    }
+
+    fn text(&self) -> String {
+        let (stranded, moving): (Vec<_>, Vec<_>) = self.moves.iter().partition(|one| one.to.is_none());
+        let mut parts = vec![self.summary()];
+        for (column, moves) in [("no place, because", stranded), ("to", moving)] {
+            if !moves.is_empty() {
+                parts.push(output::table(&["task", "from", column], moves.into_iter().map(cells)));
+            }
+        }
+        if !self.notes.is_empty() {
+            parts.push(self.notes.iter().map(|note| format!("note: {note}")).collect::<Vec<_>>().join("\n"));
+        }
+        parts.join("\n\n")
+    }
+
+    fn summary(&self) -> String {
+        let hostname = |agent: &v1::AgentRecord| agent.info.as_ref().map_or(&agent.id, |info| &info.hostname).clone();
+        let agents = match self.agents.len() {
+            ..=NAMED_MAX => self.agents.iter().map(hostname).collect::<Vec<_>>().join(", "),
+            many => format!("these {many} agents"),
+        };
+        let tasks = count(self.moves.len() as u64, "task");
+        match self.stranded() {
+            0 if self.moves.is_empty() => {
+                format!("The cluster can do without {agents}: no task would have to move.")
+            }
+            0 => format!("The cluster can do without {agents}: {tasks} would move."),
+            stranded => {
+                format!("The cluster cannot do without {agents}: {stranded} of {tasks} would have no place to go.")
+            }
+        }
+    }
+}
+
+fn cells(one: &v1::Move) -> Vec<String> {
+    let name = |agent: &v1::Subject| if agent.name.is_empty() { agent.id.clone() } else { agent.name.clone() };
+    let outcome = one.to.as_ref().map_or_else(|| one.reason.clone(), name);
+    vec![
+        one.task.as_ref().map(|task| task.id.clone()).unwrap_or_default(),
+        one.from.as_ref().map(name).unwrap_or_default(),
+        if one.estimated { format!("{outcome} (estimate)") } else { outcome },
+    ]
+}

@@ -1,0 +1,78 @@
+//! Dry runs: what a framework is asked, and what it answers. Nothing changes.
+
+use proto_types::{
+    AgentId, AgentInfo, FrameworkId, Offer, OfferId, Resources, Role, TaskId, agent::Unavailability, resources::Limits,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+/// An imagined cluster.
+#[derive(Debug, Clone, Default)]
+pub struct Scenario {
+    /// The agents that are taken away. Their tasks end as in a drain.
+    pub without: BTreeSet<AgentId>,
+    /// The other connected and active agents.
+    pub vacancies: BTreeMap<AgentId, Vacancy>,
+    /// How much more each role may get. A role without an entry is unlimited.
+    pub headrooms: BTreeMap<Role, Limits>,
+}
+
+/// What one agent has free.
+#[derive(Debug, Clone)]
+pub struct Vacancy {
+    /// The agent's description.
+    pub info: Arc<AgentInfo>,
+    /// What no task uses, for all roles.
+    pub free: Resources,
+    /// When the agent will not be there, if that is planned.
+    pub unavailability: Option<Unavailability>,
+}
+
+/// What would become of a task.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Fate {
+    /// A replacement starts on an agent, and takes these resources there.
+    Moves(AgentId, Resources),
+    /// It has no place to go. The reason is for people, with numbers.
+    Stranded(String),
+    /// It needs no replacement, for example because it is being stopped anyway.
+    Unneeded,
+}
+
+/// The fates of a framework's tasks.
+pub type Fates = Vec<(TaskId, Fate)>;
+
+impl Scenario {
+    /// Imagined offers of everything that a role may use, one per agent, in the order of the agents' ids.
+    #[must_use]
+    pub fn offers(&self, framework: &FrameworkId, role: &Role) -> Vec<Offer> {
+        let offer = |(agent, vacancy): (&AgentId, &Vacancy)| {
+            Some(Offer {
+                id: OfferId::new(agent.as_str()).ok()?,
+                framework: framework.clone(),
+                role: role.clone(),
+                agent: agent.clone(),
+                agent_info: Arc::clone(&vacancy.info),
+                resources: vacancy.free.usable_by(role),
+                unavailability: vacancy.unavailability,
+            })
+        };
+        self.vacancies.iter().filter_map(offer).collect()
+    }
+
+    /// Counts resources of an agent as used.
+    pub fn take(&mut self, agent: &AgentId, resources: &Resources) {
+        if let Some(vacancy) = self.vacancies.get_mut(agent) {
+            vacancy.free = vacancy.free.minus(resources);
+        }
+    }
+
+    /// Counts resources of an agent as free.
+    pub fn release(&mut self, agent: &AgentId, resources: &Resources) {
+        if let Some(vacancy) = self.vacancies.get_mut(agent) {
+            vacancy.free.add(resources);
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! `POST /v2/rehearsal`: a framework says where it would replace the tasks of some agents. Nothing changes.
+//!
+//! A client asks the frameworks one after the other, and tells each what the earlier ones have taken. The framework asks
+//! the master what is free, and its core decides.
+
+use durable_core::rehearsal::{Fate, Fates, Scenario, Vacancy};
+use http::StatusCode;
+use proffer_framework::operator::{Operator, OperatorError};
+use proffer_proto::{
+    convert::{Invalid, limits_from_wire, resources_from_wire},
+    v1::{self, rehearsal_service_client::RehearsalServiceClient},
+};
+use proto_types::{AgentId, Resource, Resources, Role, scheduling::Refusal};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+    sync::Arc,
+    time::Duration,
+};
+use tokio::time::timeout;
+use tonic::{Code, Status, transport::Channel};
+
+/// The path of the route.
+pub const PATH: &str = "/v2/rehearsal";
+
+/// The largest answer of the master: moves of about 200,000 tasks.
+const ANSWER_BYTES_MAX: usize = 64 << 20;
+/// How long a framework waits for the master.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// The body of a request.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Question {
+    /// The ids of the agents that are taken away.
+    pub without: Vec<String>,
+    /// What other frameworks take, as text, by the agent's id.
+    #[serde(default)]
+    pub taken: BTreeMap<String, String>,
+}
+
+/// The body of an answer.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Answer {
+    /// The affected tasks.
+    pub tasks: Vec<Decision>,
+}
+
+/// What a framework would do with a task. Without an agent and a reason, the task needs no replacement.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Decision {
+    /// The task's id.
+    pub task: String,
+    /// The id of the replacement's agent. Empty if there is no replacement.
+    pub agent: String,
+    /// What the replacement takes there, as text.
+    pub resources: String,
+    /// Why the task has no place to go. Empty if it has one.
+    pub reason: String,
+}
+
+/// Why a framework cannot do a dry run.
+#[derive(Debug, thiserror::Error)]
+pub enum Unanswered {
+    /// The request is wrong.
+    #[error("invalid request: {0}")]
+    Request(String),
+    /// The master does not say what is free.
+    #[error("cannot ask the master for free resources: {0}")]
+    Master(String),
+}
+
+impl Unanswered {
+    /// The status of the HTTP answer.
+    #[must_use]
+    pub const fn status(&self) -> StatusCode {
+        match self {
+            Self::Request(_) => StatusCode::BAD_REQUEST,
+            Self::Master(_) => StatusCode::SERVICE_UNAVAILABLE,
+        }
+    }
+}
+
+/// The cluster that the body of a request describes.
+///
+/// # Errors
+/// The body is wrong, or the master does not answer.
+pub async fn scenario(operator: &mut Operator, body: &[u8]) -> Result<Scenario, Unanswered> {
+    let question: Question = serde_json::from_slice(body).map_err(wrong)?;
+    let without = question.without.iter().map(|id| id.parse().map_err(wrong)).collect::<Result<_, _>>()?;
+    let mut scenario = imagine(operator, without, &BTreeSet::new()).await?;
+    for (agent, resources) in &question.taken {
+        scenario.take(&agent.parse().map_err(wrong)?, &resources.parse().map_err(wrong)?);
+    }
+    Ok(scenario)
+}
+
+/// The cluster without some agents, with the headroom of some roles.
+///
+/// # Errors
+/// An agent is unknown, or the master does not answer.
+pub async fn imagine(
+    operator: &mut Operator,
+    without: BTreeSet<AgentId>,
+    roles: &BTreeSet<Role>,
+) -> Result<Scenario, Unanswered> {
+    let request = &v1::ListVacanciesRequest {
+        without_agent_ids: without.iter().map(ToString::to_string).collect(),
+        roles: roles.iter().map(ToString::to_string).collect(),
+    };
+    let call = |channel| async move { client(channel).list_vacancies(request.clone()).await.map_err(explain_age) };
+    let listed = match timeout(PATIENCE, Box::pin(operator.call(call))).await {
+        Ok(Ok(listed)) => listed,
+        Ok(Err(OperatorError::Refused(Refusal::NotFound(why)))) => return Err(wrong(why)),
+        Ok(Err(error)) => return Err(of_master(error)),
+        Err(_) => return Err(of_master(format!("no answer within {} s", PATIENCE.as_secs()))),
+    };
+    let headroom = |wire: v1::Headroom| {
+        Ok((Role::new(&wire.role).map_err(of_master)?, limits_from_wire(wire.most, "most").map_err(of_master)?))
+    };
+    let vacancy =
+        |wire: v1::Vacancy| Ok((wire.agent_id.parse().map_err(of_master)?, vacancy(wire).map_err(of_master)?));
+    Ok(Scenario {
+        without,
+        vacancies: listed.vacancies.into_iter().map(vacancy).collect::<Result<_, Unanswered>>()?,
+        headrooms: listed.headrooms.into_iter().map(headroom).collect::<Result<_, Unanswered>>()?,
+    })
+}
+
+/// The body of the answer.
+#[must_use]
+pub fn answer(fates: &Fates) -> Value {
+    // The text form cannot name a reservation with volumes, and no other framework competes for one.
+    let is_pooled = |one: &&Resource| one.kind.reservation.as_ref().is_none_or(|reservation| reservation.id.is_none());
+    let decision = |(task, fate): &(_, Fate)| {
+        let mut decision = Decision { task: ToString::to_string(task), ..Decision::default() };
+        match fate {
+            Fate::Moves(agent, resources) => {
+                decision.agent = agent.to_string();
+                decision.resources = resources.iter().filter(is_pooled).cloned().collect::<Resources>().to_string();
+            }
+            Fate::Stranded(reason) => decision.reason.clone_from(reason),
+            Fate::Unneeded => {}
+        }
+        decision
+    };
+    serde_json::json!(Answer { tasks: fates.iter().map(decision).collect() })
+}
+
+/// A client of the master's dry runs.
+#[must_use]
+pub fn client(channel: Channel) -> RehearsalServiceClient<Channel> {
+    RehearsalServiceClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX)
+}
+
+/// Says so if a call failed because the master is of an earlier release.
+#[must_use]
+pub fn explain_age(status: Status) -> Status {
+    match status.code() {
+        Code::Unimplemented => Status::failed_precondition("the master's release has no dry runs; upgrade the master"),
+        _ => status,
+    }
+}
+
+fn vacancy(wire: v1::Vacancy) -> Result<Vacancy, Invalid> {
+    Ok(Vacancy {
+        info: Arc::new(wire.agent.unwrap_or_default().try_into()?),
+        free: resources_from_wire(wire.free, "free")?,
+        unavailability: wire.unavailability.map(TryInto::try_into).transpose()?,
+    })
+}
+
+fn wrong(why: impl Display) -> Unanswered {
+    Unanswered::Request(why.to_string())
+}
+
+fn of_master(why: impl Display) -> Unanswered {
+    Unanswered::Master(why.to_string())
+}

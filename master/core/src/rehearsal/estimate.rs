@@ -1,0 +1,188 @@
+//! Places tasks by their resources alone: the largest first, and on the agents in turn.
+//!
+//! Tasks of one shape share a search, which drops every agent that is too full. So the cost grows with the number of
+//! tasks, and only a shape that fits nowhere looks at all agents.
+
+use super::{Imagined, Move};
+use crate::effect::TaskView;
+use proto_types::{
+    AgentId, Resource, ResourceName, Resources, Role, Scalar, TaskKey,
+    resources::{Quantities, Ranges, Value},
+};
+use std::collections::{BTreeMap, VecDeque};
+
+/// What decides whether a task fits. Ranges and sets are counted, because the replacement may use other ports.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Shape<'a> {
+    needs: Vec<(ResourceName, Scalar)>,
+    role: &'a Role,
+}
+
+struct Search<'a> {
+    imagined: &'a mut Imagined,
+    agents: Vec<AgentId>,
+    /// The position of the agent that is tried next.
+    turn: usize,
+    /// For each role, the most that one agent had free when all agents were last compared. It can only have shrunk.
+    most: BTreeMap<Role, Quantities>,
+}
+
+/// Finds a place for each task, or the reason why there is none.
+pub(super) fn place(imagined: &mut Imagined, tasks: BTreeMap<&TaskKey, &TaskView>) -> Vec<Move> {
+    let mut moves = Vec::new();
+    let mut note = |task: &TaskKey, to| moves.push(Move { task: task.clone(), to, is_estimate: true });
+    let mut shapes: BTreeMap<Shape<'_>, Vec<&TaskKey>> = BTreeMap::new();
+    for (key, task) in tasks {
+        match Shape::of(task) {
+            Ok(shape) => shapes.entry(shape).or_default().push(key),
+            Err(reason) => note(key, Err(reason)),
+        }
+    }
+    let agents = imagined.free().keys().cloned().collect();
+    let mut search = Search { imagined, agents, turn: 0, most: BTreeMap::new() };
+    for (shape, tasks) in shapes.iter().rev() {
+        let places = search.place(shape, tasks);
+        tasks.iter().zip(places).for_each(|(task, to)| note(task, to));
+    }
+    moves
+}
+
+impl<'a> Shape<'a> {
+    /// The shape of a task, or the reason why it cannot move at all.
+    fn of(task: &'a TaskView) -> Result<Self, String> {
+        let info = task.info.as_ref().ok_or("the master does not know which resources it needs")?;
+        if let Some(volume) = info.own_volumes().chain(info.borrowed_volumes()).next() {
+            return Err(format!("its persistent volume {volume} is on {}", task.hostname));
+        }
+        Ok(Self { needs: sizes(info.resources.iter()).iter().cloned().collect(), role: &task.role })
+    }
+
+    fn fits(&self, free: &Resources) -> bool {
+        self.needs.iter().all(|(name, needed)| {
+            let sizes = usable(free, self.role).filter(|one| one.kind.name == *name).map(|one| size(&one.value));
+            sizes.sum::<Scalar>() >= *needed
+        })
+    }
+
+    /// The part of `free` that a task takes, reserved resources first.
+    fn portion(&self, free: &Resources) -> Resources {
+        let mut portion = Resources::default();
+        for (name, needed) in &self.needs {
+            let mut sources: Vec<&Resource> = usable(free, self.role).filter(|one| one.kind.name == *name).collect();
+            sources.sort_by_key(|source| source.kind.reservation.is_none());
+            let mut missing = *needed;
+            for source in sources {
+                let value = part(&source.value, missing);
+                missing = missing.saturating_sub(size(&value));
+                portion.add_resource(Resource { kind: source.kind.clone(), value });
+            }
+        }
+        portion
+    }
+
+    /// The first need that exceeds these amounts.
+    fn lacking(&self, most: &Quantities) -> Option<&(ResourceName, Scalar)> {
+        self.needs.iter().find(|(name, needed)| most.get(name) < *needed)
+    }
+}
+
+impl Search<'_> {
+    /// One result for each of the tasks, which all have this shape.
+    fn place(&mut self, shape: &Shape<'_>, tasks: &[&TaskKey]) -> Vec<Result<AgentId, String>> {
+        let is_hopeless = self.most.get(shape.role).is_some_and(|most| shape.lacking(most).is_some());
+        let mut untried = if is_hopeless { 0 } else { self.agents.len() };
+        let (mut places, mut roomy) = (Vec::new(), VecDeque::new());
+        while let Some(task) = tasks.get(places.len()) {
+            let next = untried.checked_sub(1).map(|rest| {
+                untried = rest;
+                self.next_agent()
+            });
+            let Some(agent) = next.or_else(|| roomy.pop_front()) else {
+                if !is_hopeless {
+                    self.measure(shape.role);
+                }
+                places.resize(tasks.len(), Err(self.shortage(shape)));
+                break;
+            };
+            let id = &self.agents[agent];
+            if let Some(free) = self.imagined.free().get(id).filter(|free| shape.fits(free)) {
+                let portion = shape.portion(free);
+                places.push(self.imagined.launch(task, shape.role, id, &portion).map(|()| id.clone()));
+                roomy.push_back(agent);
+            }
+        }
+        places
+    }
+
+    fn next_agent(&mut self) -> usize {
+        let agent = self.turn;
+        self.turn = (agent + 1) % self.agents.len();
+        agent
+    }
+
+    /// Finds the most that one agent has free for a role.
+    fn measure(&mut self, role: &Role) {
+        let mut most = Quantities::default();
+        for free in self.imagined.free().values() {
+            for (name, amount) in sizes(usable(free, role)).iter() {
+                most.set(name, most.get(name).max(*amount));
+            }
+        }
+        self.most.insert(role.clone(), most);
+    }
+
+    fn shortage(&self, shape: &Shape<'_>) -> String {
+        let Some(most) = self.most.get(shape.role).filter(|_| !self.agents.is_empty()) else {
+            return "no other agent is active".to_owned();
+        };
+        match shape.lacking(most) {
+            Some((name, needed)) => {
+                format!("needs {name}:{needed}, but no other agent has more than {name}:{} free", most.get(name))
+            }
+            None => {
+                let needs: Quantities = shape.needs.iter().cloned().collect();
+                format!("needs {needs}, but no other agent has all of that free")
+            }
+        }
+    }
+}
+
+/// The resources that a role may use, without reservations that belong to the owner of a volume.
+fn usable<'a>(free: &'a Resources, role: &'a Role) -> impl Iterator<Item = &'a Resource> {
+    let is_pooled = |one: &Resource| one.kind.reservation.as_ref().is_none_or(|reservation| reservation.id.is_none());
+    free.iter().filter(move |one| one.kind.usable_by(role) && is_pooled(one))
+}
+
+fn sizes<'a>(resources: impl Iterator<Item = &'a Resource>) -> Quantities {
+    let mut sizes = Quantities::default();
+    for Resource { kind, value } in resources {
+        sizes.set(&kind.name, sizes.get(&kind.name) + size(value));
+    }
+    sizes
+}
+
+/// An amount, or the number of ports or items.
+fn size(value: &Value) -> Scalar {
+    match value {
+        Value::Scalar(amount) => *amount,
+        Value::Ranges(ranges) => Scalar::from_units(ranges.count()),
+        Value::Set(items) => Scalar::from_units(items.len() as u64),
+    }
+}
+
+/// The beginning of a value, up to this [`size`].
+fn part(value: &Value, most: Scalar) -> Value {
+    let mut count = most.milli() / 1000;
+    match value {
+        Value::Scalar(amount) => Value::Scalar(most.min(*amount)),
+        Value::Ranges(ranges) => {
+            let cut = ranges.iter().map_while(|(first, last)| {
+                let last = last.min(first.saturating_add(count.checked_sub(1)?));
+                count -= last - first + 1;
+                Some((first, last))
+            });
+            Value::Ranges(Ranges::new(cut).unwrap_or_default())
+        }
+        Value::Set(items) => Value::Set(items.iter().take(count as usize).cloned().collect()),
+    }
+}

@@ -1,0 +1,161 @@
+//! `RehearsalService`: dry runs on a snapshot of the read model.
+
+use crate::{handle::Handle, read_model::Snapshot, shared::Shared};
+use master_core::rehearsal::{self, Cluster, Imagined, Move, Proposal};
+use proffer_proto::{
+    convert::{limits_to_wire, resources_from_wire, resources_to_wire, status},
+    v1::{
+        self,
+        rehearsal_service_server::{RehearsalService, RehearsalServiceServer},
+    },
+};
+use proto_types::{AgentId, Resources, Role, TaskKey, scheduling::Refusal, subject::Subject};
+use std::{collections::BTreeSet, fmt::Display, str::FromStr, sync::Arc};
+use tonic::{Request, Response, Status, service::Routes};
+
+/// The largest request: proposals for about 100,000 tasks.
+const REQUEST_BYTES_MAX: usize = 32 << 20;
+
+struct Rehearsals {
+    handle: Arc<Handle>,
+}
+
+pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
+    let service = RehearsalServiceServer::new(Rehearsals { handle: Arc::clone(&shared.handle) });
+    routes.add_service(service.max_decoding_message_size(REQUEST_BYTES_MAX))
+}
+
+/// Estimates from resources alone where the tasks of some agents would find room. Only for callers with `view`.
+///
+/// # Errors
+/// An agent is unknown.
+pub(crate) fn without(snapshot: &Snapshot, agents: &[AgentId]) -> Result<v1::Rehearsal, Status> {
+    rehearse(snapshot, agents, Vec::new())
+}
+
+#[tonic::async_trait]
+impl RehearsalService for Rehearsals {
+    async fn rehearse_without(
+        &self,
+        request: Request<v1::RehearseWithoutRequest>,
+    ) -> Result<Response<v1::Rehearsal>, Status> {
+        let v1::RehearseWithoutRequest { agent_ids, proposals } = request.into_inner();
+        if agent_ids.is_empty() {
+            return Err(invalid("agent_ids", "name at least one agent"));
+        }
+        self.answer(move |snapshot| {
+            let agents = parse_all(&agent_ids, "agent_ids")?;
+            if proposals.is_empty() {
+                return without(snapshot, &agents);
+            }
+            rehearse(snapshot, &agents, proposals.into_iter().map(proposal).collect::<Result<_, _>>()?)
+        })
+        .await
+    }
+
+    async fn list_vacancies(
+        &self,
+        request: Request<v1::ListVacanciesRequest>,
+    ) -> Result<Response<v1::ListVacanciesResponse>, Status> {
+        let request = request.into_inner();
+        self.answer(move |snapshot| {
+            let without = parse_all(&request.without_agent_ids, "without_agent_ids")?;
+            let roles = request.roles.iter().map(|role| Role::new(role).map_err(|why| invalid("roles", why)));
+            vacancies(snapshot, &without, &roles.collect::<Result<Vec<_>, _>>()?)
+        })
+        .await
+    }
+}
+
+impl Rehearsals {
+    /// Computes an answer on a thread of its own, because it reads the whole cluster.
+    async fn answer<T: Send + 'static>(
+        &self,
+        compute: impl FnOnce(&Snapshot) -> Result<T, Status> + Send + 'static,
+    ) -> Result<Response<T>, Status> {
+        let snapshot = self.handle.model()?.snapshot();
+        let answer = tokio::task::spawn_blocking(move || compute(&snapshot)).await;
+        answer.map_err(|error| Status::internal(format!("the dry run failed: {error}")))?.map(Response::new)
+    }
+}
+
+fn rehearse(
+    snapshot: &Snapshot,
+    agents: &[AgentId],
+    proposals: Vec<(TaskKey, Proposal)>,
+) -> Result<v1::Rehearsal, Status> {
+    let moves = rehearsal::without(cluster(snapshot), &known(snapshot, agents)?, proposals);
+    Ok(v1::Rehearsal { moves: moves.into_iter().filter_map(|one| move_to_wire(snapshot, one)).collect() })
+}
+
+fn vacancies(snapshot: &Snapshot, without: &[AgentId], roles: &[Role]) -> Result<v1::ListVacanciesResponse, Status> {
+    let imagined = Imagined::new(cluster(snapshot), &known(snapshot, without)?);
+    let vacancy = |(id, free): (&AgentId, &Resources)| {
+        let agent = snapshot.agents.get(id)?;
+        Some(v1::Vacancy {
+            agent_id: id.to_string(),
+            agent: Some((&*agent.info).into()),
+            free: resources_to_wire(free),
+            unavailability: agent.unavailability.map(Into::into),
+        })
+    };
+    let headroom =
+        |role: &Role| v1::Headroom { role: role.to_string(), most: limits_to_wire(&imagined.headroom(role)) };
+    Ok(v1::ListVacanciesResponse {
+        vacancies: imagined.free().iter().filter_map(vacancy).collect(),
+        headrooms: roles.iter().map(headroom).filter(|headroom| !headroom.most.is_empty()).collect(),
+    })
+}
+
+const fn cluster(snapshot: &Snapshot) -> Cluster<'_> {
+    Cluster { agents: &snapshot.agents, tasks: &snapshot.tasks, roles: &snapshot.roles }
+}
+
+fn known(snapshot: &Snapshot, agents: &[AgentId]) -> Result<BTreeSet<AgentId>, Status> {
+    match agents.iter().find(|agent| !snapshot.agents.contains_key(*agent)) {
+        Some(unknown) => Err(status::refused(&Refusal::NotFound(format!("there is no agent {unknown}")))),
+        None => Ok(agents.iter().cloned().collect()),
+    }
+}
+
+fn move_to_wire(snapshot: &Snapshot, one: Move) -> Option<v1::Move> {
+    let task = snapshot.tasks.get(&one.task)?;
+    let name = task.info.as_ref().map_or("", |info| &info.name);
+    let agent = |id: &AgentId| {
+        v1::Subject::from(Subject::agent(id, snapshot.agents.get(id).map_or("", |agent| &agent.info.hostname)))
+    };
+    Some(v1::Move {
+        task: Some(Subject::task(&one.task).named(name).into()),
+        from: Some(agent(&task.agent)),
+        to: one.to.as_ref().ok().map(agent),
+        reason: one.to.err().unwrap_or_default(),
+        estimated: one.is_estimate,
+    })
+}
+
+fn proposal(wire: v1::Proposal) -> Result<(TaskKey, Proposal), Status> {
+    let framework = parse(&wire.framework_id, "proposals.framework_id")?;
+    let key = TaskKey { framework, task: parse(&wire.task_id, "proposals.task_id")? };
+    let proposal = match (wire.agent_id.is_empty(), wire.reason.is_empty()) {
+        (true, true) => Proposal::Unneeded,
+        (true, false) => Proposal::Stranded(wire.reason),
+        (false, _) => {
+            let resources =
+                resources_from_wire(wire.resources, "resources").map_err(|why| invalid("proposals", why))?;
+            Proposal::Replace(parse(&wire.agent_id, "proposals.agent_id")?, resources)
+        }
+    };
+    Ok((key, proposal))
+}
+
+fn parse<T: FromStr<Err: Display>>(text: &str, field: &str) -> Result<T, Status> {
+    text.parse().map_err(|why| invalid(field, why))
+}
+
+fn parse_all<T: FromStr<Err: Display>>(texts: &[String], field: &str) -> Result<Vec<T>, Status> {
+    texts.iter().map(|text| parse(text, field)).collect()
+}
+
+fn invalid(field: &str, why: impl Display) -> Status {
+    status::refused(&Refusal::Invalid { field: field.to_owned(), message: why.to_string() })
+}
