@@ -1,7 +1,12 @@
 //! Tasks that are over and whose sandboxes are still here. The agent tells each new leader of them, so that people find
 //! out how they ended, and where their logs are, however often the leader changes.
 
+mod last_lines;
+
 use crate::journal::frame::{self, Frame};
+use agent_executor::layout::Layout;
+use last_lines::LastLines;
+use membership::Member;
 use proffer_proto::v1;
 use proto_types::{
     TaskKey,
@@ -25,7 +30,10 @@ const TOLD_TOGETHER: usize = 100;
 
 /// The remembered tasks. Clones share them.
 #[derive(Debug, Clone)]
-pub(crate) struct Past(Arc<Mutex<Memory>>);
+pub(crate) struct Past {
+    memory: Arc<Mutex<Memory>>,
+    last_lines: Option<Arc<LastLines>>,
+}
 
 #[derive(Debug)]
 struct Memory {
@@ -57,11 +65,20 @@ impl Past {
             // Records behind damage would not be read again.
             memory.rewrite();
         }
-        Self(Arc::new(Mutex::new(memory)))
+        Self { memory: Arc::new(Mutex::new(memory)), last_lines: None }
     }
 
-    /// Remembers tasks that are over.
+    /// Also sends the last output lines of added tasks to the cluster's history.
+    pub(crate) fn reporting_to(self, member: Member, layout: Layout) -> Self {
+        Self { last_lines: Some(Arc::new(LastLines { layout, member })), ..self }
+    }
+
+    /// Remembers tasks that are over. It waits for the disk.
     pub(crate) fn add(&self, tasks: impl IntoIterator<Item = PastTask>) {
+        let tasks: Vec<PastTask> = tasks.into_iter().collect();
+        if let Some(last_lines) = &self.last_lines {
+            tasks.iter().for_each(|task| last_lines.report(task));
+        }
         let (mut memory, mut bytes) = (self.lock(), Vec::new());
         for task in tasks {
             // Far below the largest record.
@@ -100,7 +117,7 @@ impl Past {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Memory> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -3,16 +3,14 @@
 use crate::{
     master_option::MasterOption,
     output::{Listed, Output},
-    subject::find_task,
+    reading::Screen,
+    subject::past::{Place, locate_task},
 };
 use anyhow::Result;
 use clap::Args;
 use proffer_framework::operator::{FileWanted, v1};
 use serde_json::{Value, json};
-use std::{
-    io::{self, Write},
-    process::ExitCode,
-};
+use std::process::ExitCode;
 
 /// What `files` takes.
 #[derive(Debug, Args)]
@@ -52,19 +50,17 @@ impl Listed for v1::FileEntry {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.master.operator();
-    let task = find_task(&mut operator, &options.task).await?;
-    let wanted =
-        FileWanted { framework: task.framework_id, task: task.id, agent: task.agent_id, path: options.path, offset: 0 };
+    let Place { framework, task, agent } = locate_task(&mut operator, &options.task).await?;
+    let wanted = FileWanted { framework, task, agent, path: options.path, offset: 0 };
     if !options.cat {
         let entries = operator.list_files(&wanted).await?;
         Output::new(options.json).list(&entries)?;
         return Ok(ExitCode::SUCCESS);
     }
     let mut file = operator.read_file(&wanted).await?;
-    let mut out = io::stdout().lock();
+    let mut out = Screen::new();
     while let Some(chunk) = file.next().await? {
-        out.write_all(&chunk.bytes)?;
+        out.show(&chunk.bytes)?;
     }
-    out.flush()?;
     Ok(ExitCode::SUCCESS)
 }

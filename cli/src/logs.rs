@@ -2,14 +2,15 @@
 
 use crate::{
     master_option::MasterOption,
-    reading::{KEEP_MORE, Reader, Trouble},
-    subject::find_task,
+    reading::{KEEP_MORE, Reader, Screen, Trouble},
+    subject::past::{self, Place},
 };
 use anyhow::Result;
 use clap::Args;
-use proffer_framework::operator::{FileWanted, Operator};
+use kit::{moment, printable};
+use membership::wire::STDOUT_LINES;
+use proffer_framework::operator::{FileWanted, Operator, OperatorError};
 use std::{
-    io::{self, Write},
     process::ExitCode,
     time::{Duration, Instant},
 };
@@ -46,12 +47,13 @@ pub(crate) struct Output {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.master.operator();
-    let task = find_task(&mut operator, &options.task).await?;
-    print(&mut operator, (task.framework_id, task.id, task.agent_id), options.output).await?;
+    let Place { framework, task, agent } = past::locate_task(&mut operator, &options.task).await?;
+    print(&mut operator, (framework, task, agent), options.output).await?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints what a task wrote, named by its framework, its id and its agent.
+/// Prints what a task wrote, named by its framework, its id and its agent. If its files cannot be read, it prints
+/// the last lines from the history.
 ///
 /// # Errors
 /// It cannot be read or shown, or some of it was removed while it was followed.
@@ -62,6 +64,8 @@ pub(crate) async fn print(
 ) -> Result<()> {
     let path = if stderr { "stderr" } else { "stdout" };
     let offset = tail.map_or(0, |bytes| -i64::from(bytes));
+    let place = Place { framework: framework.clone(), task: task.clone(), agent: agent.clone() };
+    let mut screen = Screen::new();
     let mut reader = Reader::new(FileWanted { framework, task, agent, path: path.to_owned(), offset });
     let (mut begun, mut removed, mut lost) = (false, 0, None);
     loop {
@@ -74,9 +78,7 @@ pub(crate) async fn print(
                 eprintln!("proffer: the first {missing} bytes of its {path} are no longer there; {KEEP_MORE}");
             }
             begun = true;
-            let mut out = io::stdout().lock();
-            out.write_all(bytes)?;
-            out.flush()
+            screen.show(bytes)
         };
         match reader.read(operator, follow, show).await {
             Ok(()) => break,
@@ -87,6 +89,9 @@ pub(crate) async fn print(
                     return Err(error.into());
                 }
             }
+            Err(Trouble::Read(error)) if !reader.has_begun() => {
+                return print_stored(operator, &place, stderr, error).await;
+            }
             Err(Trouble::Read(error)) => return Err(error.into()),
         }
         sleep(RETRY).await;
@@ -95,4 +100,25 @@ pub(crate) async fn print(
         0 => Ok(()),
         missing => anyhow::bail!("{missing} bytes of its {path} are missing; {KEEP_MORE}"),
     }
+}
+
+/// Prints the last lines that the history has of an output, because reading the output failed with `error`.
+async fn print_stored(operator: &mut Operator, place: &Place, stderr: bool, error: OperatorError) -> Result<()> {
+    let Some(end) = past::task_end(operator, place).await.filter(|end| !end.output.is_empty()) else {
+        return Err(error.into());
+    };
+    let lines: Vec<&str> = end.output.split_inclusive('\n').collect();
+    let stdout_lines = end.details.get(STDOUT_LINES).and_then(|count| count.parse().ok());
+    let (of_stdout, of_stderr) = lines.split_at(stdout_lines.unwrap_or(usize::MAX).min(lines.len()));
+    let stored = match (if stderr { of_stderr } else { of_stdout }, stderr) {
+        ([], true) => "The history has only lines of its standard output; leave out --stderr",
+        ([], false) => "The history has only lines of its standard error; add --stderr",
+        _ => "These are its last lines from the history",
+    };
+    let (why, ended) = (error.to_string(), moment::show(end.time_ms));
+    eprintln!(
+        "proffer: the task ended at {ended}, and its files cannot be read: {}. {stored}",
+        printable::line(&why, 500)
+    );
+    Ok(Screen::new().show(if stderr { of_stderr } else { of_stdout }.concat().as_bytes())?)
 }

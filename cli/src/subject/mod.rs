@@ -1,6 +1,7 @@
 //! Finding what somebody means: agents, frameworks and tasks, by id or name. All commands find them here.
 
 mod names;
+pub(crate) mod past;
 
 use anyhow::{Result, bail};
 use names::{Named, matching};

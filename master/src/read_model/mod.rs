@@ -2,10 +2,12 @@
 //! version for the price of a pointer.
 
 mod counts;
+mod occurrences;
 mod pages;
 mod watching;
 
 pub(crate) use counts::Counts;
+pub(crate) use occurrences::{Occurrence, Reading};
 pub(crate) use pages::{ListError, Page, PageRequest};
 pub(crate) use watching::difference;
 
@@ -17,13 +19,14 @@ use master_core::{
     Change,
     effect::{AgentView, FrameworkView, RoleView, TaskView},
 };
+use occurrences::Occurrences;
 use pages::Pins;
 use proto_types::{AgentId, ClusterId, Epoch, FrameworkId, Offer, OfferId, Role, TaskKey};
 use std::{
     sync::{Arc, Mutex, PoisonError},
     time::SystemTime,
 };
-use tokio::sync::broadcast;
+use tokio::sync::{broadcast, watch};
 
 /// Batches of changes that a watcher may be behind. Further behind, it is cut off and has to begin anew.
 const WATCH_BATCHES_MAX: usize = 1024;
@@ -60,6 +63,8 @@ pub(crate) struct ReadModel {
     writing: Mutex<Writing>,
     pins: Mutex<Pins>,
     watchers: broadcast::Sender<Arc<Batch>>,
+    versions: watch::Sender<u64>,
+    occurrences: Occurrences,
 }
 
 /// What the driver has applied and not yet published.
@@ -82,12 +87,24 @@ impl ReadModel {
             writing: Mutex::default(),
             pins: Mutex::default(),
             watchers,
+            versions: watch::Sender::default(),
+            occurrences: Occurrences::new(),
         })
     }
 
     /// The present state.
     pub(crate) fn snapshot(&self) -> Arc<Snapshot> {
         self.shown.load_full()
+    }
+
+    /// Changes with every new version. Unlike [`ReadModel::watch`], it costs the driver nothing.
+    pub(crate) fn versions(&self) -> watch::Receiver<u64> {
+        self.versions.subscribe()
+    }
+
+    /// The changes of this term that belong in the history, from its first on. Only the first call gets them.
+    pub(crate) fn occurrences(&self) -> Option<Reading> {
+        self.occurrences.take()
     }
 
     /// The present state and every batch after it.
@@ -103,7 +120,9 @@ impl ReadModel {
     /// Takes a change in; it is shown with the next [`ReadModel::publish`].
     pub(crate) fn apply(&self, change: Change) {
         let mut writing = self.writing();
-        writing.snapshot.apply(&change);
+        if let Some(occurrence) = writing.snapshot.apply(&change) {
+            self.occurrences.push(occurrence);
+        }
         if self.watchers.receiver_count() > 0 {
             writing.changes.push(change);
         }
@@ -122,6 +141,7 @@ impl ReadModel {
         writing.snapshot.version += 1;
         self.shown.store(Arc::new(writing.snapshot.clone()));
         let (version, changes) = (writing.snapshot.version, std::mem::take(&mut writing.changes));
+        self.versions.send_replace(version);
         if !changes.is_empty() {
             let _ = self.watchers.send(Arc::new(Batch { version, changes }));
         }
@@ -148,12 +168,14 @@ impl ReadModel {
 }
 
 impl Snapshot {
-    fn apply(&mut self, change: &Change) {
+    fn apply(&mut self, change: &Change) -> Option<Occurrence> {
+        let mut occurrence = None;
         match change {
             Change::Agent(id, view) => {
                 let old = self.agents.insert(id.clone(), Arc::clone(view));
                 notices::agent(id, old.as_deref(), view);
                 self.counts.agent(old.as_deref(), Some(view));
+                occurrence = Occurrence::of_agent(id, old, view);
             }
             Change::AgentRemoved(id) => {
                 let old = self.agents.remove(id);
@@ -163,6 +185,7 @@ impl Snapshot {
                 let old = self.frameworks.insert(id.clone(), Arc::clone(view));
                 notices::framework(id, old.as_deref(), view);
                 self.counts.framework(old.as_deref(), Some(view));
+                occurrence = Occurrence::of_framework(id, old, view);
             }
             Change::FrameworkForgotten(id) => {
                 let old = self.frameworks.remove(id);
@@ -172,11 +195,14 @@ impl Snapshot {
                 let old = self.tasks.insert(key.clone(), Arc::clone(view));
                 self.place(key, old.as_deref(), Some(view));
                 self.counts.task(old.as_deref(), Some(view));
+                occurrence = Occurrence::of_task(key, old, view);
             }
             Change::TaskForgotten(key) => {
                 let old = self.tasks.remove(key);
                 self.place(key, old.as_deref(), None);
                 self.counts.task(old.as_deref(), None);
+                let is_abandoned = old.is_some_and(|old| !old.latest.state.is_terminal());
+                occurrence = is_abandoned.then(|| Occurrence::TaskAbandoned(key.clone()));
             }
             Change::Offer(id, offer) => drop(self.offers.insert(id.clone(), Arc::clone(offer))),
             Change::OfferRemoved(id) => drop(self.offers.remove(id)),
@@ -184,7 +210,9 @@ impl Snapshot {
             Change::RoleRemoved(role) => drop(self.roles.remove(role)),
         }
         self.counts.offers = self.offers.len() as u64;
+        occurrence
     }
+
     /// Keeps the tasks of agents. Tasks hardly ever change their agent, so this is mostly a comparison.
     fn place(&mut self, key: &TaskKey, old: Option<&TaskView>, new: Option<&TaskView>) {
         let (old, new) = (old.map(|view| &view.agent), new.map(|view| &view.agent));

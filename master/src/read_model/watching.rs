@@ -61,7 +61,7 @@ mod tests {
         let changes = difference(&old, &new);
         assert_eq!(changes.len(), 3, "one is gone, two are new, one is the same");
         assert!(changes.contains(&removed("a")));
-        changes.iter().for_each(|change| old.apply(change));
+        changes.iter().for_each(|change| drop(old.apply(change)));
         assert_eq!(old.offers, new.offers);
         assert_eq!(difference(&new, &new.clone()), []);
     }

@@ -3,7 +3,10 @@
 use crate::{Member, Options, wire};
 use access::Kind;
 use history::{Batch, Event, EventLog, Peer, Settings};
-use proffer_proto::v1::{self, history_service_client::HistoryServiceClient};
+use proffer_proto::{
+    convert::status::is_unknown_call,
+    v1::{self, history_service_client::HistoryServiceClient},
+};
 use std::{
     path::Path,
     sync::atomic::{AtomicBool, Ordering},
@@ -117,7 +120,7 @@ struct LeadingMaster<'a> {
 
 impl LeadingMaster<'_> {
     fn failure(&self, status: &Status) -> String {
-        let has_refused = matches!(status.code(), Code::Unimplemented | Code::PermissionDenied);
+        let has_refused = is_unknown_call(status) || status.code() == Code::PermissionDenied;
         self.has_refused.store(has_refused, Ordering::Relaxed);
         status.message().to_owned()
     }

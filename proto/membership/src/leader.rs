@@ -3,7 +3,7 @@
 use coordination::{Detector, Masters};
 use kit::credentials::Credential;
 use proffer_proto::{
-    convert::status::{Problem, read},
+    convert::status::{Problem, is_unknown_call, read},
     v1::membership_service_client::MembershipServiceClient,
 };
 use std::{
@@ -24,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const REDIRECTS_MAX: usize = 3;
 
 /// With these codes the leader has answered, and would say the same over another connection.
-const FINAL: [Code; 4] = [Code::FailedPrecondition, Code::InvalidArgument, Code::NotFound, Code::Unimplemented];
+const FINAL: [Code; 3] = [Code::FailedPrecondition, Code::InvalidArgument, Code::NotFound];
 
 pub(crate) type Client = MembershipServiceClient<Channel>;
 
@@ -83,7 +83,7 @@ impl Leader {
         if let Some(channel) = known {
             match attempt(channel).await {
                 Ok(response) => return Ok(response.into_inner()),
-                Err(status) if FINAL.contains(&status.code()) => return Err(status),
+                Err(status) if FINAL.contains(&status.code()) || is_unknown_call(&status) => return Err(status),
                 Err(_) => drop(self.remember(None)),
             }
         }

@@ -1,0 +1,127 @@
+//! `proffer history`: what happened, to one object or in the whole cluster.
+
+use crate::{
+    master_option::MasterOption,
+    output::{self, Output},
+    subject::past,
+    usage,
+};
+use anyhow::Result;
+use clap::Args;
+use kit::{moment, printable};
+use proffer_framework::operator::{Operator, v1};
+use serde_json::{Value, json};
+use std::process::ExitCode;
+
+/// Longer summaries and output lines are cut.
+const LINE_CHARACTERS_MAX: usize = 500;
+
+/// What `history` takes.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    /// A task, app, agent, job or framework, by id or name, also one that no longer exists. Default: all of them.
+    #[arg(value_name = "OBJECT")]
+    subject: Option<String>,
+    /// From this time on: yesterday, today, 2h, 2030-12-01 or 2030-12-01T02:00.
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    since: Option<u64>,
+    /// Up to this time.
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    until: Option<u64>,
+    /// Only failures.
+    #[arg(long)]
+    failed: bool,
+    /// Only events of these kinds, such as task_ended, agent_state, leader_elected or action.
+    #[arg(long = "kind", value_name = "KIND", value_delimiter = ',')]
+    kinds: Vec<String>,
+    /// Number of events. The latest ones are shown.
+    #[arg(short = 'n', long, default_value_t = 100, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    limit: u32,
+    /// Print JSON, with all details and the output of every task.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    master: MasterOption,
+}
+
+fn time(text: &str) -> Result<u64, String> {
+    moment::parse_past(text).ok_or_else(|| "write yesterday, today, a time such as 2h, or 2030-12-01T02:00".to_owned())
+}
+
+pub(crate) async fn run(options: Options) -> Result<ExitCode> {
+    if options.since.zip(options.until).is_some_and(|(since, until)| since > until) {
+        return Err(usage("--since is later than --until".to_owned()));
+    }
+    let mut operator = options.master.operator();
+    let subject = match &options.subject {
+        Some(name) => Some(past::find_subject(&mut operator, name).await?),
+        None => None,
+    };
+    let request = v1::ListEventsRequest {
+        subject,
+        since_ms: options.since,
+        until_ms: options.until,
+        kinds: options.kinds,
+        failures_only: options.failed,
+        ..v1::ListEventsRequest::default()
+    };
+    // One more tells whether older events exist.
+    let mut events = latest(&mut operator, request, options.limit as usize + 1).await?;
+    if events.len() > options.limit as usize {
+        events.truncate(options.limit as usize);
+        eprintln!("proffer: older events are left out; show them with -n or --until");
+    }
+    events.reverse();
+    let is_one_task = options.subject.is_some() && events.windows(2).all(|pair| main_id(&pair[0]) == main_id(&pair[1]));
+    if options.json {
+        Output::new(true).value(&events.iter().map(as_json).collect())?;
+    } else if events.is_empty() {
+        output::text("no events")?;
+    } else {
+        events.iter().try_for_each(|event| output::text(&describe(event, is_one_task)))?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// At least `count` events if there are so many, the newest first.
+async fn latest(
+    operator: &mut Operator,
+    mut request: v1::ListEventsRequest,
+    count: usize,
+) -> Result<Vec<v1::HistoryEvent>> {
+    let mut events = Vec::new();
+    loop {
+        request.limit = u32::try_from(count - events.len()).unwrap_or(u32::MAX);
+        let page = past::events(operator, &request).await?;
+        events.extend(page.events);
+        request.page_token = page.next_page_token;
+        if request.page_token.is_empty() || events.len() >= count {
+            return Ok(events);
+        }
+    }
+}
+
+fn main_id(event: &v1::HistoryEvent) -> Option<&str> {
+    event.subjects.first().map(|subject| subject.id.as_str())
+}
+
+/// One line, and below it the task's last output if it failed or if `with_output` says so.
+fn describe(event: &v1::HistoryEvent, with_output: bool) -> String {
+    let is_named = event.principal.is_empty() || event.summary.contains(&event.principal);
+    let by = if is_named { String::new() } else { format!(" (by {})", event.principal) };
+    let line = |text: &str| printable::line(text, LINE_CHARACTERS_MAX).into_owned();
+    let head = format!("{}  {}{}", moment::show(event.time_ms), line(&event.summary), line(&by));
+    let output = event.output.lines().filter(|_| event.is_failure || with_output);
+    output.fold(head, |text, output| format!("{text}\n    | {}", line(&output.replace('\t', "    "))))
+}
+
+fn as_json(event: &v1::HistoryEvent) -> Value {
+    let v1::HistoryEvent { id, time_ms, kind, subjects, summary, is_failure, principal, owner, details, output } =
+        event;
+    let subject = |v1::Subject { kind, id, framework_id, name }: &v1::Subject| json!({ "kind": kind, "id": id, "framework_id": framework_id, "name": name });
+    json!({
+        "id": id, "time": moment::show(*time_ms), "time_ms": time_ms, "kind": kind, "summary": summary,
+        "subjects": subjects.iter().map(subject).collect::<Vec<_>>(), "is_failure": is_failure, "principal": principal,
+        "owner": owner, "details": details, "output": output,
+    })
+}

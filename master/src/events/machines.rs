@@ -1,0 +1,153 @@
+//! The events of agents and frameworks. That they come back to a new leader is no event.
+
+use super::{OWN_IDS, recorder::event};
+use master_core::effect::{AgentStanding, AgentView, FrameworkView};
+use proffer_proto::v1;
+use proto_types::{
+    AgentId, FrameworkId,
+    agent::Duty,
+    subject::{Subject, SubjectKind},
+    wording::count,
+};
+use std::collections::BTreeSet;
+
+const AGENT_STATE: &str = "agent_state";
+const FRAMEWORK_STATE: &str = "framework_state";
+
+/// The kinds of these events. The detail `state` says more.
+pub(super) const KINDS: [&str; 2] = [AGENT_STATE, FRAMEWORK_STATE];
+
+/// The events for a change of an agent.
+pub(super) fn agent(id: &AgentId, old: Option<&AgentView>, new: &AgentView) -> Vec<v1::HistoryEvent> {
+    let hostname = &new.info.hostname;
+    let described = |(state, words, is_failure): (&str, String, bool)| v1::HistoryEvent {
+        is_failure,
+        details: [("state", state), ("agent_id", id.as_str()), ("hostname", hostname.as_str())]
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into(),
+        ..event(AGENT_STATE, vec![Subject::agent(id, hostname)], format!("Agent {hostname} ({id}) {words}"))
+    };
+    let Some(old) = old else {
+        // All other agents that a term begins with are from the registry.
+        let joined = || ("connected", format!("joined with {}", new.info.resources), false);
+        return (new.standing == AgentStanding::Connected).then(joined).map(described).into_iter().collect();
+    };
+    [standing(old, new), duty(old, new), disk(old, new)].into_iter().flatten().map(described).collect()
+}
+
+/// The new state, the words for it, and whether it is a failure.
+type Step = Option<(&'static str, String, bool)>;
+
+fn standing(old: &AgentView, new: &AgentView) -> Step {
+    let tasks = count(old.tasks.into(), "task");
+    let (words, is_failure) = match (old.standing, new.standing) {
+        (old, new) if old == new => return None,
+        (_, AgentStanding::Recovered) | (AgentStanding::Recovered, AgentStanding::Connected) => return None,
+        (_, AgentStanding::Connected) => ("is connected again".to_owned(), false),
+        (_, AgentStanding::Disconnected) => ("lost its connection to the master".to_owned(), false),
+        (AgentStanding::Recovered, AgentStanding::Unreachable) => {
+            ("is unreachable: it has not come back to the new leader".to_owned(), true)
+        }
+        (_, AgentStanding::Unreachable) => (format!("is unreachable with {tasks}"), true),
+        (_, AgentStanding::Gone) => ("was removed permanently".to_owned(), false),
+    };
+    Some((new.standing.name(), words, is_failure))
+}
+
+fn duty(old: &AgentView, new: &AgentView) -> Step {
+    let words = match new.duty {
+        _ if old.duty.name() == new.duty.name() || new.standing == AgentStanding::Gone => return None,
+        Duty::Active => "is back in service".to_owned(),
+        Duty::Deactivated => "is deactivated".to_owned(),
+        Duty::Draining(_) => format!("is draining {}", count(new.tasks.into(), "task")),
+        Duty::Drained(_) => "is drained".to_owned(),
+    };
+    Some((new.duty.name(), words, false))
+}
+
+fn disk(old: &AgentView, new: &AgentView) -> Step {
+    // The master knows nothing about the disk of an agent that is away.
+    let is_known = old.standing == AgentStanding::Connected && new.standing == AgentStanding::Connected;
+    match (old.disk_full, new.disk_full) {
+        (false, true) if is_known => Some(("disk_full", "has a full disk".to_owned(), true)),
+        (true, false) if is_known => Some(("disk_free", "has free disk space again".to_owned(), false)),
+        _ => None,
+    }
+}
+
+/// Follows the frameworks of one term.
+#[derive(Default)]
+pub(super) struct Frameworks {
+    /// Those whose scheduler went away in this term.
+    away: BTreeSet<FrameworkId>,
+}
+
+impl Frameworks {
+    /// The event for a change of a framework.
+    pub(super) fn changed(
+        &mut self,
+        id: &FrameworkId,
+        old: Option<&FrameworkView>,
+        new: &FrameworkView,
+    ) -> Option<v1::HistoryEvent> {
+        let was_away = self.away.remove(id);
+        let (state, words) = match old {
+            Some(old) if old.removed => return None,
+            Some(_) if new.removed => ("removed", "was removed"),
+            None if new.connected => ("added", "was added"),
+            Some(_) if new.connected && was_away => ("connected", "has a scheduler again"),
+            Some(old) if old.connected && !new.connected => {
+                self.away.insert(id.clone());
+                ("away", "lost its scheduler")
+            }
+            _ => return None,
+        };
+        let (name, is_once) = (&new.info.name, matches!(state, "added" | "removed"));
+        let subject = Subject::new(SubjectKind::Framework, id).named(name);
+        let summary = format!("Framework {} ({id}) {words}", kit::printable::line(name, 100));
+        Some(v1::HistoryEvent {
+            id: if is_once { format!("{OWN_IDS}{state}:{}:{id}", new.registered.0) } else { String::new() },
+            owner: new.principal.to_string(),
+            details: [("state".to_owned(), state.to_owned())].into(),
+            ..event(FRAMEWORK_STATE, vec![subject], summary)
+        })
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use AgentStanding::{Connected, Disconnected, Recovered, Unreachable};
+    use proto_types::{Principal, Resources, time::Wall};
+
+    /// An agent that `agent:one` has registered.
+    pub(in crate::events) fn agent(standing: AgentStanding) -> AgentView {
+        AgentView {
+            info: std::sync::Arc::default(),
+            standing,
+            since: Wall(1),
+            reservations: Vec::new(),
+            duty: Duty::Active,
+            disk_full: false,
+            unavailability: None,
+            used: Resources::default(),
+            offered: Resources::default(),
+            tasks: 0,
+            principal: Principal::new("agent:one").unwrap(),
+        }
+    }
+
+    #[test]
+    fn a_new_leader_records_only_real_changes_of_agents() {
+        let states = |old: Option<AgentStanding>, new| {
+            let events = super::agent(&"A1".parse().unwrap(), old.map(agent).as_ref(), &agent(new));
+            events.iter().map(|event| event.details["state"].as_str()).collect::<String>()
+        };
+        assert_eq!(
+            [states(None, Recovered), states(None, Unreachable), states(Some(Recovered), Connected)],
+            ["", "", ""]
+        );
+        assert_eq!([states(None, Connected), states(Some(Disconnected), Connected)], ["connected", "connected"]);
+        assert_eq!(states(Some(Recovered), Unreachable), "unreachable");
+    }
+}

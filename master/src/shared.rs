@@ -1,0 +1,33 @@
+//! The parts that a master's services and pages share, over all its terms.
+
+use crate::{Options, events::Events, handle::Handle, rpc::Transfers, security::Security, status::Board, usage::Usages};
+use kit::shutdown::CancellationToken;
+use std::sync::Arc;
+
+/// The parts that a master's services and pages share. Cheap to clone.
+#[derive(Debug, Clone)]
+pub(crate) struct Shared {
+    pub(crate) handle: Arc<Handle>,
+    pub(crate) security: Arc<Security>,
+    pub(crate) transfers: Arc<Transfers>,
+    pub(crate) usages: Arc<Usages>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) board: Arc<Board>,
+}
+
+impl Shared {
+    /// Starts their background tasks, which run until `stop`.
+    pub(crate) fn start(
+        options: &Options,
+        handle: &Arc<Handle>,
+        security: &Arc<Security>,
+        stop: &CancellationToken,
+    ) -> Self {
+        let transfers = Arc::new(Transfers::default());
+        let usages = Usages::start(handle, security, stop);
+        let events = Events::start(handle, security, stop);
+        transfers.consult(&events);
+        let board = Board::start(options, handle, security, &usages, &events, stop);
+        Self { handle: Arc::clone(handle), security: Arc::clone(security), transfers, usages, events, board }
+    }
+}
