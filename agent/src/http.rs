@@ -1,6 +1,6 @@
-//! The agent's own HTTP, for people and Prometheus: health, metrics and state. Nothing has to reach it.
+//! The agent's own HTTP, for programs and Prometheus: health, metrics and state. Nothing has to reach it.
 
-use crate::{metrics, model::Model};
+use crate::{console, metrics, model::Model, usage::Usages};
 use axum::{
     Json, Router,
     extract::State,
@@ -62,14 +62,16 @@ struct ExecutorState {
 /// Who may call what on an agent's HTTP port.
 #[must_use]
 pub fn routes() -> Table {
-    Table::new(&[Route::new("GET", "/api/v1/state", Need::View)])
+    Table::new(
+        &[&[Route::new("GET", "/api/v1/state", Need::View)][..], &console::ROUTES, &web_console::ROUTES].concat(),
+    )
 }
 
 /// What answers.
-pub(crate) fn router(model: Model) -> Router {
+pub(crate) fn router(model: Model, usages: Usages) -> Router {
     Router::new()
         .route("/health", get(health))
-        .route("/metrics", get(show_metrics))
+        .route("/metrics", get(show_metrics).with_state((model.clone(), usages)))
         .route("/api/v1/state", get(state))
         .fallback(not_found)
         .with_state(model)
@@ -88,8 +90,8 @@ async fn health(State(model): State<Model>) -> impl IntoResponse {
     }
 }
 
-async fn show_metrics(State(model): State<Model>, headers: HeaderMap) -> Response {
-    kit::metrics::answer(&metrics::registry(&model), &headers)
+async fn show_metrics(State((model, usages)): State<(Model, Usages)>, headers: HeaderMap) -> Response {
+    kit::metrics::answer(&metrics::registry(&model, &usages.current()), &headers)
 }
 
 async fn state(State(model): State<Model>) -> Json<AgentState> {

@@ -6,10 +6,11 @@
 //!            \                            |                             /
 //!             +------------------> driver: core + journal <-----------+
 //!                                         |
-//!                         model (HTTP, metrics, files, gc)
+//!                         model (HTTP, metrics, usage, files, gc)
 //! ```
 
 mod allowance;
+mod console;
 mod container_gc;
 pub mod cores;
 pub mod detect;
@@ -32,7 +33,9 @@ mod output;
 mod past;
 mod sandbox_gc;
 mod start;
+mod terminal;
 mod terms;
+mod usage;
 pub mod work_directory;
 
 pub use http::routes;

@@ -1,8 +1,16 @@
 //! Figures for Prometheus, read from the read model when asked for.
 
-use crate::model::Model;
+use crate::{
+    model::Model,
+    usage::{Amounts, Current},
+};
+use proffer_proto::v1;
 use prometheus_client::{
-    metrics::{counter::Counter, family::Family, gauge::Gauge},
+    metrics::{
+        counter::Counter,
+        family::Family,
+        gauge::{ConstGauge, Gauge},
+    },
     registry::Registry,
 };
 use proto_types::resources::Value;
@@ -11,10 +19,31 @@ use std::sync::atomic::{AtomicU32, AtomicU64};
 type Labels = Vec<(String, String)>;
 
 /// All figures.
-pub(crate) fn registry(model: &Model) -> Registry {
+pub(crate) fn registry(model: &Model, current: &Current) -> Registry {
     let mut registry = Registry::with_prefix("proffer_agent");
     register(&mut registry, model);
+    register_usage(&mut registry, current);
     registry
+}
+
+fn register_usage(registry: &mut Registry, current: &Current) {
+    let mut gauge = |name: &str, help: &str, value: f64| registry.register(name, help, ConstGauge::new(value));
+    let parts = [
+        ("", "the agent and its machine", current.machine),
+        ("tasks_", "all tasks", Amounts::sum(current.tasks.values())),
+        ("executors_", "all executors", Amounts::sum(current.executors.values())),
+    ];
+    for (prefix, whose, amounts) in parts {
+        for metric in v1::Usage::METRICS {
+            if let Some(value) = (metric.value)(&amounts.requested, &amounts.used) {
+                gauge(&format!("{prefix}{}", metric.name), &format!("{} of {whose}", metric.help), value);
+            }
+        }
+    }
+    if let Some(disk) = current.disk {
+        gauge("disk_size_bytes", "Size of the disk with the work directory", disk.size_bytes as f64);
+        gauge("disk_free_bytes", "Free space on the disk with the work directory", disk.free_bytes as f64);
+    }
 }
 
 fn register(registry: &mut Registry, model: &Model) {

@@ -1,17 +1,20 @@
 //! The read model: what everything outside the driver sees of the agent.
 
 use agent_core::{AgentView, Body, Change, Effect, ExecutorView, TaskView};
-use proto_types::{ExecutorId, FrameworkId, TaskKey};
+use proto_types::{ExecutorId, FrameworkId, TaskKey, TaskState};
 use std::{
     collections::BTreeMap,
     sync::{Arc, PoisonError, RwLock, RwLockReadGuard},
 };
+use tokio::sync::watch;
 
 /// The state as last shown.
 #[derive(Debug, Default)]
 pub struct Shown {
     /// The agent itself.
     pub agent: Option<AgentView>,
+    /// The address of the master that admitted it last. Empty: none has yet.
+    pub master: String,
     /// Its tasks.
     pub tasks: BTreeMap<TaskKey, Box<TaskView>>,
     /// Its executors.
@@ -22,9 +25,13 @@ pub struct Shown {
     pub ended: BTreeMap<&'static str, u64>,
 }
 
-/// The shared read model. The driver alone writes it.
+/// The shared read model. The driver writes all of it but the master's address.
 #[derive(Debug, Clone, Default)]
-pub struct Model(Arc<RwLock<Shown>>);
+pub struct Model {
+    shown: Arc<RwLock<Shown>>,
+    changes: watch::Sender<u64>,
+    starts: watch::Sender<()>,
+}
 
 impl Model {
     /// Applies changes, in order.
@@ -32,15 +39,38 @@ impl Model {
         if changes.is_empty() {
             return;
         }
-        let mut shown = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = self.shown.write().unwrap_or_else(PoisonError::into_inner);
+        let is_running = |task: &TaskView| task.latest.state == TaskState::Running;
+        let mut has_started = false;
         for change in changes {
+            if let Change::Task(key, task) = &change {
+                has_started |= is_running(task) && !shown.tasks.get(key).is_some_and(|old| is_running(old));
+            }
             shown.apply(change);
         }
+        drop(shown);
+        self.changes.send_modify(|version| *version += 1);
+        self.starts.send_if_modified(|()| has_started);
+    }
+
+    /// Notes the address of the master that has admitted the agent.
+    pub(crate) fn admitted_by(&self, address: &str) {
+        address.clone_into(&mut self.shown.write().unwrap_or_else(PoisonError::into_inner).master);
+    }
+
+    /// Changes whenever the state does.
+    pub(crate) fn changes(&self) -> watch::Receiver<u64> {
+        self.changes.subscribe()
+    }
+
+    /// Changes whenever a task begins to run.
+    pub(crate) fn starts(&self) -> watch::Receiver<()> {
+        self.starts.subscribe()
     }
 
     /// Forgets what is shown: a core that begins anew shows all that it knows.
     pub(crate) fn clear(&self) {
-        let mut shown = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = self.shown.write().unwrap_or_else(PoisonError::into_inner);
         (shown.agent, shown.tasks, shown.executors) = Default::default();
     }
 
@@ -52,13 +82,13 @@ impl Model {
                 known.apply(change);
             }
         }
-        let mut shown = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = self.shown.write().unwrap_or_else(PoisonError::into_inner);
         (shown.agent, shown.tasks, shown.executors) = (known.agent, known.tasks, known.executors);
     }
 
     /// Looks at the state. Hold it briefly: the driver waits.
     pub fn read(&self) -> RwLockReadGuard<'_, Shown> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.shown.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether the task is here and not over. As long as nothing is shown yet, it may be.

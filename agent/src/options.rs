@@ -58,7 +58,7 @@ pub struct Options {
     /// Attributes for constraints, such as `rack:r1;zone:a`.
     #[arg(long, value_name = "ATTRIBUTES", env = "PROFFER_AGENT_ATTRIBUTES", default_value = "")]
     pub attributes: String,
-    /// Listening address for health, metrics and state over HTTP. Port 0 takes a free one.
+    /// Listening address for the agent's page, health, metrics and state. Port 0 takes a free one.
     #[arg(long, value_name = "ADDRESS", env = "PROFFER_AGENT_LISTEN", default_value = "127.0.0.1:5051")]
     pub listen: SocketAddr,
     /// Allow unauthenticated access from other machines.
@@ -115,6 +115,9 @@ pub struct Options {
     /// Interval between checks of the disk.
     #[arg(long, value_name = "DURATION", default_value = "1min", value_parser = humantime::parse_duration)]
     pub disk_watch_interval: Duration,
+    /// Interval between measurements of the resources that tasks use, from 1s to 3min.
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = humantime::parse_duration)]
+    pub usage_interval: Duration,
     /// Amount of standard output to keep per task, in MiB, and the same amount of standard error. The oldest quarter
     /// is removed first. A task can set its own amount with the variable PROFFER_KEEP_OUTPUT.
     #[arg(long, value_name = "MIB", env = "PROFFER_AGENT_KEEP_OUTPUT", default_value_t = KEEP_OUTPUT_DEFAULT)]

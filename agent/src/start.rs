@@ -1,6 +1,7 @@
 //! From options to a running agent, and to its end.
 
 use crate::{
+    console,
     container_gc::{self, Owners},
     cores::{self, Claim},
     detect, disk_watch,
@@ -21,6 +22,7 @@ use crate::{
     past::Past,
     sandbox_gc::{self, Policy},
     terms::Terms,
+    usage::{Sources, Usages},
     work_directory::{WorkDirectory, WorkDirectoryError},
 };
 use agent_core::Config;
@@ -38,9 +40,9 @@ use proto_types::{
     AgentInfo, ResourceName,
     resources::{InvalidText, parse_attributes},
 };
-use std::{io, net::SocketAddr, path::PathBuf, time::Duration};
+use std::{io, net::SocketAddr, ops::RangeInclusive, path::PathBuf, time::Duration};
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::{mpsc, oneshot, watch},
     task::JoinHandle,
 };
 use tracing::{info, warn};
@@ -53,6 +55,9 @@ const END_ALL_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long it may take to write down which tasks ended last.
 const LAST_NOTES: Duration = Duration::from_secs(5);
+
+/// The bounds of the interval between measurements of usage.
+const USAGE_INTERVALS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(180);
 
 /// Why an agent cannot start, or stopped.
 #[derive(Debug, thiserror::Error)]
@@ -194,7 +199,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let boot_id = kernel::boot_id();
     let gone = Gone::new(options.join_anew);
     let (retired, marks) = sandbox_gc::marks();
-    let past = Past::open(layout.past());
+    let past = Past::open(layout.past()).reporting_to(member.clone(), layout.clone());
     let owners = Owners { layout: layout.clone(), model: model.clone(), boot_id: boot_id.clone() };
     let terms = Terms {
         config,
@@ -215,18 +220,23 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     };
     // It looks at once, which makes room where there was none to begin.
     let collector = tokio::spawn(sandbox_gc::run(marks, layout.clone(), model.clone(), past.clone(), policy));
-    let watch = disk_watch::run(layout.root().to_owned(), events.clone());
-    tokio::spawn(stop.clone().run_until_cancelled_owned(watch));
+    let (disk_sender, disk) = watch::channel(None);
+    let disk_watch = disk_watch::run(layout.root().to_owned(), events.clone(), disk_sender);
+    tokio::spawn(stop.clone().run_until_cancelled_owned(disk_watch));
     let engine = Engine::new(Settings { socket: Some(options.docker_socket), ..Settings::default() });
-    tokio::spawn(stop.clone().run_until_cancelled_owned(container_gc::run(engine, owners, policy.interval)));
+    let usages = Usages::new(model.clone(), disk, options.usage_interval);
+    usages.start(Sources { isolation, engine: engine.clone(), layout: layout.clone() }, member.clone(), &stop);
+    tokio::spawn(stop.clone().run_until_cancelled_owned(container_gc::run(engine.clone(), owners, policy.interval)));
     let driver = tokio::spawn(terms.run(first, incoming));
-    let files = Files::new(layout, model.clone(), member.credential());
+    let files = Files::new(layout, model.clone(), member.credential(), engine);
     let connector = Connector::new(options.masters, member.clone(), options.join_anew, events.clone(), files, past);
     tokio::spawn(link(joining, connector, stop.clone(), gone.clone()));
     let guard = Guard::new(&options.guard);
     tokio::spawn(kit::serve::serve(executors, guard.clone(), server::router(events.clone()), stop.clone()));
     let guard = guard.with_gate(member.gate(http::routes(), format!("agent {address}")));
-    tokio::spawn(kit::serve::serve(listener, guard, http::router(model.clone()), stop.clone()));
+    let router =
+        http::router(model.clone(), usages.clone()).merge(console::router(model.clone(), usages, member.clone()));
+    tokio::spawn(kit::serve::serve(listener, guard.with_error_pages(web_console::error_pages), router, stop.clone()));
     Ok(Running {
         address,
         model,
@@ -262,7 +272,7 @@ impl Running {
         let _ = self.driver.await;
         // It ends once it has written down all that ended.
         let _ = tokio::time::timeout(LAST_NOTES, self.collector).await;
-        self.member.history().flush().await;
+        self.member.flush().await;
     }
 
     /// Waits until an operator has given the agent up and nothing of it runs any more, however long its tasks take.
@@ -307,6 +317,10 @@ fn check(options: &Options) -> Result<(), AgentError> {
     if options.disk_watch_interval.is_zero() {
         let problem = "must not be 0".to_owned();
         return Err(AgentError::Option { option: "--disk-watch-interval", problem });
+    }
+    if !USAGE_INTERVALS.contains(&options.usage_interval) {
+        let problem = "must be between 1s and 3min".to_owned();
+        return Err(AgentError::Option { option: "--usage-interval", problem });
     }
     Ok(())
 }

@@ -166,6 +166,20 @@ impl Hierarchy {
         }
     }
 
+    /// The directories that count a cgroup's CPU time, memory and threads. Some may not exist.
+    #[must_use]
+    pub fn accounts(&self, name: &Path) -> [PathBuf; 3] {
+        match self {
+            Self::V1 { cpu, memory, pids } => [
+                // Where cpuacct shares the tree of cpu, its name is a link to that tree.
+                cpu.parent().unwrap_or(cpu).with_file_name("cpuacct").join(HOME).join(name),
+                memory.join(name),
+                pids.as_ref().unwrap_or(memory).join(name),
+            ],
+            Self::V2 { root } => [root; 3].map(|root| root.join(name)),
+        }
+    }
+
     /// The file that counts processes killed for want of memory, as `oom_kill N`.
     pub(crate) fn oom_kills(&self, name: &Path) -> PathBuf {
         match self {

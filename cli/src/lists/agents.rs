@@ -1,40 +1,49 @@
 //! `proffer agents`.
 
-use super::{ListOptions, show};
+use super::{
+    ListOptions, show,
+    usage::{self, Measured},
+};
 use crate::output::{Listed, ago, amounts, resources};
 use anyhow::Result;
-use proffer_framework::operator::v1;
+use proffer_framework::operator::{Operator, v1};
+use proto_types::subject::SubjectKind;
 use serde_json::{Value, json};
 use std::process::ExitCode;
 
-impl Listed for v1::AgentRecord {
+impl Listed for Measured<v1::AgentRecord> {
     const COLUMNS: &'static [&'static str] =
-        &["agent", "hostname", "state", "since", "#tasks", "total", "used", "offered"];
+        &["agent", "hostname", "state", "since", "#tasks", "total", "used", "offered", usage::CPUS, usage::MEMORY];
 
     fn cells(&self) -> Vec<String> {
-        let info = self.info.clone().unwrap_or_default();
+        let agent = &self.item;
+        let info = agent.info.clone().unwrap_or_default();
         vec![
-            self.id.clone(),
+            agent.id.clone(),
             info.hostname,
-            condition(self),
-            ago(self.since_ms),
-            self.tasks.to_string(),
+            condition(agent),
+            ago(agent.since_ms),
+            agent.tasks.to_string(),
             amounts(&info.resources),
-            amounts(&self.used),
-            amounts(&self.offered),
+            amounts(&agent.used),
+            amounts(&agent.offered),
+            usage::cpus(self.usage.as_ref()),
+            usage::memory(self.usage.as_ref()),
         ]
     }
 
     fn json(&self) -> Value {
-        let info = self.info.clone().unwrap_or_default();
+        let agent = &self.item;
+        let info = agent.info.clone().unwrap_or_default();
         json!({
-            "id": self.id, "hostname": info.hostname, "address": info.address, "state": state(self),
-            "duty": duty(self), "since_ms": self.since_ms, "disk_full": self.disk_full, "drain": self.drain.map(drain),
-            "unavailability": self.unavailability.map(unavailability), "tasks": self.tasks, "total": resources(&info.resources),
-            "used": resources(&self.used), "offered": resources(&self.offered), "region": info.region,
+            "id": agent.id, "hostname": info.hostname, "address": info.address, "state": state(agent),
+            "duty": duty(agent), "since_ms": agent.since_ms, "disk_full": agent.disk_full, "drain": agent.drain.map(drain),
+            "unavailability": agent.unavailability.map(unavailability), "tasks": agent.tasks, "total": resources(&info.resources),
+            "used": resources(&agent.used), "offered": resources(&agent.offered), "region": info.region,
             "zone": info.zone, "version": info.version, "isolation": info.isolation,
             "attributes": attributes(&info.attributes),
-            "reservations": self.reservations.iter().map(proffer_proto::json::reservation).collect::<Vec<_>>(),
+            "reservations": agent.reservations.iter().map(proffer_proto::json::reservation).collect::<Vec<_>>(),
+            "usage": self.usage.as_ref().map(usage::json),
         })
     }
 }
@@ -81,5 +90,9 @@ fn attributes(attributes: &[v1::Attribute]) -> Vec<Value> {
 }
 
 pub(crate) async fn run(options: ListOptions) -> Result<ExitCode> {
-    show(&options, v1::WatchKind::Agents, async |operator| operator.agents().await).await
+    let fetch = async |operator: &mut Operator| {
+        let agents = operator.agents().await?;
+        Ok(usage::beside(operator, agents, &usage::request(SubjectKind::Agent), |agent| ("", &agent.id)).await)
+    };
+    show(&options, v1::WatchKind::Agents, fetch).await
 }

@@ -1,10 +1,14 @@
 //! `proffer frameworks`.
 
-use super::{ListOptions, show};
+use super::{
+    ListOptions, show,
+    usage::{self, Measured},
+};
 use crate::output::{Listed, ago, amounts, resources};
 use anyhow::Result;
 use clap::Args;
 use proffer_framework::operator::{Operator, v1};
+use proto_types::subject::SubjectKind;
 use serde_json::{Value, json};
 use std::process::ExitCode;
 
@@ -18,33 +22,38 @@ pub(crate) struct Options {
     all: bool,
 }
 
-impl Listed for v1::FrameworkRecord {
+impl Listed for Measured<v1::FrameworkRecord> {
     const COLUMNS: &'static [&'static str] =
-        &["framework", "name", "state", "roles", "#tasks", "used", "offered", "registered"];
+        &["framework", "name", "state", "roles", "#tasks", "used", "offered", "registered", usage::CPUS, usage::MEMORY];
 
     fn cells(&self) -> Vec<String> {
-        let info = self.info.clone().unwrap_or_default();
+        let framework = &self.item;
+        let info = framework.info.clone().unwrap_or_default();
         vec![
-            self.id.clone(),
+            framework.id.clone(),
             info.name,
-            state(self).to_owned(),
+            state(framework).to_owned(),
             info.roles.join(","),
-            self.tasks.to_string(),
-            amounts(&self.used),
-            amounts(&self.offered),
-            ago(self.registered_ms),
+            framework.tasks.to_string(),
+            amounts(&framework.used),
+            amounts(&framework.offered),
+            ago(framework.registered_ms),
+            usage::cpus(self.usage.as_ref()),
+            usage::memory(self.usage.as_ref()),
         ]
     }
 
     fn json(&self) -> Value {
-        let info = self.info.clone().unwrap_or_default();
+        let framework = &self.item;
+        let info = framework.info.clone().unwrap_or_default();
         json!({
-            "id": self.id, "name": info.name, "state": state(self), "roles": info.roles,
-            "suppressed_roles": self.suppressed_roles, "tasks": self.tasks, "used": resources(&self.used),
-            "offered": resources(&self.offered), "principal": self.principal, "hostname": info.hostname,
+            "id": framework.id, "name": info.name, "state": state(framework), "roles": info.roles,
+            "suppressed_roles": framework.suppressed_roles, "tasks": framework.tasks, "used": resources(&framework.used),
+            "offered": resources(&framework.offered), "principal": framework.principal, "hostname": info.hostname,
             "webui_url": info.webui_url, "failover_timeout_ms": info.failover_timeout_ms,
-            "incarnation": self.incarnation, "deadline_ms": self.deadline_ms, "registered_ms": self.registered_ms,
+            "incarnation": framework.incarnation, "deadline_ms": framework.deadline_ms, "registered_ms": framework.registered_ms,
             "labels": info.labels,
+            "usage": self.usage.as_ref().map(usage::json),
         })
     }
 }
@@ -61,7 +70,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let fetch = async |operator: &mut Operator| {
         let mut frameworks = operator.frameworks().await?;
         frameworks.retain(|framework| options.all || !framework.removed);
-        Ok(frameworks)
+        let request = usage::request(SubjectKind::Framework);
+        Ok(usage::beside(operator, frameworks, &request, |framework| ("", &framework.id)).await)
     };
     show(&options.list, v1::WatchKind::Frameworks, fetch).await
 }

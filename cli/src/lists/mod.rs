@@ -5,6 +5,7 @@ pub(crate) mod frameworks;
 pub(crate) mod offers;
 pub(crate) mod roles;
 pub(crate) mod tasks;
+pub(crate) mod usage;
 
 use crate::{
     master_option::MasterOption,

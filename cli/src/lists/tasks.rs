@@ -1,13 +1,17 @@
 //! `proffer tasks`.
 
-use super::{ListOptions, show};
+use super::{
+    ListOptions, show,
+    usage::{self, Measured},
+};
 use crate::{
     output::{Listed, ago, amounts, resources},
     subject::{find_agent, search_framework, state_name},
 };
 use anyhow::Result;
 use clap::Args;
-use proffer_framework::operator::{TaskFilter, v1};
+use proffer_framework::operator::{Operator, TaskFilter, v1};
+use proto_types::subject::SubjectKind;
 use serde_json::{Value, json};
 use std::process::ExitCode;
 
@@ -27,42 +31,57 @@ pub(crate) struct Options {
     active: bool,
 }
 
-impl Listed for v1::TaskRecord {
-    const COLUMNS: &'static [&'static str] =
-        &["task", "name", "framework", "state", "since", "hostname", "resources", "message"];
+impl Listed for Measured<v1::TaskRecord> {
+    const COLUMNS: &'static [&'static str] = &[
+        "task",
+        "name",
+        "framework",
+        "state",
+        "since",
+        "hostname",
+        "resources",
+        usage::CPUS,
+        usage::MEMORY,
+        "message",
+    ];
 
     fn cells(&self) -> Vec<String> {
-        let info = self.info.clone().unwrap_or_default();
-        let latest = self.latest.as_ref();
+        let task = &self.item;
+        let info = task.info.clone().unwrap_or_default();
+        let latest = task.latest.as_ref();
         let healthy = match latest.and_then(|status| status.healthy) {
             Some(true) => " healthy",
             Some(false) => " unhealthy",
             None => "",
         };
         vec![
-            self.id.clone(),
+            task.id.clone(),
             info.name,
-            self.framework_id.clone(),
+            task.framework_id.clone(),
             format!("{}{healthy}", state_name(latest)),
             latest.map_or_else(|| "-".to_owned(), |status| ago(status.timestamp_ms)),
-            self.hostname.clone(),
+            task.hostname.clone(),
             amounts(&info.resources),
+            usage::cpus(self.usage.as_ref()),
+            usage::memory(self.usage.as_ref()),
             latest.map(|status| status.message.clone()).unwrap_or_default(),
         ]
     }
 
     fn json(&self) -> Value {
-        let info = self.info.clone().unwrap_or_default();
-        let latest = self.latest.clone().unwrap_or_default();
+        let task = &self.item;
+        let info = task.info.clone().unwrap_or_default();
+        let latest = task.latest.clone().unwrap_or_default();
         let container = latest.container.clone().unwrap_or_default();
         json!({
-            "id": self.id, "name": info.name, "framework_id": self.framework_id, "agent_id": self.agent_id,
-            "hostname": self.hostname, "executor_id": self.executor_id, "role": self.role,
-            "state": state_name(self.latest.as_ref()), "reason": latest.reason().as_str_name().replace("REASON_", ""),
+            "id": task.id, "name": info.name, "framework_id": task.framework_id, "agent_id": task.agent_id,
+            "hostname": task.hostname, "executor_id": task.executor_id, "role": task.role,
+            "state": state_name(task.latest.as_ref()), "reason": latest.reason().as_str_name().replace("REASON_", ""),
             "message": latest.message, "timestamp_ms": latest.timestamp_ms, "healthy": latest.healthy,
             "exit_code": latest.exit_code, "signal": latest.signal, "pid": container.pid,
-            "container_id": container.container_id, "unacknowledged": self.unacknowledged,
-            "resources": resources(&info.resources), "labels": info.labels, "principal": self.principal,
+            "container_id": container.container_id, "unacknowledged": task.unacknowledged,
+            "resources": resources(&info.resources), "labels": info.labels, "principal": task.principal,
+            "usage": self.usage.as_ref().map(usage::json),
         })
     }
 }
@@ -78,5 +97,11 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         let found = find_agent(&operator.agents().await?, &options.agent)?.map(|agent| agent.id.clone());
         filter.agent = found.unwrap_or(options.agent);
     }
-    show(&options.list, v1::WatchKind::Tasks, async |operator| operator.tasks(&filter).await).await
+    let (framework_id, agent_id) = (filter.framework.clone(), filter.agent.clone());
+    let request = v1::ListUsageRequest { framework_id, agent_id, ..usage::request(SubjectKind::Task) };
+    let fetch = async |operator: &mut Operator| {
+        let tasks = operator.tasks(&filter).await?;
+        Ok(usage::beside(operator, tasks, &request, |task| (&task.framework_id, &task.id)).await)
+    };
+    show(&options.list, v1::WatchKind::Tasks, fetch).await
 }

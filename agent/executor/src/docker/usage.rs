@@ -1,6 +1,6 @@
-//! The CPU time and peak memory of a container. The engine removes its cgroup when it ends, so they are sampled before.
+//! The usage of a container. The engine removes its cgroup when it ends, so CPU time and peak memory are sampled before.
 
-use super::Engine;
+use super::{Engine, Error};
 use bollard::{models::ContainerStatsResponse, query_parameters::StatsOptionsBuilder};
 use futures::StreamExt;
 use proto_types::metering::Usage;
@@ -13,6 +13,16 @@ const PAUSE: Duration = Duration::from_secs(5);
 const NANOSECONDS_PER_MILLISECOND: u64 = 1_000_000;
 
 impl Engine {
+    /// One sample of a container's counters. None if the engine has none. It waits as long as the engine takes.
+    ///
+    /// # Errors
+    /// The engine cannot be reached, or does not know the container.
+    pub async fn counters(&self, id: &str) -> Result<Option<Box<ContainerStatsResponse>>, Error> {
+        let options = StatsOptionsBuilder::default().stream(false).one_shot(true).build();
+        let sample = Box::pin(self.ready().await?.stats(id, Some(options))).next().await.transpose();
+        sample.map(|sample| sample.map(Box::new)).map_err(|error| Error::of("measure the container", &error))
+    }
+
     /// Runs `until`, and returns its result with the container's usage up to the last sample. Docker takes one each second.
     pub async fn measure<T>(&self, id: &str, until: impl Future<Output = T>) -> (T, Option<Usage>) {
         let mut usage = None;

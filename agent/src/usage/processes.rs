@@ -1,0 +1,134 @@
+//! The usage of processes, from `/proc`.
+
+use super::meter::Sample;
+use nix::unistd::{SysconfVar, sysconf};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    time::Duration,
+};
+
+/// The unit of CPU times in `/proc`. It is the same on all of Linux's common architectures.
+pub(super) const TICK_MS: u64 = 10;
+
+/// The fields of `/proc/PID/stat` that matter here.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Stat {
+    parent: u32,
+    session: u32,
+    own_ticks: u64,
+    /// Of the children that have ended.
+    children_ticks: u64,
+    threads: u64,
+}
+
+impl Stat {
+    fn of(pid: u32) -> Option<Self> {
+        Self::parse(&String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/stat")).ok()?))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        // The name may contain anything, so fields are counted from its closing parenthesis.
+        let fields: Vec<&str> = text.rsplit_once(')')?.1.split_ascii_whitespace().take(18).collect();
+        let number = |index: usize| fields.get(index)?.parse::<u64>().ok();
+        Some(Self {
+            parent: number(1)?.try_into().ok()?,
+            session: number(3)?.try_into().ok()?,
+            own_ticks: number(11)? + number(12)?,
+            children_ticks: number(13)? + number(14)?,
+            threads: number(17)?,
+        })
+    }
+}
+
+/// The children and session members of all processes. The first question reads them, and later ones share the answer.
+#[derive(Debug, Default)]
+pub(super) struct Families(OnceCell<BTreeMap<u32, Vec<u32>>>);
+
+impl Families {
+    /// The usage of a process, of its session if it leads one, and of their descendants.
+    pub(super) fn sample(&self, first: u32) -> Option<Sample> {
+        let relatives = self.0.get_or_init(relatives);
+        let (mut found, mut waiting) = (BTreeSet::new(), vec![first]);
+        while let Some(pid) = waiting.pop() {
+            if found.insert(pid) {
+                waiting.extend(relatives.get(&pid).into_iter().flatten());
+            }
+        }
+        sum(found)
+    }
+}
+
+fn relatives() -> BTreeMap<u32, Vec<u32>> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let mut relatives: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+    for (pid, stat) in pids.filter_map(|pid| Some((pid, Stat::of(pid)?))) {
+        relatives.entry(stat.parent).or_default().push(pid);
+        relatives.entry(stat.session).or_default().push(pid);
+    }
+    relatives
+}
+
+/// The usage of these processes, with the CPU time of their ended children. None if none of them exists.
+pub(super) fn sum(pids: impl IntoIterator<Item = u32>) -> Option<Sample> {
+    let amounts = pids.into_iter().filter_map(|pid| {
+        let stat = Stat::of(pid)?;
+        Some((stat.own_ticks + stat.children_ticks, memory_bytes(pid)?, stat.threads))
+    });
+    amounts.reduce(|sum, one| (sum.0 + one.0, sum.1 + one.1, sum.2 + one.2)).map(sample)
+}
+
+/// The usage of one process without its children.
+pub(super) fn single(pid: u32) -> Option<Sample> {
+    let stat = Stat::of(pid)?;
+    Some(sample((stat.own_ticks, memory_bytes(pid)?, stat.threads)))
+}
+
+fn sample((ticks, memory_bytes, threads): (u64, u64, u64)) -> Sample {
+    let cpu = Some(Duration::from_millis(ticks * TICK_MS));
+    Sample { cpu, memory_bytes: Some(memory_bytes), threads: Some(threads), network: None }
+}
+
+fn memory_bytes(pid: u32) -> Option<u64> {
+    let page_bytes = u64::try_from(sysconf(SysconfVar::PAGE_SIZE).ok()??).ok()?;
+    Some(private_pages(&fs::read_to_string(format!("/proc/{pid}/statm")).ok()?)? * page_bytes)
+}
+
+/// The resident pages without those of files, from the text of `/proc/PID/statm`.
+fn private_pages(text: &str) -> Option<u64> {
+    let mut numbers = text.split_ascii_whitespace().skip(1).map(|number| number.parse::<u64>().ok());
+    Some(numbers.next()??.saturating_sub(numbers.next()??))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::{
+        io::{BufRead, BufReader},
+        process::{Command, Stdio},
+    };
+
+    #[test]
+    fn a_name_does_not_shift_the_fields() {
+        let text = "42 (a) S 9 (b) R 7 42 40 0 -1 4194304 85 0 0 0 100 20 3 4 20 0 5 0 2291 5742592 224 1844674407";
+        let stat = Stat { parent: 7, session: 40, own_ticks: 120, children_ticks: 7, threads: 5 };
+        assert_eq!(Stat::parse(text), Some(stat));
+        assert_eq!(Stat::parse("42 (a) S 9"), None);
+        assert_eq!((private_pages("1402 324 224 5 0 123 0\n"), private_pages("")), (Some(100), None));
+    }
+
+    #[test]
+    fn a_family_includes_children() {
+        let mut command = Command::new("sh");
+        command.args(["-c", "exec 3<&0; cat <&3 & cat <&3 & echo; wait"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut shell = command.spawn().unwrap();
+        BufReader::new(shell.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();
+        let threads = [Families::default().sample(shell.id()), single(shell.id())].map(|sample| sample?.threads);
+        // This closes their input, so they all end.
+        shell.wait().unwrap();
+        assert_eq!(threads, [Some(3), Some(1)]);
+        assert_eq!(Families::default().sample(shell.id()), None);
+    }
+}

@@ -1,0 +1,120 @@
+//! Sends the measurements to the leading master.
+
+use super::{Amounts, Current, Usages};
+use membership::Member;
+use proffer_proto::{
+    convert::status::is_unknown_call,
+    v1::{self, usage_service_client::UsageServiceClient},
+};
+use proto_types::{
+    AgentId, Epoch,
+    subject::{Subject, SubjectKind},
+};
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+use tonic::{Code, Status};
+use tracing::debug;
+
+/// Records per message. With the longest ids, a message has about 600 KB.
+const RECORDS_MAX: usize = 1000;
+
+/// An agent without tasks reports this many times less often.
+const IDLE_FACTOR: u32 = 6;
+
+/// The bounds of the least time between two reports. The master chooses within them.
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(300);
+
+/// A leader that refuses this many reports in a row gets no more, because it records each refusal in its audit log.
+const REFUSALS_MAX: u32 = 2;
+
+/// The time between checks whether the agent has registered.
+const LOOK: Duration = Duration::from_secs(1);
+
+/// Reports for ever: at each interval, and earlier when a task has its first values.
+pub(super) async fn keep_reporting(usages: Usages, member: Member) {
+    let (mut leader, mut refusals, mut pause) = (None, 0, Duration::ZERO);
+    loop {
+        let listens = |(_, epoch): &(AgentId, Epoch)| leader != Some(*epoch) || refusals < REFUSALS_MAX;
+        let Some((id, epoch)) = registration(&usages).filter(listens) else {
+            sleep(LOOK).await;
+            continue;
+        };
+        if leader.replace(epoch) != Some(epoch) {
+            refusals = 0;
+            // A new leader first needs its time for the registrations of all agents.
+            sleep(pause.mul_f64(1.0 + rand::random::<f64>())).await;
+            continue;
+        }
+        let current = usages.current();
+        let interval = if current.tasks.is_empty() { usages.interval * IDLE_FACTOR } else { usages.interval };
+        match send(&member, &id, records(&id, &current), interval).await {
+            Ok(asked) => (pause, refusals) = (asked.min(PAUSE_MAX), 0),
+            Err(status) if is_refusal(&status) => refusals += 1,
+            Err(status) => debug!(%status, "the master did not take the usage report"),
+        }
+        let rest = pause.max(PAUSE_MIN);
+        sleep(rest).await;
+        let _ = timeout(interval.saturating_sub(rest), occasion(&usages, epoch)).await;
+    }
+}
+
+/// A master of an earlier release does not know the call. If it is secured, it says that agents may not make it.
+fn is_refusal(status: &Status) -> bool {
+    is_unknown_call(status) || status.code() == Code::PermissionDenied
+}
+
+/// The agent's id and its leader's epoch, while it is registered.
+fn registration(usages: &Usages) -> Option<(AgentId, Epoch)> {
+    let shown = usages.model.read();
+    let agent = shown.agent.as_ref().filter(|agent| agent.registered)?;
+    Some((agent.id.clone()?, agent.epoch))
+}
+
+/// Waits until there are first values, or until the leader of this epoch is lost. A new leader knows no usage.
+async fn occasion(usages: &Usages, epoch: Epoch) {
+    while registration(usages).is_some_and(|(_, present)| present == epoch) {
+        if timeout(LOOK, usages.news.notified()).await.is_ok() {
+            return;
+        }
+    }
+}
+
+/// The machine comes first, because the master begins a new list of executors with it.
+fn records(id: &AgentId, current: &Current) -> Vec<v1::UsageRecord> {
+    let record = |subject: Subject, amounts: &Amounts| v1::UsageRecord {
+        subject: Some(subject.into()),
+        requested: Some(amounts.requested),
+        used: Some(amounts.used),
+        ..v1::UsageRecord::default()
+    };
+    let executors = current.executors.iter().map(|((framework, executor), amounts)| {
+        record(Subject::new(SubjectKind::Executor, executor).of(framework), amounts)
+    });
+    let measured = current.tasks.iter().filter(|(_, amounts)| amounts.used != v1::Usage::default());
+    let tasks = measured.map(|(key, amounts)| record(Subject::task(key), amounts));
+    [record(Subject::new(SubjectKind::Agent, id), &current.machine)].into_iter().chain(executors).chain(tasks).collect()
+}
+
+/// Returns the pause that the master asks for.
+async fn send(
+    member: &Member,
+    id: &AgentId,
+    records: Vec<v1::UsageRecord>,
+    interval: Duration,
+) -> Result<Duration, Status> {
+    let mut pause_ms = 0;
+    for part in records.chunks(RECORDS_MAX) {
+        let call = |channel| async move {
+            let report = v1::UsageReport {
+                agent_id: id.to_string(),
+                now_ms: kit::moment::now(),
+                records: part.to_vec(),
+                interval_ms: u64::try_from(interval.as_millis()).unwrap_or(u64::MAX),
+            };
+            UsageServiceClient::new(channel).report_usage(report).await
+        };
+        pause_ms = Box::pin(member.ask(call)).await?.pause_ms;
+    }
+    Ok(Duration::from_millis(pause_ms))
+}

@@ -1,0 +1,95 @@
+//! The calls about usage: agents report it, and operators read it.
+
+use crate::{security::Sight, shared::Shared, usage::Selection};
+use kit::gate::Caller;
+use proffer_proto::{
+    convert::status::refused,
+    v1::{
+        self,
+        usage_service_server::{UsageService, UsageServiceServer},
+    },
+};
+use proto_types::{
+    scheduling::Refusal,
+    subject::{Subject, SubjectKind},
+};
+use std::{fmt::Display, str::FromStr};
+use tonic::{Request, Response, Status, service::Routes};
+
+/// The kinds of objects that have usage.
+const KINDS: [SubjectKind; 7] = [
+    SubjectKind::Task,
+    SubjectKind::Executor,
+    SubjectKind::Agent,
+    SubjectKind::Framework,
+    SubjectKind::Role,
+    SubjectKind::App,
+    SubjectKind::Job,
+];
+
+#[derive(Debug)]
+struct Service(Shared);
+
+pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
+    let service = UsageServiceServer::new(Service(shared.clone()));
+    routes.add_service(service.max_decoding_message_size(kit::serve::MESSAGE_BYTES_MAX))
+}
+
+#[tonic::async_trait]
+impl UsageService for Service {
+    async fn report_usage(
+        &self,
+        request: Request<v1::UsageReport>,
+    ) -> Result<Response<v1::ReportUsageResponse>, Status> {
+        let pause = self.0.usages.report(&Caller::of(request.extensions()), request.get_ref())?;
+        Ok(Response::new(v1::ReportUsageResponse { pause_ms: u64::try_from(pause.as_millis()).unwrap_or(u64::MAX) }))
+    }
+
+    async fn list_usage(
+        &self,
+        request: Request<v1::ListUsageRequest>,
+    ) -> Result<Response<v1::ListUsageResponse>, Status> {
+        let (sight, request) = (sight(&request), request.into_inner());
+        let selection = Selection {
+            kind: (request.kind != "cluster").then(|| kind(&request.kind, "kind")).transpose()?,
+            framework: optional(&request.framework_id, "framework_id")?,
+            agent: optional(&request.agent_id, "agent_id")?,
+            within: request.within.map(|within| subject(within, "within")).transpose()?,
+        };
+        self.0.usages.list(&sight, &selection, &request.page_token).map(Response::new)
+    }
+
+    async fn get_usage_series(
+        &self,
+        request: Request<v1::GetUsageSeriesRequest>,
+    ) -> Result<Response<v1::UsageSeries>, Status> {
+        let (sight, snapshot) = (sight(&request), self.0.handle.model()?.snapshot());
+        let subject = request.into_inner().subject.map(|wire| subject(wire, "subject")).transpose()?;
+        // An empty answer does not reveal whether the object exists.
+        let is_visible = self.0.usages.is_visible(&snapshot, &sight, subject.as_ref());
+        Ok(Response::new(if is_visible { self.0.usages.series(subject.as_ref()) } else { v1::UsageSeries::default() }))
+    }
+}
+
+fn sight<T>(request: &Request<T>) -> Sight {
+    Sight::of(Caller::of(request.extensions()).identity())
+}
+
+fn subject(wire: v1::Subject, field: &str) -> Result<Subject, Status> {
+    let kind = kind(&wire.kind, &format!("{field}.kind"))?;
+    let framework = optional(&wire.framework_id, &format!("{field}.framework_id"))?;
+    Ok(Subject { kind, id: wire.id, framework, name: wire.name })
+}
+
+fn kind(name: &str, field: &str) -> Result<SubjectKind, Status> {
+    let kind = SubjectKind::named(name).filter(|kind| KINDS.contains(kind));
+    kind.ok_or_else(|| invalid(field, format!("must be one of {}", KINDS.map(SubjectKind::name).join(", "))))
+}
+
+fn optional<T: FromStr<Err: Display>>(text: &str, field: &str) -> Result<Option<T>, Status> {
+    (!text.is_empty()).then(|| text.parse().map_err(|error| invalid(field, error))).transpose()
+}
+
+fn invalid(field: &str, message: impl Display) -> Status {
+    refused(&Refusal::Invalid { field: field.to_owned(), message: message.to_string() })
+}

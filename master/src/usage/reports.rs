@@ -1,0 +1,138 @@
+//! The usage of agents, executors and tasks, as agents have reported it.
+
+use super::track::{Latest, Track, forget_old};
+use crate::read_model::Snapshot;
+use master_core::effect::AgentView;
+use proffer_proto::v1;
+use proto_types::{
+    AgentId, ExecutorId, FrameworkId, Now, TaskKey,
+    subject::SubjectKind,
+    time::{Monotonic, Wall},
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// The most records in one report, and the most executors that are kept per agent.
+pub(super) const RECORDS_MAX: usize = 1000;
+
+/// Values are stale after this many missed reports.
+const MISSED_MAX: u32 = 3;
+
+/// The bounds of an agent's interval between reports, as far as it is believed.
+const INTERVAL_MIN: Duration = Duration::from_secs(3);
+const INTERVAL_MAX: Duration = Duration::from_secs(20 * 60);
+
+/// The pause between an agent's reports, per agent of the cluster. The master gets at most 500 reports per second.
+const PAUSE_PER_AGENT: Duration = Duration::from_millis(2);
+
+/// Smaller differences between clocks are ignored, in milliseconds.
+const CLOCK_TOLERANCE_MS: u64 = 2000;
+
+/// Everything that agents have reported.
+#[derive(Debug, Default)]
+pub(super) struct Reports {
+    pub(super) agents: BTreeMap<AgentId, Agent>,
+    pub(super) tasks: BTreeMap<TaskKey, Track>,
+}
+
+/// An agent's machine and its executors.
+#[derive(Debug)]
+pub(super) struct Agent {
+    pub(super) machine: Track,
+    pub(super) executors: BTreeMap<(FrameworkId, ExecutorId), Latest>,
+    clock: Option<ClockDifference>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct ClockDifference {
+    ahead_ms: i64,
+    since: Wall,
+    /// A delayed report looks like a clock that is behind, so that needs a second report.
+    is_confirmed: bool,
+}
+
+/// The least time between two reports of an agent.
+pub(super) fn pause(snapshot: &Snapshot) -> Duration {
+    PAUSE_PER_AGENT.saturating_mul(u32::try_from(snapshot.agents.len()).unwrap_or(u32::MAX))
+}
+
+impl Reports {
+    /// Takes in an agent's report, without the records about objects that are not on this agent.
+    pub(super) fn note(
+        &mut self,
+        snapshot: &Snapshot,
+        (id, view): (&AgentId, &AgentView),
+        report: &v1::UsageReport,
+        now: Now,
+    ) {
+        let interval = Duration::from_millis(report.interval_ms).clamp(INTERVAL_MIN, INTERVAL_MAX);
+        let lifetime = interval.max(pause(snapshot)) * MISSED_MAX;
+        for record in &report.records {
+            let Some(subject) = &record.subject else { continue };
+            let (requested, used) = (record.requested.unwrap_or_default(), record.used.unwrap_or_default());
+            let latest = Latest { requested, used, time: now, lifetime };
+            match SubjectKind::named(&subject.kind) {
+                Some(SubjectKind::Agent) => {
+                    let requested = v1::Usage::requested(|name| view.used.scalar(name));
+                    self.note_machine(id, Latest { requested, ..latest }, report.now_ms);
+                }
+                Some(SubjectKind::Executor) => self.note_executor(snapshot, id, subject, latest),
+                Some(SubjectKind::Task) => self.note_task(snapshot, id, subject, latest),
+                _ => {}
+            }
+        }
+    }
+
+    /// The machine's record begins each round of reports, so the executors of the previous round are dropped.
+    fn note_machine(&mut self, id: &AgentId, latest: Latest, clock_ms: u64) {
+        let objects = self.agents.len();
+        let new = || Agent { machine: Track::new(latest), executors: BTreeMap::new(), clock: None };
+        let agent = self.agents.entry(id.clone()).or_insert_with(new);
+        agent.machine.note(latest, objects);
+        agent.executors.clear();
+        agent.clock = ClockDifference::after(agent.clock, clock_ms, latest.time.wall);
+    }
+
+    fn note_executor(&mut self, snapshot: &Snapshot, agent: &AgentId, subject: &v1::Subject, latest: Latest) {
+        let Some((framework, _)) = snapshot.frameworks.get_key_value(subject.framework_id.as_str()) else { return };
+        if let (Some(agent), Ok(executor)) = (self.agents.get_mut(agent), ExecutorId::new(&subject.id))
+            && agent.executors.len() < RECORDS_MAX
+        {
+            agent.executors.insert((framework.clone(), executor), latest);
+        }
+    }
+
+    fn note_task(&mut self, snapshot: &Snapshot, agent: &AgentId, subject: &v1::Subject, latest: Latest) {
+        let (Ok(framework), Ok(task)) = (subject.framework_id.parse(), subject.id.parse()) else { return };
+        let Some((key, view)) = snapshot.tasks.get_key_value(&TaskKey { framework, task }) else { return };
+        let Some(info) = view.info.as_ref().filter(|_| view.agent == *agent) else { return };
+        let latest = Latest { requested: v1::Usage::requested(|name| info.resources.scalar(name)), ..latest };
+        let objects = self.tasks.len();
+        self.tasks.entry(key.clone()).or_insert_with(|| Track::new(latest)).note(latest, objects);
+    }
+
+    /// Removes old series.
+    pub(super) fn forget_old(&mut self, now: Monotonic) {
+        forget_old(&mut self.agents, |agent| &agent.machine.latest, now);
+        forget_old(&mut self.tasks, |task| &task.latest, now);
+    }
+
+    /// The agents whose clocks differ: by how many milliseconds they are ahead, and since when.
+    pub(super) fn clock_differences(&self, now: Monotonic) -> Vec<(AgentId, i64, Wall)> {
+        let differences = self.agents.iter().filter_map(|(id, agent)| {
+            let clock = agent.clock.filter(|clock| clock.is_confirmed && agent.machine.latest.is_current(now))?;
+            Some((id.clone(), clock.ahead_ms, clock.since))
+        });
+        differences.collect()
+    }
+}
+
+impl ClockDifference {
+    fn after(before: Option<Self>, clock_ms: u64, now: Wall) -> Option<Self> {
+        let ahead_ms = clock_ms.wrapping_sub(now.0).cast_signed();
+        (ahead_ms.unsigned_abs() > CLOCK_TOLERANCE_MS).then(|| Self {
+            ahead_ms,
+            since: before.map_or(now, |before| before.since),
+            is_confirmed: ahead_ms > 0 || before.is_some(),
+        })
+    }
+}

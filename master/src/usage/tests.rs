@@ -1,0 +1,158 @@
+//! Reports, sums and lists on a real read model.
+
+use super::*;
+use crate::{read_model::ReadModel, security::Sight};
+use master_core::{
+    Change,
+    effect::{AgentStanding, AgentView, TaskView},
+};
+use proto_types::{
+    ClusterId, Epoch, ExecutorId, Principal, Role, TaskInfo, TaskKey, TaskState, TaskStatus, agent::Duty,
+    status::Source, subject::SubjectKind, task::PATH_LABEL,
+};
+
+struct World {
+    model: Arc<ReadModel>,
+    usages: Usages,
+}
+
+fn key(task: &str) -> TaskKey {
+    TaskKey { framework: "f".parse().unwrap(), task: task.parse().unwrap() }
+}
+
+impl World {
+    /// A cluster with the agents `a` and `b`.
+    fn new() -> Self {
+        let model = ReadModel::new(ClusterId::new("c").unwrap(), Epoch(1), String::new());
+        let handle = Arc::new(Handle::new(None, String::new()));
+        handle.lead(tokio::sync::mpsc::channel(1).0, Arc::clone(&model));
+        for id in ["a", "b"] {
+            let view = AgentView {
+                info: Arc::default(),
+                standing: AgentStanding::Connected,
+                since: Wall(0),
+                reservations: Vec::new(),
+                duty: Duty::Active,
+                disk_full: false,
+                unavailability: None,
+                used: Default::default(),
+                offered: Default::default(),
+                tasks: 0,
+                principal: Principal::new(format!("agent:{id}")).unwrap(),
+            };
+            model.apply(Change::Agent(id.parse().unwrap(), Arc::new(view)));
+        }
+        model.publish();
+        Self { model, usages: Usages::new(&handle) }
+    }
+
+    /// A task of the app `/web` in the role `shop/web`, with half a cpu.
+    fn task(&self, task: &str, agent: &str, state: TaskState) {
+        let key = key(task);
+        let info = TaskInfo {
+            id: key.task.clone(),
+            name: String::new(),
+            resources: "cpus:0.5;mem:64".parse().unwrap(),
+            command: Default::default(),
+            container: None,
+            health_check: None,
+            kill_policy: Default::default(),
+            max_completion_time: None,
+            labels: [(PATH_LABEL.to_owned(), "/web".to_owned())].into(),
+            data: Vec::new(),
+            discovery: None,
+        };
+        let view = TaskView {
+            info: Some(Arc::new(info)),
+            agent: agent.parse().unwrap(),
+            hostname: String::new(),
+            executor: ExecutorId::built_in(),
+            latest: TaskStatus::new(key.task.clone(), state, Source::Executor, Wall(0)),
+            unacknowledged: 0,
+            role: Role::new("shop/web").unwrap(),
+            principal: Principal::anonymous(),
+        };
+        self.model.apply(Change::Task(key, Arc::new(view)));
+        self.model.publish();
+    }
+
+    /// Reports that the machine and each task use 0.1 cpus.
+    fn report(&self, caller: &Caller, agent: &str, tasks: &[&str], ahead_ms: i64) -> Result<Duration, Status> {
+        let subjects =
+            tasks.iter().map(|task| Subject::task(&key(task))).chain([Subject::new(SubjectKind::Agent, agent)]);
+        let used = Some(v1::Usage { cpus_milli: Some(100), ..Default::default() });
+        let records =
+            subjects.map(|subject| v1::UsageRecord { subject: Some(subject.into()), used, ..Default::default() });
+        let now_ms = self.usages.now().wall.0.saturating_add_signed(ahead_ms);
+        let report =
+            v1::UsageReport { agent_id: agent.to_owned(), now_ms, records: records.collect(), interval_ms: 10_000 };
+        self.usages.report(caller, &report)
+    }
+
+    /// The requested and used thousandths of cpus, after this many seconds.
+    fn cpus(&self, subject: Option<&Subject>, seconds: u64) -> Option<(Option<u64>, Option<u64>)> {
+        let (snapshot, mut now) = (self.model.snapshot(), self.usages.now());
+        now.monotonic.0 += Duration::from_secs(seconds);
+        self.usages.sum(&snapshot, now);
+        let record = self.usages.record(&snapshot, subject, now.monotonic)?;
+        Some((record.requested?.cpus_milli, record.used?.cpus_milli))
+    }
+}
+
+#[test]
+fn sums_contain_the_current_values_of_active_tasks() {
+    let world = World::new();
+    world.task("1", "a", TaskState::Running);
+    world.task("2", "b", TaskState::Running);
+    world.report(&Caller::unchecked(), "a", &["1"], 0).unwrap();
+    world.report(&Caller::unchecked(), "b", &["2"], 0).unwrap();
+    let (app, task) = (Subject::new(SubjectKind::App, "/web"), Subject::task(&key("2")));
+    let (role, framework) = (Subject::new(SubjectKind::Role, "shop"), Subject::new(SubjectKind::Framework, "f"));
+    for subject in [None, Some(&app), Some(&role), Some(&framework)] {
+        assert_eq!(world.cpus(subject, 0), Some((Some(1000), Some(200))), "{subject:?}");
+    }
+    world.task("2", "b", TaskState::Failed);
+    assert_eq!((world.cpus(Some(&app), 0), world.cpus(Some(&task), 0)), (Some((Some(500), Some(100))), None));
+    assert_eq!(world.usages.series(Some(&task)).points.len(), 1, "an ended task keeps its series");
+    assert_eq!(world.cpus(Some(&app), 31), Some((Some(500), None)), "three reports are missing");
+    assert_eq!(world.cpus(Some(&Subject::new(SubjectKind::Agent, "a")), 31), None);
+}
+
+#[test]
+fn an_agent_only_reports_about_itself_and_its_own_tasks() {
+    let world = World::new();
+    world.task("1", "a", TaskState::Running);
+    let stranger = Caller::of(&Default::default());
+    assert_eq!(world.report(&stranger, "a", &["1"], 0).unwrap_err().code(), tonic::Code::PermissionDenied);
+    assert_eq!(world.report(&Caller::unchecked(), "c", &["1"], 0).unwrap_err().code(), tonic::Code::FailedPrecondition);
+    world.report(&Caller::unchecked(), "b", &["1", "unknown"], 0).unwrap();
+    assert!(world.usages.reports().tasks.is_empty());
+}
+
+#[test]
+fn a_clock_that_seems_behind_needs_two_reports() {
+    let world = World::new();
+    let differing = |agent, ahead_ms| {
+        world.report(&Caller::unchecked(), agent, &[], ahead_ms).unwrap();
+        world.usages.clock_differences().iter().any(|(id, ..)| id.as_str() == agent)
+    };
+    assert_eq!([differing("a", 60_000), differing("a", 0)], [true, false]);
+    assert_eq!([differing("b", -60_000), differing("b", -60_000)], [false, true]);
+}
+
+#[test]
+fn pages_contain_every_visible_task_once() {
+    let world = World::new();
+    let ids: Vec<String> = (0..1500).map(|number| format!("{number:0200}")).collect();
+    ids.iter().for_each(|id| world.task(id, "a", TaskState::Running));
+    for part in ids.chunks(500) {
+        world.report(&Caller::unchecked(), "a", &part.iter().map(String::as_str).collect::<Vec<_>>(), 0).unwrap();
+    }
+    let selection = Selection { kind: Some(SubjectKind::Task), ..Selection::default() };
+    let list = |caller: Caller, token| world.usages.list(&Sight::of(caller.identity()), &selection, token).unwrap();
+    let first = list(Caller::unchecked(), "");
+    let second = list(Caller::unchecked(), &first.next_page_token);
+    let listed = first.records.iter().chain(&second.records).map(|record| &record.subject.as_ref().unwrap().id);
+    assert!(listed.eq(&ids) && second.next_page_token.is_empty());
+    assert!(list(Caller::of(&Default::default()), "").records.is_empty());
+}
