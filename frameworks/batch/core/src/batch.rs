@@ -57,6 +57,8 @@ pub struct View {
     pub jobs: OrdMap<JobId, Arc<Job>>,
     /// The job that has the reservation, and its latest start by the time limits of others, in milliseconds since 1970.
     pub expected: Option<(JobId, u64)>,
+    /// The job that has the reservation, also if its start is not known.
+    pub(crate) reserved_for: Option<JobId>,
     /// The framework's id.
     pub framework: Option<FrameworkId>,
     /// Whether the subscription stands.

@@ -12,6 +12,9 @@ use std::time::Duration;
 /// The least time between two events about retries in one array, in milliseconds.
 const RETRY_PAUSE_MS: u64 = 60_000;
 
+/// The kinds of events, in the order in which they happen.
+const KINDS: [&str; 5] = ["job_submitted", "job_started", "job_retried", "job_requeued", "job_ended"];
+
 /// One thing that happened to a job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
@@ -58,7 +61,9 @@ impl Batch {
             0 => format!("started on {hosts:.200} after waiting {}", between(job.submitted_ms, element.begun_ms)),
             _ => format!("started again on {hosts:.200}"),
         };
-        self.record(self.event(job, "job_started", element.attempt.into(), &what));
+        // The start of a short task is reported together with its end.
+        let at = Wall(element.begun_ms);
+        self.record(Event { at, ..self.event(job, "job_started", element.attempt.into(), &what) });
     }
 
     /// Records that an element will run again after this time, because it failed or lost its agent.
@@ -102,9 +107,11 @@ impl Batch {
     /// An event whose `number` tells it from others of its kind and job.
     fn event(&self, job: &Job, kind: &'static str, number: u64, what: &str) -> Event {
         let framework = self.view.framework.as_ref().map_or("", |framework| framework.as_str());
+        // The history orders events of the same millisecond by their ids.
+        let stage = KINDS.iter().position(|known| *known == kind).unwrap_or_default();
         Event {
             // The time tells jobs apart whose number was used again after a restore.
-            id: format!("{kind}/{framework}/{}/{}/{number}", job.id, job.submitted_ms),
+            id: format!("job/{framework}/{}/{}/{stage}/{number}", job.id, job.submitted_ms),
             at: self.now.wall,
             kind,
             subject: self.view.subject(job),

@@ -48,6 +48,12 @@ impl View {
         }
     }
 
+    /// The other job for which room is reserved, if this one only waits for room.
+    #[must_use]
+    pub fn first_in_line(&self, job: &Job, now: Now) -> Option<JobId> {
+        self.reserved_for.filter(|first| *first != job.id && self.subscribed && job.may_start(now.wall.0))
+    }
+
     fn describe(&self, dependency: Dependency) -> String {
         let other = self.jobs.get(&dependency.job).filter(|_| dependency.index.is_none()).map(|other| other.tally);
         let progress = other.map(|tally| format!(", {} of {} are over", tally.over(), tally.total)).unwrap_or_default();

@@ -119,6 +119,7 @@ impl Batch {
         });
         if let Some(places) = round.find(&demand, job, ends_ms) {
             self.view.expected.take_if(|(id, _)| *id == job.id);
+            self.view.reserved_for.take_if(|id| *id == job.id);
             self.launch(round, job, ElementId { job: job.id, index }, &demand, &places, ends_ms);
             return Turn::Begun;
         }
@@ -127,6 +128,7 @@ impl Batch {
             round.tried += 1;
             round.reservation = Reservation::find(&demand, &round.nodes, &self.known, self.releases());
             round.reserved_for = round.reservation.as_ref().map(|_| job.id);
+            self.view.reserved_for = round.reserved_for;
             self.view.expected =
                 round.reservation.as_ref().map(|one| (job.id, one.at_ms)).filter(|(_, at)| *at != NEVER);
         }

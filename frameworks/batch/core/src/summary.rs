@@ -10,7 +10,8 @@ impl View {
     /// A job as an object of the cluster.
     #[must_use]
     pub fn subject(&self, job: &Job) -> Subject {
-        Subject { framework: self.framework.clone(), ..Subject::new(SubjectKind::Job, job.id) }
+        let name = format!("Job {}", job.id);
+        Subject { framework: self.framework.clone(), name, ..Subject::new(SubjectKind::Job, job.id) }
     }
 }
 

@@ -69,6 +69,12 @@ impl Cluster {
         }
         let fit = |info: &&AgentInfo| demand.fits(&Room { info, free: &info.resources.quantities(), is_whole: true });
         let fits: Vec<u64> = admitted.iter().map(fit).filter(|fit| *fit > 0).map(u64::from).collect();
+        if let Some(nodes) = job.spec.nodes.filter(|nodes| *nodes as usize > fits.len()) {
+            let (needed, suitable) = (count(nodes.into(), "agent"), fits.len());
+            return Some(format!(
+                "It needs {needed}{like}. The cluster has {all}, and {suitable} can run a task of it."
+            ));
+        }
         Some(format!(
             "It needs {}. Even in an empty cluster, only {} of {all} can run a task of it, with room for {}.",
             job.needs(),

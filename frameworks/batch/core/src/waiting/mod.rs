@@ -103,6 +103,7 @@ impl Batch {
         }
         self.queue.remove(id);
         self.view.expected.take_if(|(job, _)| *job == id);
+        self.view.reserved_for.take_if(|job| *job == id);
     }
 }
 

@@ -27,6 +27,7 @@ fn a_job_is_followed_from_its_submission_to_its_end() {
         "Job 1 (train) ended as FAILED after 10 s: exit code 3",
     ];
     assert_eq!(summaries(&world), wanted);
+    assert!(world.events[..3].is_sorted_by_key(|event| &event.id), "ids order the events of one millisecond");
     let end = &world.events[4];
     assert_eq!((end.kind, end.is_failure, end.owner.as_str()), ("job_ended", true, "user:ann"));
     assert_eq!((world.job(job).requested.cpus_milli, world.view().unended().count()), (0, 0));

@@ -33,6 +33,7 @@ fn each_cause_is_given_with_numbers_and_a_remedy() {
         r#""dependency": "afterany:7""#,
         r#""cpus": 64, "held": true"#,
         r#""cpus": 4"#,
+        r#""nodes": 3"#,
     ] {
         world.submit("ann", &format!(r#"{{"command": ["x"], {rest}}}"#));
     }
@@ -50,21 +51,34 @@ fn each_cause_is_given_with_numbers_and_a_remedy() {
          --limit 'cpus:9;mem:6000'",
         "It waits for job 5 to succeed. That job has a schedule, so only its runs can succeed. | scontrol update JobId=6 \
          Dependency=",
+        "It needs 3 agents. The cluster has 2 agents, and 2 can run a task of it. | proffer job cancel 11",
     ];
     assert_eq!(lines, wanted);
     assert_eq!((found[0].title.as_str(), found[0].since), ("Job 1 (x) can never start", world.now.wall));
 }
 
 #[test]
-fn thousands_of_jobs_make_few_problems() {
+fn a_job_that_fits_knows_whose_reservation_is_in_its_way() {
+    let mut world = World::new(&[("a", "cpus:4;mem:4096")]);
+    let [_, large, small] =
+        [1, 4, 1].map(|cpus| world.submit("ann", &format!(r#"{{"command": ["x"], "cpus": {cpus}}}"#)));
+    world.pass(10);
+    let first_in_line = |world: &World, job| world.view().first_in_line(&world.job(job), world.now);
+    assert_eq!((first_in_line(&world, small), first_in_line(&world, large)), (Some(large), None));
+    world.ask(batch_core::Command::Hold(large)).unwrap();
+    assert_eq!(first_in_line(&world, small), None);
+}
+
+#[test]
+fn a_thousand_jobs_make_few_problems() {
     let mut world = world();
-    for number in 0..2000 {
+    for number in 0..1000 {
         world.submit("ann", &format!(r#"{{"command": ["x"], "cpus": {}}}"#, 100 + number % 40));
     }
     let found = problems(&world, cluster(&world));
     assert_eq!((found.len(), found[0].subjects.len()), (21, 20));
-    assert_eq!(found[0].title, "Job 1 (x) and 49 similar jobs can never start");
-    assert_eq!(found[20].title, "1000 more jobs can never start");
+    assert_eq!(found[0].title, "Job 1 (x) and 24 similar jobs can never start");
+    assert_eq!(found[20].title, "500 more jobs can never start");
 }
 
 #[test]

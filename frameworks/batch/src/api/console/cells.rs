@@ -51,7 +51,9 @@ pub(super) fn agent(rank: &Rank, places: &Places) -> Cell {
     places.link(Subject::new(SubjectKind::Agent, &rank.agent).named(&rank.host))
 }
 
-/// A sentence, or a dash.
+/// A reason that begins with a capital letter, or a dash.
 pub(super) fn sentence(text: Option<String>) -> Cell {
-    text.map_or_else(Cell::none, Cell::sentence)
+    let Some(mut text) = text else { return Cell::none() };
+    text.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
+    Cell::sentence(text)
 }

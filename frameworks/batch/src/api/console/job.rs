@@ -44,6 +44,7 @@ pub(super) async fn show(scene: Scene, Path(number): Path<String>) -> Result<Res
         Box::pin(task_usage),
     );
     let page = match job.spec.array {
+        _ if job.elements.is_empty() => return Ok(scene.render(&top.pair(timeline, settings(&scene, job)))),
         Some(_) => top.section(progress(job)).section(output).section(elements::of_array(&scene, job, ordered)),
         None => top.section(output).section(elements::of_single(&scene, job, run.as_ref(), &usage)),
     };
@@ -63,7 +64,12 @@ async fn top(scene: &Scene, job: &Job) -> Page {
         return page.section(scene.problem_section(std::slice::from_ref(problem)));
     }
     let retries = scene.view.show(job, now()).restarts().map(|how| format!("It has failed {how}"));
-    match why(scene, job).await.into_iter().chain(retries).collect::<Vec<_>>() {
+    let behind = scene.view.first_in_line(job, now()).map(|first| {
+        format!(
+            "Room is reserved for job {first}. This job can only use it with a time limit that ends before that starts"
+        )
+    });
+    match why(scene, job).await.into_iter().chain(behind).chain(retries).collect::<Vec<_>>() {
         sentences if sentences.is_empty() => page,
         sentences => page.section(Section::new("Why", Body::sentences(sentences))),
     }

@@ -33,6 +33,6 @@ pub(super) async fn list(scene: Scene) -> Response {
     let columns = ["User", "Turn", "Share", "CPU hours used", "CPUs now", "Running jobs", "Waiting jobs"];
     let list = List::new(&scene.visit, &columns, "There is no usage yet.");
     let users = list.of(seen, |filter, (_, share)| filter.admits(&[&share.user]), row);
-    let page = Page::new("Jobs").tabs(&TABS, "Fair shares").section(Section::new("Fair shares", users));
+    let page = Page::new("Jobs").tabs(&TABS, "Fair shares").section(Section::new("Users", users));
     scene.render(&page.section(Section::new("How it works", Body::sentences(RULES))))
 }
