@@ -76,7 +76,7 @@ fn the_plan_has_no_apps_in_it() {
     let deployment = deployment("d", &original, &target);
     assert_eq!(
         String::from_utf8(deployment.stored_plan()).unwrap(),
-        r#"{"apps":[["/a",1,2]],"groups":[],"pods":[],"rollback":false,"steps":[[["ScaleApplication","/a",false]]],"version":1000}"#
+        r#"{"apps":[["/a",1,2]],"groups":[],"pods":[],"principal":null,"rollback":false,"steps":[[["ScaleApplication","/a",false]]],"version":1000}"#
     );
     assert_eq!(
         String::from_utf8(deployment.stored_progress()).unwrap(),
