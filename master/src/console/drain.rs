@@ -35,8 +35,10 @@ pub(super) async fn page(scene: Scene, Path(id): Path<String>) -> Result<Respons
 
 fn row(scene: &Scene, one: &v1::Move) -> Vec<Cell> {
     let link = |subject: &v1::Subject| scene.places.link(subject.clone());
+    // Instances share their name.
+    let by_id = |task: &v1::Subject| link(&v1::Subject { name: String::new(), ..task.clone() }).note(&task.name);
     vec![
-        one.task.as_ref().map_or_else(Cell::none, link),
+        one.task.as_ref().map_or_else(Cell::none, by_id),
         one.to.as_ref().map_or_else(|| Cell::state(Tone::Warn, "no place to go"), link),
         Cell::sentence(&one.reason),
     ]

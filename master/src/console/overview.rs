@@ -68,9 +68,9 @@ fn list<'a>(counts: impl IntoIterator<Item = (u64, &'a str)>) -> Option<String> 
     parts.reduce(|list, part| format!("{list}, {part}"))
 }
 
-/// The latest events. Ends of tasks would drown all others.
+/// The latest events. Those of every task and job would drown all others.
 async fn recent(scene: &Scene) -> Section {
-    let without_kinds = vec![super::history::TASK_ENDED.to_owned()];
+    let without_kinds = [super::history::TASK_ENDED, "job_submitted", "job_started"].map(str::to_owned).into();
     let events = scene.events(v1::ListEventsRequest { without_kinds, limit: ROWS_MAX, ..Default::default() }).await;
     let body = events.map_or_else(Body::down, |events| Body::timeline(&events, &scene.places));
     Section::new("What happened", body).more("All events", Some("/ui/history".to_owned()))

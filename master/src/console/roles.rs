@@ -58,7 +58,8 @@ fn share(scene: &Scene, role: &Role, view: &RoleView) -> Cell {
     let used = scene.used(&Subject::new(SubjectKind::Role, role)).unwrap_or_default();
     let part = |used: u64, total| used.saturating_mul(WHOLE).checked_div(total).unwrap_or(0);
     let used = part(used.cpus_milli(), total.cpus_milli()).max(part(used.memory_bytes(), total.memory_bytes()));
-    let share = Cell::text(format!("{} %", (view.share_milli + 5) / 10)).note(format!("{} % used", (used + 5) / 10));
+    let share =
+        Cell::text(format!("{} % allocated,", (view.share_milli + 5) / 10)).note(format!("{} % used", (used + 5) / 10));
     share.bar(view.share_milli, used, WHOLE)
 }
 

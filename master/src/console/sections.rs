@@ -46,7 +46,12 @@ impl Scene {
     pub(super) async fn why(&self, question: Question) -> Section {
         let (operators, request) = self.call(v1::ExplainSubjectRequest { subject: Some(question) });
         let body = match operators.explain_subject(request).await.map(tonic::Response::into_inner) {
-            Ok(why) => Body::sentences([&why.summary].into_iter().chain(why.reasons.iter().map(|one| &one.message))),
+            Ok(why) => {
+                // Some summaries are only the first reasons in a row.
+                let is_repeated = why.reasons.first().is_some_and(|first| why.summary.starts_with(&first.message));
+                let summary = Some(&why.summary).filter(|_| !is_repeated);
+                Body::sentences(summary.into_iter().chain(why.reasons.iter().map(|one| &one.message)))
+            }
             Err(status) => Body::down(status.message()),
         };
         Section::new("Why", body)

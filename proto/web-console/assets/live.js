@@ -126,7 +126,7 @@ function connect(state) {
     if (event.end === "over" || event.end === "missing") box.dataset.over = "yes";
     else again(event.end === "skip" ? 500 : RETRY_MS);
   };
-  source.onopen = () => logs.some(log => log.textContent) || (note.textContent = "");
+  source.onopen = () => note.textContent.startsWith("Loading") && (note.textContent = "");
   source.onerror = () => {
     source.close();
     again(RETRY_MS);

@@ -32,6 +32,7 @@ pub(crate) struct Bar {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[must_use]
 pub struct Cell {
+    indent: String,
     text: Text,
     href: Option<String>,
     tone: Option<Tone>,
@@ -128,8 +129,7 @@ impl Cell {
 
     /// The same, indented as a branch of a tree.
     pub fn indented(self, depth: usize) -> Self {
-        let indent = "\u{2003}".repeat(depth.min(10));
-        Self { text: Text::name(format!("{indent}{}", self.text.as_str())), ..self }
+        Self { indent: "\u{2003}".repeat(depth.min(10)), ..self }
     }
 
     /// A part of a sentence, which may be empty.

@@ -8,7 +8,7 @@ use proffer_proto::v1;
 use proto_types::problem::Severity;
 use serde::Serialize;
 
-/// The most links behind a problem to objects that its title does not name.
+/// The most links behind a problem to objects that its text does not name.
 const OTHERS_MAX: usize = 8;
 
 /// A problem as a page shows it.
@@ -17,7 +17,7 @@ pub(crate) struct Trouble {
     is_critical: bool,
     title: Vec<Cell>,
     since: String,
-    reason: Text,
+    reason: Vec<Cell>,
     remedy: Text,
     others: Vec<Cell>,
 }
@@ -33,13 +33,14 @@ pub(crate) struct Happening {
 
 pub(crate) fn trouble(problem: &v1::Problem, places: &Places) -> Trouble {
     let (title, others) = linked(&problem.title, &problem.subjects, places);
+    let (reason, others) = linked(&problem.reason, others, places);
     Trouble {
         is_critical: problem.severity == Severity::Critical.name(),
         title,
         since: clock::minute(problem.since_ms),
-        reason: Text::sentence(&problem.reason),
+        reason,
         remedy: Text::sentence(&problem.remedy),
-        others: others.into_iter().take(OTHERS_MAX).collect(),
+        others: others.into_iter().take(OTHERS_MAX).map(|other| places.link(other.clone())).collect(),
     }
 }
 
@@ -61,15 +62,19 @@ fn capitalised(event: &v1::HistoryEvent) -> String {
     }
 }
 
-/// The sentence in parts, with a link wherever it names an object; and links to the objects that it does not name.
-fn linked(sentence: &str, subjects: &[v1::Subject], places: &Places) -> (Vec<Cell>, Vec<Cell>) {
+/// The sentence in parts, with a link wherever it names an object; and the objects with pages that it does not name.
+fn linked<'a>(
+    sentence: &str,
+    subjects: impl IntoIterator<Item = &'a v1::Subject>,
+    places: &Places,
+) -> (Vec<Cell>, Vec<&'a v1::Subject>) {
     let sentence = Text::sentence(sentence);
     let (sentence, mut found, mut others) = (sentence.as_str(), Vec::new(), Vec::new());
     for subject in subjects {
         let Some(href) = places.page(subject) else { continue };
         match [subject.label(), &subject.id].into_iter().find_map(|name| Some((find_word(sentence, name)?, name))) {
             Some((start, name)) => found.push((start, name, href)),
-            None => others.push(Cell::link(abridged(subject.label()), href)),
+            None => others.push(subject),
         }
     }
     found.sort_by_key(|(start, ..)| *start);
@@ -84,17 +89,26 @@ fn linked(sentence: &str, subjects: &[v1::Subject], places: &Places) -> (Vec<Cel
     (parts, others)
 }
 
-/// Where a name first stands on its own, so that job 4 is not found in "14 restarts".
+/// Where a name first stands on its own. A bare number only counts behind "job", so that "exit code 2" is no link.
 fn find_word(sentence: &str, name: &str) -> Option<usize> {
     let is_part = |letter: char| letter.is_alphanumeric() || "/-_".contains(letter);
-    let stands_alone =
-        |start: &usize| !sentence[..*start].ends_with(is_part) && !sentence[start + name.len()..].starts_with(is_part);
+    let is_number = name.bytes().all(|byte| byte.is_ascii_digit());
+    let stands_alone = |start: &usize| {
+        let (before, behind) = (&sentence[..*start], &sentence[start + name.len()..]);
+        let is_named = !is_number || before.ends_with("job ") || before.ends_with("Job ");
+        is_named && !before.ends_with(is_part) && !behind.starts_with(is_part)
+    };
     sentence.match_indices(name).map(|(start, _)| start).filter(|_| !name.is_empty()).find(stands_alone)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_number_is_a_job_only_behind_that_word() {
+        assert_eq!((find_word("code 2 in job 2", "2"), find_word("job 21: code 2", "2")), (Some(14), None));
+    }
 
     #[test]
     fn names_in_a_sentence_become_links() {
@@ -107,6 +121,6 @@ mod tests {
         let subjects = [agent("A1", "n1"), agent("A2", "n2")];
         let (parts, others) = linked("n12 and n1.", &subjects, &Places::at_master(""));
         assert_eq!(parts, [Cell::words("n12 and "), Cell::link("n1", "/ui/agents/A1"), Cell::words(".")]);
-        assert_eq!(others, [Cell::link("n2", "/ui/agents/A2")]);
+        assert_eq!(others, [&subjects[1]]);
     }
 }

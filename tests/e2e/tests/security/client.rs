@@ -57,6 +57,14 @@ impl Client {
             .with_context(|| format!("{method} {address}"))
     }
 
+    /// Asks for a page, or posts a form, as a browser does.
+    pub(crate) async fn browse(&self, method: &str, address: &str, form: String) -> Result<Response> {
+        let request =
+            self.sender.request(Some(&self.credential), &method.parse()?, &format!("https://{address}").parse()?)?;
+        let request = if method == "POST" { request.body(form) } else { request };
+        request.header(ACCEPT, "text/html").send().await.with_context(|| format!("{method} {address}"))
+    }
+
     /// The answer to a request that succeeds. Null if it is no JSON.
     pub(crate) async fn ask(&self, method: &str, address: &str, body: &Value) -> Result<Value> {
         let response = self.send(method, address, body).await?;

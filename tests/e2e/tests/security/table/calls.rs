@@ -2,10 +2,10 @@
 
 use super::{
     Case,
-    objects::{OWNER, Objects, Session},
+    objects::{OWNER, Objects, Session, Task},
 };
 use kit::gate::Route;
-use proffer_proto::v1;
+use proffer_proto::v1::{self, exec_start::Action};
 use prost::Message;
 
 /// The variant in which the caller subscribes first, and uses that session.
@@ -46,7 +46,7 @@ pub(super) fn request(objects: &Objects, session: &Session, case: &Case) -> Vec<
             subscription(&session.framework, "taken").encode_to_vec()
         }
         ("Scheduler", "Subscribe") => subscription("", "new").encode_to_vec(),
-        ("Scheduler", method) => of_scheduler(method, session, &objects.task),
+        ("Scheduler", method) => of_scheduler(method, session, &objects.task.id),
         ("Operator", method) => of_operator(method, objects),
         ("Access", method) => of_access(method, case.variant, objects),
         ("Membership", "Enrol") => {
@@ -57,6 +57,29 @@ pub(super) fn request(objects: &Objects, session: &Session, case: &Case) -> Vec<
                 credential: v1::identify_request::Credential::Token(objects.spare_token.clone())
             })
         }
+        ("Usage" | "History" | "Rehearsal" | "Terminal", method) => of_monitoring(method, &objects.task),
+        _ => Vec::new(),
+    }
+}
+
+fn of_monitoring(method: &str, task: &Task) -> Vec<u8> {
+    let (framework_id, task_id) = (task.framework.clone(), task.id.clone());
+    let subject = v1::Subject {
+        kind: "task".into(),
+        id: task_id.clone(),
+        framework_id: framework_id.clone(),
+        name: String::new(),
+    };
+    let start = |action| {
+        let start = v1::ExecStart { framework_id, task_id, action: Some(action) };
+        message!(ExecInput { input: v1::exec_input::Input::Start(start) })
+    };
+    match method {
+        "ListUsage" => message!(ListUsageRequest { kind: "task" }),
+        "GetUsageSeries" => message!(GetUsageSeriesRequest { subject: subject }),
+        "RehearseWithout" => message!(RehearseWithoutRequest { agent_ids: [task.agent.clone()] }),
+        "Exec" => start(Action::Command(v1::ExecCommand { arguments: vec!["true".into()], ..Default::default() })),
+        "Copy" => start(Action::CopyOut("stdout".into())),
         _ => Vec::new(),
     }
 }
@@ -102,7 +125,7 @@ fn of_scheduler(method: &str, session: &Session, task: &str) -> Vec<u8> {
 }
 
 fn of_operator(method: &str, objects: &Objects) -> Vec<u8> {
-    let task = &objects.task;
+    let task = &objects.task.id;
     match method {
         "ExplainSubject" => {
             message!(ExplainSubjectRequest { subject: v1::explain_subject_request::Subject::Task(task.clone()) })

@@ -1,6 +1,7 @@
 //! The golden table of who may call what. Each cell comes from a real call.
 
 mod calls;
+mod console;
 mod objects;
 mod pages;
 mod verdict;
@@ -134,8 +135,11 @@ async fn ask(cluster: &Cluster, objects: &Objects, caller: &Caller, case: &Case)
         if case.route.method == GRPC {
             return ask_master(objects, caller, case).await;
         }
-        let (path, body) = pages::request(objects, case);
-        let send = async || caller.client.send(case.route.method, &cluster.at(case.role, &path), &body).await;
+        let (method, (path, body)) = (case.route.method, pages::request(objects, case));
+        let send = async || match console::request(objects, case) {
+            Some((path, form)) => caller.client.browse(method, &cluster.at(case.role, &path), form).await,
+            None => caller.client.send(method, &cluster.at(case.role, &path), &body).await,
+        };
         // haproxy-gen cannot ask HAProxy while that reloads.
         let is_ready = |sent: &Result<Response>| !sent.as_ref().is_ok_and(|response| response.status() == 503);
         let response = until("the server is available", async || Some(send().await).filter(is_ready)).await??;

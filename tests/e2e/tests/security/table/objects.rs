@@ -35,6 +35,28 @@ impl Session {
     }
 }
 
+/// A running task, as the master knows it.
+#[derive(Default)]
+pub(super) struct Task {
+    pub(super) framework: String,
+    pub(super) id: String,
+    pub(super) agent: String,
+}
+
+impl Task {
+    /// Waits for a running task whose description contains this text.
+    async fn find(cluster: &Cluster, part: &str) -> Result<Self> {
+        let find = async || {
+            let tasks: Vec<Value> = serde_json::from_str(&cluster.site.run("tasks --json").await.ok()?).ok()?;
+            let is_it = |task: &&Value| task.to_string().contains("RUNNING") && task.to_string().contains(part);
+            let [framework, id, agent] =
+                ["framework_id", "id", "agent_id"].map(|name| text(&tasks.iter().find(is_it)?[name]).ok());
+            Some(Self { framework: framework?, id: id?, agent: agent? })
+        };
+        until("the task runs", find).await
+    }
+}
+
 /// A group in marathon-lite with the app `app`, the pod `pod`, and the app `waiting`, whose deployment never ends.
 #[derive(Default)]
 pub(super) struct Group {
@@ -44,19 +66,20 @@ pub(super) struct Group {
     pub(super) app_version: String,
     pub(super) pod_version: String,
     pub(super) deployment: String,
-    pub(super) task: String,
+    pub(super) running: Task,
     pub(super) instance: String,
 }
 
 pub(super) struct Objects {
     pub(super) session: Session,
     /// A running task, of another framework than the session.
-    pub(super) task: String,
+    pub(super) task: Task,
     /// The token of a viewer, which nothing else needs.
     pub(super) spare_token: String,
     pub(super) signing_request: String,
     pub(super) group: Group,
     pub(super) job: String,
+    pub(super) job_task: Task,
     /// Where nobody listens for marathon-lite's events.
     pub(super) callback: String,
     token: String,
@@ -75,11 +98,12 @@ impl Objects {
         let mut openssl = Command::new("openssl");
         let mut objects = Self {
             session: Session::open(owner.channel(cluster.address(Role::Master)).await?, OWNER).await?,
-            task: String::new(),
+            task: Task::default(),
             spare_token: cluster.add_user("spare", "--may viewer").await?,
             signing_request: output(openssl.args(request.split(' ')).current_dir(cluster.site.home())).await?,
             group: Group::default(),
             job: String::new(),
+            job_task: Task::default(),
             callback: format!("http://{}/", e2e::site::address()?),
             token,
             owner,
@@ -92,6 +116,7 @@ impl Objects {
         objects.start_task(cluster).await?;
         objects.deploy(cluster).await?;
         objects.submit(cluster).await?;
+        cluster.site.eventually("top apps --json", |measured| measured.contains(OWNER)).await?;
         Ok(objects)
     }
 
@@ -99,8 +124,8 @@ impl Objects {
     pub(super) async fn restore(&mut self, cluster: &Cluster, case: &Case) -> Result<()> {
         self.made += 1;
         match (case.role, case.route.path.rsplit('/').next().unwrap_or_default()) {
-            (Role::Master, "KillTask") => self.start_task(cluster).await,
-            (Role::Master, "Subscribe" | "TeardownFramework") => {
+            (Role::Master, "KillTask" | "kill") => self.start_task(cluster).await,
+            (Role::Master, "Subscribe" | "TeardownFramework" | "teardown") => {
                 self.session = Session::open(self.owner.channel(cluster.address(Role::Master)).await?, OWNER).await?;
                 Ok(())
             }
@@ -120,12 +145,7 @@ impl Objects {
         let (site, arguments) = (&cluster.site, words(&format!("run --name {name} -- sleep 1000")));
         let environment = [site.environment(), vec![("PROFFER_TOKEN".to_owned(), self.token.clone())]].concat();
         self.runner = Some(Process::start_with("run", site.home(), site.binary(), &arguments, &environment)?);
-        let find = async || {
-            let tasks: Vec<Value> = serde_json::from_str(&cluster.site.run("tasks --json").await.ok()?).ok()?;
-            let is_it = |task: &&Value| task.to_string().contains("RUNNING") && task.to_string().contains(&name);
-            text(&tasks.iter().find(is_it)?["id"]).ok()
-        };
-        self.task = until("the task runs", find).await?;
+        self.task = Task::find(cluster, &name).await?;
         Ok(())
     }
 
@@ -138,12 +158,13 @@ impl Objects {
         let find = async |page: String, pointer: &str| {
             until(&page, async || text(self.owner.get(&at(&page)).await.ok()?.pointer(pointer)?).ok()).await
         };
+        let task = find(format!("/v2/apps/{path}/app/tasks"), "/tasks/0/id").await?;
         self.group = Group {
             version: find(format!("/v2/groups/{path}"), "/version").await?,
             app_version: text(&app["version"])?,
             pod_version: text(&pod["version"])?,
             deployment: text(&waiting["deployments"][0]["id"])?,
-            task: find(format!("/v2/apps/{path}/app/tasks"), "/tasks/0/id").await?,
+            running: Task::find(cluster, &task).await?,
             instance: find(format!("/v2/pods/{path}/pod::status"), "/instances/0/id").await?,
             path,
         };
@@ -155,7 +176,9 @@ impl Objects {
         self.job = self.owner.ask("POST", &cluster.at(Role::Batch, "/v1/jobs"), &job).await?["id"].to_string();
         let page = cluster.at(Role::Batch, &format!("/v1/jobs/{}", self.job));
         let is_running = |job: &Value| job["state"].as_str().is_some_and(|state| state.eq_ignore_ascii_case("running"));
-        until("the job runs", async || self.owner.get(&page).await.ok().filter(is_running)).await.map(drop)
+        until("the job runs", async || self.owner.get(&page).await.ok().filter(is_running)).await?;
+        self.job_task = Task::find(cluster, &format!(r#""proffer.job":"{}""#, self.job)).await?;
+        Ok(())
     }
 }
 

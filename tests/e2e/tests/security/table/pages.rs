@@ -22,6 +22,7 @@ pub(super) fn variants(route: &Route) -> &'static [&'static str] {
 pub(super) fn request(objects: &Objects, case: &Case) -> (String, Value) {
     let Route { method, path, .. } = case.route;
     match case.role {
+        _ if path == "/v2/rehearsal" => (path.to_owned(), json!({"without": [objects.task.agent]})),
         Role::Marathon => (marathon_path(objects, method, path), marathon_body(&objects.group, case)),
         Role::Batch => of_batch(&objects.job, case),
         _ => (path.replace("{host}", "leader.proffer").replace("{service}", "_leader._tcp.proffer"), Value::Null),
@@ -38,7 +39,7 @@ fn marathon_path(objects: &Objects, method: &str, pattern: &str) -> String {
         _ => (format!("{}/app", group.path), &group.app_version),
     };
     let path = pattern.replace("**", &object).replace("/::", "::").replace("{version}", version);
-    let path = path.replace("{task}", &group.task).replace("{instance}", &group.instance);
+    let path = path.replace("{task}", &group.running.id).replace("{instance}", &group.instance);
     let query = match (method, pattern) {
         (_, "/v2/eventSubscriptions") => format!("?callbackUrl={}", objects.callback),
         ("GET", _) | (_, "/v2/deployments/{id}") => String::new(),
@@ -62,7 +63,7 @@ fn marathon_body(group: &Group, case: &Case) -> Value {
         ("PATCH", "/v2/groups/**") => json!({"enforceRole": false}),
         ("PUT", "/v2/pods/**") => pod(&id("pod")),
         ("DELETE", "/v2/pods/**/::instances") => json!([group.instance]),
-        ("POST", "/v2/tasks/delete") => json!({"ids": [group.task]}),
+        ("POST", "/v2/tasks/delete") => json!({"ids": [group.running.id]}),
         _ => Value::Null,
     };
     if case.variant == AS_ROOT {
