@@ -1,8 +1,18 @@
 //! What commands print: tables for people, JSON for programs.
+//!
+//! Tables and text may contain users' words, so their control characters are made visible and their length is limited.
 
 use comfy_table::{Cell, CellAlignment, Table, presets};
+use kit::printable;
 use serde_json::Value;
 use std::io::{self, IsTerminal, Write};
+
+/// The most characters of a cell. A long cell widens its column in every row, unless that column is the last.
+const CELL_MAX: usize = 300;
+const LAST_CELL_MAX: usize = 2000;
+
+/// The most characters of a line of text.
+const LINE_MAX: usize = 10_000;
 
 /// How a command prints.
 #[derive(Debug, Clone, Copy)]
@@ -39,22 +49,38 @@ impl Output {
     pub(crate) fn refresh<T: Listed>(self, items: &[T]) -> io::Result<()> {
         if self.json {
             let line = Value::Array(items.iter().map(Listed::json).collect()).to_string();
-            return text(&line);
+            return raw(&line);
         }
-        let shown = table(T::COLUMNS, items.iter().map(Listed::cells));
-        // Clear the screen and begin at its top; elsewhere, an empty line parts the tables.
-        let lead = if io::stdout().is_terminal() { "\x1b[H\x1b[2J" } else { "\n" };
-        text(&format!("{lead}{shown}"))
+        redraw(&table(T::COLUMNS, items.iter().map(Listed::cells)))
     }
 
     /// Prints one value as JSON.
     pub(crate) fn value(self, value: &Value) -> io::Result<()> {
-        text(&format!("{value:#}"))
+        raw(&format!("{value:#}"))
     }
 }
 
-/// Prints text and the end of its line.
+/// Prints text for people, and the end of its line.
 pub(crate) fn text(text: &str) -> io::Result<()> {
+    raw(&harmless(text))
+}
+
+/// Prints a new version of a text: on a terminal in place of the previous one, elsewhere after an empty line.
+pub(crate) fn redraw(text: &str) -> io::Result<()> {
+    let lead = if io::stdout().is_terminal() { "\x1b[H\x1b[2J" } else { "\n" };
+    raw(&format!("{lead}{}", harmless(text)))
+}
+
+fn harmless(text: &str) -> String {
+    let lines = text.split('\n').map(|line| match line.char_indices().nth(LINE_MAX) {
+        Some(_) => printable::line(line, LINE_MAX),
+        None => printable::lines(line),
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// Prints text unchanged, and the end of its line. For JSON.
+pub(crate) fn raw(text: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     out.write_all(text.as_bytes())?;
     out.write_all(b"\n")?;
@@ -68,6 +94,8 @@ pub(crate) fn table(columns: &[&str], rows: impl Iterator<Item = Vec<String>>) -
     let is_number: Vec<bool> = columns.iter().map(|column| column.starts_with('#')).collect();
     let cell = |index: usize, text: String| {
         let right = is_number.get(index).copied().unwrap_or(false);
+        let characters_max = if index + 1 == columns.len() { LAST_CELL_MAX } else { CELL_MAX };
+        let text = printable::line(&text, characters_max);
         Cell::new(text).set_alignment(if right { CellAlignment::Right } else { CellAlignment::Left })
     };
     table.set_header(columns.iter().enumerate().map(|(index, head)| cell(index, head.replace('#', "").to_uppercase())));
@@ -122,6 +150,14 @@ mod tests {
     fn tables_are_aligned_and_plain() {
         let rows = [vec!["a".to_owned(), "1".to_owned()], vec!["bcd".to_owned(), "100".to_owned()]];
         assert_eq!(table(&["name", "#count"], rows.into_iter()), "NAME  COUNT\na         1\nbcd     100");
+    }
+
+    #[test]
+    fn users_text_cannot_control_the_terminal_or_fill_it() {
+        let huge = "x".repeat(10 << 20);
+        let shown = table(&["name", "note"], [vec![huge.clone(), "a\n\x1b[2J".to_owned()]].into_iter());
+        assert_eq!(shown.lines().nth(1), Some(&*format!("{}…  a␊␛[2J", &huge[..CELL_MAX])));
+        assert_eq!(harmless(&format!("a\tb\x07\n{huge}\n")), format!("a\tb␇\n{}…\n", &huge[..LINE_MAX]));
     }
 
     #[test]

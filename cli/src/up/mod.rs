@@ -97,6 +97,9 @@ fn welcome(layout: &Layout) -> String {
     let mut text = String::new();
     let (address, marathon) = (&layout.address, &layout.marathon);
     let _ = writeln!(text, "The cluster is up, in {}", layout.directory.display());
+    if let Some(master) = layout.masters.first() {
+        let _ = writeln!(text, "  console   http://{master}/");
+    }
     for master in &layout.masters {
         let _ = writeln!(text, "  master    http://{master}");
     }

@@ -1,0 +1,86 @@
+//! `proffer status --watch`.
+
+use super::{fetch, json, text};
+use crate::{master_option::MasterOption, output};
+use anyhow::Result;
+use proffer_framework::{
+    MasterAddress,
+    operator::{Operator, OperatorError, v1},
+};
+use std::{
+    io::{self, IsTerminal},
+    process::ExitCode,
+    time::Duration,
+};
+use tokio::time::{sleep, timeout};
+
+/// Between two questions to the master.
+const INTERVAL: Duration = Duration::from_millis(200);
+
+/// How long an answer may take before other masters are asked.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Shows the status until the user interrupts. Only the first question has to succeed.
+pub(super) async fn run(master: &MasterOption, is_json: bool) -> Result<ExitCode> {
+    let mut operator = master.operator();
+    let mut status = fetch::status(&mut operator).await?;
+    let mut screen = Screen { is_json, is_redrawn: !is_json && io::stdout().is_terminal(), shown: None };
+    screen.show(&status)?;
+    let mut failures = 0;
+    loop {
+        sleep(INTERVAL).await;
+        let why = match timeout(PATIENCE, Box::pin(fetch::status(&mut operator))).await {
+            Ok(Ok(latest)) => {
+                (status, failures) = (latest, 0);
+                screen.show(&status)?;
+                continue;
+            }
+            Ok(Err(error)) if error.downcast_ref().is_some_and(OperatorError::is_passing) => error.to_string(),
+            Ok(Err(error)) => return Err(error),
+            Err(_) => format!("no leader has answered within {} s", PATIENCE.as_secs()),
+        };
+        if screen.shown.take().is_some() {
+            eprintln!("proffer: the status is outdated: {}; trying again", kit::printable::lines(&why));
+        }
+        failures += 1;
+        if !master.masters.iter().any(MasterAddress::is_elected) {
+            operator = Operator::of(candidates(master, &status, failures));
+        }
+    }
+}
+
+/// The named masters and the standbys of the latest status. Each failure puts another one first.
+fn candidates(master: &MasterOption, status: &v1::ClusterStatus, failures: usize) -> Vec<MasterAddress> {
+    let servers = status.servers.iter().filter_map(|server| server.announcement.as_ref());
+    let standbys = servers.filter(|said| said.role == "master").filter_map(|said| said.address.parse().ok());
+    let mut masters: Vec<MasterAddress> = master.masters.iter().cloned().chain(standbys).collect();
+    let first = failures.checked_rem(masters.len()).unwrap_or(0);
+    masters.rotate_left(first);
+    masters
+}
+
+/// Prints a status unless it shows nothing new.
+struct Screen {
+    is_json: bool,
+    /// Whether each status replaces the previous one.
+    is_redrawn: bool,
+    shown: Option<String>,
+}
+
+impl Screen {
+    fn show(&mut self, status: &v1::ClusterStatus) -> io::Result<()> {
+        let text = text::status(status, kit::moment::now());
+        let essence = if self.is_redrawn { text.clone() } else { text::status(&steady(status), 0) };
+        if self.shown.as_ref() == Some(&essence) {
+            return Ok(());
+        }
+        self.shown = Some(essence);
+        if self.is_json { output::raw(&json::status(status).to_string()) } else { output::redraw(&text) }
+    }
+}
+
+/// The status without the numbers that change all the time in a working cluster.
+fn steady(status: &v1::ClusterStatus) -> v1::ClusterStatus {
+    let cluster = status.cluster.clone().map(|cluster| v1::Cluster { tasks_active: 0, used: Vec::new(), ..cluster });
+    v1::ClusterStatus { cluster, used_cpus_milli: None, used_memory_bytes: None, ..status.clone() }
+}
