@@ -102,7 +102,7 @@ fn facts(status: &Status) -> Body {
     Body::facts([
         ("Marathon", super::source(status.source.away.as_deref(), status.source.apps)),
         ("Configuration", configuration.to(Some("/_haproxy_getconfig".to_owned()))),
-        ("Last reload", loaded.note(status.loaded_because.join("; "))),
+        ("Last reload", loaded),
     ])
 }
 

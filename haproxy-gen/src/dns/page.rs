@@ -7,8 +7,8 @@ use haproxy_gen_core::dns::{Name, Record};
 use std::{collections::BTreeSet, net::SocketAddr};
 use web_console::{Area, Body, Cell, Filter, List, Section, Visit};
 
-/// The most records that are shown of one name.
-const RECORDS_MAX: usize = 4;
+/// The most addresses that are shown of one name. SRV records are long, so only one is shown.
+const ADDRESSES_MAX: usize = 4;
 
 /// What the page is made of.
 #[derive(Clone)]
@@ -48,16 +48,19 @@ fn list(names: &Names, visit: &Visit) -> Body {
         filter.admits(&[&name.to_string(), &kinds(records), &answers(records, usize::MAX)])
     };
     let row = |(name, records): (&Name, BTreeSet<&Record>)| {
-        let more = records.len().saturating_sub(RECORDS_MAX);
+        let shown = if has_address(&records) { ADDRESSES_MAX } else { 1 };
+        let more = records.len().saturating_sub(shown);
         let note = if more > 0 { format!("and {more} more") } else { String::new() };
-        vec![
-            Cell::text(name.to_string()),
-            Cell::text(kinds(&records)),
-            Cell::code(answers(&records, RECORDS_MAX)).note(note),
-        ]
+        vec![Cell::text(name.to_string()), Cell::text(kinds(&records)), Cell::code(answers(&records, shown)).note(note)]
     };
     let answered = names.zone.iter().filter(|(_, records)| !records.is_empty());
-    List::new(visit, &["Name", "Type", "Answer"], "There are no names.").of(answered, passes, row)
+    let (hosts, services): (Vec<_>, Vec<_>) = answered.partition(|(_, records)| has_address(records));
+    let list = List::new(visit, &["Name", "Type", "Answer"], "There are no names.");
+    list.of(hosts.into_iter().chain(services), passes, row)
+}
+
+fn has_address(records: &BTreeSet<&Record>) -> bool {
+    records.iter().any(|record| record.ip().is_some())
 }
 
 fn kinds(records: &BTreeSet<&Record>) -> String {
