@@ -32,7 +32,8 @@ pub struct Balancer {
     _haproxy: Remains,
     /// The port of virtual hosts.
     pub http: u16,
-    own: String,
+    /// The address of its own pages.
+    pub own: String,
     pass: Pass,
     directory: PathBuf,
     binary: PathBuf,

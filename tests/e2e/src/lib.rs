@@ -1,9 +1,11 @@
 //! The harness of tests and benchmarks that run the real binary: it builds it, starts clusters of real processes on
 //! free loopback ports in temporary directories, and leaves nothing behind.
 
+pub mod all_roles;
 pub mod balancer;
 pub mod batch;
 pub mod binary;
+pub mod browser;
 pub mod cluster;
 pub mod disk;
 pub mod elected;

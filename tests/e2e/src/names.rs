@@ -11,6 +11,8 @@ use std::{path::Path, process::Command};
 /// A `proffer dns` that runs. It ends when this is dropped.
 #[derive(Debug)]
 pub struct NameServer {
+    /// The address of its pages and metrics.
+    pub http: String,
     port: String,
     _process: Process,
 }
@@ -28,7 +30,8 @@ impl NameServer {
         let mut arguments: Vec<String> =
             own.iter().chain(&["--master", master, "--marathon", marathon]).map(|&word| word.to_owned()).collect();
         arguments.extend(Pass::at(master).flags(Role::Observer));
-        Ok(Self { port, _process: Process::start("dns", directory, binary, &arguments)? })
+        let process = Process::start("dns", directory, binary, &arguments)?;
+        Ok(Self { http: format!("127.0.0.1:{http}"), port, _process: process })
     }
 
     /// The answers to a question that is put as people do, sorted.

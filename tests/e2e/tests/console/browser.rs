@@ -1,0 +1,20 @@
+//! The console in a real Chromium.
+
+mod crawl;
+mod work;
+
+use anyhow::{Context, Result};
+use e2e::{browser::Browser, cluster::Cluster};
+
+/// The administrator's token.
+fn administrator(cluster: &Cluster) -> Result<String> {
+    Ok(cluster.pass.tokens().context("the cluster is secured")?.administrator.reveal())
+}
+
+/// Logs in at each of these servers. Errors of the login itself, such as its first 401, are dropped.
+async fn log_in(browser: &Browser, servers: &[&str], token: &str) -> Result<()> {
+    for server in servers {
+        browser.log_in(server, token).await?;
+    }
+    browser.take_errors().await.map(drop)
+}
