@@ -2,7 +2,7 @@
 //!
 //! What happens is counted where it happens; how much there is of what is read from the read model when somebody asks.
 
-use crate::{handle::Handle, read_model::Counts};
+use crate::{handle::Handle, read_model::Counts, shared::Shared};
 use master_core::{RoundReport, effect::AgentStanding};
 use prometheus_client::{
     collector::Collector,
@@ -10,7 +10,7 @@ use prometheus_client::{
     metrics::{MetricType, counter::Counter, gauge::Gauge, histogram::Histogram},
     registry::{Registry, Unit},
 };
-use proto_types::{TaskState, agent::Duty};
+use proto_types::{TaskState, agent::Duty, resources::Quantities};
 use std::{fmt, sync::Arc, time::Duration};
 
 /// The bounds of what takes time, in seconds.
@@ -37,7 +37,7 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    pub(crate) fn new(handle: &Arc<Handle>) -> Self {
+    pub(crate) fn new(shared: &Shared) -> Self {
         let mut metrics = Self {
             registry: Arc::default(),
             inputs: Counter::default(),
@@ -53,7 +53,10 @@ impl Metrics {
             terms: Counter::default(),
         };
         let mut registry = Registry::default();
-        metrics.register(registry.sub_registry_with_prefix("master"), handle);
+        metrics.register(registry.sub_registry_with_prefix("master"), &shared.handle);
+        registry.register_collector(Box::new(Capacity(Arc::clone(&shared.handle))));
+        shared.board.register(&mut registry);
+        shared.usages.register(&mut registry);
         metrics.registry = Arc::new(registry);
         metrics
     }
@@ -140,14 +143,32 @@ fn show(encoder: &mut DescriptorEncoder<'_>, counts: &Counts) -> fmt::Result {
     family(encoder, "frameworks", "Frameworks by state", frameworks)?;
     gauge(encoder, "offers", "Offers outstanding", counts.offers)?;
     for (name, help, amounts) in [
-        ("resources_total", "Resources of connected agents", &counts.total),
-        ("resources_used", "Of them, used by tasks and executors", &counts.used),
-        ("resources_offered", "Of them, offered", &counts.offered),
+        ("resources_total", "Old name of proffer_master_resources_capacity", &counts.total),
+        ("resources_used", "Resources that tasks and executors have requested; mem and disk in MiB", &counts.used),
+        ("resources_offered", "Resources in outstanding offers; mem and disk in MiB", &counts.offered),
     ] {
-        let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-        for (name, amount) in amounts.iter() {
-            metric.encode_family(&Resource { resource: name.to_string() })?.encode_gauge(&amount.as_f64())?;
-        }
+        resources(encoder, name, help, amounts)?;
+    }
+    Ok(())
+}
+
+/// The resources of connected agents, under a name that does not look like a counter's. It is registered with its full
+/// name, so that it gets no second one without the prefix.
+#[derive(Debug)]
+struct Capacity(Arc<Handle>);
+
+impl Collector for Capacity {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let Ok(model) = self.0.model() else { return Ok(()) };
+        let help = "Resources of connected agents; mem and disk in MiB";
+        resources(&mut encoder, "proffer_master_resources_capacity", help, &model.snapshot().counts.total)
+    }
+}
+
+fn resources(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, amounts: &Quantities) -> fmt::Result {
+    let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+    for (name, amount) in amounts.iter() {
+        metric.encode_family(&Resource { resource: name.to_string() })?.encode_gauge(&amount.as_f64())?;
     }
     Ok(())
 }

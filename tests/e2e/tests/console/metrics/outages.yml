@@ -1,0 +1,41 @@
+# Outages that take minutes, for `promtool test rules`.
+rule_files:
+  - ../../../../../packaging/prometheus/alerts.yml
+evaluation_interval: 15s
+tests:
+  - name: a change of leader neither raises an alert nor ends one
+    interval: 15s
+    input_series:
+      - {series: 'proffer_master_leads{instance="a"}', values: 1 1 1 0x20}
+      - {series: 'proffer_master_leads{instance="b"}', values: 0 0 0 0 0 1x20}
+      - {series: 'proffer_problems{instance="a",kind="crash_loop",severity="critical"}', values: 1 1 1 stale}
+      - {series: 'proffer_problems{instance="b",kind="crash_loop",severity="critical"}', values: _x5 1x20}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[110s])
+        eval_time: 2m
+        exp_samples:
+          - labels: '{alertname="ProfferCriticalProblem",alertstate="firing",kind="crash_loop",severity="critical"}'
+            value: 8
+
+  - name: masters without a leader, a lasting warning and a target that is down
+    interval: 15s
+    input_series:
+      - {series: 'proffer_master_leads{instance="a"}', values: 0x50}
+      - {series: 'proffer_problems{kind="disk_full",severity="warning"}', values: 1x50}
+      - {series: 'proffer_problems{kind="traffic",severity="warning"}', values: 0x50}
+      - {series: 'up{job="proffer",instance="b"}', values: 0x50}
+      - {series: 'up{job="other",instance="c"}', values: 0x50}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="ProfferNoLeader"}', value: 1}
+          - {labels: '{alertname="ProfferWarning"}', value: 1}
+          - {labels: '{alertname="ProfferTargetDown"}', value: 1}
+
+  - name: all masters are down
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="ProfferNoLeader"}', value: 1}
