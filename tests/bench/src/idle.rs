@@ -49,7 +49,8 @@ fn family(cluster: &Cluster) -> Result<Vec<u32>> {
     Ok(entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok()).filter(ours).collect())
 }
 
-fn processor_seconds(family: &[u32]) -> f64 {
+/// The processor time that these processes have used so far.
+pub(crate) fn processor_seconds(family: &[u32]) -> f64 {
     let ticks = |pid: &u32| {
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
         let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_ascii_whitespace().collect();

@@ -3,6 +3,7 @@
 
 mod agent_restart;
 mod agents;
+mod console;
 mod election;
 mod enrolment;
 mod failover;
@@ -59,6 +60,8 @@ enum Name {
     Services,
     /// Requests through HAProxy while services change.
     Traffic,
+    /// The pages of a master with 1,000 agents and 10,000 tasks, 100 open consoles, and `proffer status`.
+    Console,
     /// How the cost of the cores' operations grows when there is ten times as much to do.
     Growth,
 }
@@ -109,6 +112,7 @@ async fn main() -> Result<()> {
             Name::Jobs => jobs::run(&figures("jobs")).await?,
             Name::Services => services::run(&figures("services")).await?,
             Name::Traffic => traffic::run(&figures("traffic")).await?,
+            Name::Console => Box::pin(console::run(&figures("console"))).await?,
             Name::Growth => growth::run(options.json)?,
         }
     }

@@ -82,7 +82,8 @@ async fn live(mut agent: Agent, detector: Arc<Detector>) {
     }
 }
 
-fn task(agent: usize, number: usize, frameworks: &[String]) -> AgentTask {
+/// A running task with one cpu, of one of these frameworks.
+pub(crate) fn task(agent: usize, number: usize, frameworks: &[String]) -> AgentTask {
     let framework = (agent + number) % frameworks.len();
     let id = format!("task-{agent}-{number}");
     let resources = [("cpus", 1000), ("mem", 1_000_000)].map(|(name, milli)| Resource {
