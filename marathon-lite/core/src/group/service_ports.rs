@@ -10,30 +10,38 @@ use std::{collections::BTreeSet, sync::Arc};
 
 /// Gives every port 0 of changed apps a number: one that the app had, or else the lowest that is free.
 pub(super) fn assign(before: &Root, after: &mut Root, version: Timestamp, support: &Support) -> Result<(), Refusal> {
+    // All apps get their own ports back first. Otherwise a new app could take the port of one that comes later.
+    let mut incomplete = Vec::new();
     for change in after.changed_apps(before) {
-        let Some(app) = change.after.filter(|app| app.service_ports().contains(&0)) else { continue };
-        let app = numbered(&app, change.before.as_deref(), after, support)?;
+        let Some(mut app) = change.after.filter(|app| lacks_ports(app)) else { continue };
+        let had = ports_to_keep(&app, change.before.as_deref(), after, support);
+        if !had.is_empty() {
+            app = Arc::new(numbered(&app, had.into_iter()));
+            after.put_app(Arc::clone(&app), version);
+        }
+        incomplete.extend(lacks_ports(&app).then_some(app));
+    }
+    for app in incomplete {
+        let app = numbered(&app, after.free_service_ports(support.local_port_min, support.local_port_max));
+        if lacks_ports(&app) {
+            return Err(exhausted(&app, support));
+        }
         after.put_app(Arc::new(app), version);
     }
     Ok(())
 }
 
-/// The app with a number for each of its ports.
-fn numbered(
-    app: &AppDefinition,
-    before: Option<&AppDefinition>,
-    root: &Root,
-    support: &Support,
-) -> Result<AppDefinition, Refusal> {
-    let had = ports_to_keep(app, before, root, support);
-    let taken: BTreeSet<u16> = had.iter().copied().collect();
-    let free = root.free_service_ports(support.local_port_min, support.local_port_max);
-    let mut ports = had.into_iter().chain(free.filter(|port| !taken.contains(port)));
+fn lacks_ports(app: &AppDefinition) -> bool {
+    app.service_ports().contains(&0)
+}
+
+/// The app with these numbers in place of its ports 0, as far as they last.
+fn numbered(app: &AppDefinition, numbers: impl Iterator<Item = u16>) -> AppDefinition {
     let mut numbered = app.clone();
-    for port in service_ports_mut(&mut numbered).into_iter().filter(|port| **port == 0) {
-        *port = ports.next().ok_or_else(|| exhausted(app, support))?;
+    for (port, number) in service_ports_mut(&mut numbered).into_iter().filter(|port| **port == 0).zip(numbers) {
+        *port = number;
     }
-    Ok(numbered)
+    numbered
 }
 
 /// The numbers that the app had from the server, unless they are used again already.

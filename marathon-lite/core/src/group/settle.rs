@@ -84,6 +84,18 @@ mod tests {
     }
 
     #[test]
+    fn a_new_app_does_not_take_the_port_of_one_that_is_put_with_it() {
+        let root = put(&Root::new(at(0)), app("/old", &[0]), 1);
+        let mut after = root.clone();
+        for id in ["/new", "/old"] {
+            after.put_app(Arc::new(app(id, &[0])), at(2));
+        }
+        let root = settle(&root, after, at(2), &Support::default()).unwrap();
+        assert_eq!(["/old", "/new"].map(|id| get(&root, id).service_ports()), [[10_000], [10_001]]);
+        assert_eq!(get(&root, "/old").version_info.last_config_change_at, at(1));
+    }
+
+    #[test]
     fn an_app_may_have_all_ports_that_there_are() {
         let mut after = Root::new(at(0));
         after.put_app(Arc::new(app("/a", &[0; 2_001])), at(1));
