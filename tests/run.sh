@@ -61,8 +61,9 @@ cargo fmt --all --check
 features=(--features proffer/sabotage)
 cargo clippy --workspace "${features[@]}",e2e/past-releases --all-targets --quiet -- -D warnings
 # Built once for all tests that run it; each of them is a process of its own.
-built=$(cargo build --workspace "${features[@]}" --bins --message-format json-render-diagnostics |
-    grep -o '"executable":"[^"]*"' | cut -d '"' -f 4)
+# Without --tests, the libraries would get other features than in the tests, and everything would be compiled twice.
+built=$(cargo build --workspace "${features[@]}" --bins --tests --message-format json-render-diagnostics |
+    grep '"profile":{[^}]*"test":false' | grep -o '"executable":"[^"]*"' | cut -d '"' -f 4)
 # Tasks of secured clusters run these programs as other Unix users, to whom this directory may be closed.
 programs=$(mktemp -d)
 trap 'rm -rf "$programs"' EXIT
