@@ -213,6 +213,7 @@ async fn files_go_over_a_stream_of_their_own() {
     let open = |token: &str, path: &str, action: FileAction| {
         Message::OpenData(OpenData {
             token: token.to_owned(),
+            session: false,
             request: Some(FileRequest {
                 framework_id: "f".to_owned(),
                 task_id: "a".to_owned(),

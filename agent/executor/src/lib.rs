@@ -6,6 +6,7 @@
 //!                                                   processes -> launcher  docker -> engine
 //! ```
 
+pub mod archive;
 pub mod beneath;
 mod cgroup;
 mod descendants;
@@ -35,6 +36,7 @@ mod sandbox;
 pub mod trees;
 pub mod umask;
 pub mod users;
+pub mod visit;
 mod works;
 
 pub use driver::run;

@@ -37,6 +37,16 @@ impl Tree {
         })
     }
 
+    /// The trees in which another process is in another group than this one. Their [`Tree::own`] is that process's group.
+    pub(crate) fn apart(pid: i32) -> io::Result<Vec<Self>> {
+        let (own, mounts) = (fs::read_to_string("/proc/self/cgroup")?, fs::read_to_string("/proc/self/mountinfo")?);
+        let (own, other) = (groups(&own), groups(&fs::read_to_string(format!("/proc/{pid}/cgroup"))?));
+        let tree = |(controllers, path): &(String, String)| {
+            Self::find(controllers, path, &mounts).map_or_else(|| Self::attach(controllers, path), Ok)
+        };
+        other.iter().filter(|group| !own.contains(group)).map(tree).collect()
+    }
+
     /// A tree that is mounted at this place, with this process in the group `own`.
     #[must_use]
     pub fn at(controllers: &str, mount: &Path, own: &str) -> Self {

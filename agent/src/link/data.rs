@@ -1,13 +1,16 @@
-//! Files of sandboxes, on connections of their own: a slow reader hurts nobody else.
+//! Files of sandboxes and sessions in tasks, on connections of their own: a slow reader hurts nobody else.
 
-use crate::{files, model::Model};
-use agent_executor::layout::Layout;
+use crate::{files, model::Model, terminal::Sessions};
+use agent_executor::{docker::Engine, layout::Layout};
 use kit::credentials::Credential;
-use proffer_proto::v1::{AgentData, DataHeader, FileError, agent_data::Data, agent_service_client::AgentServiceClient};
-use proto_types::files::OpenData;
+use proffer_proto::v1::{
+    AgentData, DataHeader, FileError, MasterData, agent_data::Data, agent_service_client::AgentServiceClient,
+};
+use proto_types::files::{FileRequest, OpenData};
 use std::sync::Arc;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Status, Streaming};
 use tracing::{debug, warn};
 
 /// Streams at once at most. More readers than this wait for the next try. Two for each of a hundred tasks that somebody
@@ -17,56 +20,78 @@ const STREAMS_MAX: usize = 256;
 /// Chunks that wait for a slow reader: the file is read no faster than that.
 const CHUNKS_MAX: usize = 4;
 
-/// Serves files.
+/// What a stream is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Files,
+    Session,
+}
+
+/// Serves files and sessions.
 #[derive(Debug, Clone)]
 pub(crate) struct Files {
     layout: Layout,
     model: Model,
     credential: Credential,
+    sessions: Sessions,
     streams: Arc<Semaphore>,
 }
 
 impl Files {
-    pub(crate) fn new(layout: Layout, model: Model, credential: Credential) -> Self {
-        Self { layout, model, credential, streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
+    pub(crate) fn new(layout: Layout, model: Model, credential: Credential, engine: Engine) -> Self {
+        let sessions = Sessions::new(layout.clone(), model.clone(), engine);
+        Self { layout, model, credential, sessions, streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
+    }
+
+    /// Notes the master that has admitted the agent.
+    pub(crate) fn admitted_by(&self, address: &str) {
+        self.model.admitted_by(address);
     }
 
     /// Opens a stream to the master and serves what it asked for.
-    pub(crate) fn open(&self, address: &str, open: OpenData) {
+    pub(crate) fn open(&self, address: &str, open: OpenData, purpose: Purpose) {
         let Ok(permit) = Arc::clone(&self.streams).try_acquire_owned() else {
             warn!("{STREAMS_MAX} streams of files are open already; another one is refused");
             return;
         };
         let (this, address) = (self.clone(), address.to_owned());
         tokio::spawn(async move {
-            if let Err(why) = this.serve(&address, open).await {
+            if let Err(why) = Box::pin(this.serve(&address, open, purpose)).await {
                 debug!(%address, "a stream of files broke: {why}");
             }
             drop(permit);
         });
     }
 
-    async fn serve(&self, address: &str, open: OpenData) -> Result<(), String> {
+    async fn serve(&self, address: &str, open: OpenData, purpose: Purpose) -> Result<(), String> {
         let channel = kit::channel::to_master(address, &self.credential).await;
         let channel = channel.map_err(|error| kit::exit::chain(&error))?;
         let (sender, receiver) = mpsc::channel(CHUNKS_MAX);
-        let header = Data::Header(DataHeader { token: open.token });
+        let header = Data::Header(DataHeader { token: open.token, session: purpose == Purpose::Session });
         sender.send(AgentData { data: Some(header) }).await.map_err(|_| "the stream is closed")?;
-        let root = self.layout.sandbox(&open.request.key.framework, &open.request.key.task);
-        let (request, model) = (open.request, self.model.clone());
+        let mut client = AgentServiceClient::new(channel);
+        let opening = async { Ok(client.data(ReceiverStream::new(receiver)).await?.into_inner()) };
+        let served = match purpose {
+            Purpose::Files => self.send_files(&open.request, opening, sender).await,
+            Purpose::Session => self.hold_session(&open.request, opening, sender).await,
+        };
+        served.map_err(|status| status.to_string())
+    }
+
+    async fn send_files(
+        &self,
+        request: &FileRequest,
+        opening: impl Future<Output = Result<Streaming<MasterData>, Status>>,
+        sender: mpsc::Sender<AgentData>,
+    ) -> Result<(), Status> {
+        let root = self.layout.sandbox(&request.key.framework, &request.key.task);
         let producing = async move {
-            if let Err(error) = files::send(&root, &request, &model, &sender).await {
+            if let Err(error) = files::send(&root, request, &self.model, &sender).await {
                 let error = FileError { not_found: error.is_not_found(), message: error.to_string() };
                 let _ = sender.send(AgentData { data: Some(Data::Error(error)) }).await;
             }
         };
-        let mut client = AgentServiceClient::new(channel);
-        let reading = async move {
-            let response = client.data(ReceiverStream::new(receiver)).await.map_err(|status| status.to_string())?;
-            let mut incoming = response.into_inner();
-            while incoming.message().await.map_err(|status| status.to_string())?.is_some() {}
-            Ok::<(), String>(())
-        };
+        let reading = async { read_to_end(opening.await?).await };
         tokio::pin!(producing, reading);
         tokio::select! {
             // All is sent once the stream of chunks has ended; then the master ends its side.
@@ -74,4 +99,24 @@ impl Files {
             read = &mut reading => read,
         }
     }
+
+    async fn hold_session(
+        &self,
+        request: &FileRequest,
+        opening: impl Future<Output = Result<Streaming<MasterData>, Status>>,
+        sender: mpsc::Sender<AgentData>,
+    ) -> Result<(), Status> {
+        let mut incoming = opening.await?;
+        if let Err(message) = self.sessions.serve(&request.key, &mut incoming, &sender).await {
+            let _ = sender.send(AgentData { data: Some(Data::Error(FileError { not_found: false, message })) }).await;
+        }
+        drop(sender);
+        read_to_end(incoming).await
+    }
+}
+
+/// Keeps the connection open until the master has all that was sent.
+async fn read_to_end(mut incoming: Streaming<MasterData>) -> Result<(), Status> {
+    while incoming.message().await?.is_some() {}
+    Ok(())
 }

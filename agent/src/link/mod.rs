@@ -7,7 +7,7 @@ mod sending;
 use crate::{driver::Event, past::Past};
 use agent_core::{Closed, Input, LinkId};
 use coordination::{Detector, Masters};
-use data::Files;
+use data::{Files, Purpose};
 use membership::Member;
 use pace::Pace;
 use proffer_proto::{
@@ -266,7 +266,8 @@ impl Connector {
         };
         let mut pings = None;
         match message {
-            FromMaster::OpenData(open) => self.files.open(address, open),
+            FromMaster::OpenData(open) => self.files.open(address, open, Purpose::Files),
+            FromMaster::OpenSession(open) => self.files.open(address, open, Purpose::Session),
             FromMaster::Control(message) => {
                 let mut past_wanted = 0;
                 if let ToAgent::Registered { id, cluster, reconnect_within, ping_interval, past_tasks_max, .. } =
@@ -275,6 +276,7 @@ impl Connector {
                     pings = Some(*ping_interval);
                     info!(%address, agent = %id, %cluster, %epoch, "registered");
                     pace.admitted(address, *reconnect_within);
+                    self.files.admitted_by(address);
                     if self.member.has_joined() {
                         self.member.linked(channel.clone(), pace.following_delay(rand::random()));
                     }

@@ -53,7 +53,7 @@ pub(crate) struct Agents {
 }
 
 type Messages = Pin<Box<dyn Stream<Item = Result<v1::MasterMessage, Status>> + Send>>;
-type Nothing = Pin<Box<dyn Stream<Item = Result<v1::MasterData, Status>> + Send>>;
+type Inputs = Pin<Box<dyn Stream<Item = Result<v1::MasterData, Status>> + Send>>;
 
 impl Agents {
     async fn linked(&self, request: Request<Streaming<v1::AgentMessage>>) -> Result<Messages, Status> {
@@ -82,7 +82,8 @@ impl Agents {
         };
         // When our half of the link ends, nobody needs to hear the other any more.
         tokio::spawn(dropped.run_until_cancelled_owned(speaker.listen()));
-        Ok(Box::pin(messages.map(move |message| Ok(write(epoch, &keeper, message?)))))
+        let transfers = Arc::clone(&self.transfers);
+        Ok(Box::pin(messages.map(move |message| Ok(write(epoch, &keeper, &transfers, message?)))))
     }
 }
 
@@ -162,13 +163,15 @@ impl Speaker {
     }
 }
 
-fn write(epoch: Epoch, keeper: &Keeper, message: LinkMessage) -> v1::MasterMessage {
+fn write(epoch: Epoch, keeper: &Keeper, transfers: &Transfers, message: LinkMessage) -> v1::MasterMessage {
     let mut written = match message {
         LinkMessage::Control(message) => v1::MasterMessage::from((epoch, message)),
         LinkMessage::OpenData(request) => v1::MasterMessage::from((epoch, request)),
     };
-    if let Some(v1::master_message::Message::Launch(launch)) = &mut written.message {
-        keeper.equip(launch);
+    match &mut written.message {
+        Some(v1::master_message::Message::Launch(launch)) => keeper.equip(launch),
+        Some(v1::master_message::Message::OpenData(open)) => open.session = transfers.is_session(&open.token),
+        _ => {}
     }
     written
 }
@@ -176,7 +179,7 @@ fn write(epoch: Epoch, keeper: &Keeper, message: LinkMessage) -> v1::MasterMessa
 #[tonic::async_trait]
 impl AgentService for Agents {
     type LinkStream = Messages;
-    type DataStream = Nothing;
+    type DataStream = Inputs;
 
     async fn link(&self, request: Request<Streaming<v1::AgentMessage>>) -> Result<Response<Messages>, Status> {
         let mut response = Response::new(self.linked(request).await?);
@@ -184,7 +187,7 @@ impl AgentService for Agents {
         Ok(response)
     }
 
-    async fn data(&self, request: Request<Streaming<v1::AgentData>>) -> Result<Response<Nothing>, Status> {
+    async fn data(&self, request: Request<Streaming<v1::AgentData>>) -> Result<Response<Inputs>, Status> {
         if let Some(why) = caller(&request)?.0.gone() {
             return Err(Status::unauthenticated(why));
         }
@@ -195,8 +198,6 @@ impl AgentService for Agents {
         let Some(v1::agent_data::Data::Header(header)) = header else {
             return Err(Status::invalid_argument("data: the first message must be a header"));
         };
-        let ended = self.transfers.answer(&header.token, data)?;
-        // The stream to the agent says nothing; that it ends says that nobody wants more.
-        Ok(Response::new(Box::pin(futures::stream::once(ended).filter_map(|_| async { None }))))
+        Ok(Response::new(Box::pin(self.transfers.answer(&header, data)?.map(Ok))))
     }
 }

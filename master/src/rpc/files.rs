@@ -1,22 +1,23 @@
-//! Files of sandboxes: a caller's stream and the stream that an agent opens for it, joined.
+//! Files of sandboxes and sessions in tasks: a caller's stream and the stream that an agent opens for it, joined.
 
 use super::authorise::{Action, authorise};
-use crate::{driver::Message, handle::Handle};
-use futures::{Stream, StreamExt};
+use crate::{driver::Message, events::Events, handle::Handle};
+use futures::{Stream, StreamExt, stream, stream::BoxStream};
 use kit::gate::Caller;
-use master_core::{OperatorCall, OperatorReply};
+use master_core::{LinkId, OperatorCall, OperatorReply};
 use proffer_proto::{
     convert::Invalid,
     v1::{self, agent_data::Data},
 };
 use proto_types::{
     AgentId, FrameworkId, Principal, TaskId, TaskKey,
-    files::{FileRequest, OpenData},
+    files::{FileAction, FileRequest, OpenData},
 };
 use std::{
     collections::BTreeMap,
+    fmt,
     pin::Pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak},
     time::Duration,
 };
 use tokio::sync::oneshot;
@@ -29,28 +30,58 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 const ASKED_MAX: usize = 1024;
 
 /// Streams that agents were asked to open.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Transfers {
-    asked: Mutex<BTreeMap<String, oneshot::Sender<Answer>>>,
+    asked: Mutex<BTreeMap<String, Asked>>,
+    history: OnceLock<Weak<Events>>,
 }
 
-/// What an agent sends, and who waits for its end.
-#[derive(Debug)]
+/// A stream that somebody waits for.
+struct Asked {
+    answer: oneshot::Sender<Answer>,
+    /// What the caller of a session sends. None: files are wanted.
+    inputs: Option<ToAgent>,
+}
+
+/// The stream that an agent has opened.
 struct Answer {
     data: Streaming<v1::AgentData>,
-    ended: oneshot::Sender<()>,
+    is_session: bool,
+    /// Dropping this ends the stream to the agent.
+    wanted: oneshot::Sender<()>,
+}
+
+/// Where a task is or was.
+#[derive(Debug)]
+pub(super) struct Place {
+    pub(super) key: TaskKey,
+    agent: AgentId,
+    link: Option<LinkId>,
 }
 
 pub(crate) type Chunks = Pin<Box<dyn Stream<Item = Result<v1::FileChunk, Status>> + Send>>;
+type ToAgent = BoxStream<'static, v1::MasterData>;
 
 impl Transfers {
-    /// Joins the stream that an agent opened with whoever waits for it.
-    pub(crate) fn answer(&self, token: &str, data: Streaming<v1::AgentData>) -> Result<oneshot::Receiver<()>, Status> {
-        let asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner).remove(token);
+    /// Lets owners read the files of tasks that only this history still knows.
+    pub(crate) fn consult(&self, history: &Arc<Events>) {
+        self.history.get_or_init(|| Arc::downgrade(history));
+    }
+
+    /// Joins the stream that an agent opened with whoever waits for it. Returns what the agent is sent, which ends when
+    /// nobody wants more.
+    pub(crate) fn answer(&self, header: &v1::DataHeader, data: Streaming<v1::AgentData>) -> Result<ToAgent, Status> {
         let gone = || Status::not_found("data.header.token: nobody waits for this stream any more");
-        let (ended, wait) = oneshot::channel();
-        asked.ok_or_else(gone)?.send(Answer { data, ended }).map_err(|_| gone())?;
-        Ok(wait)
+        let asked = self.asked().remove(&header.token).ok_or_else(gone)?;
+        let (wanted, unwanted) = oneshot::channel();
+        asked.answer.send(Answer { data, is_session: header.session, wanted }).map_err(|_| gone())?;
+        let inputs = asked.inputs.filter(|_| header.session).unwrap_or_else(|| stream::pending().boxed());
+        Ok(inputs.take_until(unwanted).boxed())
+    }
+
+    /// Whether the stream with this token is for a session.
+    pub(crate) fn is_session(&self, token: &str) -> bool {
+        self.asked().get(token).is_some_and(|asked| asked.inputs.is_some())
     }
 
     /// Has the task's agent open a stream for the request, and passes on what comes.
@@ -60,49 +91,103 @@ impl Transfers {
         (caller, principal): (Caller, Principal),
         mut request: v1::FileRequest,
     ) -> Result<Chunks, Status> {
-        let invalid = |field: &str, error: &dyn std::error::Error| {
-            Status::from(Invalid { field: field.to_owned(), message: error.to_string() })
-        };
-        let task = TaskId::new(&request.task_id).map_err(|error| invalid("task_id", &error))?;
-        let framework = match request.framework_id.as_str() {
-            "" => None,
-            id => Some(FrameworkId::new(id).map_err(|error| invalid("framework_id", &error))?),
-        };
-        let agent = match request.agent_id.as_str() {
-            "" => None,
-            id => Some(AgentId::new(id).map_err(|error| invalid("agent_id", &error))?),
-        };
-        let located =
-            handle.operate(principal, OperatorCall::LocateTask { framework, task: task.clone(), agent }).await?;
-        let OperatorReply::Located { framework, agent, link } = located else {
-            return Err(Status::internal("the task was not located"));
-        };
-        let key = TaskKey { framework: framework.clone(), task };
-        caller.concerns(&key);
-        authorise(&caller, &handle.model()?.snapshot(), Action::Read(&key))?;
+        let names = [&request.framework_id, &request.task_id, &request.agent_id].map(String::as_str);
+        let place = locate(handle, principal, names).await?;
+        caller.concerns(&place.key);
+        let allowed = authorise(&caller, &handle.model()?.snapshot(), Action::Read(&place.key));
+        if allowed.is_err() && !self.was_own_task(&caller, &place.key).await {
+            allowed?;
+        }
+        request.framework_id = place.key.framework.to_string();
+        let answer = self.open(handle, &place, FileRequest::try_from(request)?, None).await?;
+        Ok(answer.pick(place.agent, |data| if let Data::Chunk(chunk) = data { Some(chunk) } else { None }))
+    }
+
+    /// Has the task's agent open a stream for a session, which must be authorised, and passes on what both sides send.
+    pub(super) async fn session(
+        &self,
+        handle: &Handle,
+        place: &Place,
+        inputs: ToAgent,
+    ) -> Result<BoxStream<'static, Result<v1::ExecOutput, Status>>, Status> {
+        // An agent that knows no sessions answers this harmless request, so the caller does not wait for a timeout.
+        let (key, path) = (place.key.clone(), String::new());
+        let request = FileRequest { key, path, action: FileAction::List, offset: 0, length: None, whole: false };
+        let (answer, agent) = (self.open(handle, place, request, Some(inputs)).await?, place.agent.clone());
+        if !answer.is_session {
+            let why = format!("agent {agent} is too old for exec and cp; upgrade it, which its tasks survive");
+            return Err(Status::failed_precondition(why));
+        }
+        Ok(answer.pick(agent, |data| if let Data::Output(output) = data { Some(output) } else { None }))
+    }
+
+    async fn was_own_task(&self, caller: &Caller, key: &TaskKey) -> bool {
+        let Some(history) = self.history.get().and_then(Weak::upgrade) else { return false };
+        Box::pin(history.was_own_task(caller, key)).await
+    }
+
+    async fn open(
+        &self,
+        handle: &Handle,
+        Place { agent, link, .. }: &Place,
+        request: FileRequest,
+        inputs: Option<ToAgent>,
+    ) -> Result<Answer, Status> {
         let link = link.ok_or_else(|| {
             Status::unavailable(format!("agent {agent}, where the task's files are, is not connected"))
         })?;
-        request.framework_id = framework.to_string();
-        let request = FileRequest::try_from(request)?;
-        let (asked, token) = self.ask()?;
+        let (asked, token) = self.ask(inputs)?;
         let open = Message::OpenData { link, request: OpenData { token: token.name.clone(), request } };
         handle.inputs().await?.send(open).await.map_err(|_| Status::unavailable("this master leads no more"))?;
-        let late = || Status::unavailable(format!("agent {agent} does not send the files"));
-        let answer = tokio::time::timeout(OPEN_TIMEOUT, asked).await.map_err(|_| late())?.map_err(|_| late())?;
-        Ok(Box::pin(chunks(answer, agent)))
+        let late = || Status::unavailable(format!("agent {agent} does not answer"));
+        tokio::time::timeout(OPEN_TIMEOUT, asked).await.map_err(|_| late())?.map_err(|_| late())
     }
 
-    fn ask(&self) -> Result<(oneshot::Receiver<Answer>, Token<'_>), Status> {
-        let (sender, receiver) = oneshot::channel();
+    fn ask(&self, inputs: Option<ToAgent>) -> Result<(oneshot::Receiver<Answer>, Token<'_>), Status> {
+        let (answer, receiver) = oneshot::channel();
         let name = uuid::Uuid::new_v4().to_string();
-        let mut asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut asked = self.asked();
         if asked.len() == ASKED_MAX {
             return Err(Status::resource_exhausted("too many files are being asked for at once; try again later"));
         }
-        asked.insert(name.clone(), sender);
+        asked.insert(name.clone(), Asked { answer, inputs });
         Ok((receiver, Token { name, transfers: self }))
     }
+
+    fn asked(&self) -> MutexGuard<'_, BTreeMap<String, Asked>> {
+        self.asked.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for Transfers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Transfers").finish_non_exhaustive()
+    }
+}
+
+/// Finds a task by the ids of its framework, itself and its agent. The first and the last may be empty.
+pub(super) async fn locate(
+    handle: &Handle,
+    principal: Principal,
+    [framework, task, agent]: [&str; 3],
+) -> Result<Place, Status> {
+    let invalid = |field: &str, error: &dyn std::error::Error| {
+        Status::from(Invalid { field: field.to_owned(), message: error.to_string() })
+    };
+    let task = TaskId::new(task).map_err(|error| invalid("task_id", &error))?;
+    let framework = match framework {
+        "" => None,
+        id => Some(FrameworkId::new(id).map_err(|error| invalid("framework_id", &error))?),
+    };
+    let agent = match agent {
+        "" => None,
+        id => Some(AgentId::new(id).map_err(|error| invalid("agent_id", &error))?),
+    };
+    let located = handle.operate(principal, OperatorCall::LocateTask { framework, task: task.clone(), agent }).await?;
+    let OperatorReply::Located { framework, agent, link } = located else {
+        return Err(Status::internal("the task was not located"));
+    };
+    Ok(Place { key: TaskKey { framework, task }, agent, link })
 }
 
 /// A token that is forgotten when nobody waits for its stream any more.
@@ -113,28 +198,28 @@ struct Token<'a> {
 
 impl Drop for Token<'_> {
     fn drop(&mut self) {
-        self.transfers.asked.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.name);
+        self.transfers.asked().remove(&self.name);
     }
 }
 
-fn chunks(answer: Answer, agent: AgentId) -> impl Stream<Item = Result<v1::FileChunk, Status>> {
-    let Answer { data, ended } = answer;
-    // Held by the stream: when the caller goes away it is dropped, and the agent's stream ends.
-    let held = Arc::new(ended);
-    data.filter_map(move |message| {
-        let _held = Arc::clone(&held);
-        let lost = {
-            let agent = agent.clone();
-            move |status: &Status| Status::unavailable(format!("agent {agent} broke off: {}", status.message()))
-        };
-        async move {
-            match message.map(|message| message.data) {
-                Ok(Some(Data::Chunk(chunk))) => Some(Ok(chunk)),
+impl Answer {
+    /// The messages of one kind, and errors.
+    fn pick<T: Send + 'static>(
+        self,
+        agent: AgentId,
+        kind: fn(Data) -> Option<T>,
+    ) -> BoxStream<'static, Result<T, Status>> {
+        let Self { data, wanted, .. } = self;
+        let picked = data.filter_map(move |message| {
+            // Held by the stream: when the caller goes away it is dropped, and the agent's stream ends.
+            let _held = &wanted;
+            std::future::ready(match message.map(|message| message.data) {
                 Ok(Some(Data::Error(error))) if error.not_found => Some(Err(Status::not_found(error.message))),
                 Ok(Some(Data::Error(error))) => Some(Err(Status::failed_precondition(error.message))),
-                Ok(Some(Data::Header(_)) | None) => None,
-                Err(status) => Some(Err(lost(&status))),
-            }
-        }
-    })
+                Ok(data) => data.and_then(kind).map(Ok),
+                Err(status) => Some(Err(Status::unavailable(format!("agent {agent} broke off: {}", status.message())))),
+            })
+        });
+        picked.boxed()
+    }
 }

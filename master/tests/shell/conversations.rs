@@ -171,7 +171,7 @@ async fn files_go_from_an_agent_to_whoever_asks_until_they_go_away() {
     });
     let Some(ToAgent::OpenData(open)) = agent.hear().await.unwrap() else { panic!("no request") };
     assert_eq!(open.request.unwrap().framework_id, scheduler.id, "the master found out whose task it is");
-    let header = Data::Header(v1::DataHeader { token: open.token.clone() });
+    let header = Data::Header(v1::DataHeader { token: open.token.clone(), session: false });
     let chunk = Data::Chunk(v1::FileChunk { bytes: "hello".into(), offset: 5, ..v1::FileChunk::default() });
     let (sender, mut rest) = agent.data([header.clone(), chunk]).await.unwrap();
     let mut chunks = asking.await.unwrap().unwrap().into_inner();
@@ -183,6 +183,36 @@ async fn files_go_from_an_agent_to_whoever_asks_until_they_go_away() {
     assert_eq!(used.code(), Code::NotFound, "a token is good for one stream");
     let unknown = v1::FileRequest { task_id: "other".to_owned(), ..request };
     assert_eq!(master.operator().read_files(unknown).await.unwrap_err().code(), Code::NotFound);
+    master.stop().await;
+}
+
+#[tokio::test]
+async fn an_agent_that_knows_no_sessions_is_called_too_old() {
+    let directory = tempfile::tempdir().unwrap();
+    let master = Running::start(directory.path()).await;
+    let mut agent = Agent::register(&master.channel, "", "one", 2).await;
+    let mut scheduler = Scheduler::subscribe(&master.channel, framework("", "test")).await.unwrap();
+    let offers = scheduler.offered().await;
+    scheduler.launch(&offers[0], "t").await;
+    agent.launched().await;
+    let mut status = v1::TaskStatus { task_id: "t".to_owned(), sequence: 1, ..v1::TaskStatus::default() };
+    status.set_state(v1::TaskState::TaskRunning);
+    status.set_source(v1::Source::Executor);
+    let update = v1::AgentUpdate { framework_id: scheduler.id.clone(), status: Some(status) };
+    agent.say(FromAgent::Updates(v1::AgentUpdates { updates: vec![update] })).await;
+    agent.until_heard().await;
+    let action = Some(v1::exec_start::Action::CopyOut("stdout".to_owned()));
+    let start = v1::ExecStart { framework_id: String::new(), task_id: "t".to_owned(), action };
+    let inputs = tokio_stream::once(v1::ExecInput { input: Some(v1::exec_input::Input::Start(start)) });
+    let mut client = v1::terminal_service_client::TerminalServiceClient::new(master.channel.clone());
+    let asking = tokio::spawn(async move { client.copy(inputs).await });
+    let Some(ToAgent::OpenData(open)) = agent.hear().await.unwrap() else { panic!("no request") };
+    assert!(open.session);
+    let as_read_before = v1::OpenData { session: false, ..open };
+    let token = proto_types::files::OpenData::try_from(as_read_before).unwrap().token;
+    let _stream = agent.data([Data::Header(v1::DataHeader { token, session: false })]).await;
+    let refusal = asking.await.unwrap().unwrap_err();
+    assert!(refusal.message().contains("is too old for exec and cp"), "{refusal}");
     master.stop().await;
 }
 

@@ -72,6 +72,6 @@ impl From<FileRequest> for v1::FileRequest {
 
 impl From<OpenData> for v1::OpenData {
     fn from(open: OpenData) -> Self {
-        Self { token: open.token, request: Some(open.request.into()) }
+        Self { token: open.token, request: Some(open.request.into()), session: false }
     }
 }

@@ -31,6 +31,8 @@ pub enum FromMaster {
     Control(ToAgent),
     /// The wish for a stream of files, which concerns the shell alone.
     OpenData(OpenData),
+    /// The wish for a stream that carries a session in the task of the request.
+    OpenSession(OpenData),
 }
 
 readable! {
@@ -194,8 +196,8 @@ fn from_master_message(wire: v1::MasterMessage, at: &At<'_>) -> Result<(Epoch, F
             ToAgent::WipeVolumes(ids(wire.volume_ids, &at.field("wipe_volumes").field("volume_ids"))?)
         }
         WireFromMaster::OpenData(wire) => {
-            let open = open_data(wire, &at.field("open_data"))?;
-            return Ok((epoch, FromMaster::OpenData(open)));
+            let wish = if wire.session { FromMaster::OpenSession } else { FromMaster::OpenData };
+            return Ok((epoch, wish(open_data(wire, &at.field("open_data"))?)));
         }
     };
     Ok((epoch, FromMaster::Control(control)))

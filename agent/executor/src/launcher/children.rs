@@ -12,7 +12,7 @@ use nix::{
 use proffer_proto::storage::v1::ProcessExited;
 
 /// Has the end of children come through a descriptor.
-pub(super) fn watch() -> nix::Result<SignalFd> {
+pub(crate) fn watch() -> nix::Result<SignalFd> {
     let mut signals = SigSet::empty();
     signals.add(Signal::SIGCHLD);
     pthread_sigmask(SigmaskHow::SIG_BLOCK, Some(&signals), None)?;
@@ -20,7 +20,7 @@ pub(super) fn watch() -> nix::Result<SignalFd> {
 }
 
 /// A child that has ended: how, and what it used.
-pub(super) fn next_ended() -> Option<(Pid, ProcessExited)> {
+pub(crate) fn next_ended() -> Option<(Pid, ProcessExited)> {
     let mut status = 0;
     // SAFETY: both pointers are to places of the right type that live through the call.
     #[expect(unsafe_code, reason = "waiting together with the use of resources has no safe form")]

@@ -4,7 +4,7 @@
 //! goes on waiting, and writes each start and exit to a file before it tells anybody. It is small so that a fork costs
 //! little.
 
-mod children;
+pub(crate) mod children;
 mod connection;
 mod frames;
 mod guardian;
@@ -21,7 +21,9 @@ mod server;
 mod spawn;
 
 pub(crate) use frames::Frames;
+pub(crate) use nursery::receive;
 pub(crate) use records::{Contents, Recorded, read as read_records};
+pub(crate) use spawn::is_running;
 
 use crate::{
     isolation::{self, Choice, Isolation},

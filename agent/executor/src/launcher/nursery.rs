@@ -110,7 +110,8 @@ impl Nursery {
     }
 }
 
-pub(super) fn receive<M: prost::Message + Default>(stream: &mut UnixStream, frames: &mut Frames) -> io::Result<M> {
+/// Waits for the next message.
+pub(crate) fn receive<M: prost::Message + Default>(stream: &mut UnixStream, frames: &mut Frames) -> io::Result<M> {
     let mut bytes = [0_u8; 16384];
     loop {
         if let Some(message) = frames.next().map_err(|_| io::ErrorKind::InvalidData)? {

@@ -258,7 +258,7 @@ fn started_at(pid: i32, before: u64) -> u64 {
 }
 
 /// Whether the process of this number is the one that started then, and has not ended.
-pub(super) fn is_running(pid: i32, ticks: u64) -> bool {
+pub(crate) fn is_running(pid: i32, ticks: u64) -> bool {
     Stat::of(pid).is_some_and(|stat| !stat.ended && stat.start_ticks.abs_diff(ticks) <= TICKS_APART)
 }
 

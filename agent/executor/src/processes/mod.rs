@@ -2,7 +2,7 @@
 
 mod adoption;
 mod client;
-mod spec;
+pub(crate) mod spec;
 
 pub(crate) use adoption::adopt;
 pub(crate) use client::Client;

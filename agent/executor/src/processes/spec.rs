@@ -59,11 +59,12 @@ pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entranc
     Ok(spec)
 }
 
-fn directory(sandbox: &Path, relative: Option<&str>) -> String {
+/// The working directory of a process task.
+pub(crate) fn directory(sandbox: &Path, relative: Option<&str>) -> String {
     relative.map_or_else(|| sandbox.to_owned(), |relative| sandbox.join(relative)).display().to_string()
 }
 
-fn to_process_user(account: &Account) -> ProcessUser {
+pub(crate) fn to_process_user(account: &Account) -> ProcessUser {
     let groups = account.groups.iter().map(|group| group.as_raw()).collect();
     ProcessUser { uid: account.user.as_raw(), gid: account.group.as_raw(), groups }
 }

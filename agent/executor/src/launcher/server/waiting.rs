@@ -45,7 +45,7 @@ impl Server {
         }
         let timeout = if self.pace.is_holding() {
             PollTimeout::from(PATIENCE_MS)
-        } else if !self.orphans.is_empty() || self.records.is_behind() {
+        } else if !self.orphans.is_empty() || !self.leaving.is_empty() || self.records.is_behind() {
             PollTimeout::from(LOOK_INTERVAL_MS)
         } else if self.lonely_since.is_some() {
             PollTimeout::from(LONELY_INTERVAL_MS)

@@ -1,0 +1,89 @@
+//! Passes bytes between the master's stream and a visitor.
+//!
+//! The stream is always read, also while the visitor takes no input, because its end must be noticed at once. So callers
+//! may only send a limited amount ahead, and are told how much was taken.
+
+use agent_executor::visit::{CHUNK_BYTES, INPUT_BYTES_AHEAD, Outputs, Visit, Window};
+use futures::StreamExt;
+use proffer_proto::v1::{AgentData, ExecOutput, MasterData, agent_data::Data, exec_input::Input, exec_output::Output};
+use std::pin::Pin;
+use tokio::{
+    io::{AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream},
+    sync::{Semaphore, mpsc},
+};
+use tonic::Streaming;
+
+/// Ctrl-D, which ends the input of a terminal.
+const END_OF_INPUT: u8 = 4;
+
+/// Runs until the visitor's last output is sent, or the caller is gone.
+pub(super) async fn relay(
+    visit: Visit,
+    from: &mut Streaming<MasterData>,
+    to: &mpsc::Sender<AgentData>,
+) -> Result<(), String> {
+    let Visit { input, outputs, window } = visit;
+    let (queue, queued) = tokio::io::duplex(INPUT_BYTES_AHEAD);
+    let room = Semaphore::new(INPUT_BYTES_AHEAD);
+    let feeding = async {
+        feed(queued, input, window.is_some(), &room, to).await;
+        std::future::pending().await
+    };
+    tokio::select! {
+        ended = listen(from, queue, &room, window.as_ref()) => ended,
+        ended = forward(outputs, to) => ended,
+        never = feeding => never,
+    }
+}
+
+async fn listen(
+    from: &mut Streaming<MasterData>,
+    mut queue: DuplexStream,
+    room: &Semaphore,
+    window: Option<&Window>,
+) -> Result<(), String> {
+    while let Ok(Some(message)) = from.message().await {
+        match (message.input.and_then(|input| input.input), window) {
+            (Some(Input::Data(bytes)), _) => {
+                let taken = u32::try_from(bytes.len()).ok().and_then(|count| room.try_acquire_many(count).ok());
+                taken.ok_or("data: more than 1 MiB was sent ahead of input_taken")?.forget();
+                queue.write_all(&bytes).await.map_err(|_| "data: must not follow end_of_input")?;
+            }
+            (Some(Input::EndOfInput(_)), _) => drop(queue.shutdown().await),
+            (Some(Input::Resize(size)), Some(window)) => window.resize(size).await,
+            (Some(Input::Resize(_) | Input::Start(_)) | None, _) => {}
+        }
+    }
+    Ok(())
+}
+
+async fn feed(
+    mut queued: DuplexStream,
+    mut input: Pin<Box<dyn AsyncWrite + Send>>,
+    is_terminal: bool,
+    room: &Semaphore,
+    to: &mpsc::Sender<AgentData>,
+) {
+    let mut bytes = vec![0; CHUNK_BYTES];
+    while let Ok(count @ 1..) = queued.read(&mut bytes).await {
+        if input.write_all(&bytes[..count]).await.is_err() {
+            // The visitor has closed its input. Without confirmations the caller stops sending.
+            return std::future::pending().await;
+        }
+        room.add_permits(count);
+        send(to, Output::InputTaken(count as u32)).await;
+    }
+    let _ = if is_terminal { input.write_all(&[END_OF_INPUT]).await } else { input.shutdown().await };
+}
+
+async fn forward(mut outputs: Outputs, to: &mpsc::Sender<AgentData>) -> Result<(), String> {
+    while let Some(output) = outputs.next().await {
+        send(to, output?).await;
+    }
+    Ok(())
+}
+
+/// If the stream has broken, its other direction shows that too.
+async fn send(to: &mpsc::Sender<AgentData>, output: Output) {
+    let _ = to.send(AgentData { data: Some(Data::Output(ExecOutput { output: Some(output) })) }).await;
+}

@@ -1,0 +1,155 @@
+//! Commands in running tasks, and copies of files: who may, and the way to the task's agent.
+
+use super::{
+    authorise::{caller, forbidden},
+    files::{self, Transfers},
+};
+use crate::{handle::Handle, read_model::Snapshot, security::Sight, shared::Shared};
+use access::{Forbidden, Permission, tasks};
+use futures::{StreamExt, stream, stream::BoxStream};
+use kit::gate::Caller;
+use proffer_proto::{
+    convert::Invalid,
+    v1::{
+        self,
+        exec_input::Input,
+        exec_start::Action,
+        terminal_service_server::{TerminalService, TerminalServiceServer},
+    },
+};
+use proto_types::{TaskKey, TaskState};
+use std::{sync::Arc, time::Duration};
+use tonic::{Request, Response, Status, Streaming, service::Routes};
+
+/// How long a caller may take to say what it wants.
+const START_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The largest message of a caller. Only a command with its arguments comes near it.
+const MESSAGE_BYTES_MAX: usize = 1 << 20;
+
+/// Characters of a program's name or a path in the audit log.
+const AUDITED_CHARACTERS_MAX: usize = 256;
+
+/// The user of a task for which nobody has named one, at worst.
+const ROOT: &str = "root";
+
+type Outputs = BoxStream<'static, Result<v1::ExecOutput, Status>>;
+
+#[derive(Debug)]
+struct Terminals {
+    handle: Arc<Handle>,
+    transfers: Arc<Transfers>,
+}
+
+pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
+    let terminals = Terminals { handle: Arc::clone(&shared.handle), transfers: Arc::clone(&shared.transfers) };
+    routes.add_service(TerminalServiceServer::new(terminals).max_decoding_message_size(MESSAGE_BYTES_MAX))
+}
+
+#[tonic::async_trait]
+impl TerminalService for Terminals {
+    type ExecStream = Outputs;
+    type CopyStream = Outputs;
+
+    async fn exec(&self, request: Request<Streaming<v1::ExecInput>>) -> Result<Response<Outputs>, Status> {
+        self.open(request, program).await.map(Response::new)
+    }
+
+    async fn copy(&self, request: Request<Streaming<v1::ExecInput>>) -> Result<Response<Outputs>, Status> {
+        self.open(request, path).await.map(Response::new)
+    }
+}
+
+impl Terminals {
+    /// Begins a session. `check` validates its action and names it for the audit log.
+    async fn open(
+        &self,
+        request: Request<Streaming<v1::ExecInput>>,
+        check: fn(Option<&Action>) -> Result<String, Invalid>,
+    ) -> Result<Outputs, Status> {
+        let (caller, principal) = caller(&request)?;
+        let mut inputs = request.into_inner();
+        let late = |_| Status::deadline_exceeded("start: no message came");
+        let first = tokio::time::timeout(START_TIMEOUT, inputs.message()).await.map_err(late)??;
+        let Some(v1::ExecInput { input: Some(Input::Start(start)) }) = &first else {
+            return Err(invalid("start", "must be the first message").into());
+        };
+        let what = check(start.action.as_ref())?;
+        let place =
+            files::locate(&self.handle, principal, [start.framework_id.as_str(), start.task_id.as_str(), ""]).await?;
+        caller.concerns(format!("{}: {}", place.key, kit::printable::line(&what, AUDITED_CHARACTERS_MAX)));
+        let only_user = authorise(&caller, &self.handle.model()?.snapshot(), &place.key)?;
+        let rest = inputs.scan((), |(), input| async { input.ok() });
+        let rest = rest.map(|input| v1::MasterData { input: Some(input), only_user: None });
+        // The session ends with the caller's interest in its output, not with its input.
+        let inputs = stream::iter([v1::MasterData { input: first, only_user }]).chain(rest).chain(stream::pending());
+        self.transfers.session(&self.handle, &place, inputs.boxed()).await
+    }
+}
+
+fn invalid(field: &str, message: &str) -> Invalid {
+    Invalid { field: field.to_owned(), message: message.to_owned() }
+}
+
+/// Arguments stay out of the audit log, because they may be secrets.
+fn program(action: Option<&Action>) -> Result<String, Invalid> {
+    let Some(Action::Command(command)) = action else { return Err(invalid("start.command", "is required")) };
+    if command.arguments.iter().chain([&command.terminal_type]).any(|text| text.contains('\0')) {
+        return Err(invalid("start.command", "must not contain a zero byte"));
+    }
+    // People who know ssh put a whole command line into the first argument.
+    let program = command.arguments.first().and_then(|program| program.split_whitespace().next());
+    program.map(str::to_owned).ok_or_else(|| invalid("start.command.arguments", "must name a program"))
+}
+
+fn path(action: Option<&Action>) -> Result<String, Invalid> {
+    let (field, direction, path) = match action {
+        Some(Action::CopyIn(path)) => ("start.copy_in", "to", path),
+        Some(Action::CopyOut(path)) => ("start.copy_out", "from", path),
+        Some(Action::Command(_)) | None => return Err(invalid("start", "must have copy_in or copy_out")),
+    };
+    if path.is_empty() || path.contains('\0') {
+        return Err(invalid(field, "must be a path"));
+    }
+    Ok(format!("{direction} {path}"))
+}
+
+/// Checks that the task runs, and that the caller has `operate`, or owns the task and could launch it.
+///
+/// Returns the Unix user that the task must have, if only its agent knows that. A framework's user may have changed since
+/// the launch.
+fn authorise(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> Result<Option<String>, Status> {
+    let is_operator = caller.may(&Permission::Operate);
+    if !is_operator && !owns(caller, snapshot, key) {
+        let Forbidden(why) = caller.lacks(&Permission::Operate);
+        return Err(forbidden(Forbidden(format!("the task is not yours, and {why}"))));
+    }
+    let task =
+        snapshot.tasks.get(key).filter(|task| matches!(task.latest.state, TaskState::Running | TaskState::Killing));
+    let Some(info) = task.and_then(|task| task.info.as_ref()) else {
+        return Err(Status::failed_precondition(format!("task {key} is not running")));
+    };
+    if is_operator {
+        return Ok(None);
+    }
+    let beyond = |Forbidden(why)| forbidden(Forbidden(format!("the task has rights that you do not have: {why}")));
+    tasks::authorise(caller, info).map_err(beyond)?;
+    if info.command.user.is_some() || caller.may(&Permission::RunAs(ROOT.to_owned())) {
+        return Ok(None);
+    }
+    let framework = snapshot.frameworks.get(&key.framework).filter(|_| info.container.is_none());
+    let user = framework.and_then(|framework| framework.info.user.clone()).unwrap_or_else(|| ROOT.to_owned());
+    caller.require(&Permission::RunAs(user.clone())).map_err(beyond)?;
+    Ok(Some(user))
+}
+
+/// As for killing, except that `jobs:all` does not reach the instances of apps.
+fn owns(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> bool {
+    let sight = Sight::of(caller.identity());
+    match snapshot.tasks.get(key).and_then(|task| task.info.as_ref()) {
+        Some(info) if info.labels.contains_key(tasks::PATH_LABEL) => {
+            sight.owns_framework(snapshot, &key.framework) || tasks::is_for(caller, &info.labels)
+        }
+        _ => sight.owns_task(snapshot, key),
+    }
+}
