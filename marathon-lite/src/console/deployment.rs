@@ -10,6 +10,7 @@ use marathon_lite_core::{
     deployment::{Action, ActionKind, Deployment, DeploymentId, Described, Ended},
     scheduler::View,
 };
+use proffer_proto::v1;
 use proto_types::{subject::SubjectKind, wording::span};
 use std::cmp::Ordering;
 use web_console::{Body, Cell, Failure, Filter, List, Page, Section, Tone, clock};
@@ -35,11 +36,15 @@ pub(super) async fn page(scene: &Scene<'_>, whole: &View, id: &str) -> Result<Re
             let entry = Entry::Ended(ended);
             heading(scene, page, entry).section(facts(entry)).section(ended_steps(scene, ended))
         }
-        // Only the history still knows it.
-        (None, None) if events.as_ref().is_ok_and(|events| !events.is_empty()) => page.state(Tone::Off, "ended"),
+        // Only the history still knows it. Events without an app do not prove that the viewer may see it.
+        (None, None) if events.iter().flatten().any(names_an_app) => page.state(Tone::Off, "ended"),
         (None, None) => return Err(Failure::not_found(format!("there is no deployment {id}"))),
     };
     Ok(scene.render(&page.section(scene.timeline(&subject, &events))))
+}
+
+fn names_an_app(event: &v1::HistoryEvent) -> bool {
+    event.subjects.iter().any(|subject| subject.kind == SubjectKind::App.name())
 }
 
 fn heading(scene: &Scene<'_>, page: Page, entry: Entry<'_>) -> Page {

@@ -107,11 +107,17 @@ fn part_of(deployment: &Deployment, scope: &Scope) -> Option<Arc<Deployment>> {
     deployment.actions().any(|action| scope.contains(&action.id)).then(|| Arc::new(part()))
 }
 
-/// An ended deployment whose outline has only the actions in a scope.
-fn part_of_ended(ended: &Ended, scope: &Scope) -> Arc<Ended> {
-    let mut part = ended.clone();
+/// An ended deployment whose outline has only the actions in a scope. Without any, it does not say who began it.
+fn part_of_ended(ended: &Arc<Ended>, scope: &Scope) -> Arc<Ended> {
+    if scope.contains(&ended.group) {
+        return Arc::clone(ended);
+    }
+    let mut part = Ended::clone(ended);
     if let Some(outline) = &mut part.outline {
         outline.actions.retain(|action| scope.contains(&action.id));
+        if outline.actions.is_empty() {
+            outline.principal = None;
+        }
     }
     Arc::new(part)
 }

@@ -64,10 +64,8 @@ async fn top(scene: &Scene, job: &Job) -> Page {
         return page.section(scene.problem_section(std::slice::from_ref(problem)));
     }
     let retries = scene.view.show(job, now()).restarts().map(|how| format!("It has failed {how}"));
-    let behind = scene.view.first_in_line(job, now()).map(|first| {
-        format!(
-            "Room is reserved for job {first}. This job can only use it with a time limit that ends before that starts"
-        )
+    let behind = scene.first_in_line(job).map(|first| {
+        format!("Room is reserved for {first}. This job can only use it with a time limit that ends before that starts")
     });
     match why(scene, job).await.into_iter().chain(behind).chain(retries).collect::<Vec<_>>() {
         sentences if sentences.is_empty() => page,

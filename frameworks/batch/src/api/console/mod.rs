@@ -18,7 +18,7 @@ use axum::{
     routing::{get, post},
 };
 use batch_core::{Caller, Job, JobId, View};
-use framework_durable::Problems;
+use framework_durable::{Problems, now};
 use kit::gate::{Need, Route};
 use proffer_proto::v1;
 use proto_types::{problem::Problem, subject::Subject};
@@ -114,6 +114,12 @@ impl Scene {
 
     fn sees(&self, job: &Job) -> bool {
         self.caller.sees(&self.view, job)
+    }
+
+    /// Names the other job for which room is reserved, with its number only if the viewer may see it.
+    fn first_in_line(&self, job: &Job) -> Option<String> {
+        let first = self.view.jobs.get(&self.view.first_in_line(job, now())?)?;
+        Some(if self.sees(first) { format!("job {}", first.id) } else { "another job".to_owned() })
     }
 
     /// The problems that the viewer may see. All jobs of a problem have one owner, and one without jobs is about everybody.

@@ -83,7 +83,7 @@ fn queue_row(scene: &Scene, job: &Job, used: Option<&v1::Usage>, problems: &[Pro
         true => (Cell::cpus(used, job.requested.cpus_milli), Cell::memory(used, job.requested.memory_bytes)),
         false => (Cell::none(), Cell::none()),
     };
-    let behind = scene.view.first_in_line(job, now).map(|first| format!("; room is reserved for job {first}"));
+    let behind = scene.first_in_line(job).map(|first| format!("; room is reserved for {first}"));
     let waits = || Some(scene.view.why(job.id, now)? + &behind.unwrap_or_default());
     let why = problem.map(|problem| problem.reason.clone()).or_else(waits);
     let time = Cell::number(cells::between(since_ms, now.wall.0));
