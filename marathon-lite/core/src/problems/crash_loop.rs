@@ -50,7 +50,8 @@ impl View {
             reason += &format!(" It began {} after the change of {}.", span(began_after), listed(&fields));
         }
         let mut subjects = vec![self.subject(SubjectKind::App, id), self.subject(SubjectKind::Task, &last.task)];
-        let only_agent = last.agent.as_ref().filter(|_| streak.hosts.len() == 1);
+        // The last end may be no part of the streak, such as that of an instance on a lost agent.
+        let only_agent = last.agent.as_ref().filter(|_| streak.hosts.iter().eq([&last.host]));
         subjects.extend(only_agent.map(|agent| Subject::agent(agent, &last.host)));
         let rollback = if fields.is_empty() { None } else { self.rollback_command(spec) };
         Some(Problem {

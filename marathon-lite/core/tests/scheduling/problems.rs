@@ -5,13 +5,15 @@ use marathon_lite_core::{
     app::Timestamp,
     health::ProbeResult,
     scheduler::{Command, Edit},
+    scope::Scope,
 };
 use proto_types::{
     TaskState,
     problem::{Problem, ProblemKind, Severity},
+    subject::SubjectKind,
 };
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 fn app(cmd: &str, instances: u32) -> Value {
     json!({"id": "/web", "cmd": cmd, "cpus": 1, "mem": 10, "instances": instances})
@@ -79,6 +81,34 @@ fn instances_that_fail_together_once_are_no_loop() {
         world.settle();
         assert_eq!(problems(&world).len(), expected);
     }
+}
+
+#[test]
+fn a_crash_loop_on_one_agent_does_not_blame_a_lost_one() {
+    let mut world = world();
+    world.create(app("one", 1));
+    (0..3).for_each(|_| fail_once(&mut world, 0));
+    let names_an_agent = |problem: &Problem| problem.subjects.iter().any(|one| one.kind == SubjectKind::Agent);
+    assert!(names_an_agent(&only(&world)));
+    let mut view = world.view();
+    view.restarts.get_mut(&path("/web")).expect("its restarts").last.host = "lost".to_owned();
+    assert!(!names_an_agent(&view.problems(Timestamp::from_millis(world.now.wall.0))[0]));
+}
+
+#[test]
+fn an_ended_deployment_shows_its_actions_and_principal_only_within_a_scope() {
+    let mut world = world();
+    let id = world.create(app("one", 1));
+    world.pass(3);
+    let mut view = world.view();
+    let ended = Arc::make_mut(view.ended.get_mut(&id).expect("it has ended"));
+    ended.group = path("/");
+    ended.outline.as_mut().expect("its outline").principal = Some("user:ann".to_owned());
+    let seen = |scope: &str| {
+        let outline = view.within(&Scope::from_iter([path(scope)])).ended[&id].outline.clone().expect("its outline");
+        (outline.actions.len(), outline.principal.is_some())
+    };
+    assert_eq!([seen("/"), seen("/web"), seen("/shop")], [(2, true), (2, true), (0, false)]);
 }
 
 #[test]
