@@ -15,7 +15,7 @@ use proto_types::{
 use std::collections::BTreeMap;
 use web_console::{Cell, Filter, List, Page, Section, Tone};
 
-const COLUMNS: [&str; 8] = ["App", "State", "Running", "Healthy", "Restarts", "Processors", "Memory", "Changed"];
+const COLUMNS: [&str; 8] = ["App", "State", "Running", "Healthy", "Restarts", "CPUs", "Memory", "Changed"];
 
 const NONE: &str = "There are no apps yet. Add one: proffer app add /web cmd='python3 -m http.server $PORT0'";
 

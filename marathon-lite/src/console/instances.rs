@@ -14,7 +14,7 @@ use proto_types::{
 use std::collections::BTreeMap;
 use web_console::{Cell, Filter, List, Section, Tone};
 
-const COLUMNS: [&str; 7] = ["Instance", "State", "Agent", "Ports", "Started", "Processors", "Memory"];
+const COLUMNS: [&str; 7] = ["Instance", "State", "Agent", "Ports", "Started", "CPUs", "Memory"];
 
 /// `usage` is by task id.
 pub(super) fn section(scene: &Scene<'_>, spec: &RunSpec, usage: &BTreeMap<String, v1::Usage>) -> Section {
