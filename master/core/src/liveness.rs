@@ -101,7 +101,7 @@ impl Master {
     fn on_ping_due(&mut self, id: &AgentId) {
         let misses = self.config.ping_misses;
         let due = self.now.monotonic + self.config.ping_interval;
-        let Some(agent) = self.agents.change(id) else { return };
+        let Some(agent) = self.agents.change_unseen(id) else { return };
         agent.liveness.timer = None;
         let Some(link) = agent.link else { return };
         let silent = agent.liveness.unanswered >= misses;
@@ -110,7 +110,7 @@ impl Master {
             return;
         }
         // An agent that may not be marked yet is asked on: it may answer meanwhile.
-        let Some(agent) = self.agents.change(id) else { return };
+        let Some(agent) = self.agents.change_unseen(id) else { return };
         agent.liveness.number += 1;
         agent.liveness.unanswered = (agent.liveness.unanswered + 1).min(misses);
         let number = agent.liveness.number;
@@ -120,7 +120,7 @@ impl Master {
 
     pub(crate) fn on_pong(&mut self, id: &AgentId, number: u64, disk_full: bool) {
         self.note_disk(id, disk_full);
-        if let Some(agent) = self.agents.change(id)
+        if let Some(agent) = self.agents.change_unseen(id)
             && let Some(later) = agent.liveness.number.checked_sub(number)
         {
             // A late answer counts too: pings can wait behind large launches for longer than their interval.
