@@ -1,7 +1,8 @@
 //! Open consoles that behave as the pages' script does, without the cost of a browser each.
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use e2e::{cluster::Cluster, pass::Http};
+use futures::FutureExt;
 use std::{
     sync::{
         Arc,
@@ -11,11 +12,14 @@ use std::{
 };
 use tokio::{
     task::JoinSet,
-    time::{Instant, interval_at},
+    time::{Instant, interval_at, sleep},
 };
 
 /// How often the script loads its page although nothing has changed.
 pub(super) const REFRESH: Duration = Duration::from_secs(15);
+
+/// So many updates may follow each other at once. After that, the script loads one page per second.
+const BURST: f64 = 8.0;
 
 /// The pages that the consoles show, in turn.
 const PAGES: [&str; 4] = ["/", "/ui/tasks", "/", "/ui/agents"];
@@ -58,16 +62,24 @@ impl Viewers {
 impl Viewer {
     async fn watch(self, mut changes: reqwest::Response, first_refresh: Duration) -> Result<()> {
         let mut refresh = interval_at(Instant::now() + first_refresh, REFRESH);
+        let (mut allowance, mut counted) = (BURST, Instant::now());
         loop {
             tokio::select! {
-                _ = refresh.tick() => self.load().await?,
-                chunk = changes.chunk() => match chunk? {
+                _ = refresh.tick() => {}
+                chunk = changes.chunk() => {
                     // A comment only keeps the connection alive.
-                    Some(chunk) if chunk.starts_with(b":") => {}
-                    Some(_) => self.load().await?,
-                    None => bail!("the master has ended a stream of changes"),
-                },
+                    if chunk?.context("the master has ended a stream of changes")?.starts_with(b":") {
+                        continue;
+                    }
+                }
             }
+            (allowance, counted) = (BURST.min(allowance + counted.elapsed().as_secs_f64()) - 1.0, Instant::now());
+            if allowance < 0.0 {
+                sleep(Duration::from_secs_f64(-allowance)).await;
+            }
+            // One load covers all events that have arrived meanwhile.
+            while let Some(Ok(Some(_))) = changes.chunk().now_or_never() {}
+            self.load().await?;
         }
     }
 
