@@ -17,8 +17,8 @@ use web_console::{Area, Body, Cell, Failure, Figure, Filter, List, Page, Section
 pub(super) async fn list_page(scene: Scene) -> Response {
     let mut agents: Vec<_> = scene.snapshot.agents.iter().collect();
     agents.sort_by_key(|(_, agent)| (state(agent).0, agent.info.hostname.as_str()));
-    let columns = ["Agent", "State", "Tasks", "Processors used", "Memory used", "Requested", "Attributes", "Version"];
-    let none = "No agent has joined. Start one with `proffer agent`.";
+    let columns = ["Agent", "State", "Tasks", "CPUs used", "Memory used", "Requested", "Attributes", "Version"];
+    let none = "No agent has joined. The command “proffer agent” starts one.";
     let list = List::new(&scene.visit, &columns, none).of(
         agents,
         |filter, (id, agent)| passes(filter, id, agent),

@@ -25,7 +25,7 @@ pub(super) async fn list_page(scene: Scene) -> Response {
     let mut frameworks: Vec<_> = scene.snapshot.frameworks.iter().collect();
     frameworks.retain(|(id, framework)| scene.sees_framework(id, framework));
     frameworks.sort_by_key(|(_, framework)| (state(framework).0, framework.info.name.as_str()));
-    let columns = ["Framework", "State", "Roles", "Tasks", "Processors", "Memory", "Its own pages"];
+    let columns = ["Framework", "State", "Roles", "Tasks", "CPUs", "Memory", "Its own pages"];
     let list = List::new(&scene.visit, &columns, "No framework has subscribed.").of(
         frameworks,
         |filter, (id, framework)| passes(filter, id, framework),

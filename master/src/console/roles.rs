@@ -70,7 +70,7 @@ pub(super) async fn page(scene: Scene, Path(name): Path<String>) -> Result<Respo
     let subject = Subject::new(SubjectKind::Role, role);
     let (why, timeline) = tokio::join!(scene.why(Question::Role(name.clone())), scene.timeline(&subject));
     let tasks = scene.snapshot.tasks.iter().filter(|(_, task)| task.role.is_within(role));
-    let page = Page::new(&name)
+    let page = Page::new(format!("Role {name}"))
         .crumb(Cell::link("Roles", "/ui/roles"))
         .section(scene.problems_of(std::slice::from_ref(&subject)))
         .pair(why, Section::new("Details", facts(&scene, role, view)))

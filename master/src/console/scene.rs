@@ -85,8 +85,10 @@ impl Scene {
         if self.sight.is_complete() { self.places.link(Subject::agent(id, hostname)) } else { Cell::text(hostname) }
     }
 
+    /// A framework's name, or its id if the viewer may not see it.
     pub(super) fn framework_name<'a>(&'a self, id: &'a FrameworkId) -> &'a str {
-        self.snapshot.frameworks.get(id).map_or(id.as_str(), |framework| &framework.info.name)
+        let framework = self.snapshot.frameworks.get(id).filter(|framework| self.sees_framework(id, framework));
+        framework.map_or(id.as_str(), |framework| &framework.info.name)
     }
 
     pub(super) fn framework_link(&self, id: &FrameworkId) -> Cell {

@@ -16,7 +16,7 @@ pub(super) fn capacity(total: &Quantities, requested: &Quantities, used: &v1::Us
     let [whole, asked] = [total, requested].map(|amounts| v1::Usage::requested(|name| amounts.get(name)));
     let [gpus, gpus_asked] = [total, requested].map(|amounts| amounts.get(&ResourceName::Gpus).milli());
     let mut figures = vec![
-        Figure::shares("Processors", asked.cpus_milli(), used.cpus_milli, whole.cpus_milli(), wording::cpus),
+        Figure::shares("CPUs", asked.cpus_milli(), used.cpus_milli, whole.cpus_milli(), wording::cpus),
         Figure::shares("Memory", asked.memory_bytes(), used.memory_bytes, whole.memory_bytes(), wording::bytes),
     ];
     figures.extend((gpus > 0).then(|| Figure::shares("GPUs", gpus_asked, None, gpus, wording::cpus)));

@@ -26,7 +26,7 @@ pub(super) fn list<'a>(
         true => (true, Tone::Off, Reverse(task.latest.timestamp.0)),
         false => (false, state(task).0, Reverse(0)),
     });
-    let columns = ["Task", "State", "Part of", "Agent", "Processors", "Memory", "Since"];
+    let columns = ["Task", "State", "Part of", "Agent", "CPUs", "Memory", "Since"];
     List::new(&scene.visit, &columns, none).of(
         tasks,
         |filter, (key, task)| passes(scene, filter, key, task),

@@ -9,11 +9,11 @@ mod names;
 
 pub use names::{HostPattern, host_of, own_names};
 
-use crate::{gate::Gate, tls::Shown};
+use crate::{gate::Gate, serve::Peer, tls::Shown};
 use axum::{
     Json,
     extract::{Request, State},
-    http::{HeaderMap, HeaderValue, Method, StatusCode, Version, header},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, Version, header},
     middleware::Next,
     response::{IntoResponse, Response},
 };
@@ -51,8 +51,26 @@ struct Rules {
     error_pages: Option<ErrorPages>,
 }
 
-/// Gives the answer to a browser that asked for this path and would get this error.
-pub type ErrorPages = fn(String, Response) -> BoxFuture<'static, Response>;
+/// Gives the answer to a browser that asked for this page and would get this error.
+pub type ErrorPages = fn(Asked, Response) -> BoxFuture<'static, Response>;
+
+/// The page that a browser asked for.
+#[derive(Debug, Clone)]
+pub struct Asked {
+    /// Its address.
+    pub uri: Uri,
+    /// The host and port in the request, if it came from another machine without TLS. Others could read a token then.
+    pub plain_host: Option<String>,
+}
+
+impl Asked {
+    fn of(request: &Request) -> Self {
+        let is_remote = request.extensions().get().is_some_and(|Peer(peer)| !peer.ip().to_canonical().is_loopback());
+        let is_exposed = is_remote && request.extensions().get::<Arc<Shown>>().is_none();
+        let host = || request.headers().get(header::HOST).map(text).unwrap_or_default();
+        Self { uri: request.uri().clone(), plain_host: is_exposed.then(host) }
+    }
+}
 
 /// The address of this machine at which a request arrived, among the request's extensions. Requests without it came over
 /// a Unix socket, which browsers cannot reach.
@@ -211,10 +229,10 @@ pub(crate) async fn check(State(guard): State<Guard>, request: Request, next: Ne
     };
     let wants_page =
         request.headers().get(header::ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"text/html"));
-    let page = guard.0.error_pages.filter(|_| wants_page).map(|pages| (pages, request.uri().path().to_owned()));
+    let page = guard.0.error_pages.filter(|_| wants_page).map(|pages| (pages, Asked::of(&request)));
     match checked {
         Ok(()) => match (next.run(request).await, page) {
-            (response, Some((pages, path))) if response.status().as_u16() >= 400 => pages(path, response).await,
+            (response, Some((pages, asked))) if response.status().as_u16() >= 400 => pages(asked, response).await,
             (response, _) => response,
         },
         Err(refusal) => {

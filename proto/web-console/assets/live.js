@@ -28,10 +28,12 @@ async function load() {
   try {
     const headers = { Accept: "text/html", "Proffer-Refresh": "1" };
     const answer = await fetch(location.href, { headers, redirect: "manual", signal: AbortSignal.timeout(10000) });
-    // Another instance leads now, or the login has ended.
-    if (answer.type === "opaqueredirect" || answer.status === 401) return location.reload();
+    // Another instance leads now, or the viewer may no longer see this page.
+    if (answer.type === "opaqueredirect" || [401, 403].includes(answer.status)) return location.reload();
     const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
     if (!answer.ok) return outdated(fresh.querySelector("main p")?.textContent ?? `The server answers ${answer.status}.`);
+    // Another release answers, or something else that this script cannot merge.
+    if (script(fresh) !== script(document)) return location.reload();
     document.title = fresh.title;
     document.body.classList.remove("outdated");
     merge(document.body, fresh.body);
@@ -39,6 +41,10 @@ async function load() {
   } catch {
     outdated("This server does not answer.");
   }
+}
+
+function script(page) {
+  return page.querySelector("script[src^='/ui/assets/']")?.getAttribute("src");
 }
 
 function outdated(why) {
@@ -123,10 +129,16 @@ function connect(state) {
     source.close();
     if (event.end === "skip") for (const log of logs) log.dataset.offset = -16384;
     if (event.note && !note.textContent.startsWith(event.note)) note.textContent = event.note;
-    if (event.end === "over" || event.end === "missing") box.dataset.over = "yes";
+    // A new leader does not know a running task until its agent is back.
+    const isMissing = event.end === "missing" && logs.every(log => log.dataset.offset < 0);
+    if (event.end === "over" || isMissing) box.dataset.over = "yes";
     else again(event.end === "skip" ? 500 : RETRY_MS);
   };
-  source.onopen = () => note.textContent.startsWith("Loading") && (note.textContent = "");
+  source.onopen = () => {
+    if (note.textContent.startsWith("Loading")) note.textContent = "";
+    // A stream that stays open shows that an earlier error is over, even if the task writes nothing.
+    setTimeout(() => source.readyState === EventSource.OPEN && (note.textContent = ""), RETRY_MS);
+  };
   source.onerror = () => {
     source.close();
     again(RETRY_MS);

@@ -25,7 +25,7 @@ const GAP_MS: u64 = 180_000;
 type Resource = (&'static str, fn(&v1::Usage) -> Option<u64>, fn(u64) -> String);
 
 const RESOURCES: [Resource; 6] = [
-    ("Processors", |usage| usage.cpus_milli, wording::cpus),
+    ("CPUs", |usage| usage.cpus_milli, wording::cpus),
     ("Memory", |usage| usage.memory_bytes, wording::bytes),
     ("Disk", |usage| usage.disk_bytes, wording::bytes),
     ("Threads", |usage| usage.threads, |threads| threads.to_string()),

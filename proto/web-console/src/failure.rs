@@ -13,6 +13,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures::future::BoxFuture;
+use kit::guard::Asked;
 use serde_json::Value;
 use tonic::{Code, Status};
 
@@ -67,9 +68,10 @@ impl IntoResponse for Failure {
 }
 
 /// Turns the console's JSON errors into pages for browsers. For `kit::guard::Guard::with_error_pages`.
-pub fn error_pages(path: String, error: Response) -> BoxFuture<'static, Response> {
+pub fn error_pages(asked: Asked, error: Response) -> BoxFuture<'static, Response> {
     Box::pin(async move {
-        let is_console = ["/", "/ui", login::PATH].contains(&path.as_str()) || path.starts_with("/ui/");
+        let path = asked.uri.path();
+        let is_console = ["/", "/ui", login::PATH].contains(&path) || path.starts_with("/ui/");
         let is_page =
             error.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"));
         if !is_console || is_page {
@@ -80,13 +82,18 @@ pub fn error_pages(path: String, error: Response) -> BoxFuture<'static, Response
         let is_action = path.starts_with("/ui/actions/");
         let life =
             if error.status == StatusCode::SERVICE_UNAVAILABLE && !is_action { Life::Retried } else { Life::Still };
-        let page = page(if is_action { "/" } else { &path }, error.status, &message);
+        let address = asked.uri.path_and_query().filter(|_| !is_action).map_or("/", |address| address.as_str());
+        let page = match (error.status, &asked.plain_host) {
+            (StatusCode::UNAUTHORIZED, Some(host)) => login::page_without_tls(host, address, &message),
+            (StatusCode::UNAUTHORIZED, None) => login::page(address, &message),
+            (status, _) => page(status, &message),
+        };
         let mut response = render::answer(&page, Shown::default(), life, Text::default());
         *response.status_mut() = error.status;
         if let Some(challenge) = error.headers.get(header::WWW_AUTHENTICATE) {
             // Browsers do not know this scheme, so they show the explanation before they ask for a password.
             let silent = HeaderValue::from_static("Bearer realm=\"Proffer\"");
-            let challenge = if path == login::PATH { challenge.clone() } else { silent };
+            let challenge = if path == login::PATH && asked.plain_host.is_none() { challenge.clone() } else { silent };
             response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
         }
         response
@@ -99,15 +106,44 @@ fn message(body: &[u8]) -> String {
     text.map_or_else(|| String::from_utf8_lossy(body).into_owned(), str::to_owned)
 }
 
-fn page(path: &str, status: StatusCode, message: &str) -> Page {
+fn page(status: StatusCode, message: &str) -> Page {
     let (title, body) = match status {
-        StatusCode::UNAUTHORIZED => {
-            return login::page(path, Some(message).filter(|why| *why != kit::gate::NO_CREDENTIAL));
-        }
         StatusCode::FORBIDDEN => ("Not allowed", Body::sentences([message])),
         StatusCode::NOT_FOUND => ("Not found", Body::sentences([message])),
         StatusCode::SERVICE_UNAVAILABLE | StatusCode::BAD_GATEWAY => ("Not available now", Body::down(message)),
         _ => ("That did not work", Body::sentences([message])),
     };
     Page::new(title).crumb(Cell::link("First page", "/")).section(Section::new("", body))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The challenge and the page that a stranger gets.
+    async fn refusal(address: &str, plain_host: Option<&str>) -> (HeaderValue, String) {
+        let asked = Asked { uri: address.parse().unwrap(), plain_host: plain_host.map(str::to_owned) };
+        let error = (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, "Basic")], kit::gate::NO_CREDENTIAL);
+        let (head, body) = error_pages(asked, error.into_response()).await.into_parts();
+        let html = String::from_utf8(axum::body::to_bytes(body, usize::MAX).await.unwrap().to_vec()).unwrap();
+        (head.headers[header::WWW_AUTHENTICATE].clone(), html.replace("&#x2f;", "/"))
+    }
+
+    #[tokio::test]
+    async fn a_token_is_never_asked_for_where_others_could_read_it() {
+        assert_eq!(refusal("/login", None).await.0, "Basic");
+        assert_ne!(refusal("/login", Some("m1:5050")).await.0, "Basic");
+        let (_, html) = refusal("/ui/tasks?q=a", Some("m1:5050")).await;
+        assert!(html.contains("href=\"https://m1:5050/ui/tasks?q=a\"") && !html.contains("/login"), "{html}");
+    }
+
+    #[tokio::test]
+    async fn the_login_remembers_the_whole_address() {
+        let link = "/login?next=%2Fui%2Ffind%3Fq%3Da";
+        // The second is what a visitor sees after cancelling the browser's dialog.
+        for address in ["/ui/find?q=a", link] {
+            let (_, html) = refusal(address, None).await;
+            assert!(html.contains(&format!("href=\"{link}\"")), "{html}");
+        }
+    }
 }

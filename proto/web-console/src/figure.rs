@@ -25,9 +25,9 @@ impl Figure {
 
     /// The requested and the used part of a whole, with a bar. `show` formats an amount, such as `wording::bytes`.
     pub fn shares(label: &str, asked: u64, used: Option<u64>, whole: u64, show: fn(u64) -> String) -> Self {
-        let measured = used.map(|used| format!(", {} % used", percent(used, whole))).unwrap_or_default();
+        let measured = used.map(|used| format!(", {} used", show(used).replace(' ', "\u{a0}"))).unwrap_or_default();
         let figure = Self::new(label, show(asked)).of(show(whole));
-        let figure = figure.note(format!("{} % requested{measured}", percent(asked, whole)));
+        let figure = figure.note(format!("{}\u{a0}% requested{measured}", percent(asked, whole)));
         Self { bar: Some(Bar::new(asked, used.unwrap_or(0), whole)), ..figure }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::{Cell, text::abridged};
 use proffer_proto::v1;
-use proto_types::subject::{Subject, SubjectKind};
+use proto_types::subject::SubjectKind;
 use std::fmt::Write;
 
 /// The role in the announcements of marathon-lite.
@@ -125,7 +125,7 @@ impl Places {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proto_types::FrameworkId;
+    use proto_types::{FrameworkId, subject::Subject};
 
     fn server(url: &str, framework: &str, is_standby: bool) -> v1::ServerRecord {
         let (role, url, framework_id) = (MARATHON.to_owned(), url.to_owned(), framework.to_owned());

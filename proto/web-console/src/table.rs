@@ -108,7 +108,8 @@ impl<'a> List<'a> {
         let link = |(label, page): (_, usize)| Cell::link(label, self.visit.with("page", &page.to_string()));
         paging.links = neighbours.filter(|(_, page)| (1..=pages).contains(page)).map(link).collect();
         let none = if total == 0 { self.none } else { "Nothing matches the filter." };
-        let paging = (total > 0 || !filter.is_empty()).then_some(paging);
+        // The field must stay while somebody empties it.
+        let paging = (total > 0 || self.visit.query.get("q").is_some()).then_some(paging);
         Body(Shape::Table(Table::new(self.columns, rows, none, paging)))
     }
 }
@@ -173,5 +174,6 @@ mod tests {
         assert_eq!(listed("/l?page=2&q=task", 250), middle);
         assert_eq!(listed("/l?page=99", 250).1, "201 to 250 of 250");
         assert_eq!(listed("/l?q=task-24&page=x", 250), (11, "11 of 250".to_owned(), vec![]));
+        assert_eq!(listed("/l?q=", 0).1, "0 in all");
     }
 }

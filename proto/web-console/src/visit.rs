@@ -107,12 +107,13 @@ impl Fields {
         self.all().find(|(other, _)| other == name).map(|(_, value)| value.as_str())
     }
 
-    /// The value of this name, without surrounding spaces. `kind` says what it must be, such as `a whole number`.
+    /// The value of this name. `kind` says what it must be, such as `a whole number`. Text keeps its surrounding
+    /// spaces, because they may be part of an id.
     ///
     /// # Errors
     /// It is missing or of another kind.
     pub fn required<T: FromStr>(&self, name: &str, kind: &str) -> Result<T, Failure> {
-        let value = self.get(name).and_then(|value| value.trim().parse().ok());
+        let value = self.get(name).and_then(|value| value.parse().or_else(|_| value.trim().parse()).ok());
         value.ok_or_else(|| Failure::new(StatusCode::BAD_REQUEST, format!("the field {name} must be {kind}")))
     }
 
@@ -126,5 +127,16 @@ impl<S: Sync> FromRequest<S> for Fields {
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Failure> {
         Self::posted(request.into_body()).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_keeps_its_spaces() {
+        let fields = Fields::parse(b"task=a+&instances=+3");
+        assert_eq!((fields.required("task", ""), fields.required("instances", "")), (Ok("a ".to_owned()), Ok(3_u32)));
     }
 }

@@ -23,6 +23,16 @@ fn posted(guard: &Guard, headers: &[(&str, &str)]) -> Result<(), Refusal> {
 }
 
 #[test]
+fn only_plain_requests_from_other_machines_expose_a_token() {
+    let plain_host = |peer: IpAddr| {
+        let mut request = request(Method::GET, &[("host", "m1:5050")]);
+        request.extensions_mut().insert(Peer((peer, 40_000).into()));
+        Asked::of(&request).plain_host
+    };
+    assert_eq!([LOOPBACK, OUTSIDE].map(plain_host), [None, Some("m1:5050".to_owned())]);
+}
+
+#[test]
 fn programs_notice_nothing() {
     let guard = guard(&[]);
     for host in [
