@@ -343,7 +343,7 @@ impl Master {
     pub(crate) fn on_heartbeat(&mut self, id: &FrameworkId) {
         let due = self.now.monotonic + self.config.heartbeat_interval;
         let timer = self.timers.set(due, Timer::Heartbeat(id.clone()));
-        let Some(framework) = self.frameworks.change(id) else { return };
+        let Some(framework) = self.frameworks.change_unseen(id) else { return };
         framework.heartbeat = Some(timer);
         let after = framework.written;
         let Some(session) = framework.session.as_ref() else { return };
