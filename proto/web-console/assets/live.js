@@ -3,23 +3,26 @@
 
 const REFRESH_MS = 15000; // Usage and ages change without an event.
 const RETRY_MS = 2000;
-const BURST = 8; // So many updates may follow each other at once; after that, one per second.
+const BURST = 8; // So many updates may follow each other at once.
+const SLOWDOWN = 40; // After that, updates are so many times their own duration apart, to spare a busy server.
 const OUTPUT_MAX = 200000; // Characters kept of each stream.
 
 // Updating the page.
 
-let allowance = BURST, counted = Date.now(), isLoading = false, isWanted = false;
+let allowance = BURST, counted = Date.now(), interval = 100, isLoading = false, isWanted = false;
 
 async function refresh() {
   isWanted = true;
   if (isLoading || document.hidden) return;
   isLoading = true;
   while (isWanted && !document.hidden) {
-    allowance = Math.min(BURST, allowance + (Date.now() - counted) / 1000) - 1;
+    allowance = Math.min(BURST, allowance + (Date.now() - counted) / interval) - 1;
     counted = Date.now();
-    if (allowance < 0) await new Promise(done => setTimeout(done, -allowance * 1000));
+    if (allowance < 0) await new Promise(done => setTimeout(done, -allowance * interval));
     isWanted = false;
+    const begun = Date.now();
     await load();
+    interval = Math.min(Math.max(SLOWDOWN * (Date.now() - begun), 100), 2000);
   }
   isLoading = false;
 }
