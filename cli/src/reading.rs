@@ -1,7 +1,11 @@
 //! Reading what a task writes: each byte once, over interruptions, and with a note where some are missing.
 
+mod screen;
+
+pub(crate) use screen::{Screen, Sink};
+
 use proffer_framework::operator::{FileWanted, Operator, OperatorError, v1::FileChunk};
-use std::io::{self, IsTerminal, Write};
+use std::io;
 
 /// How to keep more output, for messages.
 pub(crate) const KEEP_MORE: &str =
@@ -75,44 +79,9 @@ impl Reader {
     }
 }
 
-/// Standard output, for the bytes of a task. A terminal gets them as text with visible control characters. Files and pipes
-/// get them unchanged.
-#[derive(Debug)]
-pub(crate) struct Screen {
-    is_terminal: bool,
-    /// The beginning of a character whose other bytes have not come yet.
-    unfinished: Vec<u8>,
-}
-
-impl Screen {
-    pub(crate) fn new() -> Self {
-        Self { is_terminal: io::stdout().is_terminal(), unfinished: Vec::new() }
-    }
-
-    /// Writes the next bytes at once.
-    pub(crate) fn show(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let mut out = io::stdout().lock();
-        if self.is_terminal { out.write_all(self.text(bytes).as_bytes()) } else { out.write_all(bytes) }?;
-        out.flush()
-    }
-
-    fn text(&mut self, bytes: &[u8]) -> String {
-        let mut bytes = [&self.unfinished[..], bytes].concat();
-        let unfinished = bytes.utf8_chunks().last().map_or(0, |chunk| chunk.invalid().len());
-        self.unfinished = bytes.split_off(bytes.len() - unfinished);
-        kit::printable::lines(&String::from_utf8_lossy(&bytes).replace("\r\n", "\n")).into_owned()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_terminal_gets_whole_characters_and_no_commands() {
-        let mut screen = Screen::new();
-        assert_eq!([screen.text(b"\x1b[2J\xc3"), screen.text(b"\xa4\xff.\r\n")], ["␛[2J", "ä\u{fffd}.\n"]);
-    }
 
     #[test]
     fn missing_bytes_are_counted() {

@@ -1,7 +1,7 @@
 //! `proffer job logs`.
 
 use super::target::{Target, find_job};
-use crate::{logs, master_option::MasterOption, usage};
+use crate::{logs, master_option::MasterOption, reading::Screen, usage};
 use anyhow::Result;
 use batch_commands::{BatchClient, BatchOption};
 use batch_core::{JobDetail, JobId, Progress, ShownRun};
@@ -48,7 +48,9 @@ pub(super) async fn run(Options { batch, master, output, rank, job }: Options) -
             Err(error)
                 if error.downcast_ref().is_some_and(|error: &io::Error| error.kind() != io::ErrorKind::BrokenPipe) =>
             {
-                eprintln!("proffer: job {job} writes to {path} on {}, which cannot be read here: {error}", task.host);
+                let place = format!("{path} on {}", task.host);
+                let place = kit::printable::lines(&place);
+                eprintln!("proffer: job {job} writes to {place}, which cannot be read here: {error}");
             }
             printed => return printed.map(|()| ExitCode::SUCCESS),
         }
@@ -68,7 +70,7 @@ async fn print_file(
 ) -> Result<()> {
     let position = detail.spec.array.as_ref().and_then(|array| array.position(run.index));
     let number = JobId(detail.job.id.0 + position.map_or(0, |position| u64::from(position) + 1));
-    let mut offset = None;
+    let (mut offset, mut screen) = (None, Screen::new());
     loop {
         let is_last = !output.follow || matches!(client.progress(number, "now").await?, Progress::Over { .. });
         if is_last || Path::new(path).exists() {
@@ -78,7 +80,7 @@ async fn print_file(
             let start = offset
                 .filter(|offset| *offset <= length)
                 .unwrap_or(output.tail.map_or(0, |tail| length.saturating_sub(tail.into())));
-            offset = Some(file.seek(SeekFrom::Start(start))? + io::copy(&mut file, &mut io::stdout())?);
+            offset = Some(file.seek(SeekFrom::Start(start))? + io::copy(&mut file, &mut screen)?);
         }
         if is_last {
             return Ok(());

@@ -1,9 +1,9 @@
 //! Showing what a task writes while it writes it.
 
-use crate::reading::{KEEP_MORE, Reader, Trouble};
+use crate::reading::{KEEP_MORE, Reader, Screen, Sink, Trouble};
 use proffer_framework::operator::{FileWanted, Operator, OperatorError};
 use std::{
-    io::{self, Write},
+    io,
     time::{Duration, Instant},
 };
 use tokio::{sync::watch, time::sleep};
@@ -14,13 +14,6 @@ const RETRY: Duration = Duration::from_millis(50);
 /// that the file is not there yet.
 const PATIENCE: Duration = Duration::from_secs(30);
 const PATIENCE_MISSING: Duration = Duration::from_millis(500);
-
-/// Where a line goes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Sink {
-    Stdout,
-    Stderr,
-}
 
 /// How far a task is.
 #[derive(Debug, Clone, Copy, Default)]
@@ -60,7 +53,7 @@ impl Follower {
             path: path.to_owned(),
             offset: 0,
         });
-        let mut lines = Lines { sink: self.sink, prefix: self.prefix.clone(), begun: false };
+        let mut lines = Lines { screen: Screen::with_colours(self.sink), prefix: self.prefix.clone(), begun: false };
         let (mut over_since, mut complete) = (None, true);
         loop {
             // What is written before the task is over is seen by whoever begins to read after.
@@ -106,7 +99,7 @@ fn patience(error: &OperatorError) -> Duration {
 
 /// Bytes as lines with a prefix; without one they pass as they are.
 struct Lines {
-    sink: Sink,
+    screen: Screen,
     prefix: String,
     /// Whether a line has begun and not ended.
     begun: bool,
@@ -125,22 +118,11 @@ impl Lines {
             text.extend_from_slice(line);
             self.begun = !line.ends_with(b"\n");
         }
-        self.emit(&text)
+        self.screen.show(&text)
     }
 
     /// Ends a line that the task did not end, where another task's may follow.
     fn end(&mut self) -> io::Result<()> {
-        if self.begun && !self.prefix.is_empty() { self.emit(b"\n") } else { Ok(()) }
-    }
-
-    fn emit(&self, text: &[u8]) -> io::Result<()> {
-        match self.sink {
-            Sink::Stdout => {
-                let mut out = io::stdout().lock();
-                out.write_all(text)?;
-                out.flush()
-            }
-            Sink::Stderr => io::stderr().lock().write_all(text),
-        }
+        if self.begun && !self.prefix.is_empty() { self.screen.show(b"\n") } else { Ok(()) }
     }
 }

@@ -1,7 +1,7 @@
 //! The scheduler of `proffer run`.
 
-use super::follow::{Follower, Progress, Sink};
-use crate::why;
+use super::follow::{Follower, Progress};
+use crate::{reading::Sink, why};
 use anyhow::Result;
 use proffer_framework::{
     Context, Explanation, FrameworkId, Handle, KillPolicy, Offer, Packing, Rejection, RejectionKind, Scheduler,
@@ -266,7 +266,7 @@ impl Scheduler for RunScheduler {
             let code = code_of(&status);
             if code != 0 && (status.exit_code.is_none() || self.prefixes) && self.interrupted == 0 {
                 let message = if status.message.is_empty() { String::new() } else { format!(": {}", status.message) };
-                eprintln!("proffer: {} is {}{message}", status.task, status.state);
+                eprintln!("proffer: {} is {}{}", status.task, status.state, kit::printable::lines(&message));
             }
             self.end(&status.task, code);
         }
