@@ -2,6 +2,9 @@
 //!
 //! A cursor advances only after the entries are stored, so a failure repeats entries but never skips any.
 
+use std::convert::Infallible;
+use std::time::Duration;
+
 use crate::local::{Cursor, File};
 use crate::record::Record;
 use crate::shared::{Shared, lock};
@@ -12,6 +15,9 @@ pub(crate) const BATCH_ENTRIES_MAX: usize = 1000;
 pub(crate) const BATCH_BYTES_MAX: usize = 512 * 1024;
 /// One push or pull gives up after this many different answers about the peer's store.
 const STORE_CHANGES_MAX: usize = 8;
+/// This position asks any store for its last [`NEWEST_ENTRIES`] entries.
+pub(crate) const NEWEST: u64 = u64::MAX;
+pub(crate) const NEWEST_ENTRIES: u64 = 10_000;
 
 /// Consecutive entries of one database.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -100,6 +106,31 @@ pub(crate) async fn pull<R: Record>(shared: &Shared<R>, peer: &impl Peer<R>) -> 
         }
     }
     Err(unstable_peer())
+}
+
+/// Fetches the peer's newest entries and all later ones. It skips older entries, so it must not move a cursor.
+pub(crate) async fn follow<R: Record>(
+    shared: &Shared<R>,
+    peer: &impl Peer<R>,
+    pause: Duration,
+) -> Result<Infallible, Error> {
+    let file = shared.local.open().await?;
+    let (mut store, mut after) = (String::new(), NEWEST);
+    loop {
+        let batch = peer.read(&file.store, &store, after).await.map_err(Error::Peer)?;
+        let is_last = !is_full(&batch.entries);
+        shared.receive(&batch.store, batch.entries).await?;
+        after = match after {
+            NEWEST => batch.position.max(file.cursor(Cursor::Pulled(&batch.store)).await?),
+            // Another store answered from its start.
+            _ if batch.store != store => NEWEST,
+            _ => batch.position,
+        };
+        store = batch.store;
+        if is_last {
+            tokio::time::sleep(pause).await;
+        }
+    }
 }
 
 fn unstable_peer() -> Error {

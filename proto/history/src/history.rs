@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -115,13 +116,18 @@ impl<R: Record> Log<R> {
     /// Returns the next entries in local insertion order, without those received from `for_store`.
     ///
     /// A batch holds at most 1,000 entries and about 512 KiB. It starts behind the position `after` if `positions_of`
-    /// is this store's id, and otherwise at the first entry.
+    /// is this store's id, and otherwise at the first entry. With `u64::MAX`, it starts 10,000 entries before the end.
     ///
     /// # Errors
     /// The local file cannot be read.
     pub async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch<R>, Error> {
         let file = self.shared.local.open().await?;
-        file.read(for_store, if positions_of == file.store { after } else { 0 }).await
+        let after = match after {
+            exchange::NEWEST => file.before_last(exchange::NEWEST_ENTRIES).await?,
+            _ if positions_of == file.store => after,
+            _ => 0,
+        };
+        file.read(for_store, after).await
     }
 
     /// Flushes, then sends every entry that the peer's store has not got yet.
@@ -155,6 +161,14 @@ impl<R: Record> Log<R> {
     /// The peer or the local file failed. The next pull continues where this one stopped.
     pub async fn pull(&self, peer: &impl Peer<R>) -> Result<(), Error> {
         exchange::pull(&self.shared, peer).await
+    }
+
+    /// Fetches the peer's last 10,000 entries, and then its new ones after each `pause`. Returns the first failure.
+    ///
+    /// Run it beside a long [`pull`](Self::pull), which gets the newest entries last.
+    pub async fn follow(&self, peer: &impl Peer<R>, pause: Duration) -> Error {
+        let Err(error) = exchange::follow(&self.shared, peer, pause).await;
+        error
     }
 
     /// Changes whenever entries were added to the local file. The value counts them since the start.

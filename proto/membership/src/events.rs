@@ -12,11 +12,20 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, timeout},
+};
 use tonic::{Code, Status};
 
 /// Between two exchanges of a standby master: so much of the history is only on the leader's disk.
 const REPLICATION_INTERVAL: Duration = Duration::from_millis(500);
+
+/// If an exchange of a standby takes longer, the standby also fetches the newest events meanwhile.
+const EXCHANGE_PATIENCE: Duration = Duration::from_secs(1);
+
+/// How long an agent waits for its next link before it tries without one.
+const LINK_PATIENCE: Duration = Duration::from_secs(30);
 
 /// How long other roles keep an event after the leader has stored it, in case the leader dies before a standby has it.
 /// Every new leader gets these events again, so this has to be short.
@@ -72,12 +81,20 @@ impl Member {
 
 async fn replicate(events: &EventLog, leader: &LeadingMaster<'_>) {
     loop {
-        match async {
+        let exchange = async {
             events.push(leader).await?;
             events.pull(leader).await
-        }
-        .await
-        {
+        };
+        // With a new leader, the exchange compares both files from the start. That can take minutes.
+        let newest = async {
+            sleep(EXCHANGE_PATIENCE).await;
+            events.follow(leader, REPLICATION_INTERVAL).await
+        };
+        let outcome = tokio::select! {
+            outcome = Box::pin(exchange) => outcome,
+            error = Box::pin(newest) => Err(error),
+        };
+        match outcome {
             Ok(()) => sleep(REPLICATION_INTERVAL).await,
             Err(error) => leader.pause_after(&error).await,
         }
@@ -89,12 +106,16 @@ async fn hand_over(events: &EventLog, leader: &LeadingMaster<'_>) {
     // The position up to which events are removed next, and when.
     let mut removal: Option<(u64, Instant)> = None;
     let mut removed = 0;
+    let mut links = leader.member.0.linked.subscribe();
+    leader.wait_for_link(&mut links).await;
     loop {
         changes.mark_unchanged();
+        links.mark_unchanged();
         let delivered = match events.push(leader).await {
             Ok(position) => position,
             Err(error) => {
                 leader.pause_after(&error).await;
+                leader.wait_for_link(&mut links).await;
                 continue;
             }
         };
@@ -123,6 +144,16 @@ impl LeadingMaster<'_> {
         let has_refused = is_unknown_call(status) || status.code() == Code::PermissionDenied;
         self.has_refused.store(has_refused, Ordering::Relaxed);
         status.message().to_owned()
+    }
+
+    /// Lets an agent that has joined register first. Otherwise thousands of agents would open a second connection to
+    /// a new leader, and try again every second.
+    async fn wait_for_link(&self, links: &mut watch::Receiver<Duration>) {
+        let shares_link = self.member.0.kind == Kind::Agent && self.member.has_joined();
+        if shares_link && timeout(LINK_PATIENCE, links.changed()).await.is_ok() {
+            let delay = *links.borrow();
+            sleep(delay).await;
+        }
     }
 
     async fn pause_after(&self, error: &history::Error) {

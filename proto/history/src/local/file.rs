@@ -135,6 +135,12 @@ impl<R: Record> File<R> {
         self.number(sqlx::query("SELECT seq FROM sqlite_sequence WHERE name = $1").bind(R::TABLE)).await
     }
 
+    /// The position before the last `count` entries. Positions have gaps, because ignored entries use them up too.
+    pub(crate) async fn before_last(&self, count: u64) -> Result<u64, Error> {
+        let statement = format!("SELECT position FROM {} ORDER BY position DESC LIMIT 1 OFFSET $1", R::TABLE);
+        self.number(sqlx::query(AssertSqlSafe(statement)).bind(signed(count))).await
+    }
+
     /// The size, in the unit of [`Settings::size_max`](crate::Settings::size_max).
     pub(crate) async fn size(&self) -> Result<u64, Error> {
         self.number(sqlx::query(R::SIZE)).await

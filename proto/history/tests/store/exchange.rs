@@ -2,12 +2,13 @@
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use history::{Batch, Entry, History, Peer};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use crate::support::{everything, numbers, record, start};
+use crate::support::{eventually, everything, numbers, record, start};
 
 /// Reaches the current leader. With the given chance, it loses a request, loses an answer or changes the leader.
 struct Network {
@@ -94,6 +95,28 @@ async fn entries_travel_once_even_across_a_restart() {
         agent.push(&network).await.unwrap();
         assert_eq!(network.take_carried(), expected);
     }
+}
+
+#[tokio::test]
+async fn a_follower_gets_the_newest_entries_and_a_pull_gets_the_others() {
+    let directory = tempfile::tempdir().unwrap();
+    let [master, standby] = ["master", "standby"].map(|name| start(&directory.path().join(name)));
+    let network = Network::new(std::slice::from_ref(&master), 0.0, 0);
+    record(&master, 0..10_500);
+    // Repeated entries leave a gap in the positions.
+    master.receive("another store", everything(&master).await[..1000].to_vec()).await.unwrap();
+    let arrivals = async {
+        eventually(async || *standby.changes().borrow() >= 10_000).await;
+        record(&master, 10_500..10_501);
+        eventually(async || *standby.changes().borrow() >= 10_001).await;
+    };
+    tokio::select! {
+        error = Box::pin(standby.follow(&network, Duration::from_millis(10))) => panic!("{error}"),
+        () = arrivals => {}
+    }
+    assert!(numbers(&standby).await.into_iter().eq(500..10_501));
+    standby.pull(&network).await.unwrap();
+    assert!(numbers(&standby).await.into_iter().eq(0..10_501));
 }
 
 #[tokio::test]
