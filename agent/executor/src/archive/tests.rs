@@ -118,3 +118,19 @@ fn an_endless_name_is_refused() {
     let error = unpack(endless, tempfile::tempdir().unwrap().path(), None, &mut drop).unwrap_err();
     assert!(error.to_string().contains("too long"), "{error}");
 }
+
+#[test]
+fn a_sparse_entry_is_refused() {
+    let mut header = tar::Header::new_gnu();
+    header.set_path("top/hole").unwrap();
+    header.set_entry_type(EntryType::GNUSparse);
+    header.set_size(0);
+    let sparse = header.as_gnu_mut().unwrap();
+    sparse.set_real_size(1 << 20);
+    sparse.sparse[0].set_offset(1 << 20);
+    sparse.sparse[0].set_length(0);
+    header.set_cksum();
+    let bytes = [&forged(&[(Directory, "top", "")])[..512], header.as_bytes(), &[0; 1024]].concat();
+    let error = unpack(&bytes[..], tempfile::tempdir().unwrap().path(), None, &mut drop).unwrap_err();
+    assert!(error.to_string().contains("sparse entries are not supported"), "{error}");
+}

@@ -46,6 +46,10 @@ pub fn unpack(
     let mut tree: Option<Tree> = None;
     for entry in archive.entries()? {
         let mut entry = entry?;
+        // Its holes can be of any size, so skipping it might never end.
+        if entry.header().entry_type().is_gnu_sparse() {
+            return Err(cannot("copy", &entry.path()?, io::Error::other("sparse entries are not supported")));
+        }
         allowed.set(entry.size().saturating_add(HEADER_BYTES_MAX));
         let names = names(&entry.path()?)?;
         match &mut tree {

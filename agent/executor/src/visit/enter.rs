@@ -45,8 +45,8 @@ pub(super) fn enter(plan: &Plan) -> io::Result<Environment> {
     let task = Task(plan.pid);
     setsid()?;
     task.wait_for_program()?;
-    let environment = task.environment(plan);
     let entrance = step("inspect the task's process", Entrance::of(&task, plan))?;
+    let environment = task.environment(plan, entrance.account.is_none() && users::own() == 0);
     step("join the task's cgroups", task.join_cgroups())?;
     // A cgroup is used again after its task. While the task runs, its end still kills all that is in there.
     if !is_running(plan.pid, plan.start_ticks) {
@@ -87,8 +87,10 @@ impl Task {
         Err(io::Error::other("the task's program has not started yet; try again"))
     }
 
-    fn environment(&self, plan: &Plan) -> Environment {
-        let text = fs::read(self.path("environ")).unwrap_or_default();
+    /// A visitor that stays root does not take the variables of a setuid program, because another user has chosen them.
+    fn environment(&self, plan: &Plan, stays_root: bool) -> Environment {
+        let is_trusted = !stays_root || fs::read(self.path("auxv")).is_ok_and(|vector| is_ordinary_program(&vector));
+        let text = if is_trusted { fs::read(self.path("environ")).unwrap_or_default() } else { Vec::new() };
         let present = text.split(|byte| *byte == 0).filter_map(|variable| {
             let (name, value) = variable.split_at(variable.iter().position(|byte| *byte == b'=')?);
             (!name.is_empty()).then(|| (OsStr::from_bytes(name).into(), OsStr::from_bytes(&value[1..]).into()))
@@ -121,6 +123,12 @@ impl Task {
         }
         Ok(())
     }
+}
+
+/// Whether the bytes of `/proc/PID/auxv` say that the program gained no privileges when it started.
+fn is_ordinary_program(vector: &[u8]) -> bool {
+    let entry = [libc::AT_SECURE, 0].map(libc::c_ulong::to_ne_bytes).concat();
+    vector.chunks_exact(entry.len()).any(|found| found == entry)
 }
 
 /// The soft and hard limits in the text of `/proc/PID/limits`, which everybody may read.
@@ -167,18 +175,20 @@ impl Entrance {
         for (name, kind) in NAMESPACES.into_iter().filter(|_| is_root) {
             namespaces.extend(task.namespace(name)?.map(|namespace| (namespace, kind)));
         }
-        // In a user namespace, a task can make mounts that would deceive su. It cannot leave one, so this is asked last.
-        let has_own_users = is_root && task.namespace("user")?.is_some();
+        let root = plan.is_container.then(|| File::open(task.path("root"))).transpose()?;
         let status = String::from_utf8_lossy(&fs::read(task.path("status"))?).into_owned();
+        // In a user namespace, a task has all capabilities and can make mounts that would deceive su. It cannot leave one,
+        // so this is asked last.
+        let has_own_users = is_root && task.namespace("user")?.is_some();
         let forbids_new_privileges = has_own_users || field(&status, "NoNewPrivs:").next() != Some("0");
         let (present, capabilities) = credentials(&status).ok_or(io::ErrorKind::InvalidData)?;
-        if !plan.is_container {
+        let Some(root) = root else {
             let account = plan.user.as_ref().map(|user| account(user.uid, user.gid, user.groups.iter().copied()));
             // A task that was started as root may have become another user.
             let account = account.or_else(|| (is_root && !present.user.is_root()).then_some(present));
             return Ok(Self { namespaces, container: None, account, forbids_new_privileges });
-        }
-        let container = Some((File::open(task.path("root"))?, if has_own_users { 0 } else { capabilities }));
+        };
+        let container = Some((root, if has_own_users { 0 } else { capabilities }));
         Ok(Self { namespaces, container, account: Some(present), forbids_new_privileges })
     }
 
@@ -253,6 +263,14 @@ mod tests {
         for (resource, soft, hard) in read {
             assert_eq!(nix::sys::resource::getrlimit(resource), Ok((soft, hard)), "{resource:?}");
         }
+    }
+
+    #[test]
+    fn a_setuid_program_is_told_from_an_ordinary_one() {
+        assert!(is_ordinary_program(&fs::read("/proc/self/auxv").unwrap()));
+        let setuid = [libc::AT_GID, libc::AT_SECURE, libc::AT_NULL, 0, libc::AT_SECURE, 1];
+        assert!(!is_ordinary_program(&setuid.map(libc::c_ulong::to_ne_bytes).concat()));
+        assert!(!is_ordinary_program(&[]));
     }
 
     #[test]
