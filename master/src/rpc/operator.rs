@@ -10,6 +10,7 @@ use crate::{
     lists,
     read_model::{ListError, PageRequest},
     security::Sight,
+    shared::Shared,
 };
 use access::Permission;
 use kit::gate::Caller;
@@ -81,6 +82,10 @@ fn agent_ids(texts: &[String]) -> Result<Vec<AgentId>, Status> {
 }
 
 impl Operators {
+    pub(crate) fn of(shared: &Shared) -> Self {
+        Self { handle: Arc::clone(&shared.handle), transfers: Arc::clone(&shared.transfers) }
+    }
+
     /// The task that a caller means, if it is known.
     async fn find(
         &self,
