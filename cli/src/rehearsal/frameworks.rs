@@ -1,5 +1,6 @@
 //! Asks frameworks where they would replace their tasks.
 
+use access::Kind;
 use anyhow::{Context, Result, bail, ensure};
 use framework_durable::rehearsal::{Answer, Decision, PATH, Question};
 use kit::{api_address::ApiAddress, servers::Servers};
@@ -26,7 +27,7 @@ pub(super) async fn ask(
             without: without.to_vec(),
             taken: taken.iter().map(|(agent, resources)| (agent.clone(), resources.to_string())).collect(),
         };
-        match decisions(framework.connected, &info.webui_url, &question).await {
+        match decisions(framework, &info.webui_url, &question).await {
             Ok(decisions) => {
                 for (Decision { task, agent, reason, .. }, resources) in decisions {
                     if !agent.is_empty() {
@@ -46,11 +47,15 @@ pub(super) async fn ask(
 }
 
 /// A framework's decisions, each with its resources.
-async fn decisions(is_connected: bool, url: &str, question: &Question) -> Result<Vec<(Decision, Resources)>> {
+async fn decisions(
+    framework: &v1::FrameworkRecord,
+    url: &str,
+    question: &Question,
+) -> Result<Vec<(Decision, Resources)>> {
     const NO_DRY_RUNS: &str = "the framework has no dry runs, or is of an earlier release";
-    ensure!(is_connected, "the framework is not connected");
+    ensure!(framework.connected, "the framework is not connected");
     let address: ApiAddress = url.parse().ok().context("the framework has no dry runs")?;
-    // Frameworks choose their address, so it must not choose the route that gets the caller's credential.
+    ensure!(is_trusted(&framework.principal), "only services are asked, and {} runs it", framework.principal);
     let route = |server: &ApiAddress| {
         let mut url = server.url().clone();
         url.set_path(PATH);
@@ -69,4 +74,29 @@ async fn decisions(is_connected: bool, url: &str, question: &Question) -> Result
         Ok((decision, resources))
     };
     tasks.into_iter().map(with_resources).collect()
+}
+
+/// Whether the owner of a framework may choose where the caller sends a request. A user could name another server, or
+/// redirect to one that trusts the caller's machine. Principals have no kind on a cluster without credentials.
+fn is_trusted(principal: &str) -> bool {
+    principal.split_once(':').is_none_or(|(kind, _)| kind == Kind::Service.name())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::{io::ErrorKind, net::TcpListener};
+
+    #[tokio::test]
+    async fn the_address_of_a_users_framework_gets_no_request() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let framework =
+            v1::FrameworkRecord { connected: true, principal: "user:ann".to_owned(), ..v1::FrameworkRecord::default() };
+        let error = decisions(&framework, &url, &Question::default()).await.unwrap_err();
+        assert_eq!(error.to_string(), "only services are asked, and user:ann runs it");
+        assert_eq!(listener.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
+        assert_eq!(["service:batch", "anonymous", "task:f:t"].map(is_trusted), [true, true, false]);
+    }
 }

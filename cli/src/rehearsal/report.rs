@@ -1,6 +1,7 @@
 //! Prints the result of a dry run.
 
 use crate::output::{self, Output};
+use kit::printable;
 use proffer_framework::operator::v1;
 use proto_types::wording::count;
 use serde_json::{Value, json};
@@ -8,6 +9,8 @@ use std::io;
 
 /// The most agents that the summary names.
 const NAMED_MAX: usize = 5;
+/// The most characters of a note, which contains a framework's name.
+const NOTE_CHARACTERS_MAX: usize = 600;
 
 /// What would become of the tasks of some agents.
 pub(super) struct Report {
@@ -59,7 +62,8 @@ impl Report {
             }
         }
         if !self.notes.is_empty() {
-            parts.push(self.notes.iter().map(|note| format!("note: {note}")).collect::<Vec<_>>().join("\n"));
+            let notes = self.notes.iter().map(|note| format!("note: {}", printable::line(note, NOTE_CHARACTERS_MAX)));
+            parts.push(notes.collect::<Vec<_>>().join("\n"));
         }
         parts.join("\n\n")
     }

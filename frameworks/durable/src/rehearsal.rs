@@ -7,7 +7,7 @@ use durable_core::rehearsal::{Fate, Fates, Scenario, Vacancy};
 use http::StatusCode;
 use proffer_framework::operator::{Operator, OperatorError};
 use proffer_proto::{
-    convert::{Invalid, limits_from_wire, resources_from_wire},
+    convert::{Invalid, limits_from_wire, resources_from_wire, status::is_unknown_call},
     v1::{self, rehearsal_service_client::RehearsalServiceClient},
 };
 use proto_types::{AgentId, Resource, Resources, Role, scheduling::Refusal};
@@ -19,8 +19,11 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use tokio::time::timeout;
-use tonic::{Code, Status, transport::Channel};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::timeout,
+};
+use tonic::{Status, transport::Channel};
 
 /// The path of the route.
 pub const PATH: &str = "/v2/rehearsal";
@@ -29,6 +32,27 @@ pub const PATH: &str = "/v2/rehearsal";
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// How long a framework waits for the master.
 const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Two dry runs at a time. Each reads the whole cluster, and the store writes on the same threads.
+static TURNS: Semaphore = Semaphore::const_new(2);
+
+/// The right to do a dry run. It belongs to the computation, which goes on when the caller hangs up.
+#[derive(Debug)]
+pub struct Turn {
+    _permit: Option<SemaphorePermit<'static>>,
+}
+
+impl Turn {
+    /// Waits until this process has room for another dry run.
+    pub async fn wait() -> Self {
+        Self { _permit: TURNS.acquire().await.ok() }
+    }
+
+    /// Computes an answer, and then lets the next dry run begin.
+    pub fn spend<T>(self, compute: impl FnOnce() -> T) -> T {
+        compute()
+    }
+}
 
 /// The body of a request.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -158,9 +182,9 @@ pub fn client(channel: Channel) -> RehearsalServiceClient<Channel> {
 /// Says so if a call failed because the master is of an earlier release.
 #[must_use]
 pub fn explain_age(status: Status) -> Status {
-    match status.code() {
-        Code::Unimplemented => Status::failed_precondition("the master's release has no dry runs; upgrade the master"),
-        _ => status,
+    match is_unknown_call(&status) {
+        true => Status::failed_precondition("the master's release has no dry runs; upgrade the master"),
+        false => status,
     }
 }
 

@@ -6,7 +6,7 @@ use super::{
     errors::Failure,
 };
 use crate::{Options, clock};
-use framework_durable::rehearsal;
+use framework_durable::rehearsal::{self, Turn};
 use marathon_lite_core::{
     deployment::Deployment,
     scheduler::{Config, Placement, Rehearsal, SecretStore},
@@ -39,11 +39,12 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     if call.method != "POST" || call.segments.len() > 2 {
         return Err(Failure::method("POST"));
     }
+    let turn = Turn::wait().await;
     let scenario = rehearsal::scenario(&mut api.rehearsals.operator(), &call.body).await;
     let scenario = scenario.map_err(|why| Failure::new(why.status(), why.to_string()))?;
     let (view, config) = (term.view(), Arc::clone(&api.rehearsals.config));
     api.write(move || {
-        let fates = Rehearsal { view: &view, config: &config, now: clock::timestamp() }.drain(scenario);
+        let fates = turn.spend(|| Rehearsal { view: &view, config: &config, now: clock::timestamp() }.drain(scenario));
         ok(&rehearsal::answer(&fates))
     })
     .await
@@ -52,11 +53,13 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
 /// Answers with `body` and the `placements` of a plan that the caller may deploy. They show no more of agents than the
 /// queue would. If the master cannot be asked, `placementsError` says why.
 pub(super) async fn with_placements(api: &Api, term: &Term, plan: Box<Deployment>, mut body: Value) -> Answered {
+    let turn = Turn::wait().await;
     let (view, config, now) = (term.view(), Arc::clone(&api.rehearsals.config), clock::timestamp());
     let roles = Rehearsal { view: &view, config: &config, now }.roles(&plan);
     let scenario = rehearsal::imagine(&mut api.rehearsals.operator(), BTreeSet::new(), &roles).await;
     api.write(move || {
-        match scenario.map(|scenario| Rehearsal { view: &view, config: &config, now }.deploy(&plan, scenario)) {
+        let rehearsal = Rehearsal { view: &view, config: &config, now };
+        match scenario.map(|scenario| turn.spend(|| rehearsal.deploy(&plan, scenario))) {
             Ok(placements) => body["placements"] = placements.iter().map(render).collect(),
             Err(why) => body["placementsError"] = why.to_string().into(),
         }

@@ -11,17 +11,23 @@ use proffer_proto::{
 };
 use proto_types::{AgentId, Resources, Role, TaskKey, scheduling::Refusal, subject::Subject};
 use std::{collections::BTreeSet, fmt::Display, str::FromStr, sync::Arc};
+use tokio::{sync::Semaphore, task::spawn_blocking};
 use tonic::{Request, Response, Status, service::Routes};
 
 /// The largest request: proposals for about 100,000 tasks.
 const REQUEST_BYTES_MAX: usize = 32 << 20;
 
+/// The most dry runs at a time. The embedded store writes on the same threads.
+const RUNNING_MAX: usize = 2;
+
 struct Rehearsals {
     handle: Arc<Handle>,
+    turns: Arc<Semaphore>,
 }
 
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
-    let service = RehearsalServiceServer::new(Rehearsals { handle: Arc::clone(&shared.handle) });
+    let turns = Arc::new(Semaphore::new(RUNNING_MAX));
+    let service = RehearsalServiceServer::new(Rehearsals { handle: Arc::clone(&shared.handle), turns });
     routes.add_service(service.max_decoding_message_size(REQUEST_BYTES_MAX))
 }
 
@@ -73,8 +79,14 @@ impl Rehearsals {
         &self,
         compute: impl FnOnce(&Snapshot) -> Result<T, Status> + Send + 'static,
     ) -> Result<Response<T>, Status> {
+        let turn = Arc::clone(&self.turns).acquire_owned().await;
         let snapshot = self.handle.model()?.snapshot();
-        let answer = tokio::task::spawn_blocking(move || compute(&snapshot)).await;
+        let answer = spawn_blocking(move || {
+            // The computation goes on when the caller hangs up.
+            let _turn = turn;
+            compute(&snapshot)
+        })
+        .await;
         answer.map_err(|error| Status::internal(format!("the dry run failed: {error}")))?.map(Response::new)
     }
 }

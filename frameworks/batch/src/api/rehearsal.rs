@@ -5,13 +5,14 @@ use super::{
     jobs::{Answered, Leading},
 };
 use axum::{Extension, Json, body::Bytes, http::StatusCode};
-use framework_durable::rehearsal;
+use framework_durable::rehearsal::{self, Turn};
 use tokio::task::spawn_blocking;
 
 pub(super) async fn answer(Extension(term): Leading, body: Bytes) -> Answered {
+    let turn = Turn::wait().await;
     let scenario = rehearsal::scenario(&mut term.operator.clone(), &body).await;
     let scenario = scenario.map_err(|unanswered| Failure::new(unanswered.status(), unanswered.to_string()))?;
     let (view, role) = (term.view(), term.role.clone());
-    let answer = spawn_blocking(move || rehearsal::answer(&view.rehearse(scenario, &role))).await;
+    let answer = spawn_blocking(move || turn.spend(|| rehearsal::answer(&view.rehearse(scenario, &role)))).await;
     answer.map(Json).map_err(|error| Failure::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))
 }

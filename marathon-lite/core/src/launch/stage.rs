@@ -16,6 +16,9 @@ use imbl::OrdMap;
 use proto_types::{AgentId, FrameworkId, Resource, Resources, Role, TaskId};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+/// The most rounds of offers for one role. Each looks at all agents, and makes at most one home on each.
+const ROUNDS_MAX: usize = 200;
+
 /// The copies that a dry run changes.
 pub(crate) struct Stage<'a> {
     pub(crate) settings: &'a Settings,
@@ -48,10 +51,13 @@ impl Stage<'_> {
         let mut outcomes = Outcomes::new();
         // One role after the other, because their offers would contain the same resources.
         for (role, mut queue) in queues {
-            while self.round(&mut queue, &role, next_id, &mut outcomes) && !queue.items.is_empty() {}
+            let is_cut_short = (0..ROUNDS_MAX)
+                .all(|_| self.round(&mut queue, &role, next_id, &mut outcomes) && !queue.items.is_empty());
             for (id, item) in &queue.items {
                 let outcome = outcomes.entry(id.clone()).or_default();
-                if outcome.reason.is_empty() {
+                if is_cut_short {
+                    outcome.reason = format!("a dry run stops after {ROUNDS_MAX} rounds of offers");
+                } else if outcome.reason.is_empty() {
                     outcome.reason = self.reason(item);
                 }
             }

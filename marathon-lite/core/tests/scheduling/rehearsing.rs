@@ -107,6 +107,17 @@ fn instances_with_data_get_homes_keep_them_and_cannot_move() {
 }
 
 #[test]
+fn a_dry_run_that_makes_one_home_per_round_is_cut_short() {
+    let mut world = homes::world(&[("a1", "cpus:40;mem:1000;disk:1000;ports:[1000-1999]")]);
+    let volume = json!({"containerPath": "data", "mode": "RW", "persistent": {"size": 1}});
+    let database = with(app("/db", 0.1, 300), "container", json!({"type": "MESOS", "volumes": [volume]}));
+    assert_eq!(
+        apply(&mut world, json!([database])),
+        ["/db 100 on a1", "/db 200 nowhere: a dry run stops after 200 rounds of offers"]
+    );
+}
+
+#[test]
 fn a_deployment_uses_the_room_of_the_instances_that_it_ends() {
     let mut world = World::new(&[("a1", SIZE), ("a2", SIZE)]);
     assert_eq!(apply(&mut world, json!([app("/web", 2.0, 4)])), ["/web 2 on a1", "/web 2 on a2"]);
