@@ -52,10 +52,10 @@ async fn decisions(
     url: &str,
     question: &Question,
 ) -> Result<Vec<(Decision, Resources)>> {
-    const NO_DRY_RUNS: &str = "the framework has no dry runs, or is of an earlier release";
+    const NO_DRY_RUNS: &str = "the framework has no dry runs, or runs an earlier release";
     ensure!(framework.connected, "the framework is not connected");
     let address: ApiAddress = url.parse().ok().context("the framework has no dry runs")?;
-    ensure!(is_trusted(&framework.principal), "only services are asked, and {} runs it", framework.principal);
+    ensure!(is_trusted(&framework.principal), "it runs as {}, and dry runs only ask frameworks that run as a service", framework.principal);
     let route = |server: &ApiAddress| {
         let mut url = server.url().clone();
         url.set_path(PATH);
@@ -95,7 +95,7 @@ mod tests {
         let framework =
             v1::FrameworkRecord { connected: true, principal: "user:ann".to_owned(), ..v1::FrameworkRecord::default() };
         let error = decisions(&framework, &url, &Question::default()).await.unwrap_err();
-        assert_eq!(error.to_string(), "only services are asked, and user:ann runs it");
+        assert_eq!(error.to_string(), "it runs as user:ann, and dry runs only ask frameworks that run as a service");
         assert_eq!(listener.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
         assert_eq!(["service:batch", "anonymous", "task:f:t"].map(is_trusted), [true, true, false]);
     }
