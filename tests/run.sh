@@ -1,7 +1,19 @@
 #!/usr/bin/env bash
 # The one test command: installs what is missing (as root; else says what to install), checks the form, runs every test.
+#
+#   tests/run.sh                 everything
+#   tests/run.sh PART [FILTER]   one crate, by name or directory, and the crates that depend on it; no whole clusters
+#   tests/run.sh FILTER          the form, and the tests whose names contain FILTER
 set -euo pipefail
 cd "$(dirname "$0")/.."
+
+# Prints the name of the workspace's crate that has this name or directory, if there is one.
+crate_of() {
+    cargo tree --workspace --depth 0 --prefix none |
+        awk -v name="$1" -v directory="($PWD/${1%/})" '$1 == name || substr($0, index($0, "(")) == directory { print $1 }'
+}
+
+part=$(crate_of "${1:-.}")
 
 # Debian packages whose programs or files the tests use, each with what it is recognised by.
 needed=(
@@ -56,10 +68,12 @@ if ! PROFFER_TEST_HAPROXIES=$(tests/haproxies.sh); then
 fi
 export PROFFER_TEST_HAPROXIES
 
-cargo fmt --all --check
 # What tests break on purpose is compiled in; one set of features for all, so that everything is built once.
 features=(--features proffer/sabotage)
-cargo clippy --workspace "${features[@]}",e2e/past-releases --all-targets --quiet -- -D warnings
+if [ -z "$part" ]; then
+    cargo fmt --all --check
+    cargo clippy --workspace "${features[@]}",e2e/past-releases --all-targets --quiet -- -D warnings
+fi
 # Built once for all tests that run it; each of them is a process of its own.
 # Without --tests, the libraries would get other features than in the tests, and everything would be compiled twice.
 built=$(cargo build --workspace "${features[@]}" --bins --tests --message-format json-render-diagnostics |
@@ -72,6 +86,14 @@ while read -r program; do
     ln "$program" "$programs" 2>/dev/null || cp "$program" "$programs"
 done <<<"$built"
 export PROFFER_TEST_BINARY=$programs/proffer
+
+if [ -n "$part" ]; then
+    shift
+    # Tests with whole clusters and simulations depend on nearly every crate, and take most of the time.
+    slow='package(=e2e) | package(=sim) | package(=growth) | binary_id(=proffer::cluster)'
+    cargo nextest run --workspace "${features[@]}" --no-fail-fast -E "package(=$part) | (rdeps(=$part) - ($slow))" "$@"
+    exit
+fi
 
 if command -v cargo-nextest >/dev/null 2>&1; then
     cargo nextest run --workspace "${features[@]}" --no-fail-fast "$@"
