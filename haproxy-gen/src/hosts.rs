@@ -98,7 +98,7 @@ async fn look_up(name: String) -> (String, Vec<IpAddr>) {
     let found = match timeout(LOOKUP_TIMEOUT, tokio::net::lookup_host((name.as_str(), 0))).await {
         Ok(Ok(found)) => found.map(|address| address.ip()).collect(),
         Ok(Err(error)) => {
-            tracing::warn!(name, %error, "the address of an agent is not to be found");
+            tracing::warn!(name, %error, "cannot resolve the address of an agent");
             Vec::new()
         }
         Err(_) => Vec::new(),

@@ -64,17 +64,18 @@ pub enum Error {
     Listen(#[from] kit::listen::Error),
     /// HAProxy's statistics would be open to others.
     #[error(
-        "--stats: {0} can be reached from other machines, and nothing would keep anybody out; say --insecure if the network is trusted"
+        "--stats: {0} is reachable from other machines without authentication; pass --insecure if you trust the network"
     )]
     Open(SocketAddr),
     /// The source could not tell it from the others.
-    #[error("--balancer: has to name this load balancer, because there are several (--balancers)")]
+    #[error("--balancer: required when --balancers is more than 1")]
     Nameless,
     /// HAProxy's files cannot be there.
     #[error("--dir")]
     Directory(#[source] Cause),
     /// HAProxy could not read its name.
-    #[error("--dir: {} has letters that a configuration of HAProxy cannot name; choose a directory without spaces, quotes, # and \\", .0.display())]
+    #[error("--dir: {} contains characters that HAProxy's configuration does not allow; choose a directory without \
+             spaces, quotes, # or \\", .0.display())]
     Name(PathBuf),
     /// There is no HAProxy that will do.
     #[error("--haproxy")]
@@ -83,19 +84,19 @@ pub enum Error {
     #[error(transparent)]
     Join(#[from] JoinError),
     /// There is no place for a configuration that is only looked at.
-    #[error("a temporary directory cannot be made")]
+    #[error("cannot create a temporary directory")]
     Scratch(#[source] io::Error),
     /// It cannot be told to look again.
-    #[error("signals cannot be listened for")]
+    #[error("cannot listen for signals")]
     Signal(#[source] io::Error),
     /// The source says nothing.
     #[error("--marathon: {0}")]
     Away(String),
     /// There is no configuration that HAProxy takes.
-    #[error("there is no configuration")]
+    #[error("cannot generate a valid configuration")]
     Nothing(#[source] Cause),
     /// It was asked to stop before it was done.
-    #[error("it was stopped before it was done")]
+    #[error("stopped before finishing")]
     Stopped,
 }
 
@@ -152,7 +153,7 @@ pub async fn run(mut options: Options, stop: CancellationToken, ready: impl FnOn
     if options.once {
         return once::write(&options, &program, stop).await;
     }
-    tracing::info!(%version, directory = %options.dir.display(), "HAProxy is steered");
+    tracing::info!(%version, directory = %options.dir.display(), "managing HAProxy");
     let served = Box::pin(serve(&options, program, &member, stop, ready)).await;
     member.history().flush().await;
     served

@@ -45,13 +45,13 @@ impl Metrics {
             servers: Family::default(),
             left_out: Gauge::default(),
         };
-        let help = "How long it took to compare HAProxy with what is wanted and to bring it there";
+        let help = "Time to compare HAProxy with the desired state and update it";
         registry.register_with_unit("round", help, Unit::Seconds, metrics.rounds.clone());
-        registry.register("loads", "Times that HAProxy was started or reloaded", metrics.loads.clone());
-        registry.register("commands", "Commands that changed HAProxy while it ran", metrics.commands.clone());
-        registry.register("trouble", "Whether something keeps HAProxy from being as wanted", metrics.trouble.clone());
+        registry.register("loads", "Starts and reloads of HAProxy", metrics.loads.clone());
+        registry.register("commands", "Runtime API commands that changed HAProxy", metrics.commands.clone());
+        registry.register("trouble", "Whether an error prevents updating HAProxy", metrics.trouble.clone());
         registry.register("services", "Services that get traffic", metrics.services.clone());
-        registry.register("servers", "Servers of services", metrics.servers.clone());
+        registry.register("servers", "Servers of all services", metrics.servers.clone());
         registry.register("left_out", "Apps and ports that are left out; /status says why", metrics.left_out.clone());
         for outcome in ["done", "failed"] {
             let _ = (

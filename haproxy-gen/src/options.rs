@@ -29,10 +29,10 @@ const STATS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9090)
 #[derive(Debug, Clone, Args)]
 // --certificate is taken: it names the certificates of virtual hosts.
 #[command(mut_arg("certificate", |flag| flag.long("own-certificate")))]
-#[command(mut_arg("key", |flag| flag.help("The private key of --own-certificate as PEM")))]
+#[command(mut_arg("key", |flag| flag.help("Private key of --own-certificate, as PEM")))]
 #[command(mut_arg("ca", |flag| flag.help(
-    "The certificate of your own authority as PEM. With it, an --own-certificate with OU=proffer-service replaces the \
-     token and the cluster's certificate"
+    "Certificate of your own CA, as PEM. With it, an --own-certificate with OU=proffer-service replaces the token and \
+     the cluster's certificate"
 )))]
 pub struct Options {
     #[command(flatten)]
@@ -43,15 +43,15 @@ pub struct Options {
     /// audit log are kept there too.
     #[arg(long, env = "PROFFER_HAPROXY_DIR", default_value = "proffer-haproxy", value_name = "DIRECTORY")]
     pub(crate) dir: PathBuf,
-    /// HAProxy's program, version 2.6 or later.
+    /// HAProxy executable, version 2.6 or later.
     #[arg(long, env = "PROFFER_HAPROXY", default_value = PROGRAM, value_name = "PROGRAM")]
     pub(crate) haproxy: PathBuf,
-    /// Master socket of a HAProxy that another supervisor runs, as haproxy -W -S SOCKET -f DIRECTORY/haproxy.cfg.
+    /// Master socket of a HAProxy that you run yourself with: haproxy -W -S SOCKET -f DIRECTORY/haproxy.cfg.
     /// Default: haproxy-gen runs HAProxy itself.
     #[arg(long, env = "PROFFER_HAPROXY_MASTER_SOCKET", value_name = "SOCKET")]
     pub(crate) master_socket: Option<PathBuf>,
-    /// Stop HAProxy when haproxy-gen stops. By default HAProxy keeps serving, and the next haproxy-gen takes it over. To stop
-    /// it later, run: kill -USR1 $(cat DIRECTORY/haproxy.pid)
+    /// Stop HAProxy when haproxy-gen stops. By default HAProxy keeps serving, and the next haproxy-gen takes it over.
+    /// To stop it later, run: kill -USR1 $(cat DIRECTORY/haproxy.pid)
     #[arg(long, env = "PROFFER_HAPROXY_STOP")]
     pub(crate) stop_haproxy: bool,
     /// Write the files once and exit.
@@ -60,18 +60,18 @@ pub struct Options {
     /// Print the changes to haproxy.cfg without making them, and exit.
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Listening address for status and metrics. Port 0 takes a free one.
+    /// Listening address for status and metrics. Port 0 picks a free port.
     #[arg(long, env = "PROFFER_HAPROXY_LISTEN", default_value = "127.0.0.1:9092", value_name = "ADDRESS")]
     pub(crate) listen: SocketAddr,
-    /// Listening address of HAProxy's statistics page, which also answers /_haproxy_... requests. It asks for no
-    /// credential. Default: 127.0.0.1:9090, and none after joining a secured cluster.
+    /// Listening address of HAProxy's statistics page, which also answers /_haproxy_... requests. It has no
+    /// authentication. Default: 127.0.0.1:9090, or none in a secured cluster.
     #[arg(long, env = "PROFFER_HAPROXY_STATS", value_name = "ADDRESS")]
     pub(crate) stats: Option<SocketAddr>,
     /// Allow unauthenticated access to --listen and --stats from other machines.
     #[arg(long)]
     pub(crate) insecure: bool,
-    /// Master to report problems to, and to join in a secured cluster: one or several separated by commas, or zk://...
-    /// Default: 127.0.0.1:5050 in a secured cluster, otherwise none.
+    /// Master addresses, separated by commas, or a zk:// address. Used to report problems and to join a secured
+    /// cluster. Default: 127.0.0.1:5050 in a secured cluster, otherwise none.
     #[arg(long, env = "PROFFER_MASTER", hide_env_values = true, value_name = "HOST:PORT")]
     pub(crate) master: Option<String>,
     #[command(flatten)]
@@ -93,16 +93,16 @@ struct ServiceOptions {
     /// Serve apps whose label HAPROXY_GROUP has one of these values; * for all apps.
     #[arg(long, env = "PROFFER_HAPROXY_GROUP", default_value = "*", value_name = "NAME", value_delimiter = ',')]
     group: Vec<String>,
-    /// Serve only ports with the label HAPROXY_{n}_ENABLED=true.
+    /// Serve only ports that are enabled by a label such as HAPROXY_0_ENABLED=true.
     #[arg(long)]
     strict_mode: bool,
-    /// Send traffic also to instances that fail their health checks.
+    /// Also send traffic to instances that fail their health checks.
     #[arg(long)]
     ignore_health: bool,
     /// Ignore labels that contain pieces of HAProxy configuration, instead of rejecting the port.
     #[arg(long)]
     ignore_template_labels: bool,
-    /// Directories where certificates named by labels may be.
+    /// Directories from which labels may load certificates.
     #[arg(long, default_value = "/etc/ssl", value_name = "DIRECTORY", value_delimiter = ',')]
     certificate_root: Vec<String>,
     /// Ports for services without a service port.
@@ -135,13 +135,13 @@ struct TrafficOptions {
     /// Syslog server for HAProxy's logs, such as "127.0.0.1:514 local0".
     #[arg(long, value_name = "ADDRESS")]
     syslog: Option<String>,
-    /// Maximum number of connections. Default: as many as the limit of open files allows.
+    /// Maximum number of connections. Default: derived from the limit of open files.
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     maxconn: Option<u32>,
-    /// Time limit for requests on servers that are being removed.
+    /// Time that requests get to finish on a server that is being removed.
     #[arg(long, default_value = "1m", value_name = "TIME", value_parser = humantime::parse_duration)]
     drain_timeout: Duration,
-    /// Time limit for requests in the previous worker after a reload.
+    /// Time that requests get to finish in the previous worker after a reload.
     #[arg(long, default_value = "10m", value_name = "TIME", value_parser = humantime::parse_duration)]
     hard_stop_after: Duration,
     /// Minimum time between reloads. Adding and removing servers needs no reload.

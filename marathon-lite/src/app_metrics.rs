@@ -18,11 +18,11 @@ const APPS_MAX: usize = 2000;
 type Gauge = (&'static str, &'static str, fn(&Measured) -> u32);
 
 const GAUGES: [Gauge; 6] = [
-    ("instances_wanted", "Instances that the app asks for.", |app| app.spec.instances()),
-    ("instances_running", "Instances that run.", |app| app.counts.running),
-    ("instances_healthy", "Instances that run and pass all their checks, if they have any.", |app| app.counts.serving),
-    ("instances_unhealthy", "Instances that run and fail a health check.", |app| app.counts.unhealthy),
-    ("instances_waiting", "Instances that wait for a place or for the end of a launch delay.", |app| app.waiting),
+    ("instances_wanted", "Requested instances.", |app| app.spec.instances()),
+    ("instances_running", "Running instances.", |app| app.counts.running),
+    ("instances_healthy", "Running instances that pass all their checks, if they have any.", |app| app.counts.serving),
+    ("instances_unhealthy", "Running instances that fail a health check.", |app| app.counts.unhealthy),
+    ("instances_waiting", "Instances that wait for resources or for a launch delay to end.", |app| app.waiting),
     ("problem", "Whether a current problem affects the app.", |app| app.has_problem.into()),
 ];
 
@@ -55,7 +55,7 @@ impl Collector for AppMetrics {
                 metric.encode_family(&[("app", app.spec.id().as_str())])?.encode_gauge(&i64::from(value(app)))?;
             }
         }
-        let help = "Unexpected ends of instances since the app's configuration changed.";
+        let help = "Unexpected instance exits since the app's configuration changed.";
         let mut metric = encoder.encode_descriptor("proffer_marathon_app_restarts", help, None, MetricType::Counter)?;
         for app in &apps {
             let labels = [("app", app.spec.id().as_str())];

@@ -38,7 +38,9 @@ pub(crate) type Stored = BTreeMap<String, Vec<u8>>;
 pub(crate) fn path_of(address: &str) -> Result<PathBuf, String> {
     let path =
         reqwest::Url::parse(address).ok().filter(|url| url.scheme() == "file").and_then(|url| url.to_file_path().ok());
-    path.ok_or_else(|| format!("must be a file of the next leader, such as file:///backups/marathon, not {address:?}"))
+    path.ok_or_else(|| {
+        format!("must be a file on the next leader's machine, such as file:///backups/marathon, not {address:?}")
+    })
 }
 
 /// Carries out the orders of the last leader and returns the resulting objects. Failures are logged and change nothing.
@@ -49,18 +51,18 @@ pub(crate) fn carry_out(objects: &Objects, check: impl Fn(&Stored) -> Result<(),
     let Orders { backup, restore } = orders.unwrap_or_default();
     if let Some(path) = backup {
         match write(&path, &stored) {
-            Ok(()) => tracing::info!(path = %path.display(), objects = stored.len(), "a backup is written"),
-            Err(error) => tracing::error!(path = %path.display(), %error, "the backup cannot be written"),
+            Ok(()) => tracing::info!(path = %path.display(), objects = stored.len(), "wrote a backup"),
+            Err(error) => tracing::error!(path = %path.display(), %error, "cannot write the backup"),
         }
     }
     if let Some(path) = restore {
         match restorable(&path, check) {
             Ok(restored) => {
-                tracing::warn!(path = %path.display(), objects = restored.len(), "a backup replaces everything that was stored");
+                tracing::warn!(path = %path.display(), objects = restored.len(), "restoring a backup over all stored state");
                 stored = restored;
             }
             Err(error) => {
-                tracing::error!(path = %path.display(), %error, "the backup cannot be restored; nothing changes")
+                tracing::error!(path = %path.display(), %error, "cannot restore the backup; nothing was changed")
             }
         }
     }
@@ -96,7 +98,7 @@ fn restorable(path: &Path, check: impl Fn(&Stored) -> Result<(), String>) -> io:
 
 fn read(path: &Path) -> io::Result<Stored> {
     let bytes = fs::read(path)?;
-    let bytes = bytes.strip_prefix(MARK).ok_or_else(|| io::Error::other("it is no backup of marathon-lite"))?;
+    let bytes = bytes.strip_prefix(MARK).ok_or_else(|| io::Error::other("not a marathon-lite backup"))?;
     let changes = ObjectChange::read_snapshot(bytes).map_err(io::Error::other)?;
     let changes = ObjectChange::restore(changes).map_err(|error| io::Error::other(error.to_string()))?;
     Ok(changes.into_iter().filter_map(|change| Some((change.key, change.value?.to_vec()))).collect())
@@ -117,7 +119,7 @@ mod tests {
         let error = restorable(&path, |stored| Err(format!("{} are of a later version", stored.len()))).unwrap_err();
         assert_eq!(error.to_string(), "2 are of a later version");
         fs::write(&path, "something else").unwrap();
-        assert!(read(&path).unwrap_err().to_string().contains("no backup"));
+        assert!(read(&path).unwrap_err().to_string().contains("not a marathon-lite backup"));
     }
 
     #[test]

@@ -66,7 +66,8 @@ impl Callbacks {
             urls.push(url.to_owned());
         }
         if urls.len() > CALLBACKS_MAX {
-            let message = format!("callbackUrl: there are {CALLBACKS_MAX} subscriptions already; remove some first");
+            let message =
+                format!("callbackUrl: the limit of {CALLBACKS_MAX} subscriptions is reached; remove some first");
             return Err(Refusal::Wrong(message));
         }
         Ok(urls)
@@ -112,7 +113,7 @@ async fn post_all(client: Client, mut events: Reader, url: String) {
     let mut failures = 0;
     loop {
         let Ok(told) = events.next().await else {
-            tracing::warn!(url, "a subscriber is too slow; it misses events");
+            tracing::warn!(url, "a subscriber is too slow and misses events");
             continue;
         };
         for event in told {
@@ -134,10 +135,10 @@ async fn post(client: &Client, url: &str, data: &str, failures: &mut u32) {
             Err(error) => kit::exit::chain(&error),
         };
         *failures = failures.saturating_add(1);
-        tracing::debug!(url, why, "an event was not accepted");
+        tracing::debug!(url, why, "a subscriber did not accept an event");
         tokio::time::sleep(PAUSE).await;
     }
     if *failures == TRIES_MAX {
-        tracing::warn!(url, "a subscriber accepts no events; it misses some");
+        tracing::warn!(url, "a subscriber does not accept events, so it misses some");
     }
 }

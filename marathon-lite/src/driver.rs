@@ -179,7 +179,7 @@ impl Shell for MarathonShell {
                 None
             }
             Report::Failure { agent, executor, message } => {
-                tracing::warn!(%agent, message, "a failure was reported");
+                tracing::warn!(%agent, message, "the master reported the failure of an agent or executor");
                 executor.is_none().then_some(Input::AgentLost(agent))
             }
         }

@@ -29,11 +29,11 @@ async fn tell(inbox: &Inbox<Message>, agent: AgentId, home: ReservationId, answe
     let word = match answer {
         Ok(word) => word,
         Err(Unanswered::Refused(Refusal::NotFound(why))) => {
-            warn!(%home, why, "the data of an app is gone with its agent");
+            warn!(%home, why, "an app's data was lost with its agent");
             Word::Gone
         }
         Err(Unanswered::Refused(refusal)) => {
-            debug!(%home, %refusal, "a home for an app's data cannot be had or given back now");
+            debug!(%home, %refusal, "cannot reserve or release an app's persistent volume now");
             Word::Refused(refusal.to_string())
         }
         // The term ends; the next one asks again.

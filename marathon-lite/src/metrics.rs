@@ -63,14 +63,14 @@ impl Metrics {
         };
         let mut registry = Registry::default();
         let marathon = registry.sub_registry_with_prefix("marathon");
-        marathon.register("terms", "Terms begun by this process", metrics.terms.clone());
-        marathon.register("inputs", "Inputs taken in", metrics.inputs.clone());
+        marathon.register("terms", "Leadership terms started by this process", metrics.terms.clone());
+        marathon.register("inputs", "Inputs processed", metrics.inputs.clone());
         marathon.register("commits", "Batches written to the store", metrics.commits.clone());
-        let help = "How long a batch took to be durable";
+        let help = "Time to store a batch";
         marathon.register_with_unit("commit", help, Unit::Seconds, metrics.commit_seconds.clone());
-        marathon.register("http_responses", "Answers by status", metrics.responses.clone());
+        marathon.register("http_responses", "Responses by status code", metrics.responses.clone());
         marathon.register("effects_held", "Effects that wait for the store", metrics.effects_held.clone());
-        marathon.register("requests_waiting", "Requests without an answer", metrics.requests_waiting.clone());
+        marathon.register("requests_waiting", "Requests waiting for a response", metrics.requests_waiting.clone());
         marathon.register_collector(Box::new(State(Arc::clone(seat))));
         registry.register_collector(Box::new(AppMetrics(Arc::clone(seat))));
         (Arc::new(metrics), Arc::new(registry))
@@ -110,16 +110,16 @@ impl fmt::Debug for State {
 impl Collector for State {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let term = self.0.term();
-        gauge(&mut encoder, "leads", "Whether this instance leads", usize::from(term.is_some()))?;
+        gauge(&mut encoder, "leads", "Whether this instance is the leader", usize::from(term.is_some()))?;
         let Some(term) = term else { return Ok(()) };
-        gauge(&mut encoder, "inputs_waiting", "Messages that wait for the driver", term.waiting())?;
+        gauge(&mut encoder, "inputs_waiting", "Messages in the driver's queue", term.waiting())?;
         show(&mut encoder, &term.view())
     }
 }
 
 fn show(encoder: &mut DescriptorEncoder<'_>, view: &View) -> fmt::Result {
-    gauge(encoder, "apps", "Apps that are wanted", view.root.apps_len())?;
-    gauge(encoder, "deployments", "Deployments under way", view.deployments.len())?;
+    gauge(encoder, "apps", "Defined apps", view.root.apps_len())?;
+    gauge(encoder, "deployments", "Deployments in progress", view.deployments.len())?;
     gauge(encoder, "queue", "Apps that wait to be launched", view.queue.len())?;
     let mut conditions: BTreeMap<&'static str, usize> = BTreeMap::new();
     for instance in view.instances.values().flat_map(|instances| instances.values()) {

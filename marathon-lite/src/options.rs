@@ -22,7 +22,7 @@ pub struct Options {
     /// Default role of apps.
     #[arg(long, env = "PROFFER_MARATHON_ROLE", default_value = "*", value_name = "ROLE")]
     pub role: String,
-    /// User of apps that name none and were sent without a credential. Default: the agent's user.
+    /// Default user of apps that were submitted without a credential. Default: the agent's user.
     #[arg(long, env = "PROFFER_MARATHON_USER", value_name = "USER")]
     pub user: Option<String>,
     /// First port for automatic service ports.
@@ -37,16 +37,16 @@ pub struct Options {
     /// Prefix of the variables that contain an app's ports.
     #[arg(long, env = "PROFFER_MARATHON_ENV_VARS_PREFIX", value_name = "PREFIX")]
     pub env_vars_prefix: Option<String>,
-    /// Directory of secrets for apps, with sources such as "file:NAME". Who may deploy to /shop can read those
-    /// below shop/.
+    /// Directory of secrets that apps can use with the source "file:NAME". Users who may deploy to /shop can read the
+    /// secrets below shop/.
     #[arg(long, env = "PROFFER_MARATHON_SECRETS_DIR", value_name = "DIRECTORY")]
     pub secrets_dir: Option<PathBuf>,
-    /// Prefix of marathon-lite's own variables that apps may use as secrets, with sources such as "env:NAME". That
-    /// needs the permission privileged.
+    /// Let apps use marathon-lite's environment variables with this prefix as secrets, with the source "env:NAME".
+    /// This needs the permission "privileged".
     #[arg(long, env = "PROFFER_MARATHON_SECRETS_ENV", value_name = "PREFIX", value_parser = NonEmptyStringValueParser::new())]
     pub secrets_env: Option<String>,
     /// Maximum drain time of apps with HAPROXY_ labels. Instances keep serving until load balancers report that
-    /// nobody uses them any more. The label PROFFER_DRAIN_SECONDS takes precedence. Default: no draining.
+    /// they are idle. The label PROFFER_DRAIN_SECONDS takes precedence. Default: no draining.
     #[arg(long, env = "PROFFER_MARATHON_DRAIN", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub drain: Option<Duration>,
     /// Maximum number of deployments at a time.
@@ -55,13 +55,13 @@ pub struct Options {
     /// Whether to post events to the addresses in /v2/eventSubscriptions.
     #[arg(long, env = "PROFFER_MARATHON_EVENT_SUBSCRIBER", default_value = "http_callback", value_name = "KIND")]
     pub event_subscriber: EventSubscriber,
-    /// Number of events to keep for slow and returning readers. Readers that fall further behind are disconnected.
+    /// Number of events to keep for slow or reconnecting readers. Readers that fall further behind are disconnected.
     #[arg(long, env = "PROFFER_MARATHON_EVENTS_KEPT", default_value_t = LogLimits::DEFAULT.events, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     pub events_kept: u32,
     /// Maximum size of a request's body, in bytes.
     #[arg(long, env = "PROFFER_MARATHON_BODY_BYTES_MAX", default_value_t = 16 << 20, value_name = "BYTES")]
     pub body_bytes_max: usize,
-    /// Time after which a request that waits for the store is answered with 503.
+    /// Timeout for storing a change. After it, the request fails with status 503.
     #[arg(long, env = "PROFFER_MARATHON_REQUEST_TIMEOUT", default_value = "10s", value_name = "TIME", value_parser = positive)]
     pub request_timeout: Duration,
     /// Origins whose web pages may send requests, separated by commas; * for all.
@@ -83,10 +83,10 @@ impl Defaults for MarathonDefaults {
 /// Who is told of events besides those who read the stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum EventSubscriber {
-    /// Addresses that subscribed.
+    /// Post events to the subscribed addresses.
     #[value(name = "http_callback")]
     HttpCallback,
-    /// Nobody.
+    /// Post no events.
     None,
 }
 

@@ -153,7 +153,7 @@ async fn health(client: &Client, target: &ProbeTarget) -> ProbeResult {
 }
 
 async fn readiness(client: &Client, target: &ProbeTarget) -> Result<(u16, String, String), String> {
-    let ProbeTarget::Http { url, .. } = target else { return Err("readiness is asked for with HTTP only".to_owned()) };
+    let ProbeTarget::Http { url, .. } = target else { return Err("readiness checks only support HTTP".to_owned()) };
     let failed = |error: reqwest::Error| kit::exit::chain(&error);
     let mut response = client.get(url).send().await.map_err(failed)?;
     let kind = response.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());

@@ -68,7 +68,7 @@ fn keep_reading(directory: &Path, texts: &Weak<ArcSwap<Texts>>) {
         match read {
             Ok(read) if read != **texts.load() => texts.store(Arc::new(read)),
             Ok(_) => {}
-            Err(error) => tracing::warn!(directory = %directory.display(), %error, "secrets cannot be read again"),
+            Err(error) => tracing::warn!(directory = %directory.display(), %error, "cannot reload the secrets"),
         }
     }
 }
@@ -80,7 +80,7 @@ fn read_all(root: &Path) -> io::Result<Texts> {
         let entries = match fs::read_dir(&directory) {
             // Others are not ours, as what a file system finds is not.
             Err(error) if directory != root => {
-                tracing::debug!(directory = %directory.display(), %error, "no secrets are read there");
+                tracing::debug!(directory = %directory.display(), %error, "skipping unreadable secrets");
                 continue;
             }
             entries => entries?,

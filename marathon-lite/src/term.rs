@@ -93,7 +93,7 @@ impl Term {
     /// This could not be stored.
     pub(crate) async fn leave_orders(&self, orders: &Orders) -> Result<(), Failure> {
         let kept = self.keep(ORDERS_KEY, serde_json::json!(orders)).await;
-        kept.then_some(()).ok_or_else(|| Failure::unavailable("the order could not be stored for the next leader"))
+        kept.then_some(()).ok_or_else(|| Failure::unavailable("cannot store the request for the next leader"))
     }
 
     /// Stores something for the next leader; says whether that is done.

@@ -36,7 +36,7 @@ use survey::Survey;
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
     let Some((instance, listener)) = Instance::start(&options.instance, stop).await? else { return Ok(()) };
     let socket = kit::local::listen(instance.bound).inspect_err(|error| {
-        tracing::warn!(%error, "cannot listen on the Unix socket, so users of this machine are not identified");
+        tracing::warn!(%error, "cannot listen on the Unix socket, so local users cannot be identified");
     });
     let (metrics, registry) = Metrics::new(&instance.seat);
     let mut survey = Survey::new(Arc::clone(&instance.seat));

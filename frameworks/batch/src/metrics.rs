@@ -43,7 +43,7 @@ impl Metrics {
         let metrics = Self::default();
         let mut registry = Registry::default();
         let batch = registry.sub_registry_with_prefix("batch");
-        batch.register("terms", "Terms begun by this process", metrics.terms.clone());
+        batch.register("terms", "Leadership terms started by this process", metrics.terms.clone());
         batch.register_collector(Box::new(Jobs(Arc::clone(seat))));
         registry.register_collector(Box::new(EachJob(Arc::clone(seat))));
         (Arc::new(metrics), Arc::new(registry))
@@ -66,17 +66,16 @@ impl Collector for Jobs {
             let gauge = ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX));
             gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)
         };
-        gauge("leads", "Whether this instance leads", usize::from(term.is_some()))?;
+        gauge("leads", "Whether this instance is the leader", usize::from(term.is_some()))?;
         let Some(term) = term else { return Ok(()) };
-        gauge("commands_waiting", "Commands that wait for the driver", term.waiting())?;
+        gauge("commands_waiting", "Commands in the driver's queue", term.waiting())?;
         let view = term.view();
-        gauge("jobs", "Jobs that are remembered", view.jobs.len())?;
+        gauge("jobs", "Stored jobs", view.jobs.len())?;
         let mut elements: BTreeMap<&'static str, u32> = BTreeMap::new();
         for (state, count) in view.jobs.values().flat_map(|job| by_state(job)) {
             *elements.entry(state).or_default() += count;
         }
-        let mut metric =
-            encoder.encode_descriptor("elements", "Runs of jobs by where they stand", None, MetricType::Gauge)?;
+        let mut metric = encoder.encode_descriptor("elements", "Job runs by state", None, MetricType::Gauge)?;
         for (state, count) in elements {
             metric.encode_family(&State { state })?.encode_gauge(&i64::from(count))?;
         }
@@ -131,6 +130,6 @@ fn encode_jobs(encoder: &mut DescriptorEncoder<'_>, view: &View) -> fmt::Result 
     };
     let help = "Failed attempts of a job's elements that are retried";
     gauge("proffer_batch_job_failed_attempts", help, |job| job.failures.into())?;
-    let help = "When a job was submitted";
+    let help = "Submission time of a job";
     gauge("proffer_batch_job_submit_timestamp_seconds", help, |job| job.submitted_ms as f64 / 1000.0)
 }

@@ -19,7 +19,7 @@ pub struct Options {
     /// Time after which jobs on an unreachable agent run again elsewhere.
     #[arg(long, env = "PROFFER_BATCH_LOST_AFTER", default_value = "5min", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub lost_after: Duration,
-    /// Time to remember ended jobs.
+    /// How long to keep ended jobs.
     #[arg(long, env = "PROFFER_BATCH_KEEP", default_value = "7days", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub keep: Duration,
 }

@@ -134,7 +134,8 @@ impl Reporter {
             severity: Severity::Critical,
             title: format!("{} cannot update HAProxy", self.name()),
             reason: format!(
-                "{}. Changes of apps may not reach HAProxy. A dry run with haproxy-gen's flags checks the configuration.",
+                "{}. App changes may not reach HAProxy. To check the configuration, do a dry run with haproxy-gen's \
+                 flags.",
                 sentence(trouble)
             ),
             remedy: format!(
@@ -148,7 +149,7 @@ impl Reporter {
     fn unreachable(&self, why: &str, apps: Option<usize>) -> Draft {
         let effect = match apps {
             Some(apps) => format!("It serves the last known state of {}.", count(apps as u64, "app")),
-            None => "It has not learned of any app since its start.".to_owned(),
+            None => "It has not received any apps since it started.".to_owned(),
         };
         Draft {
             cause: Cause::Source,
@@ -209,7 +210,7 @@ fn unnamed_app(unnamed: &Unnamed) -> Option<Draft> {
         cause: Cause::App(app.clone()),
         severity: Severity::Warning,
         title: format!("{app} has no DNS name"),
-        reason: format!("{}. Choose a shorter or plainer id.", sentence(&unnamed.why)),
+        reason: format!("{}. Choose a shorter or simpler id.", sentence(&unnamed.why)),
         remedy: format!("proffer app show {app}"),
     })
 }
@@ -220,7 +221,7 @@ fn unnamed_agents(unnamed: &[Unnamed]) -> Option<Draft> {
         cause: Cause::AgentNames,
         severity: Severity::Warning,
         title: format!("DNS has no name for {}", count(agents.len() as u64, "agent")),
-        reason: format!("The first reason is: {}. Start the agent with a plainer --hostname.", agents.first()?.why),
+        reason: format!("The first reason is: {}. Start the agent with a simpler --hostname.", agents.first()?.why),
         remedy: "proffer agents".to_owned(),
     })
 }

@@ -36,7 +36,8 @@ pub(crate) enum Error {
     #[error(transparent)]
     Unreadable(#[from] Unreadable),
     /// It has read its file, and nobody answers.
-    #[error("HAProxy has read its configuration but does not answer at {}; is it run with the haproxy.cfg of --dir?", .0.display())]
+    #[error("HAProxy has read its configuration but does not answer at {}; check that it uses the haproxy.cfg in \
+             --dir", .0.display())]
     Silent(PathBuf),
     /// Its master is of no help.
     #[error(transparent)]

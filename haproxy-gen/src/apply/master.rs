@@ -27,15 +27,15 @@ pub(crate) enum Error {
     #[error(transparent)]
     Unreadable(#[from] Unreadable),
     /// It did not take the file. The workers before go on.
-    #[error("HAProxy did not take the configuration and goes on with the one before: {}", why(.0))]
+    #[error("HAProxy rejected the configuration and keeps the previous one: {}", why(.0))]
     Refused(String),
     /// It is not done.
-    #[error("HAProxy's reload was not over after {} s", RELOAD_TIMEOUT.as_secs())]
+    #[error("HAProxy did not finish reloading within {} s", RELOAD_TIMEOUT.as_secs())]
     Slow,
 }
 
 fn why(said: &str) -> String {
-    if said.is_empty() { "its log says why".to_owned() } else { alerts(said) }
+    if said.is_empty() { "see HAProxy's log".to_owned() } else { alerts(said) }
 }
 
 /// The master process.

@@ -36,7 +36,7 @@ const LOG_BYTES_MAX: u64 = 1 << 20;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     /// It cannot be started.
-    #[error("{} cannot be started", program.display())]
+    #[error("cannot start {}", program.display())]
     Start {
         /// Which program.
         program: PathBuf,
@@ -45,7 +45,7 @@ pub(crate) enum Error {
         source: io::Error,
     },
     /// It ended at once.
-    #[error("HAProxy ended when it was started: {}", alerts(.0))]
+    #[error("HAProxy exited during startup: {}", alerts(.0))]
     Ended(String),
 }
 
@@ -75,7 +75,7 @@ impl Process {
         let mut process = Self { program, files, master, running: None };
         // One that has just been started does not answer yet.
         if let Some(pid) = answering.or_else(|| process.noted()) {
-            tracing::info!(%pid, "a HAProxy that runs already is taken over");
+            tracing::info!(%pid, "taking over a running HAProxy");
             process.running = Some(Running::Found(pid));
             process.note(pid);
         }
@@ -93,7 +93,7 @@ impl Process {
     /// Writes its process id down, for the next haproxy-gen and for operators.
     fn note(&self, pid: Pid) {
         if let Err(error) = self.files.write(PID_FILE, &format!("{pid}\n")) {
-            tracing::warn!(why = kit::exit::chain(&error), "the process id of HAProxy cannot be written");
+            tracing::warn!(why = kit::exit::chain(&error), "cannot write HAProxy's process id");
         }
     }
 
@@ -142,7 +142,7 @@ impl Process {
             None => std::future::pending().await,
             Some(Running::Child(child)) => {
                 let status = child.wait().await;
-                tracing::debug!(?status, "HAProxy ended");
+                tracing::debug!(?status, "HAProxy exited");
             }
             Some(Running::Found(pid)) => {
                 while kill(*pid, None) != Err(Errno::ESRCH) {

@@ -29,7 +29,7 @@ impl fmt::Display for Version {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     /// It cannot be started.
-    #[error("{} cannot be run; install HAProxy {OLDEST} or later, or say --haproxy PROGRAM", program.display())]
+    #[error("cannot run {}; install HAProxy {OLDEST} or later, or pass --haproxy PROGRAM", program.display())]
     Start {
         /// Which.
         program: PathBuf,
@@ -38,10 +38,10 @@ pub(crate) enum Error {
         source: io::Error,
     },
     /// It does not end.
-    #[error("{} did not end within {} s", .0.display(), CHECK_TIMEOUT.as_secs())]
+    #[error("{} did not exit within {} s", .0.display(), CHECK_TIMEOUT.as_secs())]
     Hung(PathBuf),
     /// It is no HAProxy.
-    #[error("{} does not say which version of HAProxy it is", .0.display())]
+    #[error("{} does not report a HAProxy version", .0.display())]
     Unknown(PathBuf),
     /// It lacks what is needed.
     #[error("{} is HAProxy {version}; {OLDEST} or later is needed", program.display())]
@@ -106,8 +106,8 @@ mod tests {
     #[tokio::test]
     async fn a_program_that_is_missing_or_another_is_named() {
         let error = Program("/no/such/haproxy".into()).version().await.unwrap_err();
-        assert!(error.to_string().starts_with("/no/such/haproxy cannot be run; install"), "{error}");
+        assert!(error.to_string().starts_with("cannot run /no/such/haproxy; install"), "{error}");
         let error = Program("/bin/true".into()).version().await.unwrap_err();
-        assert_eq!(error.to_string(), "/bin/true does not say which version of HAProxy it is");
+        assert_eq!(error.to_string(), "/bin/true does not report a HAProxy version");
     }
 }

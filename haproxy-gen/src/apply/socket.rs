@@ -20,7 +20,7 @@ pub(crate) enum Error {
     #[error("no HAProxy listens at {}", .0.display())]
     Nobody(PathBuf),
     /// It may not be opened.
-    #[error("{} may not be opened; run haproxy-gen as the user of HAProxy, or as root", .0.display())]
+    #[error("no permission to open {}; run haproxy-gen as HAProxy's user, or as root", .0.display())]
     Forbidden(PathBuf),
     /// It takes the question and says nothing.
     #[error("HAProxy does not answer at {} within {} s", .0.display(), .1.as_secs())]
@@ -87,6 +87,6 @@ mod tests {
         assert!(matches!(socket.ask("show info").await, Err(Error::Nobody(_))), "it left its file behind");
         // Root may open everything, so that this cannot be had from the system in every test.
         let error = socket.error(io::ErrorKind::PermissionDenied.into());
-        assert!(error.to_string().contains("run haproxy-gen as the user of HAProxy"), "{error}");
+        assert!(error.to_string().contains("run haproxy-gen as HAProxy's user"), "{error}");
     }
 }

@@ -87,7 +87,7 @@ fn look(path: &str, stamp: Stamp, before: Option<&Seen>) -> Seen {
         Some(good) => {
             if good.spoilt != fault {
                 let why = fault.as_deref().unwrap_or_default();
-                tracing::warn!(path, why, "a certificate is of no use any more; HAProxy goes on with what it was");
+                tracing::warn!(path, why, "a certificate became unusable; HAProxy keeps the previous one");
             }
             Seen { spoilt: fault, ..good.clone() }
         }
@@ -99,12 +99,12 @@ fn fault(path: &str, stamp: &Stamp) -> Result<(), String> {
     let is_companion = |file: &Path| COMPANIONS.iter().any(|end| file.extension().is_some_and(|found| found == *end));
     let mut certificates = stamp.keys().filter(|file| *file == Path::new(path) || !is_companion(file)).peekable();
     if certificates.peek().is_none() {
-        return Err("no certificate is in the directory".to_owned());
+        return Err("the directory contains no certificate".to_owned());
     }
     for file in certificates {
         let text = fs::read(file).map_err(|error| format!("{}: {error}", file.display()))?;
         if !text.windows(PEM.len()).any(|part| part == PEM) {
-            return Err(format!("{} is no PEM file", file.display()));
+            return Err(format!("{} is not a PEM file", file.display()));
         }
     }
     Ok(())

@@ -20,7 +20,7 @@ pub(crate) enum Error {
         source: io::Error,
     },
     /// A file has the name of no template.
-    #[error("--templates: {} is no template; there are {}", .0.display(), names())]
+    #[error("--templates: {} is not a template name; the names are {}", .0.display(), names())]
     Unknown(PathBuf),
     /// One does not read, or gives something that is no configuration.
     #[error("--templates")]

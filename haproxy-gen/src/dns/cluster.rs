@@ -69,7 +69,7 @@ async fn keep_watching(masters: Vec<MasterAddress>, sender: &watch::Sender<Arc<C
         if let Err(error) = ended
             && !away
         {
-            tracing::warn!(%error, "no master tells of agents; the names of machines stay as they are");
+            tracing::warn!(%error, "cannot get the agents from a master; keeping the last known machine names");
             away = true;
         }
         sleep(waits.next().unwrap_or(SILENCE_MAX)).await;

@@ -51,7 +51,7 @@ impl FromStr for Forward {
     fn from_str(text: &str) -> Result<Self, String> {
         let server = |text: &str| {
             let address = text.parse().or_else(|_| text.parse().map(|ip| SocketAddr::new(ip, PORT)));
-            address.map_err(|_| format!("{text:?} is no address such as 10.0.0.53 or 10.0.0.53:5353"))
+            address.map_err(|_| format!("{text:?} is not an address such as 10.0.0.53 or 10.0.0.53:5353"))
         };
         match text {
             "system" => Ok(Self::System),
@@ -101,7 +101,7 @@ impl Forwarder {
         let forwarder = Self { own, is_system: servers.is_none(), asked: ArcSwap::default(), places };
         forwarder.turn_to(servers.unwrap_or_else(|| forwarder.system()));
         if *forward != Forward::Nobody && !forwarder.asks_others() {
-            tracing::warn!(%forward, "no name server is left to ask about names elsewhere; name others with --forward");
+            tracing::warn!(%forward, "no name server is left for external names; set some with --forward");
         }
         forwarder
     }
@@ -181,7 +181,7 @@ impl Forwarder {
             let context = Arc::new(PoolContext::new(options, tls));
             Pool::from_config(servers.iter().map(config), context, TokioRuntimeProvider::default())
         });
-        tracing::info!(?servers, "name servers that are asked about names elsewhere");
+        tracing::info!(?servers, "forwarding queries for external names");
         self.asked.store(Arc::new(Asked { servers, pool }));
     }
 }

@@ -55,14 +55,14 @@ impl Metrics {
             unnamed: Gauge::default(),
             complete: Gauge::default(),
         };
-        registry.register("proffer_dns_name_changes", "Changes of names", metrics.changes.clone());
+        registry.register("proffer_dns_name_changes", "Changes to DNS names", metrics.changes.clone());
         let registry = registry.sub_registry_with_prefix("dns");
-        let help = "Answers by whose names were asked about and by response code";
+        let help = "Answers by kind of name and response code";
         registry.register("answers", help, metrics.answers.clone());
-        registry.register_with_unit("answer", "How long answers took", Unit::Seconds, metrics.took.clone());
+        registry.register_with_unit("answer", "Time to answer a query", Unit::Seconds, metrics.took.clone());
         registry.register("changes", "Old name of proffer_dns_name_changes_total", metrics.old_changes.clone());
         registry.register("unnamed", "Apps and agents that have no name; the log says why", metrics.unnamed.clone());
-        registry.register("complete", "Whether the source has told its apps", metrics.complete.clone());
+        registry.register("complete", "Whether the apps have been received from Marathon", metrics.complete.clone());
         metrics
     }
 

@@ -72,7 +72,7 @@ pub enum Error {
     #[error(transparent)]
     Join(#[from] JoinError),
     /// No more questions come.
-    #[error("questions cannot be received any more")]
+    #[error("cannot receive DNS queries any more")]
     Deaf(#[source] NetError),
 }
 

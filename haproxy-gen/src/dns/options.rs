@@ -13,8 +13,8 @@ use std::{net::SocketAddr, path::PathBuf, time::Duration};
 pub struct Options {
     #[command(flatten)]
     pub(crate) source: SourceOptions,
-    /// Master address for the names of agents, masters and schedulers: one or several separated by commas, or
-    /// zk://... Names of apps only need it in a secured cluster.
+    /// Master addresses, separated by commas, or a zk:// address. Used for the names of agents, masters and
+    /// schedulers. App names only need a master in a secured cluster.
     #[arg(
         long,
         env = "PROFFER_MASTER",
@@ -23,7 +23,7 @@ pub struct Options {
         value_name = "HOST:PORT"
     )]
     pub(crate) master: String,
-    /// Listening address for DNS over UDP and TCP. Port 0 takes a free one. Port 53 needs root or
+    /// Listening address for DNS over UDP and TCP. Port 0 picks a free port. Port 53 needs root or
     /// CAP_NET_BIND_SERVICE.
     #[arg(long, env = "PROFFER_DNS_LISTEN", default_value = "127.0.0.1:8053", value_name = "ADDRESS")]
     pub(crate) listen: SocketAddr,
@@ -37,19 +37,20 @@ pub struct Options {
     membership: membership::Options,
     #[command(flatten)]
     pub(crate) guard: GuardOptions,
-    /// Port of the web page, of metrics and of Mesos-DNS's HTTP API. Port 0 takes a free one.
+    /// Port of the web page, of metrics and of Mesos-DNS's HTTP API. Port 0 picks a free port.
     #[arg(long, env = "PROFFER_DNS_HTTP_PORT", default_value_t = 8123, value_name = "PORT")]
     pub(crate) http_port: u16,
     /// The domain of all names.
     #[arg(long, env = "PROFFER_DNS_DOMAIN", default_value = "proffer", value_name = "DOMAIN")]
     pub(crate) domain: String,
-    /// Name below which apps have their names, as in web.marathon.proffer.
+    /// Subdomain of apps, such as marathon in web.marathon.proffer.
     #[arg(long, env = "PROFFER_MARATHON_FRAMEWORK_NAME", default_value = "marathon", value_name = "NAME")]
     pub(crate) framework_name: String,
-    /// Time that others may cache an answer.
+    /// TTL: how long clients may cache an answer.
     #[arg(long, env = "PROFFER_DNS_TTL", default_value = "5s", value_name = "TIME", value_parser = ttl)]
     pub(crate) ttl: Duration,
-    /// Name servers for other names, separated by commas; system uses those in /etc/resolv.conf, none uses none.
+    /// Name servers for external names, separated by commas. "system" reads /etc/resolv.conf, and "none" turns
+    /// forwarding off.
     #[arg(long, env = "PROFFER_DNS_FORWARD", default_value = "system", value_name = "ADDRESS")]
     pub(crate) forward: Forward,
     /// Include instances that fail their health checks.

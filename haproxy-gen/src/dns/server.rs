@@ -40,7 +40,7 @@ impl RequestHandler for Handler {
         let (whose, reply) = self.reply(request).await;
         self.metrics.on_answer(whose, reply.code, begun.elapsed());
         self.send(request, reply, responder).await.unwrap_or_else(|error| {
-            tracing::debug!(%error, to = %request.src(), "an answer could not be sent");
+            tracing::debug!(%error, to = %request.src(), "cannot send an answer");
             let metadata = Metadata::response_from_request(&request.metadata);
             Header { metadata, counts: HeaderCounts::default() }.into()
         })

@@ -42,7 +42,7 @@ impl Driver {
         match &loaded {
             Ok(()) => {
                 let reasons: Vec<String> = reasons.iter().map(ToString::to_string).collect();
-                tracing::info!(because = reasons.join("; "), "HAProxy has its configuration");
+                tracing::info!(because = reasons.join("; "), "HAProxy loaded its configuration");
                 self.status.note_load(reasons);
             }
             Err(trouble) if trouble.complaints().is_some() || has_read(trouble) => {

@@ -141,7 +141,7 @@ impl Driver {
             let Parts { snapshots, haproxy, .. } = &mut self.parts;
             tokio::select! {
                 changed = snapshots.changed() => if changed.is_err() { return },
-                () = haproxy.ended() => tracing::warn!("HAProxy ended; it is started again"),
+                () = haproxy.ended() => tracing::warn!("HAProxy exited; restarting it"),
                 _ = hangup.recv() => self.forget_loaded(),
                 () = sleep(pause) => {}
             }
@@ -157,9 +157,9 @@ impl Driver {
         let trouble = trouble.or_else(|| self.parts.composer.fault().map(|fault| kit::exit::chain(fault)));
         match &trouble {
             Some(trouble) if self.status.trouble.as_ref() != Some(trouble) => {
-                tracing::error!("{trouble}; what was served last is served on");
+                tracing::error!("{trouble}; still serving the last good configuration");
             }
-            None if self.status.trouble.is_some() => tracing::info!("all is well again"),
+            None if self.status.trouble.is_some() => tracing::info!("HAProxy is up to date again"),
             _ => {}
         }
         self.status.trouble = trouble;
@@ -237,7 +237,9 @@ impl Driver {
                     let busy = busy_servers(running, &finishing);
                     unused = departing.iter().filter(|task| !self.departures.is_used(task, &busy)).cloned().collect();
                 }
-                Err(error) => tracing::debug!(why = kit::exit::chain(&error), "nobody knows who is in use"),
+                Err(error) => {
+                    tracing::debug!(why = kit::exit::chain(&error), "cannot find out which servers are in use")
+                }
             }
         }
         let used: BTreeSet<TaskId> = departing - &unused;
@@ -281,7 +283,7 @@ impl Driver {
             for failed in &failed {
                 is_early |= failed.early;
                 if failed.early {
-                    tracing::debug!(%failed, "it is tried again");
+                    tracing::debug!(%failed, "retrying");
                 } else {
                     tracing::warn!("{failed}");
                 }

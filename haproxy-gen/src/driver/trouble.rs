@@ -12,7 +12,7 @@ pub(crate) enum Trouble {
     #[error(transparent)]
     Compose(#[from] compose::Error),
     /// It cannot be written.
-    #[error("HAProxy's files cannot be written")]
+    #[error("cannot write HAProxy's files")]
     Files(#[from] files::Error),
     /// It cannot be checked.
     #[error(transparent)]
@@ -21,7 +21,7 @@ pub(crate) enum Trouble {
     #[error(transparent)]
     Haproxy(#[from] haproxy::Error),
     /// HAProxy does not take it.
-    #[error("HAProxy refuses the configuration, and no app is to blame: {}", alerts(.0))]
+    #[error("HAProxy rejects the configuration, and no app is the cause: {}", alerts(.0))]
     Refused(String),
     /// It did not take it before, and nothing has changed.
     #[error("{0}")]

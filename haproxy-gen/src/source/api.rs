@@ -41,10 +41,10 @@ pub(super) enum Error {
     #[error("{address} answers with more than {ANSWER_BYTES_MAX} bytes")]
     TooLong { address: ApiAddress },
     /// The answer cannot be read.
-    #[error("{address} answers with garbage")]
+    #[error("{address} sent an invalid answer")]
     Garbage { address: ApiAddress, source: Garbage },
     /// It sends the question to something that is no address.
-    #[error("{address} sends elsewhere: {why}")]
+    #[error("{address} sent an invalid redirect: {why}")]
     Redirect { address: ApiAddress, why: String },
 }
 
@@ -205,7 +205,7 @@ impl Api {
             let next = url.join(&location).map_err(|error| elsewhere(error.to_string()))?;
             url = address.as_user(next);
         }
-        Err(elsewhere("again and again".to_owned()))
+        Err(elsewhere("too many redirects".to_owned()))
     }
 
     async fn body(&self, mut answer: Response) -> Result<Vec<u8>, Error> {

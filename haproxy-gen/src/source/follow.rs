@@ -150,7 +150,7 @@ impl Follower {
                 }
             }
             Heard::Closed { why } => {
-                tracing::debug!(why, "events are missed for a while");
+                tracing::debug!(why, "not receiving events for now");
                 let pause = if mem::take(&mut self.is_open) { GAP } else { POLL };
                 self.resync_at = self.resync_at.min(Instant::now() + pause);
                 if !self.known.is_answered() {
@@ -216,10 +216,10 @@ impl Follower {
         if mem::take(&mut self.failures) > 0 || self.metrics.up.get() == 0 {
             self.metrics.up.set(1);
             self.is_news = true;
-            tracing::info!(apps = self.known.apps().len(), "the source answers");
+            tracing::info!(apps = self.known.apps().len(), "Marathon is reachable");
         }
         if merge.doubted {
-            tracing::warn!("the source says that there are no apps; that is believed if it says so again");
+            tracing::warn!("Marathon reports no apps; waiting for a second answer to confirm this");
             self.resync_at = now + GAP;
         }
         self.note(&merge);
@@ -247,7 +247,10 @@ impl Follower {
     fn note_unread(&mut self, unread: Vec<Refused>) {
         let logged: BTreeSet<&Refused> = self.unread.iter().collect();
         for refused in unread.iter().filter(|refused| !logged.contains(refused)) {
-            tracing::warn!(why = %refused.malformed, "a part of the source's answer cannot be read and stays as it was");
+            tracing::warn!(
+                why = %refused.malformed,
+                "cannot parse part of Marathon's answer; that part keeps its last known state"
+            );
         }
         self.is_news |= self.unread != unread;
         self.unread = unread;
@@ -265,7 +268,7 @@ impl Follower {
         }
         // A refusal needs the operator, also if the source was away for another reason before.
         if self.known.away().is_none() || error.is_denial() && self.known.away() != Some(&why) {
-            tracing::warn!(why, "the source is away; what was known last stays");
+            tracing::warn!(why, "Marathon is unreachable; keeping the last known state");
         }
         self.metrics.up.set(0);
         self.is_news |= self.known.away() != Some(&why);

@@ -86,7 +86,7 @@ async fn hear(api: &Api, mut stream: Response, last: &mut Option<String>, heard:
         };
         for Frame { id, data } in ended {
             let event = read_event(&data).unwrap_or_else(|garbage| {
-                tracing::warn!(%garbage, "an event cannot be read; everything is asked for instead");
+                tracing::warn!(%garbage, "cannot parse an event; fetching all apps instead");
                 Event::Changed
             });
             let numbered = id.is_some();
@@ -95,7 +95,7 @@ async fn hear(api: &Api, mut stream: Response, last: &mut Option<String>, heard:
                 *last = id;
             }
             if heard.send(Heard::Event { numbered, event }).await.is_err() {
-                return "nobody listens".to_owned();
+                return "the event reader has stopped".to_owned();
             }
         }
     }

@@ -22,12 +22,12 @@ impl SourceMetrics {
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = Self::default();
         let source = registry.sub_registry_with_prefix("source");
-        source.register("up", "Whether the source answers", metrics.up.clone());
-        source.register("apps", "Apps that are known", metrics.apps.clone());
-        source.register("events", "Events heard", metrics.events.clone());
-        source.register("answers", "Questions that were answered", metrics.answers.clone());
-        source.register("failures", "Questions that were not", metrics.failures.clone());
-        let help = "Changes of apps that no event told and that were found by asking for everything";
+        source.register("up", "Whether Marathon is reachable", metrics.up.clone());
+        source.register("apps", "Known apps", metrics.apps.clone());
+        source.register("events", "Events received", metrics.events.clone());
+        source.register("answers", "Successful requests to Marathon", metrics.answers.clone());
+        source.register("failures", "Failed requests to Marathon", metrics.failures.clone());
+        let help = "App changes that no event reported and a full update found";
         source.register("missed_changes", help, metrics.missed.clone());
         metrics
     }

@@ -31,8 +31,8 @@ const AGAIN: Duration = Duration::from_secs(5);
 /// Which load balancer speaks, of all that serve the same apps.
 #[derive(Debug, Clone, Args)]
 pub struct Speaker {
-    /// Number of load balancers for the same apps. Draining instances end when all of them report that nobody uses
-    /// them.
+    /// Number of load balancers for the same apps. A draining instance stops when every load balancer reports that
+    /// it is idle.
     #[arg(long, env = "PROFFER_HAPROXY_BALANCERS", default_value_t = 1, value_name = "COUNT",
           value_parser = clap::value_parser!(u32).range(1..=100))]
     pub balancers: u32,
@@ -150,7 +150,7 @@ impl Teller {
                 }
                 Err(error) => {
                     let why = kit::exit::chain(&error);
-                    tracing::debug!(%task, why, "the source does not hear that it is out of use");
+                    tracing::debug!(%task, why, "cannot report a drained task to Marathon");
                     is_answered = false;
                     continue;
                 }
@@ -163,7 +163,7 @@ impl Teller {
     fn note_refusal(&mut self, error: &Error) {
         let why = kit::exit::chain(error);
         if self.refusal.as_ref() != Some(&why) {
-            tracing::warn!(why, "the source does not take it that tasks are out of use; each is ended at its deadline");
+            tracing::warn!(why, "Marathon rejects reports of drained tasks, so each task is stopped at its deadline");
             self.refusal = Some(why);
         }
     }

@@ -127,7 +127,7 @@ async fn garbage_takes_nothing_away_and_another_instance_is_asked() {
     let away = watched.until("both talk nonsense", |snapshot| snapshot.away.is_some()).await;
     assert_eq!(away.apps.as_ref().map(|apps| apps.len()), Some(1));
     let why = away.away.as_deref().expect("a reason");
-    assert!(why.contains("answers with garbage: the answer is not JSON"), "{why}");
+    assert!(why.contains("sent an invalid answer: the answer is not JSON"), "{why}");
     other.has(&[app("/a", &["a.1", "a.2"])]);
     let back = watched.knows(&[("/a", 2)]).await;
     assert_eq!(back.away, None);

@@ -255,7 +255,7 @@ async fn an_app_that_haproxy_refuses_is_left_out_and_named(haproxy: PathBuf) {
     let reports = reports.await;
     assert_eq!((&reports[0]["app"], &reports[1]["app"]), (&json!("/odd"), &json!("/taken")));
     assert!(reports[0]["why"].as_str().unwrap().contains("odd.pem"), "{}", reports[0]);
-    assert!(reports[1]["why"].as_str().unwrap().contains(&format!("listens at port {port}")), "{}", reports[1]);
+    assert!(reports[1]["why"].as_str().unwrap().contains(&format!("listens on port {port}")), "{}", reports[1]);
     balancer.serves("taken.org", "good").await;
     let heard = balancer.hears("/taken").await;
     assert!(heard.starts_with("event: report\ndata: {\"app\":\"/odd\""), "{heard}");
@@ -393,7 +393,8 @@ async fn a_haproxy_that_reads_another_file_is_told_of_and_not_reloaded_again_and
     until("it runs", || async { socket.exists().then_some(()) }).await.unwrap();
     let socket = socket.display().to_string();
     let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &["--master-socket", &socket]).await;
-    let is_told = |status: &Value| status["trouble"].as_str()?.contains("is it run with the haproxy.cfg").then_some(());
+    let is_told =
+        |status: &Value| status["trouble"].as_str()?.contains("check that it uses the haproxy.cfg").then_some(());
     balancer.shows("it is told", is_told).await;
     balancer.looks_again().await;
     let metrics = balancer.ask("/metrics").await;

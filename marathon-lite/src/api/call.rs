@@ -173,7 +173,7 @@ pub(crate) fn ok_unless_known(known: Option<&HeaderValue>, value: &impl Serializ
 }
 
 fn unwritten(error: serde_json::Error) -> Failure {
-    Failure::new(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot be written: {error}"))
+    Failure::new(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot serialise the answer: {error}"))
 }
 
 /// `DeploymentResult`, with its header.

@@ -30,7 +30,7 @@ pub(super) async fn answer(term: &Term, call: &Call, task: &str) -> Answered {
         }
     };
     if balancers > 1 && balancer.is_empty() || balancer.len() > NAME_MAX {
-        let message = format!("balancer: must say which load balancer this is, in 1 to {NAME_MAX} bytes");
+        let message = format!("balancer: must be the load balancer's name, 1 to {NAME_MAX} bytes long");
         return Err(Failure::argument(message));
     }
     match call.ask(term, Command::TakenOut { task: task_id(task)?, balancer, balancers }, None).await? {

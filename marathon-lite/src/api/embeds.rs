@@ -61,7 +61,7 @@ impl AppEmbed {
             "lastTaskFailure" => self.last_task_failure = true,
             "taskStats" => self.task_stats = true,
             "failures" => (self.tasks, self.deployments, self.last_task_failure) = (true, true, true),
-            other => tracing::debug!(name = other, "an unknown embed is left out"),
+            other => tracing::debug!(name = other, "ignoring an unknown embed"),
         }
     }
 }

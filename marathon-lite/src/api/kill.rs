@@ -105,7 +105,7 @@ pub(super) fn task_id(text: &str) -> Result<TaskId, Failure> {
     let id = TaskId::new(text).map_err(|error| wrong(&error.to_string()))?;
     let (app, rest) = text.rsplit_once('.').ok_or_else(|| wrong("it has no dot"))?;
     if rest.is_empty() {
-        return Err(wrong("nothing stands behind its last dot"));
+        return Err(wrong("it ends with a dot"));
     }
     PathId::from_safe_path(app).map_err(|error| wrong(&error.to_string()))?;
     Ok(id)

@@ -115,8 +115,8 @@ impl Api {
         match tokio::task::spawn_blocking(answer).await {
             Ok(answered) => answered,
             Err(error) => {
-                tracing::error!(%error, "an answer could not be made");
-                Err(Failure::new(StatusCode::INTERNAL_SERVER_ERROR, "the answer could not be made"))
+                tracing::error!(%error, "cannot build an answer");
+                Err(Failure::new(StatusCode::INTERNAL_SERVER_ERROR, "cannot build the answer"))
             }
         }
     }
@@ -238,7 +238,7 @@ fn client(parts: &Parts) -> String {
 async fn read(body: Body, max: usize) -> Result<Bytes, Failure> {
     let (mut pieces, mut read, mut length) = (body.into_data_stream(), BytesMut::new(), 0);
     while let Some(piece) = pieces.next().await {
-        let failed = |error| Failure::new(StatusCode::BAD_REQUEST, format!("the body cannot be read: {error}"));
+        let failed = |error| Failure::new(StatusCode::BAD_REQUEST, format!("cannot read the body: {error}"));
         let piece = piece.map_err(failed)?;
         length += piece.len();
         if length <= max {
@@ -256,5 +256,5 @@ async fn read(body: Body, max: usize) -> Result<Bytes, Failure> {
 
 /// An answer of the core that does not belong to the question, which is a fault of this program.
 fn unexpected() -> Failure {
-    Failure::new(StatusCode::INTERNAL_SERVER_ERROR, "the answer does not belong to the question")
+    Failure::new(StatusCode::INTERNAL_SERVER_ERROR, "internal error: the answer does not match the request")
 }

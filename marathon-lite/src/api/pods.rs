@@ -146,10 +146,10 @@ async fn deploy(term: &Term, call: &Call, edit: Edit, event: RequestEvent) -> Re
 /// The ids in a body that is an array of them.
 fn listed(call: &Call) -> Result<Vec<TaskId>, Failure> {
     let body = call.json()?;
-    let ids = body.as_array().ok_or_else(|| Failure::invalid("/", "must be an array of the ids of instances"))?;
+    let ids = body.as_array().ok_or_else(|| Failure::invalid("/", "must be an array of instance ids"))?;
     let id = |(index, id): (usize, &Value)| {
         let id = id.as_str().and_then(|text| TaskId::new(text).ok());
-        id.ok_or_else(|| Failure::invalid(&format!("/({index})"), "must be the id of an instance"))
+        id.ok_or_else(|| Failure::invalid(&format!("/({index})"), "must be an instance id"))
     };
     ids.iter().enumerate().map(id).collect()
 }

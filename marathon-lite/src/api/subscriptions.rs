@@ -30,13 +30,13 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
         method => method == "POST",
     };
     let url = call.query.first("callbackUrl").ok_or_else(|| {
-        Failure::new(StatusCode::BAD_REQUEST, "callbackUrl: name the address, as in ?callbackUrl=http://host:port/path")
+        Failure::new(StatusCode::BAD_REQUEST, "callbackUrl: required, as in ?callbackUrl=http://host:port/path")
     })?;
     call.caller.concerns(kit::passwords::hide_in_address(url));
     let changed = if added { term.subscribe(url).await } else { term.unsubscribe(url).await };
     changed.map_err(|refusal| match refusal {
         Refusal::Wrong(message) => Failure::new(StatusCode::BAD_REQUEST, message),
-        Refusal::NotStored => Failure::unavailable("the subscription was not stored in time; ask again"),
+        Refusal::NotStored => Failure::unavailable("the subscription was not stored in time; try again"),
     })?;
     let now = clock::timestamp();
     let event = if added { subscribe(now, &call.client, url) } else { unsubscribe(now, &call.client, url) };

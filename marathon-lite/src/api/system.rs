@@ -67,7 +67,7 @@ pub(crate) async fn leader(api: &Api, term: &Term, call: &Call) -> Answered {
                 call.caller.require_all(&Permissions::all()).map_err(|forbidden| call.refuse(forbidden))?;
                 term.leave_orders(&orders).await?;
             }
-            tracing::info!(client = call.client, "asked to lead no more");
+            tracing::info!(client = call.client, "giving up leadership on request");
             term.abdicate();
             ok(&ErrorBody::detailed("Leadership abdicated", Vec::new()))
         }
@@ -110,7 +110,7 @@ fn encoded(registry: &Registry) -> Result<String, Failure> {
     match encode(&mut text, registry) {
         Ok(()) => Ok(text),
         Err(error) => {
-            let message = format!("the metrics cannot be written: {error}");
+            let message = format!("cannot encode the metrics: {error}");
             Err(Failure::new(StatusCode::INTERNAL_SERVER_ERROR, message))
         }
     }

@@ -42,7 +42,7 @@ pub(super) fn of_spec(scene: &Scene<'_>, spec: &RunSpec, has_problem: bool) -> V
     let explanation = format!("Starts or stops instances of {id} until this many run. Others keep running.");
     let scale = button("Scale", "scale", explanation, " N").number("instances", "Instances", instances.into());
     let restart = (!spec.is_pod() && instances > 0).then(|| {
-        let explanation = format!("Replaces every instance of {id}, as gradually as its upgrade strategy says.");
+        let explanation = format!("Replaces every instance of {id}, following its upgrade strategy.");
         button("Restart", "restart", explanation, "")
             .confirm(format!("Restart {}", count(instances.into(), "instance")))
     });
@@ -89,7 +89,7 @@ pub(super) async fn carry_out(term: &Term, call: &Call, name: &str, fields: &Fie
 /// The edit that an action on an app or pod stands for, and what subscribers are told about it.
 fn edit(term: &Term, call: &Call, name: &str, id: &PathId, fields: &Fields) -> Result<(Edit, Option<Notice>), Failure> {
     let view = term.view();
-    let instances = || fields.required::<u32>("instances", "a whole number that is not negative");
+    let instances = || fields.required::<u32>("instances", "a whole number, 0 or more");
     let version = || fields.required::<Timestamp>("version", "a version from the list of versions");
     let of_app = |body: Value| {
         (Edit::UpdateApp { id: id.clone(), body, partial: true, create: false }, Some(Notice::of_app(call, id)))
@@ -117,8 +117,8 @@ impl From<api::Failure> for Failure {
     fn from(failure: api::Failure) -> Self {
         let body = json!(failure.body);
         if body.get("deployments").is_some() {
-            let message =
-                "a deployment is changing this app, so nothing was done. Load the app's page again to replace it";
+            let message = "nothing was done, because a deployment is changing this app. To replace that deployment, \
+                           reload the app's page and try again";
             return Self::new(StatusCode::CONFLICT, message);
         }
         let details = body["details"].as_array().into_iter().flatten().flat_map(|detail| {

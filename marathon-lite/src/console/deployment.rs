@@ -130,7 +130,7 @@ fn ended_steps(scene: &Scene<'_>, ended: &Ended) -> Section {
             Cell::state(tone, state),
         ]
     };
-    let list = List::new(scene.visit, &["Step", "App", "Change", "State"], "None of its steps are yours to see.");
+    let list = List::new(scene.visit, &["Step", "App", "Change", "State"], "You have no permission to see its steps.");
     let note =
         if outline.left_out > 0 { format!("{} further changes are not kept", outline.left_out) } else { String::new() };
     Section::new("Steps", list.of(&outline.actions, passes, row)).note(note)

@@ -78,7 +78,7 @@ pub(super) async fn follow(cluster: &Cluster, view: &Seen, visit: &Visit) -> Res
     let task = Task::of(visit)?;
     let is_own = view.framework.as_ref().is_some_and(|own| own.as_str() == task.framework);
     let app = TaskId::new(task.id.as_str()).ok().and_then(|id| app_of(&id)).filter(|_| is_own);
-    let app = app.ok_or_else(|| Failure::not_found("this task is no instance of an app or pod of this server"))?;
+    let app = app.ok_or_else(|| Failure::not_found("this task does not belong to an app or pod of this server"))?;
     if !view.sight.opens(&app) {
         visit.caller.concerns(&app);
         return Err(visit.caller.refused(visit.caller.lacks(&format!("deploy:{app}"))).into());

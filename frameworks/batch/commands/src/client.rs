@@ -22,7 +22,7 @@ const RETRY: Duration = Duration::from_millis(300);
 /// Which batch framework a command speaks to.
 #[derive(Debug, Clone, Args)]
 pub struct BatchOption {
-    /// Address of the batch framework. Any instance works, also several separated by commas. Default: that of your
+    /// Address of any instance of the batch framework, or several separated by commas. Default: the address from your
     /// login, or 127.0.0.1:8081.
     #[arg(
         long = "batch",
@@ -51,8 +51,8 @@ pub struct BatchClient {
 pub enum Refusal {
     /// Nobody accepts a connection.
     #[error(
-        "no batch framework answers at {addresses} ({why}); `proffer up` runs one with a cluster, `proffer batch` beside \
-         one, --batch or PROFFER_BATCH names another"
+        "no batch framework answers at {addresses} ({why}). Start one with `proffer up` or `proffer batch`, or set \
+         another address with --batch or PROFFER_BATCH"
     )]
     Unreachable {
         /// Where it was looked for.
@@ -61,7 +61,7 @@ pub enum Refusal {
         why: String,
     },
     /// The connection broke in the middle.
-    #[error("the connection to the batch framework broke ({0}); whether something was changed is not known")]
+    #[error("the connection to the batch framework broke ({0}); check whether the request took effect")]
     Broken(String),
     /// It says why.
     #[error("{message}")]
@@ -150,7 +150,10 @@ fn read<T: DeserializeOwned>(answer: &Answer) -> Result<T, Refusal> {
         });
         return Err(Refusal::Refused { status, message });
     }
-    let unknown = |error| Refusal::Refused { status: 500, message: format!("its answer is of another kind: {error}") };
+    let unknown = |error| Refusal::Refused {
+        status: 500,
+        message: format!("unexpected answer from the batch framework: {error}"),
+    };
     serde_json::from_slice(&answer.body).map_err(unknown)
 }
 

@@ -72,7 +72,7 @@ impl Batch {
         self.check_dependencies(&mut spec.dependency)?;
         crate::tasks::check_size(&user, &spec)?;
         if spec.schedule.as_ref().is_some_and(|schedule| schedule.next(self.now.wall.0).is_none()) {
-            return Err(invalid("schedule", "all its times have passed"));
+            return Err(invalid("schedule", "all scheduled times are in the past"));
         }
         let id = self.add_job(user, spec);
         Ok(Answer::Submitted(id))
@@ -91,7 +91,7 @@ impl Batch {
         let target = || dependency.target();
         if dependency.job > self.last {
             return Err(format!(
-                "there is no job {} yet; jobs can only depend on earlier ones, which rules out cycles",
+                "there is no job {} yet; jobs can only depend on earlier ones, to prevent cycles",
                 target()
             ));
         }
@@ -116,7 +116,7 @@ impl Batch {
 
     fn set(&mut self, id: JobId, change: impl FnOnce(&mut Spec)) -> Result<Answer, Refused> {
         if self.known_job(id)?.is_over() {
-            return Err(Refused::Conflict(format!("job {id} is over")));
+            return Err(Refused::Conflict(format!("job {id} has already ended")));
         }
         self.change_job(id, |job| change(Arc::make_mut(&mut job.spec)));
         Ok(Answer::Done(1))
@@ -162,7 +162,7 @@ impl Batch {
     /// The indices that a job has of those that are named.
     fn chosen(&self, job: &Job, elements: &Array) -> Result<Vec<u32>, Refused> {
         let Some(array) = &job.spec.array else {
-            return Err(Refused::Conflict(format!("job {} has no array, so name it without an index", job.id)));
+            return Err(Refused::Conflict(format!("job {} is not an array; leave out the index", job.id)));
         };
         match elements.indices().find(|index| !array.has(*index)) {
             Some(other) => Err(Refused::Conflict(format!("job {} has the indices {array}, not {other}", job.id))),
@@ -202,7 +202,7 @@ impl Batch {
     fn requeue(&mut self, id: JobId, elements: Option<&Array>) -> Result<Answer, Refused> {
         let job = self.known_job(id)?;
         if let Some(Cancelled { why, .. }) = &job.cancelled {
-            return Err(Refused::Conflict(format!("job {id} is not run again: {why}; submit it anew")));
+            return Err(Refused::Conflict(format!("job {id} cannot be requeued: {why}; submit it again")));
         }
         if job.is_interactive() {
             return Err(Refused::Conflict(format!("job {id} is interactive; only jobs with a script can be requeued")));

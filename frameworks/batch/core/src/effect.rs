@@ -54,7 +54,7 @@ pub enum Refused {
         message: String,
     },
     /// There is no such job.
-    #[error("there is no job {0}; it may be forgotten, a while after its end")]
+    #[error("there is no job {0}; ended jobs are forgotten after a while")]
     NotFound(JobId),
     /// It cannot be done with this job as it is.
     #[error("{0}")]

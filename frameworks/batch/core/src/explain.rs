@@ -3,9 +3,10 @@
 use crate::{
     Job, JobId, Outcome, View,
     placing::{Demand, Room},
+    problems::amounts,
     spec::{Condition, Dependency},
 };
-use proto_types::{AgentInfo, Now, ResourceName};
+use proto_types::{AgentInfo, Now, ResourceName, Resources};
 
 impl View {
     /// Why a job, or what is left of it, is not running, or was cancelled; none: there is nothing to say, or no such job.
@@ -16,10 +17,10 @@ impl View {
             return cancelled(job);
         }
         if job.spec.held {
-            return Some(format!("it is held; `proffer job release {id}` lets it go"));
+            return Some(format!("it is held; release it with `proffer job release {id}`"));
         }
         if let Some(next) = job.next_ms {
-            let last = job.last_run.map(|last| format!("; job {last} was the last")).unwrap_or_default();
+            let last = job.last_run.map(|last| format!("; the last run was job {last}")).unwrap_or_default();
             let at = job.spec.schedule.as_ref().map(|schedule| format!(", at {}", schedule.write(next)));
             let wait = span(next.saturating_sub(now.wall.0));
             return Some(format!("it runs again in {wait}{}{last}", at.unwrap_or_default()));
@@ -28,22 +29,24 @@ impl View {
             return Some(self.describe(dependency));
         }
         if let Some(begin) = job.spec.begin_ms.filter(|begin| *begin > now.wall.0) {
-            return Some(format!("it may begin in {}", span(begin - now.wall.0)));
+            return Some(format!("its earliest start is in {}", span(begin - now.wall.0)));
         }
         if job.room() == 0 {
             let at_once = job.spec.array.as_ref().and_then(|array| array.at_once).map_or(0, std::num::NonZeroU32::get);
-            return Some(format!("no more than {at_once} of its array run at once"));
+            return Some(format!("its array is limited to {at_once} at a time"));
         }
         if job.ready.is_empty() {
             return Some(retried(job, now));
         }
         if !self.subscribed {
-            return Some("no master leads, or it cannot be reached".to_owned());
+            return Some("no leading master can be reached".to_owned());
         }
         match self.expected {
-            Some((first, at)) if first == id && at > now.wall.0 => {
-                Some(format!("{}; by time limits it begins in {} at the latest", needs(job), span(at - now.wall.0)))
-            }
+            Some((first, at)) if first == id && at > now.wall.0 => Some(format!(
+                "{}; the time limits of running jobs let it start in {} at the latest",
+                needs(job),
+                span(at - now.wall.0)
+            )),
             _ => Some(needs(job)),
         }
     }
@@ -56,17 +59,18 @@ impl View {
 
     fn describe(&self, dependency: Dependency) -> String {
         let other = self.jobs.get(&dependency.job).filter(|_| dependency.index.is_none()).map(|other| other.tally);
-        let progress = other.map(|tally| format!(", {} of {} are over", tally.over(), tally.total)).unwrap_or_default();
+        let progress =
+            other.map(|tally| format!("; {} of {} have ended", tally.over(), tally.total)).unwrap_or_default();
         let what = match dependency.condition {
             Condition::Begun if dependency.delay_minutes > 0 => {
                 &format!("has run for {} min", dependency.delay_minutes)
             }
-            Condition::Begun => "has begun",
-            Condition::Over => "is over",
+            Condition::Begun => "has started",
+            Condition::Over => "has ended",
             Condition::Succeeded | Condition::Corresponding => "has succeeded",
             Condition::Failed => "has failed",
         };
-        format!("it waits until job {} {what}{progress}", dependency.target())
+        format!("waiting until job {} {what}{progress}", dependency.target())
     }
 }
 
@@ -106,16 +110,18 @@ impl Job {
 /// What a job needs that is not free.
 fn needs(job: &Job) -> String {
     let (tasks, (each, per_node)) = (job.spec.pieces(), job.spec.needs());
-    let exclusive = if job.spec.exclusive { ", and the agents for itself" } else { "" };
+    let exclusive = if job.spec.exclusive { ", for exclusive use" } else { "" };
     let required = job.spec.slurm.iter().flat_map(|slurm| &slurm.required_hosts).map(|host| format!("one is {host}"));
     let constraints: Vec<String> = job.spec.constraints.iter().map(ToString::to_string).chain(required).collect();
     let like = if constraints.is_empty() { String::new() } else { format!(", where {}", constraints.join(" and ")) };
-    let more = if per_node.is_empty() { String::new() } else { format!(", with {per_node} per agent") };
+    let words = |resources: &Resources| amounts(&resources.quantities());
+    let more = if per_node.is_empty() { String::new() } else { format!(", plus {} per agent", words(&per_node)) };
+    let each = words(&each);
     match (tasks, job.spec.nodes) {
-        (1, _) => format!("it waits for an agent with {}{like}{exclusive}", job.spec.least_resources()),
-        (_, None) => format!("it waits for {tasks} times {each} at once{more}{like}{exclusive}"),
+        (1, _) => format!("waiting for an agent with {} free{like}{exclusive}", words(&job.spec.least_resources())),
+        (_, None) => format!("waiting for {tasks} times {each}, all at once{more}{like}{exclusive}"),
         (_, Some(nodes)) => {
-            format!("it waits for {tasks} times {each} at once, on {nodes} agents{more}{like}{exclusive}")
+            format!("waiting for {tasks} times {each}, all at once on {nodes} agents{more}{like}{exclusive}")
         }
     }
 }
@@ -126,11 +132,11 @@ fn retried(job: &Job, now: Now) -> String {
         _ => None,
     });
     let Some((at, element)) = waiting.min_by_key(|(at, _)| *at) else {
-        return "it waits until its counterparts in another array have succeeded".to_owned();
+        return "waiting until the corresponding elements of another array have succeeded".to_owned();
     };
     let end = element.end.as_ref();
     let how = end.map(|end| end.message.as_str()).filter(|message| !message.is_empty()).unwrap_or("it failed");
-    format!("it is tried again in {}: {how}", span(at.saturating_sub(now.wall.0)))
+    format!("retrying in {}: {how}", span(at.saturating_sub(now.wall.0)))
 }
 
 /// A time for people, in the two largest units.

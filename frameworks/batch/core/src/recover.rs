@@ -65,7 +65,7 @@ impl Batch {
             Key::Framework => {
                 self.view.framework = Some(FrameworkId::new(text()?).map_err(|error| error.to_string())?);
             }
-            Key::Last => self.last = text()?.parse().map_err(|_| "it is no number".to_owned())?,
+            Key::Last => self.last = text()?.parse().map_err(|_| "not a number".to_owned())?,
             Key::Job(id) => {
                 let stored: StoredJob<'_> = read(bytes)?;
                 let mut job = Job::new(id, stored.user.into_owned(), stored.submitted_ms, stored.spec.into_owned());

@@ -66,7 +66,7 @@ impl Batch {
         self.change_job(id, |job| job.next_ms = next);
         match next {
             Some(next) => self.queue.wake_at(next, ElementId { job: id, index: 0 }),
-            None => self.cancel_job(id, "its last time has passed"),
+            None => self.cancel_job(id, "its last scheduled time has passed"),
         }
     }
 }

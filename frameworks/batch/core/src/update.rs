@@ -40,12 +40,14 @@ impl Update {
         spec.time_limit_seconds =
             self.time_limit_seconds.map_or(spec.time_limit_seconds, |limit| (limit > 0).then_some(limit));
         if let Some(at_once) = self.at_once {
-            let array = spec.array.as_mut().ok_or_else(|| invalid("at_once", "the job has no array"))?;
+            let array = spec.array.as_mut().ok_or_else(|| invalid("at_once", "the job is not an array"))?;
             array.at_once = NonZeroU32::new(at_once);
         }
         if !self.labels.is_empty() {
-            let slurm =
-                spec.slurm.as_mut().ok_or_else(|| invalid("labels", "only jobs of Slurm's commands have them"))?;
+            let slurm = spec
+                .slurm
+                .as_mut()
+                .ok_or_else(|| invalid("labels", "only jobs submitted with Slurm's commands have labels"))?;
             slurm.labels.extend(self.labels);
             slurm.labels.retain(|_, text| !text.is_empty());
         }
@@ -119,7 +121,7 @@ fn obstacle(job: &Job, update: &Update) -> Option<&'static str> {
     } else if update.dependency.is_some() && job.begun_ms.is_some() {
         Some("Job is no longer pending execution")
     } else if update.time_limit_seconds.is_some() && runs() {
-        Some("Job is no longer pending execution, and its agents keep the time limit; requeue it first")
+        Some("Job is no longer pending execution, so its time limit cannot change; requeue it first")
     } else {
         None
     }

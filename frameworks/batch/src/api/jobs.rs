@@ -194,7 +194,10 @@ pub(crate) async fn submit(
             };
             Ok((StatusCode::CREATED, Json(answer)))
         }
-        Answer::Done(_) => Err(Failure::new(StatusCode::INTERNAL_SERVER_ERROR, "the answer is to another question")),
+        Answer::Done(_) => Err(Failure::new(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            "internal error: the answer does not match the request",
+        )),
     }
 }
 
@@ -244,7 +247,7 @@ pub(crate) async fn update(
 
 pub(super) fn read<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Failure> {
     serde_json::from_slice(body)
-        .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is no {what}: {error}")))
+        .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is not a valid {what}: {error}")))
 }
 
 pub(super) async fn change(term: &Term, command: Command) -> Answered {

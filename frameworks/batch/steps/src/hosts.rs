@@ -45,7 +45,7 @@ impl Allocation {
         let short = || self.hosts.iter().position(|one| one.name.split('.').next() == Some(host));
         exact.or_else(short).ok_or_else(|| {
             let names: Vec<&str> = self.hosts.iter().map(|one| one.name.as_str()).collect();
-            Error::Usage(format!("{host} is no agent of this job; those are {}", names.join(", ")))
+            Error::Usage(format!("{host} is not an agent of this job; its agents are {}", names.join(", ")))
         })
     }
 }

@@ -31,7 +31,7 @@ pub use supervisor::{serve, supervise};
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The process is no task of a job of several agents.
-    #[error("{0} is not set; this runs only within a job whose script starts tasks on several agents")]
+    #[error("{0} is not set; this command only runs in a job whose script starts tasks on several agents")]
     Outside(&'static str),
     /// What is asked for makes no sense.
     #[error("{0}")]

@@ -21,7 +21,7 @@ const WITH_VALUE: [&str; 6] = ["-l", "-p", "-o", "-i", "-F", "-E"];
 pub async fn shell(arguments: &[String]) -> Result<i32, Error> {
     let mut rest = arguments.iter();
     let host = loop {
-        let usage = || Error::Usage("name a host of the job, and what to run there".to_owned());
+        let usage = || Error::Usage("specify a host of the job and a command to run there".to_owned());
         match rest.next().ok_or_else(usage)? {
             option if WITH_VALUE.contains(&option.as_str()) => drop(rest.next()),
             option if option.starts_with('-') => {}
@@ -58,7 +58,7 @@ pub async fn run_all(line: &str) -> Result<i32, Error> {
     }
     let mut worst = 0;
     while let Some(ended) = running.join_next().await {
-        let code = ended.map_err(|error| Error::Here { what: "a step broke", source: io::Error::other(error) })??;
+        let code = ended.map_err(|error| Error::Here { what: "a step failed", source: io::Error::other(error) })??;
         if worst == 0 {
             worst = code;
         }
@@ -112,7 +112,7 @@ pub(crate) async fn relay(mut stream: Link) -> io::Result<i32> {
                 errors.flush().await?;
             }
             Kind::End => return Ok(String::from_utf8_lossy(&bytes).parse().unwrap_or(1)),
-            _ => return Err(io::Error::other("the other side asks back")),
+            _ => return Err(io::Error::other("the peer sent an unexpected message")),
         }
     }
 }

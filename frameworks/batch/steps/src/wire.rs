@@ -84,11 +84,11 @@ pub(super) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<(Kin
         6 => Kind::Resize,
         7 => Kind::Pmi,
         8 => Kind::Answer,
-        _ => return Err(io::Error::other("the other side speaks another language")),
+        _ => return Err(io::Error::other("the peer uses another protocol")),
     };
     let length = from.read_u32().await?;
     if length > PIECE_BYTES_MAX {
-        return Err(io::Error::other("the other side says too much at once"));
+        return Err(io::Error::other("the peer sent a message that is too large"));
     }
     let mut bytes = vec![0; length as usize];
     from.read_exact(&mut bytes).await?;

@@ -4,7 +4,7 @@ use super::{Command, Exchange};
 
 /// A command that HAProxy did not do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("HAProxy did not do \"{command}\": {answer}")]
+#[error("HAProxy rejected \"{command}\": {answer}")]
 pub struct Failed {
     /// The command's text.
     pub command: String,

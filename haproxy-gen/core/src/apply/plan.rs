@@ -43,10 +43,10 @@ pub enum Reason {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unknown => f.write_str("it is not known with which configuration HAProxy runs"),
+            Self::Unknown => f.write_str("HAProxy's current configuration is unknown"),
             Self::Section(change) => change.fmt(f),
             Self::Missing(backend) => write!(f, "HAProxy has no backend {backend}"),
-            Self::Files => f.write_str("certificates or other files are not as they were"),
+            Self::Files => f.write_str("certificates or other files changed"),
         }
     }
 }

@@ -70,7 +70,7 @@ pub fn parse_processes(text: &str) -> Result<Processes, Unreadable> {
         (processes.workers, processes.old_workers) = (serving, old);
     }
     if processes.master.is_none() {
-        return Err(Unreadable { command: "show proc", why: "it names no master".to_owned() });
+        return Err(Unreadable { command: "show proc", why: "it lists no master process".to_owned() });
     }
     Ok(processes)
 }

@@ -12,7 +12,7 @@ use std::{
 
 /// A text of HAProxy that is not what it should be.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("HAProxy's answer to \"{command}\" cannot be read: {why}")]
+#[error("cannot parse HAProxy's answer to \"{command}\": {why}")]
 pub struct Unreadable {
     /// The command.
     pub command: &'static str,
@@ -111,13 +111,13 @@ pub fn parse_servers(text: &str) -> Result<BTreeMap<ServerKey, RunningServer>, U
     let mut lines = text.lines().filter(|line| !line.trim().is_empty());
     let version = lines.next().unwrap_or_default().trim();
     if version != "1" {
-        return Err(unreadable(format!("its format is \"{}\" and not 1", version.escape_debug())));
+        return Err(unreadable(format!("its format is \"{}\" instead of 1", version.escape_debug())));
     }
     let mut servers = BTreeMap::new();
     for line in lines.filter(|line| !line.starts_with('#')) {
         let words: Vec<&str> = line.split_whitespace().collect();
         let (key, server) =
-            server_of(&words).ok_or_else(|| unreadable(format!("its line \"{}\"", line.escape_debug())))?;
+            server_of(&words).ok_or_else(|| unreadable(format!("invalid line \"{}\"", line.escape_debug())))?;
         servers.insert(key, server);
     }
     Ok(servers)
@@ -167,7 +167,7 @@ pub struct Stats {
 pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
     let mut lines = text.lines().skip_while(|line| line.trim().is_empty());
     if !lines.next().is_some_and(|line| line.starts_with(COLUMNS)) {
-        let why = "it does not begin with the names of its columns".to_owned();
+        let why = "it does not start with the column names".to_owned();
         return Err(Unreadable { command: "show stat", why });
     }
     let mut stats = Stats::default();

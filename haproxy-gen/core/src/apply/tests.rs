@@ -309,8 +309,8 @@ fn what_cannot_be_done_by_commands_is_a_reload_with_its_reason() {
         plan(running, &after.0.model, &after.1, applied, &mut Drains::default(), at(0), PATIENCE)
     };
     let texts = |plan: Plan| plan.reload.iter().map(Reason::to_string).collect::<Vec<_>>();
-    assert_eq!(texts(plan_from(&haproxy.0, Some(&before.1.topology))), ["backend web_10000 is different"]);
-    assert_eq!(texts(plan_from(&haproxy.0, None)), ["it is not known with which configuration HAProxy runs"]);
+    assert_eq!(texts(plan_from(&haproxy.0, Some(&before.1.topology))), ["backend web_10000 changed"]);
+    assert_eq!(texts(plan_from(&haproxy.0, None)), ["HAProxy's current configuration is unknown"]);
     assert_eq!(texts(plan_from(&Running::default(), Some(&after.1.topology))), ["HAProxy has no backend web_10000"]);
     // The new server is there without it, and nothing else changes.
     let before = plan_from(&haproxy.0, Some(&before.1.topology)).exchanges;

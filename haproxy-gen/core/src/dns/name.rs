@@ -28,15 +28,13 @@ impl Name {
     pub fn new(text: &str) -> Result<Self, String> {
         let text = text.strip_suffix('.').unwrap_or(text);
         if text.len() > 253 {
-            return Err(format!("the name \"{}\" is longer than 253 letters", text.escape_debug()));
+            return Err(format!("the name \"{}\" is longer than 253 characters", text.escape_debug()));
         }
         let allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
         let fits = |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(allowed);
         if let Some(label) = text.split('.').find(|label| !fits(label)) {
             let shown = label.escape_debug();
-            return Err(format!(
-                "the label \"{shown}\" does not have 1 to 63 letters, digits, hyphens and underscores"
-            ));
+            return Err(format!("the label \"{shown}\" must have 1 to 63 letters, digits, hyphens and underscores"));
         }
         Ok(Self(reversed(&text.to_ascii_lowercase()).into()))
     }

@@ -64,8 +64,8 @@ pub struct Unnamed {
 impl fmt::Display for Unnamed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.app {
-            Some(app) => write!(f, "{app}: {}; choose a shorter or plainer id", self.why),
-            None => write!(f, "{}; choose a plainer host name", self.why),
+            Some(app) => write!(f, "{app}: {}; choose a shorter or simpler id", self.why),
+            None => write!(f, "{}; choose a simpler host name", self.why),
         }
     }
 }

@@ -283,7 +283,7 @@ fn what_is_no_name_is_said() {
     let mut long = web(&[task("web.1", "10.0.0.1", 31000)]);
     long["id"] = json!(vec!["a".repeat(60); 5].iter().map(|group| format!("/{group}")).collect::<String>());
     let unnamed = zone.update_app(known(&[long]).apps().values().next().expect("an app")).expect("it has no name");
-    assert!(unnamed.to_string().contains("longer than 253 letters"), "{unnamed}");
+    assert!(unnamed.to_string().contains("longer than 253 characters"), "{unnamed}");
     assert!(DnsOptions::new("a b", "marathon").is_err() && DnsOptions::new("a", "x y").is_err());
 }
 

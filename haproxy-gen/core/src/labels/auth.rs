@@ -24,18 +24,18 @@ impl Auth {
         let phrase = |byte: u8| word(byte) || b" ()!,/&+".contains(&byte);
         if realm.is_empty() || realm.len() > 128 || !realm.bytes().all(phrase) {
             let why = format!(
-                "the realm \"{}\" is not made of letters, digits, spaces and - _ . @ ( ) ! , / & +",
+                "the realm \"{}\" may only contain letters, digits, spaces and - _ . @ ( ) ! , / & +",
                 shown(realm)
             );
             return Err(Bad::new(why, remedy));
         }
         if user.is_empty() || user.len() > 128 || !user.bytes().all(word) {
-            let why = format!("the user \"{}\" is not made of letters, digits and - _ . @", shown(user));
+            let why = format!("the user \"{}\" may only contain letters, digits and - _ . @", shown(user));
             return Err(Bad::new(why, remedy));
         }
         if !is_hash(hash) {
             // The value may be a password: it is not shown.
-            return Err(Bad::new("the last part is not a hash of a form that crypt(3) knows", remedy));
+            return Err(Bad::new("the last part is not a crypt(3) hash", remedy));
         }
         Ok(Self { realm: realm.to_owned(), user: user.to_owned(), hash: hash.to_owned() })
     }

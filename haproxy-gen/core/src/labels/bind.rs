@@ -136,16 +136,20 @@ pub(super) fn parse_options(text: &str, roots: &[String]) -> Result<(Vec<BindOpt
     while let Some(word) = words.next() {
         let Some((word, value)) = WORDS.into_iter().find(|(name, _)| *name == word) else {
             return Err(Bad::new(
-                format!("\"{}\" is not an option of a bind line that labels may use", shown(word)),
-                "leave it out, or let the operator put it into the template of the frontend",
+                format!("\"{}\" is not a bind option that labels may use", shown(word)),
+                "remove it, or ask the operator to add it to the frontend template",
             ));
         };
         let option = match value {
             Value::None => word.to_owned(),
             _ => {
                 let argument = words.next().unwrap_or_default();
-                let missing =
-                    || Bad::new(format!("\"{word}\" has no fitting value"), format!("see {word} in HAProxy's manual"));
+                let missing = || {
+                    Bad::new(
+                        format!("\"{word}\" has a missing or invalid value"),
+                        format!("see {word} in HAProxy's manual"),
+                    )
+                };
                 check(value, argument, roots, &mut files).map_err(|bad| bad.unwrap_or_else(missing))?;
                 format!("{word} {argument}")
             }

@@ -24,7 +24,7 @@ impl fmt::Display for Effect {
         f.write_str(match self {
             Self::Ignored => "the label is ignored",
             Self::RouteLeftOut => "the route is left out",
-            Self::ListenerLeftOut => "it is reached by its names only",
+            Self::ListenerLeftOut => "the service is only reachable by its host names",
             Self::PortLeftOut => "the port is left out",
             Self::AppLeftOut => "the app is left out",
             Self::TaskLeftOut => "the task is left out",

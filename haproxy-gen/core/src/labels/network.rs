@@ -47,7 +47,7 @@ impl Prefix {
                 Self::parse(item).ok_or_else(|| {
                     Bad::new(
                         format!("\"{}\" is neither an address nor a range of addresses", shown(item)),
-                        "write addresses and ranges divided by spaces, such as 10.1.40.0/24 10.1.55.43",
+                        "write addresses and ranges separated by spaces, such as 10.1.40.0/24 10.1.55.43",
                     )
                 })
             })

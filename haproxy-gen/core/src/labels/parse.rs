@@ -113,7 +113,7 @@ fn parse_indexed(
     let number = index.parse::<u32>().ok().filter(|number| usize::try_from(*number).is_ok_and(|at| at < ports));
     let fault = |bad: Bad, effect| Fault { label: shown(key), port: number, why: bad.why, remedy: bad.remedy, effect };
     let Some(index) = number else {
-        let bad = Bad::new(format!("the app has no port {}, it has {ports}", shown(index)), "count its ports from 0");
+        let bad = Bad::new(format!("the app has no port {}; it has {ports}", shown(index)), "port indices start at 0");
         return parsed.faults.push(fault(bad, Effect::Ignored));
     };
     if value.is_empty() {
@@ -125,8 +125,9 @@ fn parse_indexed(
         Ok(true) => {}
         Ok(false) if OVERRIDES.iter().any(|ending| label.ends_with(ending)) => {
             let bad = Bad::new(
-                "labels cannot bring pieces of configuration",
-                "take the label away, or have the operator run haproxy-gen with --ignore-template-labels, and with the piece in --templates",
+                "labels must not contain HAProxy configuration",
+                "remove the label, or ask the operator to run haproxy-gen with --ignore-template-labels and put the \
+                 configuration in --templates",
             );
             let effect = match policy.overrides {
                 OverrideLabels::Refuse => Effect::PortLeftOut,
@@ -141,7 +142,7 @@ fn parse_indexed(
 
 fn sized(value: &str) -> Result<(), Bad> {
     if value.len() > LONGEST {
-        let why = format!("is {} bytes long, at most {LONGEST} are taken", value.len());
+        let why = format!("is {} bytes long, and the limit is {LONGEST}", value.len());
         return Err(Bad::new(why, "shorten it"));
     }
     Ok(())

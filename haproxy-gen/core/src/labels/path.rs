@@ -20,7 +20,7 @@ pub struct Paths {
 impl Paths {
     /// Reads flags and paths, divided by spaces: `/a`, `/a /b`, `-i /a /b`.
     pub(super) fn parse(text: &str) -> Result<Self, Bad> {
-        let remedy = "write paths such as /books, divided by spaces, and -i before them to ignore case";
+        let remedy = "write paths such as /books, separated by spaces; put -i first to ignore case";
         let mut paths = Self::default();
         let mut words = spaced(text).peekable();
         while let Some(flag) = words.next_if(|word| word.starts_with('-')) {
@@ -39,8 +39,8 @@ impl Paths {
             }
         }
         if paths.beginnings.len() > MOST_PATHS {
-            let why = format!("names {} paths, at most {MOST_PATHS} are taken", paths.beginnings.len());
-            return Err(Bad::new(why, "name the path that they have in common"));
+            let why = format!("has {} paths, and the limit is {MOST_PATHS}", paths.beginnings.len());
+            return Err(Bad::new(why, "use their common prefix"));
         }
         // The path "/" matches every request.
         if paths.beginnings.iter().any(|path| path.as_str() == "/") {

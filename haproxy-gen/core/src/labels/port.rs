@@ -108,7 +108,12 @@ impl PortLabels {
                 self.mode = match text.to_ascii_lowercase().as_str() {
                     "http" => Some(Mode::Http),
                     "tcp" => Some(Mode::Tcp),
-                    _ => return Err(Bad::new(format!("\"{}\" is no mode", super::shown(text)), "write http or tcp")),
+                    _ => {
+                        return Err(Bad::new(
+                            format!("\"{}\" is not a valid mode", super::shown(text)),
+                            "write http or tcp",
+                        ));
+                    }
                 }
             }
             "BIND_ADDR" => self.bind_address = Some(BindAddress::parse(text)?),
@@ -119,11 +124,9 @@ impl PortLabels {
                 self.certificates = paths.into_iter().map(path).collect::<Result<_, _>>()?;
                 self.add_options(&options, policy)?;
                 if self.certificates.len() > MOST_CERTIFICATES {
-                    let why = format!(
-                        "names {} certificates, at most {MOST_CERTIFICATES} are taken",
-                        self.certificates.len()
-                    );
-                    return Err(Bad::new(why, "put them into one directory and name that"));
+                    let why =
+                        format!("has {} certificates, and the limit is {MOST_CERTIFICATES}", self.certificates.len());
+                    return Err(Bad::new(why, "put them into one directory and use its path"));
                 }
             }
             _ => return Ok(false),
@@ -136,8 +139,8 @@ impl PortLabels {
         self.bind_options.extend(options);
         self.bind_files.extend(files);
         if self.bind_options.len() > MOST_OPTIONS {
-            let why = format!("leads to {} options, at most {MOST_OPTIONS} are taken", self.bind_options.len());
-            return Err(Bad::new(why, "let the operator put them into the template of the frontend"));
+            let why = format!("results in {} options, and the limit is {MOST_OPTIONS}", self.bind_options.len());
+            return Err(Bad::new(why, "ask the operator to add them to the frontend template"));
         }
         Ok(())
     }

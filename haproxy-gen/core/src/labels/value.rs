@@ -96,7 +96,7 @@ impl Host {
         if host.len() > 253 || !labels.split('.').all(label) {
             return Err(Bad::new(
                 format!("\"{}\" is not a host name", shown(text)),
-                "write names such as www.example.com or *.example.com, without scheme, port and path",
+                "write names such as www.example.com or *.example.com, without scheme, port or path",
             ));
         }
         Ok(Self(host))
@@ -137,7 +137,8 @@ impl UrlPath {
         let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~/@:+,=&".contains(&byte);
         if !text.starts_with('/') || text.len() > 1_024 || !text.bytes().all(allowed) {
             return Err(format!(
-                "\"{}\" is not a path: \"/\" and then letters, digits and - . _ ~ / @ : + , = &",
+                "\"{}\" is not a path: it must start with \"/\" and contain only letters, digits and \
+                 - . _ ~ / @ : + , = &",
                 shown(text)
             ));
         }
@@ -145,7 +146,7 @@ impl UrlPath {
     }
 
     pub(super) fn of_label(text: &str) -> Result<Self, Bad> {
-        Self::parse(text).map_err(|why| Bad::new(why, "write a path such as /books, without query and escapes"))
+        Self::parse(text).map_err(|why| Bad::new(why, "write a path such as /books, without a query or escapes"))
     }
 
     /// The path.
@@ -162,7 +163,7 @@ impl UrlPath {
             return Ok(path);
         }
         Self::parse(&format!("/{}", query.replace('?', "/")))
-            .map_err(|_| format!("\"{}\" has a query that HAProxy would read as more than text", shown(text)))?;
+            .map_err(|_| format!("\"{}\" has a query with characters that are special to HAProxy", shown(text)))?;
         Ok(Self(text.to_owned()))
     }
 
@@ -199,7 +200,7 @@ impl RedirectTarget {
             Some(place) => {
                 let (host, path) = place.split_at(place.find('/').unwrap_or(place.len()));
                 if Host::parse(host)?.is_wildcard() {
-                    return Err(bad(format!("\"{}\" is no single host", shown(host))));
+                    return Err(bad(format!("\"{}\" is a wildcard, not a single host", shown(host))));
                 }
                 if path.is_empty() { "/" } else { path }
             }
@@ -234,7 +235,7 @@ impl CertificatePath {
         let below =
             |root: &String| text.strip_prefix(root.trim_end_matches('/')).is_some_and(|rest| rest.starts_with('/'));
         if !roots.iter().any(below) {
-            return Err(Bad::new(format!("\"{text}\" lies where labels may name no certificates"), remedy));
+            return Err(Bad::new(format!("\"{text}\" is outside the directories allowed for certificates"), remedy));
         }
         Ok(Self(text.to_owned()))
     }

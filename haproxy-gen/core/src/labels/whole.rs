@@ -59,7 +59,7 @@ fn backend_name(text: &str) -> Result<String, Bad> {
     let stem = name.trim_matches('/').replace('/', "_");
     if stem.is_empty() {
         return Err(Bad::new(
-            format!("\"{}\" names nothing", shown(text)),
+            format!("\"{}\" contains no name", shown(text)),
             "write a name of letters, digits and - _ .",
         ));
     }

@@ -56,7 +56,7 @@ pub fn build(apps: &Apps, options: &Options) -> Built {
             built.reports.push(choice.report(
                 "servicePort",
                 none_left(options),
-                "make the range larger, or name a port",
+                "widen the range, or set a service port",
             ));
             continue;
         };
@@ -169,14 +169,14 @@ fn service_port(app: &App, index: u32) -> Option<u16> {
 
 fn none_left(options: &Options) -> String {
     let (first, last) = (options.service_ports.start(), options.service_ports.end());
-    format!("the app names no service port, and all from {first} to {last} are taken")
+    format!("the app has no service port, and all ports from {first} to {last} are taken")
 }
 
 /// What to do about a port that somebody else has.
-const END_OR_CHOOSE: &str = "end it, or choose another service port";
+const END_OR_CHOOSE: &str = "stop that process, or choose another service port";
 
 fn somebody_listens(port: u16) -> String {
-    format!("another process of the load balancer's machine listens at port {port}")
+    format!("another process on the load balancer's machine listens on port {port}")
 }
 
 /// Why a port cannot be served as it is asked for: label, reason and remedy. `rivals` have the same port number.
@@ -189,7 +189,7 @@ fn refusal<'a>(
     let label = |name: &str| format!("HAPROXY_{}_{name}", choice.index);
     let port_label = choice.port_label();
     if options.reserved_ports.contains(&port) {
-        let why = format!("port {port} is the load balancer's own");
+        let why = format!("port {port} is used by the load balancer itself");
         return Some((port_label, why, "choose another service port"));
     }
     let address = choice.labels.bind_address.unwrap_or(options.address);
@@ -198,19 +198,19 @@ fn refusal<'a>(
         return Some((port_label, somebody_listens(port), END_OR_CHOOSE));
     }
     if choice.labels.auth.is_some() && choice.mode() == Mode::Tcp {
-        let why = "in mode tcp nobody can be asked for a password".to_owned();
-        return Some((label("AUTH"), why, "set the port's MODE to http, or a VHOST"));
+        let why = "passwords do not work in mode tcp".to_owned();
+        return Some((label("AUTH"), why, "set the port's MODE to http, or give it a VHOST"));
     }
     let name = choice.name(port);
     let holder =
         rivals.filter(|other| other.address.meets(address) || other.name == name).min_by_key(|other| &other.name);
     if let Some(holder) = holder {
         let why = format!("port {port} already belongs to {}", holder.app);
-        return Some((port_label, why, "choose another service port; the app whose id comes first has this one"));
+        return Some((port_label, why, "choose another service port; the app whose id sorts first keeps this one"));
     }
     if let Some(complaint) = options.refused.get(&name) {
-        let why = format!("HAProxy refuses what the labels ask for: {}", shown(complaint));
-        return Some((label("*"), why, "look at the labels of this port; it is tried again when they change"));
+        let why = format!("HAProxy rejects the configuration from these labels: {}", shown(complaint));
+        return Some((label("*"), why, "check the labels of this port; haproxy-gen retries when they change"));
     }
     for (name, files) in [("SSL_CERT", &choice.labels.certificates), ("BIND_OPTIONS", &choice.labels.bind_files)] {
         for file in files {
@@ -273,16 +273,16 @@ fn asked_as(choice: &Choice<'_>) -> String {
 fn balance(choice: &Choice<'_>, mode: Mode, reports: &mut Vec<Report>) -> Balance {
     let wanted = choice.labels.balance.clone().unwrap_or(Balance::ROUND_ROBIN);
     let why = if !wanted.is_dynamic() {
-        "takes no servers while HAProxy runs"
+        "does not allow adding servers while HAProxy runs"
     } else if wanted.needs_http() && mode == Mode::Tcp {
-        "reads HTTP, and the port is in mode tcp"
+        "needs HTTP, but the port is in mode tcp"
     } else {
         return wanted;
     };
     let mut report = choice.report(
         &format!("HAPROXY_{}_BALANCE", choice.index),
         format!("{wanted} {why}"),
-        "choose another way; roundrobin is used",
+        "choose another method; until then roundrobin is used",
     );
     report.effect = Effect::Ignored;
     reports.push(report);

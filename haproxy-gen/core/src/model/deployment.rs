@@ -49,8 +49,9 @@ pub(super) fn join(apps: Vec<Labelled>, reports: &mut Vec<Report>) -> Vec<Candid
                 app: current.app.id.clone(),
                 port: None,
                 label: "HAPROXY_DEPLOYMENT_GROUP".to_owned(),
-                why: format!("the group has {} apps besides: {}", names.len(), names.join(", ")),
-                remedy: "finish one deployment before the next; all of them are taken for former versions".to_owned(),
+                why: format!("the group has {} other apps: {}", names.len(), names.join(", ")),
+                remedy: "finish one deployment before starting the next; all these apps count as old versions"
+                    .to_owned(),
                 effect: Effect::Ignored,
             });
         }

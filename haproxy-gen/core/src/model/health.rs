@@ -71,7 +71,7 @@ pub(super) fn check_of(
                         port: Some(index),
                         label: format!("healthChecks[{number}].path"),
                         why,
-                        remedy: "use a plain path; until then HAProxy checks nothing itself".to_owned(),
+                        remedy: "use a plain path; until then HAProxy runs no health check of its own".to_owned(),
                         effect: Effect::Ignored,
                     });
                     return None;

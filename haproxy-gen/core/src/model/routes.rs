@@ -108,8 +108,8 @@ fn lost(host: &Host, claim: Claim<'_>, winner: Claim<'_>) -> Report {
         app: claim.service.app.clone(),
         port: Some(claim.service.index),
         label: format!("HAPROXY_{}_VHOST", claim.service.index),
-        why: format!("{host}{} already leads to {} by {host}{}", claim.path, winner.service.app, winner.path),
-        remedy: format!("take another name or path, or set HAPROXY_{}_BACKEND_WEIGHT", claim.service.index),
+        why: format!("{host}{} is already routed to {} by {host}{}", claim.path, winner.service.app, winner.path),
+        remedy: format!("choose another name or path, or set HAPROXY_{}_BACKEND_WEIGHT", claim.service.index),
         effect: Effect::RouteLeftOut,
     }
 }

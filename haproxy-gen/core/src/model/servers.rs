@@ -96,7 +96,7 @@ fn place_of(app: &App, task: &Task, common: &Common<'_>) -> Result<Option<Place>
                 .options
                 .hosts
                 .get(&task.host)
-                .ok_or_else(|| format!("the address of its host \"{}\" is not known", shown(&task.host)))?,
+                .ok_or_else(|| format!("cannot resolve its host \"{}\"", shown(&task.host)))?,
         },
     };
     let port_at = |index: u32| {

@@ -78,7 +78,7 @@ fn services_without_a_port_get_one_and_keep_it() {
     let before = built(&[nameless("/b")], &narrow(BTreeMap::new())).model.assigned;
     let after = built(&[nameless("/a"), nameless("/b")], &narrow(before));
     assert_eq!(names(&after), ["b_10050"]);
-    assert!(after.reports[0].why.contains("all from 10050 to 10050 are taken"));
+    assert!(after.reports[0].why.contains("all ports from 10050 to 10050 are taken"));
     // A port that an app names is not given away.
     let named = built(&[nameless("/a"), app("/z", &[10_050], json!({}))], &narrow(BTreeMap::new()));
     assert_eq!(names(&named), ["z_10050"]);
@@ -94,7 +94,7 @@ fn a_port_of_another_process_is_left_to_it() {
     let nameless = json!({"id": "/a", "networks": [{"mode": "container"}], "container": {"portMappings": [{"containerPort": 80}]}});
     let built = built(&[nameless, app("/b", &[10_050], json!({}))], &taken);
     assert_eq!(names(&built), ["a_10051"]);
-    assert!(built.reports[0].to_string().contains("listens at port 10050"), "{}", built.reports[0]);
+    assert!(built.reports[0].to_string().contains("listens on port 10050"), "{}", built.reports[0]);
 }
 
 #[test]

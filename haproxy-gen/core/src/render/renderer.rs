@@ -161,7 +161,7 @@ impl<'t> Draft<'t> {
         let context = context! { service => view, params => params };
         let options = self.part(Part::ServerOptions, context.clone())?.trim().to_owned();
         if options.contains(['\n', ';']) {
-            let why = "gives more than one line, or a semicolon; servers get it as one command".to_owned();
+            let why = "produces more than one line, or a semicolon; server options must fit in one command".to_owned();
             return Err(TemplateError { part: Part::ServerOptions, line: None, why });
         }
         let listener = service.listens.then(|| self.part(Part::Frontend, context.clone())).transpose()?;
@@ -192,7 +192,7 @@ impl<'t> Draft<'t> {
         let template = &self.templates[&part];
         let text = template.render(context).map_err(|error| TemplateError::of(part, &error))?;
         if let Some(letter) = text.chars().find(|letter| letter.is_control() && *letter != '\n' && *letter != '\t') {
-            let why = format!("gives the control character {}", letter.escape_unicode());
+            let why = format!("produces the control character {}", letter.escape_unicode());
             return Err(TemplateError { part, line: None, why });
         }
         Ok(format!("{}\n", text.trim_matches('\n')))

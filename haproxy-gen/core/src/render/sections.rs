@@ -26,7 +26,7 @@ impl Sections {
     pub(super) fn join(name: &str, listener: Option<String>, backend: String) -> Result<Self, TemplateError> {
         let header = format!("backend {name}");
         if !backend.lines().any(|line| line.trim_end() == header) {
-            let why = format!("gives no line \"{header}\" for that service");
+            let why = format!("produces no line \"{header}\" for that service");
             return Err(TemplateError { part: Part::Backend, line: None, why });
         }
         Ok(match listener {

@@ -91,7 +91,7 @@ fn membership_is_no_part_of_the_topology() {
     model.services.clear();
     let after = renderer.render(&model, &Params::default()).expect("a text");
     let changes: Vec<String> = after.topology.changes_since(&before.topology).iter().map(ToString::to_string).collect();
-    assert_eq!(changes, ["backend web_10000 is gone"]);
+    assert_eq!(changes, ["backend web_10000 was removed"]);
 }
 
 #[test]

@@ -24,8 +24,8 @@ impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::New(section) => write!(f, "{section} is new"),
-            Self::Different(section) => write!(f, "{section} is different"),
-            Self::Gone(section) => write!(f, "{section} is gone"),
+            Self::Different(section) => write!(f, "{section} changed"),
+            Self::Gone(section) => write!(f, "{section} was removed"),
         }
     }
 }

@@ -22,11 +22,11 @@ impl AppId {
     pub fn new(text: &str) -> Result<Self, String> {
         let path = text.strip_prefix('/').unwrap_or(text);
         if path.len() > Self::LONGEST {
-            return Err(format!("is {} bytes long, at most {} are taken", path.len(), Self::LONGEST));
+            return Err(format!("is {} bytes long, and the limit is {}", path.len(), Self::LONGEST));
         }
         let allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-' || byte == b'.';
         if path.is_empty() || !path.split('/').all(|segment| !segment.is_empty() && segment.bytes().all(allowed)) {
-            return Err("is not an app id: segments of a-z, 0-9, \"-\" and \".\", divided by \"/\"".to_owned());
+            return Err("is not an app id: segments of a-z, 0-9, \"-\" and \".\", separated by \"/\"".to_owned());
         }
         Ok(Self(format!("/{path}").into()))
     }

@@ -78,7 +78,7 @@ impl<'a> At<'a> {
     }
 
     pub(super) fn as_text(&self) -> Result<&'a str, Malformed> {
-        self.value.as_str().ok_or_else(|| self.wrong("is not a text".to_owned()))
+        self.value.as_str().ok_or_else(|| self.wrong("is not a string".to_owned()))
     }
 
     pub(super) fn as_bool(&self) -> Result<bool, Malformed> {
@@ -119,7 +119,7 @@ impl<'a> At<'a> {
 
     pub(super) fn wrong(&self, why: String) -> Malformed {
         let path = self.to_string();
-        Malformed { path: if path.is_empty() { "its top".to_owned() } else { path }, why }
+        Malformed { path: if path.is_empty() { "the top level".to_owned() } else { path }, why }
     }
 }
 

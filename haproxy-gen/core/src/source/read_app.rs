@@ -29,7 +29,7 @@ pub(super) fn app_at(place: &At<'_>, id: AppId, refused: &mut Vec<Refused>) -> R
     };
     for (what, number) in [("labels", app.labels.len()), ("ports", app.ports.len()), ("checks", app.checks.len())] {
         if number > MOST_PARTS {
-            return Err(place.wrong(format!("has {number} {what}, at most {MOST_PARTS} are taken")));
+            return Err(place.wrong(format!("has {number} {what}, and the limit is {MOST_PARTS}")));
         }
     }
     let with_tasks = place.has_key("tasks");

@@ -35,7 +35,9 @@ pub(super) fn task_at(place: &At<'_>) -> Result<Option<Task>, Malformed> {
 pub(super) fn short_text(place: &At<'_>) -> Result<String, Malformed> {
     let text = place.as_text()?;
     if text.is_empty() || text.len() > LONGEST || text.chars().any(|letter| letter.is_control() || letter == ' ') {
-        return Err(place.wrong(format!("is not a text of 1 to {LONGEST} bytes without spaces and control characters")));
+        return Err(
+            place.wrong(format!("is not a string of 1 to {LONGEST} bytes without spaces or control characters"))
+        );
     }
     Ok(text.to_owned())
 }

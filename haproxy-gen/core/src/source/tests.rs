@@ -44,7 +44,7 @@ fn garbage_is_refused_and_its_place_named() {
     let refused = |text: &str| read_apps(text.as_bytes()).expect_err("garbage").to_string();
     assert!(refused("<html>").starts_with("the answer is not JSON"));
     assert!(refused(r#"{"apps": [{"id": "/a""#).starts_with("the answer is not JSON"));
-    assert_eq!(refused("[]"), "the answer is not a list of apps: its top: has no \"apps\"");
+    assert_eq!(refused("[]"), "the answer is not a list of apps: the top level: has no \"apps\"");
     assert_eq!(refused(r#"{"apps": 3}"#), "the answer is not a list of apps: apps: is not a list");
     assert!(matches!(read_app(b"{}"), Err(Garbage::NotApps(_))));
 }

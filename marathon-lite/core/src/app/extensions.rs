@@ -46,7 +46,7 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
         let attempts = text.parse().ok().filter(|attempts| (1..=10_000).contains(attempts));
         attempts
             .map(|max_attempts| RunOnce { max_attempts })
-            .or_else(|| refuse(&item, "how often each instance is started at most, from 1 to 10000", &text))
+            .or_else(|| refuse(&item, "the maximum number of attempts per instance, from 1 to 10000", &text))
     });
     let progress_deadline = take(PROGRESS_DEADLINE).and_then(|(text, item)| {
         let seconds = text.parse::<u32>().ok().filter(|seconds| *seconds > 0);

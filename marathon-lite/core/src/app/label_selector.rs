@@ -116,7 +116,7 @@ impl Parser<'_> {
             match letter {
                 '\\' => {
                     self.letters.next();
-                    word.push(self.letters.next().ok_or("a backslash at the end takes nothing")?);
+                    word.push(self.letters.next().ok_or("it ends with a backslash")?);
                 }
                 ' ' | '\t' | ',' | '(' | ')' | '=' | '!' => break,
                 letter => {
@@ -132,7 +132,7 @@ impl Parser<'_> {
         match self.letters.next() {
             Some(found) if found == letter => Ok(()),
             Some(found) => Err(format!("expected '{letter}', but found '{found}'")),
-            None => Err(format!("expected '{letter}', but it ends")),
+            None => Err(format!("expected '{letter}', but found the end")),
         }
     }
 

@@ -96,7 +96,7 @@ impl LinuxInfo {
             if *unconfined {
                 report.refuse(&path, "must not be set together with 'unconfined'");
             } else if !image {
-                report.refuse(&path, "needs an image: processes of the agent may use all system calls");
+                report.refuse(&path, "needs an image, because system calls of plain processes are not restricted");
             } else if !is_profile_name(name) {
                 let why = "must be the name of a file in the agents' --seccomp-config-dir: up to 255 letters, digits, \
                            '.', '_' and '-', not starting with '.', and neither 'unconfined' nor 'builtin'";
@@ -105,7 +105,7 @@ impl LinuxInfo {
         }
         let Some(ipc) = &self.ipc else { return };
         if ipc.mode == IpcMode::ShareParent && ipc.shm_size.is_some() {
-            let why = "is allowed with the mode PRIVATE only: who shares /dev/shm does not set its size";
+            let why = "is allowed with the mode PRIVATE only, because the size of a shared /dev/shm cannot be set";
             report.refuse(&format!("{at}/linuxInfo/ipcInfo/shmSize"), why);
         }
     }

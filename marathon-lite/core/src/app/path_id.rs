@@ -23,7 +23,7 @@ pub enum InvalidPathId {
     )]
     Segment(String),
     /// It is longer than [`ID_BYTES_MAX`].
-    #[error("has {0} bytes, at most {ID_BYTES_MAX} are allowed")]
+    #[error("has {0} bytes, and the limit is {ID_BYTES_MAX}")]
     TooLong(usize),
 }
 

@@ -69,7 +69,7 @@ pub fn changes<'a>(
         let update = read(element, &PathId::root(), None, purpose, support);
         let Some(id) = update.id().cloned() else { continue };
         if !seen.insert(id.clone()) {
-            report.refuse(&format!("{}/id", element.path), format!("{id} stands in this list twice"));
+            report.refuse(&format!("{}/id", element.path), format!("{id} appears twice in this list"));
         }
         let change = change_of(update, &id, existing(&id), partial, &element.path, support, &report);
         changes.push((id, change));

@@ -34,7 +34,7 @@ fn refused(pattern: &str, error: &regex::Error) -> String {
         regex::Error::CompiledTooBig(_) => "it is too large; use smaller repetitions".to_owned(),
         other => {
             let text = other.to_string();
-            let last = text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("it cannot be read");
+            let last = text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("it cannot be parsed");
             last.trim().trim_start_matches("error: ").to_owned()
         }
     };

@@ -45,9 +45,9 @@ impl Canary {
         Some(match self.good_since {
             Some(since) => {
                 let until = since.after(step.pause);
-                format!("canary step {number} of {of}: pauses with {size} new instances until {until}")
+                format!("canary step {number} of {of}: pausing with {size} new instances until {until}")
             }
-            None => format!("canary step {number} of {of}: {size} new instances have to be healthy and ready"),
+            None => format!("canary step {number} of {of}: waiting for {size} new instances to be healthy and ready"),
         })
     }
 }
@@ -72,7 +72,7 @@ mod tests {
         assert_eq!(canary, Canary { step: 0, good_since: Some(at(5)) });
         assert_eq!(
             canary.describe(&steps, 10).unwrap(),
-            "canary step 1 of 2: pauses with 1 new instances until 1970-01-01T00:01:05.000Z"
+            "canary step 1 of 2: pausing with 1 new instances until 1970-01-01T00:01:05.000Z"
         );
         assert_eq!(canary.observed(&steps, 10, 1, at(64)), canary);
         // It falls ill, and the pause begins anew.

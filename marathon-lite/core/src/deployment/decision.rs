@@ -61,7 +61,7 @@ impl Decision {
             Kill::Any(count) => *count > 0,
         };
         let outcome = if kills && self.is_finished() {
-            Outcome::Waiting("waits to hear how the instances do that are there".to_owned())
+            Outcome::Waiting("waiting for the status of the existing instances".to_owned())
         } else {
             self.outcome
         };

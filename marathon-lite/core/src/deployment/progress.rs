@@ -164,9 +164,9 @@ fn why(id: &PathId, open: &OpenAction, idle: Duration, deadline: Duration) -> St
     let (idle, deadline) = (idle.as_secs(), deadline.as_secs());
     let left = match open.least_remaining {
         Some(left) => format!("{left} instances are left to start or to stop"),
-        None => "nothing was begun".to_owned(),
+        None => "nothing was started".to_owned(),
     };
-    format!("{id} made no progress for {idle} s, its progress deadline is {deadline} s; {left}")
+    format!("{id} made no progress for {idle} s, and its progress deadline is {deadline} s; {left}")
 }
 
 #[cfg(test)]

@@ -232,9 +232,9 @@ fn describe(input: &Replace<'_>, counts: &Counts, bounds: &Bounds, canary: Canar
     let Counts { old_active, old_staying, taken_over, new_staying, .. } = counts;
     let starting = (new_staying + input.ended).saturating_sub(*taken_over);
     let mut text = format!(
-        "{taken_over} of {} new instances are healthy and ready, {starting} were launched, {launch} wait to be launched; \
-         {old_active} old ones are there, {} of them being killed; at least {} have to be healthy ({} are), at most {} may \
-         exist",
+        "{taken_over} of {} new instances are healthy and ready, {starting} are starting, {launch} wait to be \
+         launched; {old_active} old ones remain, {} of them being killed; at least {} must be healthy ({} are), at \
+         most {} may exist",
         input.instances,
         old_active - old_staying,
         bounds.minimum,

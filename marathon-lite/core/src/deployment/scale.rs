@@ -34,7 +34,7 @@ pub fn scale(input: &Scale<'_>) -> Decision {
     } else {
         let going = active - staying + kill;
         Outcome::Waiting(format!(
-            "{} of {wanted} instances are there, healthy and ready; {launch} wait to be launched, {} were launched, {going} \
+            "{} of {wanted} instances are healthy and ready; {launch} wait to be launched, {} are starting, {going} \
              are being killed",
             good.min(wanted),
             staying.saturating_sub(good + kill),
@@ -130,7 +130,7 @@ mod tests {
         assert_eq!(
             scale(&Scale { instances: 4, ended: 0, replaces_drained: false, views: &views }).outcome,
             Outcome::Waiting(
-                "1 of 4 instances are there, healthy and ready; 1 wait to be launched, 1 were launched, 1 are being killed"
+                "1 of 4 instances are healthy and ready; 1 wait to be launched, 1 are starting, 1 are being killed"
                     .into()
             )
         );

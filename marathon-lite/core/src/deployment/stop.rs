@@ -11,7 +11,7 @@ pub fn stop(views: &[InstanceView]) -> Decision {
     let outcome = if remaining == 0 {
         Outcome::Finished
     } else {
-        Outcome::Waiting(format!("waits for the end of {remaining} instances, which are being killed"))
+        Outcome::Waiting(format!("waiting for {remaining} instances to stop"))
     };
     Decision { kill: Kill::These(kill), outcome, remaining, ..Decision::finished() }
 }

@@ -63,6 +63,9 @@ fn service_ports_mut(app: &mut AppDefinition) -> Vec<&mut u16> {
 fn exhausted(app: &AppDefinition, support: &Support) -> Refusal {
     let (min, max) = (support.local_port_min, support.local_port_max);
     let field = if app.uses_host_network() { "/portDefinitions" } else { "/container/portMappings" };
-    let why = format!("no service port from {min} to {max} is free; name one, or widen --local_port_min and -max");
+    let why = format!(
+        "no service port from {min} to {max} is free; set one, or widen the range with --local-port-min and \
+         --local-port-max"
+    );
     Refusal::invalid(field, why)
 }

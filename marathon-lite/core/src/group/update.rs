@@ -119,7 +119,7 @@ impl GroupUpdate {
         root.put_group(group);
         let support = &support.within(root);
         for (pod, at) in self.pods.iter().filter(|(pod, _)| before.pod(pod).is_none()) {
-            report.refuse(at, format!("there is no pod {pod}, and groups do not make any; create it with /v2/pods"));
+            report.refuse(at, format!("there is no pod {pod}, and a group cannot create one; create it with /v2/pods"));
         }
         if let Some(apps) = self.apps {
             for old in children(root.apps_below(&self.id).map(|app| &app.id), &self.id) {
@@ -175,7 +175,7 @@ fn put_app(
         return not_a_child(&id, group, at, report);
     }
     if root.app(&id).is_some() {
-        return report.refuse(&format!("{at}/id"), format!("{id} stands in this group twice"));
+        return report.refuse(&format!("{at}/id"), format!("{id} appears twice in this group"));
     }
     let app = update.apply(&id, None, support);
     validate::app(&app, role, at, support, report);
@@ -207,7 +207,7 @@ fn scale(group: &PathId, factor: f64, root: &mut Root, version: Timestamp, at: &
             let label = app::AppDefinition::SINGLE_INSTANCE_LABEL;
             report.refuse(
                 at,
-                format!("{} would have {instances} instances, and may have one: its label {label} is set", app.id),
+                format!("{} would have {instances} instances, but its label {label} allows only one", app.id),
             );
         } else if instances != app.instances {
             root.put_app(Arc::new(app::AppDefinition { instances, ..app::AppDefinition::clone(&app) }), version);

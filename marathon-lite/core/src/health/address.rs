@@ -12,13 +12,13 @@ pub enum NoAddress {
     #[error("the app has no port to check; give it one, or set 'port' in the check")]
     NoPort,
     /// The check names a port that the app does not have.
-    #[error("portIndex {0} is beyond the app's ports; the first one is 0")]
+    #[error("portIndex {0} is out of range; the app's first port has index 0")]
     NoSuchPort(u16),
     /// The readiness check names a port that the app does not have.
-    #[error("no port of the app has the name that the readiness check gives in 'portName'")]
+    #[error("the readiness check's 'portName' matches no port of the app")]
     NoSuchName,
     /// It has no address of its own yet.
-    #[error("the instance has no address of its own yet, and the port is not made reachable on its agent")]
+    #[error("the instance has no address of its own yet, and the port is not published on its agent")]
     NotYet,
 }
 

@@ -13,23 +13,24 @@ use std::{collections::BTreeMap, time::Duration};
 pub fn explain(item: &QueueItem, now: Timestamp) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(why) = &item.blocked {
-        lines.push(format!("no offer helps: {why}"));
+        lines.push(format!("cannot launch on any offer: {why}"));
     }
     let delay = item.delay(now);
     if delay > Duration::ZERO {
-        lines.push(format!("the next launch waits {} more, because instances failed before", span(delay)));
+        lines.push(format!("the next launch is delayed by {}, because earlier instances failed", span(delay)));
     }
     if item.processed == 0 {
         if item.blocked.is_none() && delay == Duration::ZERO {
             let waited = span(now.since(item.since));
             lines.push(format!(
-                "no offers came for {waited}: no agent has anything free for this framework, or it is still being asked"
+                "no offers for {waited}: no agent has free resources for this framework, or the master has not \
+                 answered yet"
             ));
         }
         return lines;
     }
     lines.extend(agents(item));
-    lines.push(format!("{} of {} offers were of no use", item.unused, item.processed));
+    lines.push(format!("{} of {} offers did not fit", item.unused, item.processed));
     if let Some(used) = item.last_used_at {
         lines.push(format!("the last offer was used {} ago", span(now.since(used))));
     }
@@ -90,20 +91,18 @@ impl<'a> Kind<'a> {
             }
             Shortage::Amount { name, needed, free } => {
                 let needed = amount(name, *needed);
-                format!(
-                    "each needs {needed}, the most that one agent has free is {free}, on {host} ({agents} lack {name})"
-                )
+                format!("each needs {needed}, but the largest free amount is {free}, on {host} ({agents} lack {name})")
             }
             Shortage::Ports { needed, free } => {
                 format!(
-                    "too few ports: each needs {needed}, the most that one agent has free are {free}, on {host} ({agents})"
+                    "too few ports: each needs {needed}, but the largest free amount is {free}, on {host} ({agents})"
                 )
             }
             Shortage::Constraint { .. } if self.found.is_empty() => {
-                format!("constraint {key} does not hold: {agents} have no such attribute")
+                format!("constraint {key} is not met: {agents} have no such attribute")
             }
             Shortage::Constraint { .. } => {
-                format!("constraint {key} does not hold on {agents} ({})", self.found.join(", "))
+                format!("constraint {key} is not met on {agents} ({})", self.found.join(", "))
             }
             Shortage::PortTaken(port) => format!("each needs port {port}, which is in use on {agents}"),
             Shortage::NoSuchPort { port, ports } if self.agents == offered => format!(
@@ -116,7 +115,7 @@ impl<'a> Kind<'a> {
             Shortage::Maintenance { .. } => format!("{agents} go into maintenance"),
             Shortage::Scarce => format!("{agents} have gpus, which are kept for apps that use them"),
             Shortage::BetterElsewhere => {
-                format!("{agents} would do, but one that fits the constraints better is waited for")
+                format!("{agents} fit, but the app waits for one that matches its constraints better")
             }
         }
     }

@@ -86,14 +86,14 @@ impl Shortage {
             Self::Constraint { index, found } => {
                 let constraint = spec.constraints().get(*index).map_or_else(String::new, constraint_text);
                 match found {
-                    Some(found) => format!("constraint {constraint} does not hold for '{found}'"),
-                    None => format!("constraint {constraint} does not hold: the agent has no such attribute"),
+                    Some(found) => format!("constraint {constraint} is not met by '{found}'"),
+                    None => format!("constraint {constraint} is not met: the agent has no such attribute"),
                 }
             }
-            Self::BetterElsewhere => "would do, but an agent that fits the constraints better is waited for".to_owned(),
-            Self::Reservation => {
-                "would do, but the data of the app is elsewhere, or is just being given a place".to_owned()
+            Self::BetterElsewhere => {
+                "fits, but the app waits for an agent that matches its constraints better".to_owned()
             }
+            Self::Reservation => "fits, but the app's volume is on another agent or is still being created".to_owned(),
             Self::Maintenance { from } => format!("its agent goes into maintenance at {from}"),
             Self::Amount { name, needed, free } => format!("needs {}, {free} are free", amount(name, *needed)),
             Self::Ports { needed, free } => format!("needs {needed} ports, {free} are free"),

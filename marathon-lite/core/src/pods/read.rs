@@ -38,7 +38,7 @@ fn define_with(
     if let (Some(pod), Some(before)) = (&pod, before)
         && pod.id != before.id
     {
-        report.refuse("/id", format!("must be {}, as in the address, or left out", before.id));
+        report.refuse("/id", format!("must be {}, as in the URL, or left out", before.id));
     }
     if let Some(pod) = &mut pod {
         pod.role = pod.role.take().or_else(|| support.enforced_role(&pod.id).map(str::to_owned));
@@ -118,7 +118,7 @@ fn networks(fields: &Fields<'_>, support: &Support) -> Vec<Network> {
 fn volume(item: &Item<'_>) -> Option<PodVolume> {
     let fields = item.object()?;
     let name = fields.required("name").as_ref().and_then(Item::filled);
-    let why = "pods may mount directories of the agents, named by 'host', and ones that live as long as they do";
+    let why = "pods cannot mount secrets; use a directory of the agents ('host') or an ephemeral volume";
     fields.refuse_if_present("secret", Item::text, why);
     let source = match (fields.read("host", Item::filled), fields.read("persistent", parts::persistent_disk)) {
         (None, None) => PodVolumeSource::Ephemeral,

@@ -36,7 +36,7 @@ pub(super) fn container(item: &Item<'_>) -> Option<PodContainer> {
 }
 
 /// What names of containers and volumes must be.
-pub(super) const NAME_RULE: &str = "must match '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$' and have at most 63 letters";
+pub(super) const NAME_RULE: &str = "must match '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$' and have at most 63 characters";
 
 /// Whether it is a name as DNS has it.
 pub(super) fn is_name(text: &str) -> bool {
@@ -82,7 +82,7 @@ fn command(item: &Item<'_>) -> Option<PodCommand> {
             argv.map(PodCommand::Argv)
         }
         _ => {
-            item.refuse("must have either 'shell', a line, or 'argv', a list");
+            item.refuse("must have either 'shell' (a command line) or 'argv' (a list)");
             None
         }
     }

@@ -68,7 +68,7 @@ pub(super) fn pod(pod: &PodDefinition, previous: Option<&str>, support: &Support
 pub(crate) fn check_change(before: &PodDefinition, after: &PodDefinition, report: &Report) {
     if before.is_resident() && before.persistent_volumes() != after.persistent_volumes() {
         let why = format!(
-            "persistent volumes cannot be updated; to get others, remove {} with its data and create it again",
+            "persistent volumes cannot be updated; to change them, remove {} with its data and create it again",
             after.id
         );
         report.refuse("/volumes", why);
@@ -94,7 +94,11 @@ fn resident(pod: &PodDefinition, support: &Support, report: &Report) {
 fn networks(pod: &PodDefinition, report: &Report) {
     let host = pod.networks.iter().filter(|network| matches!(network, Network::Host)).count();
     if pod.networks.len() > 1 {
-        let why = if host > 0 { "a host network stands alone" } else { "Docker starts a container in one network" };
+        let why = if host > 0 {
+            "a host network cannot be combined with others"
+        } else {
+            "Docker starts a container in one network"
+        };
         report.refuse("/networks", format!("may contain one network only: {why}"));
     }
     if pod.uses_host_network() {
@@ -117,7 +121,7 @@ fn container(pod: &PodDefinition, container: &PodContainer, at: &str, support: &
         report.refuse(&format!("{at}/exec"), "not defined; a container needs a command or an image");
     }
     if container.resources.gpus > 0 && !support.gpus {
-        let why = "must be 0: this cluster gives out no graphics processors";
+        let why = "must be 0, because this cluster offers no GPUs";
         report.refuse(&format!("{at}/resources/gpus"), why);
     }
     let probed = container.health_check.as_ref().and_then(|check| match &check.probe {
@@ -167,7 +171,7 @@ fn mounts(pod: &PodDefinition, report: &Report) {
         }
         mount_path(&mount.mount_path, &format!("{path}/mountPath"), report);
         if mount.read_only == Some(true) && !has_image && !mount.mount_path.starts_with('/') {
-            let why = "needs an image or an absolute 'mountPath': in the sandbox, processes may write wherever their user may";
+            let why = "needs an image or an absolute 'mountPath', because a process's sandbox cannot be made read-only";
             report.refuse(&format!("{path}/readOnly"), why);
         }
     }

@@ -83,8 +83,8 @@ impl View {
 fn frequency(streak: &Streak) -> String {
     let place = match (streak.hosts.first(), streak.hosts.len()) {
         (Some(host), 1) => format!("all on {host}"),
-        (_, HOSTS_MAX..) => format!("on {HOSTS_MAX} or more agents, so no single machine is to blame"),
-        (_, agents) => format!("on {agents} agents, so no single machine is to blame"),
+        (_, HOSTS_MAX..) => format!("on {HOSTS_MAX} or more agents, so no single machine is the cause"),
+        (_, agents) => format!("on {agents} agents, so no single machine is the cause"),
     };
     let took = streak.until.since(streak.since).max(Duration::from_secs(1));
     format!("{} in {}, {place}.", count(streak.count.into(), "restart"), span(took))

@@ -70,7 +70,7 @@ impl View {
         }
         if let Some((item, _)) = self.without_place(id, now) {
             return sentence(&format!(
-                "there is no place for {}: {}",
+                "there is no room for {}: {}",
                 count(item.count.into(), "instance"),
                 obstacle(item, now)
             ));

@@ -140,7 +140,7 @@ fn may_run(caller: &Identity, spec: &RunSpec) -> Result<(), Refused> {
     let tasks = sample_tasks(spec).map_err(|why| Refused::Argument(format!("{}: {why}", spec.id())))?;
     for task in &tasks {
         if joins_stranger(task, &tasks) {
-            let why = |why| Forbidden(format!("the network or IPC of another container is not its own: {why}"));
+            let why = |why| Forbidden(format!("the task uses the network or IPC of another container: {why}"));
             caller.require(&Permission::Privileged).map_err(why).map_err(about)?;
         }
         // Only a rollback brings back a definition without a user. It runs as the server's or the agent's user.

@@ -20,7 +20,7 @@ pub(super) fn refuse_doubles(groups: &[GroupUpdate], apps: &[Item<'_>], pods: &[
     let mut seen = BTreeSet::new();
     for (id, at) in in_groups.chain(apps.iter().chain(&pods).map(|(id, at)| (id, *at))) {
         if !seen.insert(id) {
-            report.refuse(&format!("{at}/id"), format!("{id} is described twice"));
+            report.refuse(&format!("{at}/id"), format!("{id} is defined twice"));
         }
     }
     let described: BTreeMap<&PathId, &GroupUpdate> = described.into_iter().map(|group| (&group.id, group)).collect();
@@ -29,7 +29,7 @@ pub(super) fn refuse_doubles(groups: &[GroupUpdate], apps: &[Item<'_>], pods: &[
         let nearest = id.ancestors().find_map(|above| described.get(&above));
         if let Some(group) = nearest.filter(|group| replaces(group, id, is_app)) {
             let why =
-                format!("{id} lies in group {}, whose description says all that is in it; describe it there", group.id);
+                format!("{id} is in group {}, whose definition must list all its contents; define it there", group.id);
             report.refuse(&format!("{at}/id"), why);
         }
     }

@@ -49,7 +49,7 @@ impl View {
         reasons.extend(unreachable(&all));
         let runs = self.ended_runs(&spec);
         if let Some((_, failed @ 1..)) = runs {
-            reasons.push(format!("{failed} of {wanted} runs failed for good"));
+            reasons.push(format!("{failed} of {wanted} runs failed permanently"));
         }
         let is_over = runs.is_some() && all.is_empty() && waiting.is_none();
         let restarted = restarts.zip(failure.clone()).map(|(restarts, failure)| {
@@ -63,18 +63,18 @@ impl View {
             reasons.extend(failure.filter(|failure| !reasons.iter().any(|reason| reason.contains(failure))));
         }
         let headline = match waiting.map(|item| item.count) {
-            _ if wanted == 0 => "no instances are wanted".to_owned(),
+            _ if wanted == 0 => "it is scaled to 0 instances".to_owned(),
             Some(waiting) if serving + waiting > wanted => {
-                format!("{waiting} new instances wait, while {serving} from before serve")
+                format!("{waiting} new instances are waiting, while {serving} old ones are in service")
             }
-            Some(waiting) => format!("{waiting} of {wanted} instances wait"),
-            None if is_over && is_well => "it ran to its end".to_owned(),
-            None if is_over => "it is over".to_owned(),
-            None if is_well && wanted == 1 => "its instance runs".to_owned(),
-            None if is_well => format!("all {wanted} instances run"),
-            None if is_loop && serving >= wanted && wanted == 1 => "its instance keeps ending".to_owned(),
-            None if is_loop && serving >= wanted => "its instances keep ending".to_owned(),
-            None => format!("{serving} of {wanted} instances serve"),
+            Some(waiting) => format!("{waiting} of {wanted} instances are waiting"),
+            None if is_over && is_well => "it has completed".to_owned(),
+            None if is_over => "it has ended".to_owned(),
+            None if is_well && wanted == 1 => "its instance is running".to_owned(),
+            None if is_well => format!("all {wanted} instances are running"),
+            None if is_loop && serving >= wanted && wanted == 1 => "its instance keeps exiting".to_owned(),
+            None if is_loop && serving >= wanted => "its instances keep exiting".to_owned(),
+            None => format!("{serving} of {wanted} instances are in service"),
         };
         let summary = match (reasons.first(), restarted) {
             (Some(reason), _) => format!("{headline}: {reason}"),
@@ -83,7 +83,7 @@ impl View {
         };
         let deployments = self.deployment_of(id).into_iter().map(|one| {
             let (step, steps) = ((one.current_step + 1).min(one.steps.len()), one.steps.len());
-            format!("deployment {} is under way, step {step} of {steps}", one.id)
+            format!("deployment {} is in progress, step {step} of {steps}", one.id)
         });
         let restarts = restarts.cloned();
         Some(Explanation { summary, reasons, deployments: deployments.collect(), runs, restarts })
@@ -138,12 +138,12 @@ fn unproven(all: &[&Instance]) -> Vec<String> {
     if !unknown.is_empty() {
         let failure = |one: &&&Instance| one.health.iter().find_map(|check| check.last_failure_cause.clone());
         let why = unknown.iter().find_map(failure).map(|why| format!(", last: {why}")).unwrap_or_default();
-        lines.push(format!("{} run without having passed their health checks yet{why}", unknown.len()));
+        lines.push(format!("{} started but did not pass the health checks yet{why}", unknown.len()));
     }
     if !unready.is_empty() {
         let answer = |one: &&&Instance| one.readiness.last_response.as_ref().map(|(status, ..)| *status);
         let why = unready.iter().find_map(answer).map(|status| format!(", last: status {status}")).unwrap_or_default();
-        lines.push(format!("{} run without having passed their readiness check yet{why}", unready.len()));
+        lines.push(format!("{} started but did not pass the readiness check yet{why}", unready.len()));
     }
     lines
 }
@@ -153,13 +153,13 @@ fn starting(all: &[&Instance], now: Timestamp) -> Option<String> {
     let starting: Vec<&&Instance> = all.iter().filter(starts).collect();
     let first = starting.iter().min_by_key(|one| one.staged_at)?;
     let since = span(now.since(first.staged_at));
-    Some(format!("{} are being started, the first for {since}, on {}", starting.len(), first.host))
+    Some(format!("{} still starting, the oldest for {since}, on {}", starting.len(), first.host))
 }
 
 fn unreachable(all: &[&Instance]) -> Option<String> {
     let cut_off: Vec<&&Instance> = all.iter().filter(|one| one.is_unreachable()).collect();
     let first = cut_off.first()?;
-    Some(format!("{} are on agents that do not answer, such as {}", cut_off.len(), first.host))
+    Some(format!("{} on unreachable agents, such as {}", cut_off.len(), first.host))
 }
 
 fn times(restarts: u32) -> String {
@@ -170,7 +170,7 @@ fn failed(failure: &TaskFailure, now: Timestamp) -> String {
     let TaskFailure { task, message, host, state, .. } = failure;
     let what = match state {
         TaskState::Failed => "failed".to_owned(),
-        TaskState::Finished => "ended by itself".to_owned(),
+        TaskState::Finished => "exited".to_owned(),
         TaskState::Killed => "was killed".to_owned(),
         state => format!("became {}", state.name()),
     };

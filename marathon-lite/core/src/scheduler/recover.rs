@@ -119,7 +119,7 @@ impl Found {
         match key {
             Key::Framework => {
                 let id = std::str::from_utf8(bytes).ok().and_then(|text| FrameworkId::new(text).ok());
-                self.view.framework = Some(id.ok_or_else(|| Wrong("must be a framework's id".into()))?);
+                self.view.framework = Some(id.ok_or_else(|| Wrong("must be a framework id".into()))?);
             }
             Key::App(_) => self.apps.push(stored::read_app(bytes, support)?),
             Key::Pod(_) => self.pods.push(stored::read_pod(bytes, support)?),
@@ -149,7 +149,7 @@ impl Found {
             }
             Key::Home(id) => {
                 let home = Home::new(read_instance(&id, bytes)?);
-                self.homes.put(home.ok_or_else(|| Wrong("its name is no reservation".into()))?);
+                self.homes.put(home.ok_or_else(|| Wrong("its name is not a valid reservation".into()))?);
             }
             Key::Failure(id) => {
                 self.view.failures.insert(id, stored::read_failure(bytes)?);
@@ -192,7 +192,7 @@ impl Found {
         let mut lost = Vec::new();
         for (id, plan) in std::mem::take(&mut self.plans) {
             let unreadable = |why: String| Unreadable { key: Key::Deployment(id.clone()).to_string(), why };
-            let progress = self.progress.get(&id).ok_or_else(|| unreadable("nothing says how far it is".into()))?;
+            let progress = self.progress.get(&id).ok_or_else(|| unreadable("its progress record is missing".into()))?;
             let mut deployment = match recover(id.clone(), &plan, progress, &self.view.root, &self.view) {
                 Ok(deployment) => deployment,
                 Err(Unrecoverable::NoSuchVersion) => {

@@ -68,7 +68,7 @@ fn command(app: &AppDefinition, at: &str, report: &Report) {
 
 fn resources(app: &AppDefinition, at: &str, support: &Support, report: &Report) {
     if app.resources.gpus > 0 && !support.gpus {
-        report.refuse(&format!("{at}/gpus"), "must be 0: this cluster gives out no graphics processors");
+        report.refuse(&format!("{at}/gpus"), "must be 0, because this cluster offers no GPUs");
     }
 }
 

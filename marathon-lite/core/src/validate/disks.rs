@@ -22,14 +22,14 @@ pub fn disks(before: Option<&AppDefinition>, after: &AppDefinition, at: &str, re
 pub(crate) fn disk(volume: &PersistentDisk, path: &str, report: &Report) {
     if volume.kind != PersistentKind::Root {
         let why = format!(
-            "must be root, not {}: agents offer no separate disks, only a part of their own; to use another disk, mount a \
-             directory of it with 'hostPath'",
+            "must be root, not {}, because agents offer no separate disks; to use another disk, mount one of its \
+             directories with 'hostPath'",
             volume.kind.name()
         );
         return report.refuse(&format!("{path}/type"), why);
     }
     if volume.profile_name.is_some() {
-        let why = "must be left out: agents offer no disks with profiles, only a part of their own";
+        let why = "must be left out, because agents offer no disks with profiles";
         report.refuse(&format!("{path}/profileName"), why);
     }
     if !volume.constraints.is_empty() {

@@ -12,8 +12,8 @@ pub(super) fn check(app: &AppDefinition, at: &str, report: &Report) {
         health_check(check, ports, &format!("{at}/healthChecks({index})"), report);
     }
     if app.health_checks.iter().filter(|check| check.protocol.is_executor_level()).count() > 1 {
-        let why = "can contain at most one health check that runs beside the task: COMMAND, MESOS_HTTP, MESOS_HTTPS \
-                   or MESOS_TCP";
+        let why = "can contain at most one health check that runs on the agent: COMMAND, MESOS_HTTP, MESOS_HTTPS or \
+                   MESOS_TCP";
         report.refuse(&format!("{at}/healthChecks"), why);
     }
     readiness_checks(app, at, report);
@@ -33,7 +33,7 @@ fn health_check(check: &HealthCheck, ports: usize, path: &str, report: &Report) 
             report.refuse(&format!("{path}/port"), "must be at least 1, but is 0");
         }
         None if !command => {
-            report.refuse(path, "needs a 'port', since the app has no ports that 'portIndex' could name")
+            report.refuse(path, "needs a 'port', because the app has no ports for 'portIndex' to refer to")
         }
         _ => {}
     }

@@ -37,7 +37,7 @@ fn check_volume(app: &AppDefinition, volume: &Volume, image: bool, path: &str, s
             mount_path(&host.container_path, &format!("{path}/containerPath"), report);
             host_path(&host.host_path, image, &format!("{path}/hostPath"), report);
             if host.mode == ReadMode::ReadOnly && !image && !host.container_path.starts_with('/') {
-                let why = "must be RW in the sandbox of a process, which may write wherever its user may; use an absolute \
+                let why = "must be RW, because a process's sandbox cannot be made read-only; use an absolute \
                            'containerPath', or an image";
                 report.refuse(&format!("{path}/mode"), why);
             }
@@ -55,13 +55,13 @@ fn check_volume(app: &AppDefinition, volume: &Volume, image: bool, path: &str, s
             match app.secrets.get(secret) {
                 None => report.refuse(&format!("{path}/secret"), undefined_secret(secret)),
                 Some(source) if !source.starts_with("file:///") => {
-                    let why = format!("is a file of the agents: its source must be file:///path there, not '{source}'");
+                    let why = format!("is a file on the agents, so its source must be file:///path, not '{source}'");
                     report.refuse(&format!("{path}/secret"), why);
                 }
                 Some(_) => {}
             }
             if !image {
-                let why = "needs an image in '/container/docker'; give the secret to a process in '/env'";
+                let why = "needs an image in '/container/docker'; for a process, pass the secret in '/env'";
                 report.refuse(&format!("{path}/secret"), why);
             }
             mount_path(container_path, &format!("{path}/containerPath"), report);
@@ -73,7 +73,7 @@ fn check_volume(app: &AppDefinition, volume: &Volume, image: bool, path: &str, s
 pub(crate) fn volumes_available(path: &str, support: &Support, report: &Report) {
     if !support.persistent_volumes {
         let why =
-            "persistent volumes are not available: start this server with a --role, for which their disk is set aside";
+            "persistent volumes are not available: start this server with a --role, so that it can reserve disk space";
         report.refuse(path, why);
     }
 }

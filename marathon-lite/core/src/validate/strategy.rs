@@ -9,7 +9,7 @@ use proto_types::Labels;
 pub(super) fn check(app: &AppDefinition, at: &str, report: &Report) {
     unreachable(&app.unreachable_strategy, &format!("{at}/unreachableStrategy"), report);
     if app.upgrade_strategy.rollback_on_failure && app.upgrade_strategy.progress_deadline.is_none() {
-        let why = "needs 'progressDeadlineSeconds' beside it: that is when a deployment has failed";
+        let why = "needs 'progressDeadlineSeconds', which defines when a deployment has failed";
         report.refuse(&format!("{at}/upgradeStrategy/rollbackOnFailure"), why);
     }
     canary_steps(&app.upgrade_strategy.canary_steps, &format!("{at}/upgradeStrategy/canarySteps"), report);

@@ -81,15 +81,15 @@ fn one_mistake_keeps_all_of_it_out_and_is_named() {
 fn documents_that_would_undo_each_other_are_refused() {
     let app = |id: &str| json!({"id": id, "cmd": "x"});
     let group = |id: &str, apps: Value| json!({"id": id, "apps": apps});
-    let lies = "/shop/db lies in group /shop, whose description says all that is in it; describe it there";
+    let lies = "/shop/db is in group /shop, whose definition must list all its contents; define it there";
     for (body, why) in [
         (
             json!({"groups": [group("/shop", json!([app("a")])), group("/shop", json!([app("b")]))]}),
-            "/shop is described twice",
+            "/shop is defined twice",
         ),
         (
             json!({"groups": [group("/shop", json!([app("web")]))], "apps": [app("/shop/web")]}),
-            "/shop/web is described twice",
+            "/shop/web is defined twice",
         ),
         (json!({"groups": [group("/shop", json!([app("web")]))], "apps": [app("/shop/db")]}), lies),
         (json!({"groups": [{"id": "/shop/db"}, {"id": "/shop", "groups": []}]}), lies),

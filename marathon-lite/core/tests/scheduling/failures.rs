@@ -53,34 +53,39 @@ fn it_is_said_how_an_app_does_and_why() {
     world.create(body);
     world.pass(3);
     assert!(
-        why(&world).summary.starts_with("0 of 2 instances serve: 2 run without having passed their health checks yet")
+        why(&world)
+            .summary
+            .starts_with("0 of 2 instances are in service: 2 started but did not pass the health checks yet")
     );
     world.answer_health(|_| ProbeResult::Passed);
     let well = why(&world);
-    assert_eq!((well.summary.as_str(), well.reasons.len(), well.deployments.len()), ("all 2 instances run", 0, 0));
+    assert_eq!(
+        (well.summary.as_str(), well.reasons.len(), well.deployments.len()),
+        ("all 2 instances are running", 0, 0)
+    );
     world.answer_health(|_| ProbeResult::Failed("refused".to_owned()));
     let Explanation { summary, reasons, .. } = why(&world);
-    assert!(summary.starts_with("0 of 2 instances serve: web."), "{summary}");
+    assert!(summary.starts_with("0 of 2 instances are in service: web."), "{summary}");
     assert!(reasons[1].ends_with("is unhealthy: 1 checks failed in a row, last: refused"), "{reasons:?}");
     world.answer_health(|_| ProbeResult::Passed);
     world.update("/web", json!({"cpus": 16}));
     world.pass(3);
     let Explanation { summary, deployments, .. } = why(&world);
-    let expected = "2 new instances wait, while 2 from before serve: each needs 16 cpus, the most that one agent has free is 7, on a1 (2 of 2 agents lack cpus)";
+    let expected = "2 new instances are waiting, while 2 old ones are in service: each needs 16 cpus, but the largest free amount is 7, on a1 (2 of 2 agents lack cpus)";
     assert_eq!(summary, expected);
-    assert!(deployments[0].ends_with("is under way, step 1 of 1"), "{deployments:?}");
+    assert!(deployments[0].ends_with("is in progress, step 1 of 1"), "{deployments:?}");
 }
 
 #[test]
 fn a_crash_loop_is_not_well() {
-    for (end, how) in [(TaskState::Failed, "failed"), (TaskState::Finished, "ended by itself")] {
+    for (end, how) in [(TaskState::Failed, "failed"), (TaskState::Finished, "exited")] {
         let mut world = world();
         let explained = |world: &World| {
             world.view().explain(&path("/web"), Timestamp::from_millis(world.now.wall.0)).expect("it is there")
         };
         world.create(app("/web", "one", 1));
         world.pass(3);
-        assert_eq!((explained(&world).summary.as_str(), explained(&world).restarts), ("its instance runs", None));
+        assert_eq!((explained(&world).summary.as_str(), explained(&world).restarts), ("its instance is running", None));
         for times in ["restarted once", "restarted 2 times"] {
             let task = world.instances()[0].id.clone();
             world.cluster.update(&task, end, world.now.wall);
@@ -89,7 +94,7 @@ fn a_crash_loop_is_not_well() {
             assert!(explained(&world).summary.contains(times), "{}", explained(&world).summary);
         }
         let Explanation { summary, reasons, restarts, .. } = explained(&world);
-        let start = "its instance keeps ending: restarted 2 times; web.";
+        let start = "its instance keeps exiting: restarted 2 times; web.";
         assert!(summary.starts_with(start) && summary.contains(how) && reasons.len() == 1, "{summary}");
         assert_eq!(restarts.map(|restarts| (restarts.count, restarts.last.state)), Some((2, end)));
         world.crash();
@@ -97,10 +102,10 @@ fn a_crash_loop_is_not_well() {
         assert_eq!(explained(&world).restarts.map(|restarts| restarts.count), Some(2), "the next leader knows");
         // It was repaired, or runs on long enough.
         world.pass(600);
-        assert!(explained(&world).summary.starts_with("its instance runs; restarted 2 times"));
+        assert!(explained(&world).summary.starts_with("its instance is running; restarted 2 times"));
         world.update("/web", json!({"cmd": "two"}));
         world.pass(10);
-        assert_eq!((explained(&world).summary.as_str(), explained(&world).restarts), ("its instance runs", None));
+        assert_eq!((explained(&world).summary.as_str(), explained(&world).restarts), ("its instance is running", None));
     }
 }
 
@@ -136,7 +141,7 @@ fn checks_that_fail_during_the_grace_period_are_shown_and_kill_nobody() {
     assert_eq!((world.count("failed_health_check_event"), world.count("instance_health_changed_event")), (0, 1));
     let now = Timestamp::from_millis(world.now.wall.0);
     let why = world.view().explain(&path("/web"), now).expect("it is there").summary;
-    let expected = "0 of 1 instances serve: 1 run without having passed their health checks yet, last: refused";
+    let expected = "0 of 1 instances are in service: 1 started but did not pass the health checks yet, last: refused";
     assert_eq!(why, expected);
 }
 
@@ -230,8 +235,8 @@ fn what_runs_once_is_not_started_again() {
     assert_eq!(world.cluster.ever_launched.len(), 5);
     let explained = |id| world.view().explain(&path(id), Timestamp::default()).expect("an app");
     let (job, bad) = (explained("/job"), explained("/bad"));
-    assert_eq!((job.summary.as_str(), job.reasons, job.runs), ("it ran to its end", Vec::new(), Some((3, 0))));
-    assert!(bad.summary.starts_with("it is over: 1 of 1 runs failed"), "{}", bad.summary);
+    assert_eq!((job.summary.as_str(), job.reasons, job.runs), ("it has completed", Vec::new(), Some((3, 0))));
+    assert!(bad.summary.starts_with("it has ended: 1 of 1 runs failed"), "{}", bad.summary);
     assert_eq!(bad.runs, Some((0, 1)));
 }
 
@@ -278,5 +283,5 @@ fn secrets_are_put_in_when_a_task_is_made() {
     world.pass(5);
     assert_eq!(world.running(), ["/known"]);
     let blocked = world.view().queue[&path("/unknown")].blocked.clone();
-    assert!(blocked.is_some_and(|why| why.contains("nothing is found under its source 'elsewhere'")));
+    assert!(blocked.is_some_and(|why| why.contains("was not found at its source 'elsewhere'")));
 }

@@ -139,7 +139,7 @@ fn instances_without_a_place_stall_their_deployment_and_then_their_app() {
         (stuck.kind, &stuck.remedy),
         (ProblemKind::DeploymentStuck, &format!("proffer deployment rollback {id}"))
     );
-    let start = "Step 2 of 2 makes no progress: start 6 instances of /web. There is no place for 2 instances: ";
+    let start = "Step 2 of 2 makes no progress: start 6 instances of /web. There is no room for 2 instances: ";
     assert!(stuck.reason.starts_with(start), "{}", stuck.reason);
     world.command(Command::EndDeployment { id, revert: false }).expect("it is cancelled");
     let waiting = only(&world);

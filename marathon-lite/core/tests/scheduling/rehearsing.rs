@@ -73,7 +73,7 @@ fn a_drain_respects_constraints_and_fixed_ports_and_moves_pods_whole() {
     let fates = drain(&world, "a1");
     assert_eq!(fates[0], "fixed: each needs port 1000, which is in use on 1 of 1 agents");
     assert!(fates[1].starts_with("pod -> a2 with cpus:") && fates[2].starts_with("pod -> a2"), "{fates:?}");
-    assert_eq!(fates[3..], ["unique: constraint [hostname, UNIQUE] does not hold on 1 of 1 agents (a2)"]);
+    assert_eq!(fates[3..], ["unique: constraint [hostname, UNIQUE] is not met on 1 of 1 agents (a2)"]);
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn two_roles_do_not_get_the_same_room() {
     world.create(with(app("/dev/b", 2.0, 1), "role", json!("dev")));
     world.pass(300);
     world.cluster.add_agent("a2", "cpus:3;mem:1000;ports:[1000-1009]");
-    let lacking = "dev_b: each needs 2 cpus, the most that one agent has free is 1, on a2 (1 of 1 agents lack cpus)";
+    let lacking = "dev_b: each needs 2 cpus, but the largest free amount is 1, on a2 (1 of 1 agents lack cpus)";
     assert_eq!(drain(&world, "a1"), ["a -> a2 with cpus:2;mem:1", lacking]);
 }
 
@@ -96,7 +96,7 @@ fn instances_with_data_get_homes_keep_them_and_cannot_move() {
     let placed = apply(&mut world, json!([database(0.5, 5)]));
     assert_eq!(placed[..2], ["/db 2 on a1", "/db 2 on a2"]);
     assert!(
-        placed[2].starts_with("/db 1 nowhere: each needs 40 MiB of disk, the most that one agent has free is 20"),
+        placed[2].starts_with("/db 1 nowhere: each needs 40 MiB of disk, but the largest free amount is 20"),
         "{placed:?}"
     );
     world.create(database(0.5, 1));

@@ -74,7 +74,7 @@ struct Options {
     /// Do not report jobs that have ended
     #[arg(short = 'Q', long)]
     quiet: bool,
-    /// Name each cancelled job
+    /// Print each cancelled job
     #[arg(short, long)]
     verbose: bool,
     #[arg(short = 'M', long = "clusters", hide = true)]

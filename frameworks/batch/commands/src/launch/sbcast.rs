@@ -27,7 +27,7 @@ struct Options {
     /// Replace existing files
     #[arg(short, long)]
     force: bool,
-    /// Keep the time of modification
+    /// Keep the modification time
     #[arg(short, long)]
     preserve: bool,
     #[arg(short = 'v', long = "verbose", hide = true, short_alias = 'C')]
@@ -45,7 +45,7 @@ pub(crate) async fn sbcast(arguments: &[String]) -> Result<i32, Failure> {
     let unreadable = |why: String| Failure::Other(format!("Can't open `{source}`: {why}"));
     let file = std::fs::metadata(&source).map_err(|error| unreadable(error.to_string()))?;
     if !file.is_file() {
-        return Err(unreadable("it is no regular file".to_owned()));
+        return Err(unreadable("not a regular file".to_owned()));
     }
     if destination.ends_with('/') {
         destination.push_str(source.rsplit('/').next().unwrap_or_default());

@@ -24,7 +24,7 @@ pub(super) const SHARED: &[(&str, &str)] = &[
     ("gpus-per-node=[MODEL:]COUNT", "GPUs per agent"),
     ("gpus-per-task=[MODEL:]COUNT", "GPUs per task"),
     ("gpu-bind=RULE", "GPUs that each task of a step sees: none (all), single:TASKS, per_task:GPUS or map_gpu:0,1"),
-    ("mincpus=COUNT", "Minimum number of CPUs per agent. The tasks get more CPUs if they have fewer"),
+    ("mincpus=COUNT", "Minimum number of CPUs per agent. Tasks get extra CPUs to reach it"),
     ("cpus-per-gpu=COUNT", "CPUs per GPU"),
     ("ntasks-per-gpu=COUNT", "Tasks per GPU"),
     ("exclusive?=user", "Use agents exclusively. In a step: use only the CPUs that its tasks need"),
@@ -37,7 +37,8 @@ pub(super) const SHARED: &[(&str, &str)] = &[
     ),
     (
         "signal=[B:]SIGNAL[@SECONDS]",
-        "Signal the steps, or with B: the script, this long before the time limit. Default: 60 seconds",
+        "Send a signal to the steps this long before the time limit. B: signals the script instead. Default: 60 \
+         seconds",
     ),
     (
         "D chdir|workdir=DIRECTORY",
@@ -48,7 +49,7 @@ pub(super) const SHARED: &[(&str, &str)] = &[
     ("H hold", "Hold the job until it is released"),
     ("b begin=TIME", "Earliest start: 2030-12-01T02:00:00 in the local time zone, 16:00, tomorrow, now+60 or 2h"),
     ("comment=TEXT", "Text to show with the job"),
-    ("Q quiet", "Print no notes"),
+    ("Q quiet", "Don't print informational messages"),
 ];
 
 /// Options of all commands but `salloc`.
@@ -57,9 +58,9 @@ pub(super) const STREAMS: &[(&str, &str)] = &[
         "o output=FILE",
         "File for standard output. %j is the job, %A the array's number, %a the index. Default: slurm-%j.out in sbatch, `job logs` in `job submit`",
     ),
-    ("e error=FILE", "File for standard error. Default: as --output"),
+    ("e error=FILE", "File for standard error. Default: the file of --output"),
     ("i input=FILE", "File for standard input"),
-    ("open-mode=append|truncate", "Whether output files keep their contents. Default: truncate"),
+    ("open-mode=append|truncate", "Append to output files, or truncate them. Default: truncate"),
     (
         "export=NAMES",
         "Variables to pass on: ALL, NONE, NAME or NAME=VALUE, separated by commas. Default: ALL in Slurm's commands, NONE in `job submit`",
@@ -71,7 +72,7 @@ pub(super) const BATCH: &[(&str, &str)] = &[
     ("a array=INDICES", "Run once per index: 0-99, 1,5,7-9 or 0-100:10. %20 runs 20 at a time"),
     ("W wait", "Wait until the job has ended, and exit with its exit code"),
     ("parsable", "Print only the job's number"),
-    ("wrap=COMMAND", "Run this line of /bin/sh instead of a script"),
+    ("wrap=COMMAND", "Run this /bin/sh command instead of a script"),
     ("sandbox", "Run a script with #SBATCH lines in a new directory, as the agent's user and without your variables"),
     ("test-only", "Check the job without submitting it"),
     ("requeue", "Run the job again if its agent is lost. This is the default"),
@@ -86,7 +87,7 @@ pub(super) const BATCH: &[(&str, &str)] = &[
     ),
     ("timezone=ZONE", "Time zone of --schedule, such as Europe/Berlin. Default: UTC"),
     ("retries=COUNT", "Number of retries after a failure. Default: 0"),
-    ("retry-delay=TIME", "Wait before the first retry. It doubles with each retry"),
+    ("retry-delay=TIME", "Delay before the first retry. It doubles with each retry"),
     ("kill-grace=TIME", "Time between SIGTERM and SIGKILL. Default in sbatch: 30s"),
 ];
 
@@ -101,17 +102,17 @@ pub(super) const ALLOCATION: &[(&str, &str)] =
 /// Options of `srun`.
 pub(super) const STEP: &[(&str, &str)] = &[
     ("l label", "Start each line of output with the task's rank"),
-    ("u unbuffered", "Pass on incomplete lines at once"),
+    ("u unbuffered", "Print output at once, without waiting for complete lines"),
     ("pty", "Run task 0 in a terminal"),
-    ("K kill-on-bad-exit?=0|1", "End all tasks if one fails"),
-    ("W wait=SECONDS", "End all tasks this long after the first has exited. Default: 0, never"),
+    ("K kill-on-bad-exit?=0|1", "Stop all tasks if one fails"),
+    ("W wait=SECONDS", "Stop all tasks this long after the first one exits. Default: 0, never"),
     ("overlap", "Share CPUs and GPUs with other steps"),
     ("exact", "Use only the CPUs that the tasks need"),
     ("cpu-bind|cpu_bind=TYPE", "none: don't bind tasks to cores. cores: always bind them"),
-    ("mpi=TYPE", "none, pmi2 or pmix. Default: by the program's libraries"),
+    ("mpi=TYPE", "MPI interface: none, pmi2 or pmix. Default: detected from the program's libraries"),
     ("r relative=NUMBER", "Start at this agent of the job, counted from 0"),
     ("jobid=JOB", "Run the step in this job"),
-    ("multi-prog", "Read the command of each rank from the file that is named in place of a program"),
+    ("multi-prog", "Treat the program as a file that lists the command of each rank"),
 ];
 
 /// Options that need no help and no note: they are only recorded, or ask for what happens anyway.

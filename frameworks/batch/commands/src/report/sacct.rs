@@ -25,7 +25,7 @@ const LONG: &str = "JobID,JobIDRaw,JobName,Partition,MaxVMSize,MaxVMSizeNode,Max
     TRESUsageInMinTask,TRESUsageInTot,TRESUsageOutMax,TRESUsageOutMaxNode,TRESUsageOutMaxTask,TRESUsageOutAve,\
     TRESUsageOutTot";
 
-/// List current and past jobs with their usage. Filters take lists with commas
+/// List current and past jobs with their usage. Filters take comma-separated lists
 #[derive(Debug, Parser)]
 struct Options {
     /// Only these jobs: 12, 12_3, 12.batch or 12.0

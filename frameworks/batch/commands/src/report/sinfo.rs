@@ -20,7 +20,7 @@ use std::{collections::BTreeMap, num::NonZeroU32, time::Duration};
 const STATES: &str = "all,alloc,allocated,cloud,comp,completing,down,drain,drained,draining,drng,fail,future,idle,\
     maint,mix,mixed,no_respond,planned,power_down,powered_down,powering_down,powering_up,reboot,reserved,resv,unknown";
 
-/// List the agents as Slurm's nodes. Filters take lists with commas
+/// List the agents as Slurm's nodes. Filters take comma-separated lists
 #[derive(Debug, Parser)]
 struct Options {
     /// Only these agents

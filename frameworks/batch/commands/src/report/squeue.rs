@@ -22,7 +22,7 @@ const LONG: &str = "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R";
 const START: &str = "%.18i %.9P %.8j %.8u %.2t %.19S %.6D %20Y %R";
 const ONLY_STATE: &str = "%.18i %.2t";
 
-/// List the jobs in the queue. Filters take lists with commas
+/// List the jobs in the queue. Filters take comma-separated lists
 #[derive(Debug, Parser)]
 struct Options {
     /// Only these jobs: 12, 12_3 or 12_[1-5]

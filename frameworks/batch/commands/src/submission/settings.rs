@@ -122,7 +122,7 @@ fn schedule(options: &JobOptions) -> Result<Option<Schedule>, Failure> {
     let wrong = |why: String| Failure::Usage(format!("--timezone: {why}"));
     match (options.get::<Schedule>("schedule")?, options.text("timezone")) {
         (Some(schedule), Some(zone)) => schedule.in_zone(zone).map(Some).map_err(|error| wrong(error.to_string())),
-        (None, Some(_)) => Err(wrong("it belongs to --schedule, which is missing".to_owned())),
+        (None, Some(_)) => Err(wrong("this option needs --schedule".to_owned())),
         (schedule, None) => Ok(schedule),
     }
 }

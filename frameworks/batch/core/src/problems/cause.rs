@@ -72,11 +72,11 @@ impl Cluster {
         if let Some(nodes) = job.spec.nodes.filter(|nodes| *nodes as usize > fits.len()) {
             let (needed, suitable) = (count(nodes.into(), "agent"), fits.len());
             return Some(format!(
-                "It needs {needed}{like}. The cluster has {all}, and {suitable} can run a task of it."
+                "It needs {needed}{like}. The cluster has {all}, and {suitable} can run one of its tasks."
             ));
         }
         Some(format!(
-            "It needs {}. Even in an empty cluster, only {} of {all} can run a task of it, with room for {}.",
+            "It needs {}. Even in an empty cluster, only {} of {all} can run one of its tasks, with room for {}.",
             job.needs(),
             fits.len(),
             fits.iter().sum::<u64>(),
@@ -143,7 +143,8 @@ impl Job {
     }
 }
 
-fn amounts(quantities: &Quantities) -> String {
+/// Amounts in words: `2 cpus and 512 MiB of memory`.
+pub(crate) fn amounts(quantities: &Quantities) -> String {
     quantities.iter().map(|(name, value)| amount(name, *value)).collect::<Vec<_>>().join(" and ")
 }
 

@@ -5,6 +5,7 @@
 mod cause;
 
 pub use cause::Cluster;
+pub(crate) use cause::amounts;
 
 use crate::{
     Job, JobId, View,

@@ -31,10 +31,10 @@ struct Part {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidArray {
     /// A part of it is none.
-    #[error("{0:?} is no index; write such as 0-99, 1,5,7-9 or 0-100:10, with %20 for twenty at once")]
+    #[error("{0:?} is not a valid index; write 0-99, 1,5,7-9 or 0-100:10, and add %20 to run 20 at a time")]
     Part(String),
     /// There are too many.
-    #[error("has more than {ELEMENTS_MAX} indices; submit it in several jobs")]
+    #[error("has more than {ELEMENTS_MAX} indices; split it into several jobs")]
     TooMany,
 }
 

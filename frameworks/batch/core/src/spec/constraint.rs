@@ -16,7 +16,7 @@ pub struct NodeConstraint(Vec<Constraint>);
 
 /// Why a text is no constraint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no constraint; write such as rack=r1, rack!=r1, ssd or !ssd")]
+#[error("{0:?} is not a valid constraint; examples: rack=r1, rack!=r1, ssd or !ssd")]
 pub struct InvalidConstraint(pub String);
 
 impl NodeConstraint {

@@ -75,7 +75,8 @@ pub struct Dependencies {
 /// Why a text is no dependency.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} is no dependency; write such as afterok:12, afterany:12:13, afternotok:12, aftercorr:12, after:12 or singleton"
+    "{0:?} is not a valid dependency; examples: afterok:12, afterany:12:13, afternotok:12, aftercorr:12, after:12 or \
+     singleton"
 )]
 pub struct InvalidDependency(pub String);
 

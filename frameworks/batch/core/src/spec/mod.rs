@@ -191,15 +191,18 @@ impl Spec {
                 return wrong("script", "must begin with #! and its interpreter, such as #!/bin/sh");
             }
             if script.len() > SCRIPT_BYTES_MAX {
-                return wrong("script", "is longer than 120 KiB; put it where the agents can read it, and call it");
+                return wrong(
+                    "script",
+                    "is longer than 120 KiB; put it where the agents can read it, and call it from a short script",
+                );
             }
         }
         if self.environment.keys().any(|name| name.is_empty() || name.contains(['=', '\0'])) {
-            return wrong("environment", "a name must not be empty, nor have a = in it");
+            return wrong("environment", "a name must not be empty or contain =");
         }
         let texts = self.command.iter().chain(&self.script).chain(self.environment.values()).chain(&self.directory);
         if texts.chain(&self.output).chain(&self.error).any(|text| text.contains('\0')) {
-            return wrong("command", "no text may have a character 0 in it");
+            return wrong("command", "must not contain a NUL character");
         }
         if self.dependency.any && (self.dependency.singleton || !self.dependency.counterparts().is_empty()) {
             return wrong("dependency", "singleton and aftercorr cannot be combined with ?; use a comma");
@@ -226,7 +229,7 @@ impl Spec {
         if self.resources().is_empty() {
             return Err(InvalidSpec {
                 field: "cpus",
-                message: "must not be 0 if nothing else is asked for".to_owned(),
+                message: "must not be 0 if the job requests no other resource".to_owned(),
             });
         }
         Ok(())
@@ -240,7 +243,7 @@ impl Spec {
         }
         let tasks = self.tasks();
         if tasks > TASKS_MAX {
-            return wrong("tasks", format!("{tasks} are more than the {TASKS_MAX} that can start at once"));
+            return wrong("tasks", format!("{tasks} tasks exceed the limit of {TASKS_MAX} that can start at once"));
         }
         let bytes = self.launch_weight();
         if tasks > 1 && bytes > ACCEPT_BYTES_MAX {
@@ -251,15 +254,18 @@ impl Spec {
             );
         }
         if let Some(nodes) = self.nodes.filter(|nodes| *nodes > tasks) {
-            return wrong("nodes", format!("{nodes} nodes are more than the {tasks} tasks that would be on them"));
+            return wrong("nodes", format!("{nodes} nodes are too many for {tasks} tasks"));
         }
         if let (Some(nodes), Some(each)) = (self.nodes, self.tasks_per_node)
             && u64::from(nodes) * u64::from(each) < u64::from(tasks)
         {
-            return wrong("tasks_per_node", format!("{each} on each of {nodes} nodes are fewer than {tasks} tasks"));
+            return wrong(
+                "tasks_per_node",
+                format!("{each} per node on {nodes} nodes is not enough for {tasks} tasks"),
+            );
         }
         if self.is_led() && self.docker.is_some() {
-            return wrong("starts", "tasks in containers start together only; set it to \"all\"".to_owned());
+            return wrong("starts", "tasks in containers can only start together; set it to \"all\"".to_owned());
         }
         if self.time_limit_seconds == Some(0) {
             return wrong("time_limit_seconds", "must be at least 1".to_owned());

@@ -24,7 +24,7 @@ pub struct Schedule {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSchedule {
     /// It is not in cron's form.
-    #[error("{text:?} names no times ({why}); write such as \"*/5 * * * *\", \"0 3 * * MON-FRI\" or @daily")]
+    #[error("{text:?} is not a valid schedule ({why}); examples: \"*/5 * * * *\", \"0 3 * * MON-FRI\" or @daily")]
     Times {
         /// The text.
         text: String,
@@ -32,7 +32,7 @@ pub enum InvalidSchedule {
         why: String,
     },
     /// There is no such time zone.
-    #[error("there is no time zone {0:?}; write such as Europe/Berlin or UTC")]
+    #[error("there is no time zone {0:?}; examples: Europe/Berlin or UTC")]
     Zone(String),
 }
 
@@ -134,7 +134,9 @@ mod tests {
         assert_eq!([0, minute, 5 * minute].map(|after| schedule.next(after)), [5, 5, 10].map(|at| Some(at * minute)));
         assert_eq!(schedule.to_string(), "*/5 * * * *");
         assert_eq!("@daily".parse::<Schedule>().unwrap().next(1), Some(1440 * minute));
-        assert!("sometimes".parse::<Schedule>().unwrap_err().to_string().contains("\"sometimes\" names no times"));
+        assert!(
+            "sometimes".parse::<Schedule>().unwrap_err().to_string().contains("\"sometimes\" is not a valid schedule")
+        );
     }
 
     #[test]

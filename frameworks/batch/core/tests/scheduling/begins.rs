@@ -27,7 +27,7 @@ fn all_tasks_of_a_gang_start_or_none() {
     let gang = world.submit("ben", r#"{"command": ["x"], "mem": 1, "tasks": 4}"#);
     assert_eq!(jobs(&world), ["1"]);
     let why = world.view().why(gang, world.now).unwrap();
-    assert_eq!(why, "it waits for 4 times cpus:1;mem:1 at once");
+    assert_eq!(why, "waiting for 4 times 1 cpu and 1 MiB of memory, all at once");
     world.finish_all();
     assert_eq!(world.running(), ["2.1.0", "2.1.1", "2.1.2", "2.1.3"]);
     let hosts: Vec<String> = world.job(gang).elements[&0].ranks.iter().map(|rank| rank.host.clone()).collect();
@@ -67,7 +67,11 @@ fn nobody_is_delayed_by_those_who_go_before() {
     let short = world.submit("ann", r#"{"command": ["x"], "mem": 1, "time_limit_seconds": 90}"#);
     assert_eq!(world.running(), ["1.1.0", "4.1.0"]);
     let why = world.view().why(large, world.now).unwrap();
-    assert_eq!(why, "it waits for an agent with cpus:4;mem:1; by time limits it begins in 100 s at the latest");
+    assert_eq!(
+        why,
+        "waiting for an agent with 4 cpus and 1 MiB of memory free; the time limits of running jobs let it \
+         start in 100 s at the latest"
+    );
     world.pass(100);
     assert_eq!((world.outcome(JobId(1)), world.outcome(short)), ("TIMEOUT", "TIMEOUT"));
     assert_eq!(jobs(&world), [large.to_string()]);
@@ -160,7 +164,10 @@ fn a_waiting_job_names_its_constraints() {
     let id = world.submit("ann", r#"{"command": ["x"], "mem": 1, "constraints": ["rack=r9", "!ssd"]}"#);
     world.pass(1);
     let why = world.view().why(id, world.now).unwrap();
-    assert!(why.starts_with("it waits for an agent with cpus:1;mem:1, where rack=r9 and !ssd"), "{why}");
+    assert!(
+        why.starts_with("waiting for an agent with 1 cpu and 1 MiB of memory free, where rack=r9 and !ssd"),
+        "{why}"
+    );
 }
 
 #[test]

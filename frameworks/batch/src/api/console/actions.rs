@@ -22,7 +22,7 @@ pub(super) fn offered(scene: &Scene, job: &Job) -> Vec<Action> {
         let command = format!("proffer job {} {id}", label.to_lowercase());
         Action::post(label, path, explanation).hidden("job", id).confirm(format!("{label} job {id}")).command(command)
     };
-    let hold = "Starts no more tasks of this job until it is released. Running tasks go on.";
+    let hold = "Starts no more tasks of this job until it is released. Running tasks continue.";
     let release = "Puts this job back into the queue.";
     let candidates = [
         (is_open && job.spec.held, Command::Release(id), button("Release", RELEASE, release.to_owned()).main()),
@@ -51,7 +51,7 @@ fn requeue_effect(job: &Job) -> String {
 
 fn cancel_effect(job: &Job) -> String {
     let effect = match (job.spec.array.is_some(), job.tally.active) {
-        _ if job.spec.schedule.is_some() => "Ends the schedule. A run that has started goes on.".to_owned(),
+        _ if job.spec.schedule.is_some() => "Ends the schedule. A run that has started continues.".to_owned(),
         (true, active) => {
             let stopped = count(active.into(), "running element");
             format!("Stops {stopped} and removes {} from the queue.", job.tally.waiting())
@@ -59,7 +59,7 @@ fn cancel_effect(job: &Job) -> String {
         (false, 0) => "Removes this job from the queue.".to_owned(),
         (false, _) => "Stops this job's tasks.".to_owned(),
     };
-    format!("{effect} Jobs that need its success are cancelled too.")
+    format!("{effect} Jobs that depend on its success are cancelled too.")
 }
 
 const fn cancelling(job: JobId) -> Command {

@@ -48,7 +48,7 @@ pub(super) fn of_array(scene: &Scene, job: &Job, elements: Vec<(u32, &Element)>)
         },
         row,
     );
-    Section::new("Elements", list).note("those that have started; choose one to see its output")
+    Section::new("Elements", list).note("only started elements; choose one to see its output")
 }
 
 /// The list of the tasks of a job without an array, with what they use now.

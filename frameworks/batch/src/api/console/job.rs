@@ -65,7 +65,9 @@ async fn top(scene: &Scene, job: &Job) -> Page {
     }
     let retries = scene.view.show(job, now()).restarts().map(|how| format!("It has failed {how}"));
     let behind = scene.first_in_line(job).map(|first| {
-        format!("Room is reserved for {first}. This job can only use it with a time limit that ends before that starts")
+        format!(
+            "Room is reserved for {first}. This job can only use that room if its time limit ends before {first} starts"
+        )
     });
     match why(scene, job).await.into_iter().chain(behind).chain(retries).collect::<Vec<_>>() {
         sentences if sentences.is_empty() => page,

@@ -95,7 +95,7 @@ impl FromRequestParts<Api> for Scene {
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, Failure> {
         let Identified(caller) = Identified::from_request_parts(parts, api).await?;
         let term = parts.extensions.get::<Arc<Term>>().cloned();
-        let term = term.ok_or_else(|| Failure::unavailable("this instance does not lead"))?;
+        let term = term.ok_or_else(|| Failure::unavailable("this instance is not the leader"))?;
         caller.require_lists(&term.view())?;
         let visit = Visit::of(parts);
         let frame = api.console.cluster.frame(BATCH, &visit).await;

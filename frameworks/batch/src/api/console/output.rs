@@ -55,7 +55,7 @@ pub(super) async fn follow(scene: Scene) -> Result<Response, Failure> {
     let task = Task::of(&scene.visit)?;
     let rank =
         TaskId::new(&task.id).ok().and_then(|id| RankId::of(&id)).filter(|_| task.framework == scene.framework());
-    let id = rank.ok_or_else(|| web_console::Failure::not_found("this is no task of a job"))?.element.job;
+    let id = rank.ok_or_else(|| web_console::Failure::not_found("this task does not belong to a job"))?.element.job;
     let job = scene.view.jobs.get(&id).ok_or(Refused::NotFound(id))?;
     if !may_read(&scene, job) {
         return Err(Refused::Forbidden(NOT_ALLOWED.to_owned()).into());

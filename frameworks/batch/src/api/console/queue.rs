@@ -15,8 +15,12 @@ pub(super) async fn unended(scene: Scene) -> Response {
     let mut jobs: Vec<&Job> = scene.view.unended().filter(|job| scene.sees(job)).collect();
     jobs.sort_by_key(|job| (job.tally.active == 0, job.spec.held, Reverse(job.spec.priority)));
     let (problems, figures) = (scene.problems(), figures(&jobs));
-    let columns = ["Job", "State", "User", "Priority", "Time", "CPUs", "Memory", "Why it waits"];
-    let list = List::new(&scene.visit, &columns, "No job runs or waits. Submit one with sbatch or proffer job submit.");
+    let columns = ["Job", "State", "User", "Priority", "Time", "CPUs", "Memory", "Reason for waiting"];
+    let list = List::new(
+        &scene.visit,
+        &columns,
+        "No jobs are running or waiting. Submit one with sbatch or proffer job submit.",
+    );
     let row = |job: &Job| queue_row(&scene, job, usage.get(&job.id.to_string()), &problems);
     let page = match (scene.view.subscribed, problems.len()) {
         (false, _) => Page::new("Jobs").state(Tone::Bad, "no master").summary("No job can start until a master leads"),

@@ -10,7 +10,7 @@ use web_console::{Body, Cell, List, Page, Section, places::encode};
 /// How the order comes about.
 const RULES: [&str; 3] = [
     "Among jobs of the same priority, the user with the smallest share goes first.",
-    "Past usage counts half after a week. Running jobs count as if they ran for another hour.",
+    "Past usage counts half after a week. Running jobs count as if they will run for another hour.",
     "4 GiB of memory count as one CPU, and one GPU as eight. The largest of the three amounts counts.",
 ];
 

@@ -154,7 +154,7 @@ impl<'a> Running<'a> {
                         self.fatal_signals.insert(libc::SIGKILL);
                         return Ok(self.result(128 + libc::SIGKILL));
                     }
-                    self.abort(Abort { why: "its time is up".to_owned(), code: None });
+                    self.abort(Abort { why: "its time limit was reached".to_owned(), code: None });
                 }
                 code = &mut server, if is_served => {
                     is_served = false;

@@ -176,7 +176,7 @@ impl Supervisor {
             if !needs_holder || self.state().is_held {
                 pending::<()>().await;
             }
-            eprintln!("the srun or salloc that asked for this job did not connect to it");
+            eprintln!("the srun or salloc that requested this job did not connect to it");
         };
         tokio::select! {
             code = self.until(|state| state.released) => code,

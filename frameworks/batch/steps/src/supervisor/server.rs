@@ -82,7 +82,7 @@ async fn admit(supervisor: &Arc<Supervisor>, accepted: io::Result<Plain>) {
         })),
         Ok(plain) => attend(supervisor, Either::Left(plain)),
         Err(error) => {
-            eprintln!("cannot accept: {error}");
+            eprintln!("cannot accept a connection: {error}");
             sleep(PAUSE).await;
         }
     }
@@ -92,7 +92,7 @@ fn attend(supervisor: &Arc<Supervisor>, link: Link) {
     let own = Arc::clone(supervisor);
     supervisor.connections.spawn(async move {
         if let Err(error) = answer(&own, link).await {
-            eprintln!("a step broke off: {error}");
+            eprintln!("a step was interrupted: {error}");
         }
     });
 }

@@ -35,7 +35,7 @@ impl Slots {
     /// Places a step. Returns none if it has to wait for others, and an error with numbers if it can never fit.
     pub(super) fn take(&mut self, wish: &Wish) -> Result<Option<Grant>, String> {
         if wish.tasks > TASKS_MAX {
-            return Err(format!("{} tasks are more than the limit of {TASKS_MAX} for one step", wish.tasks));
+            return Err(format!("{} tasks exceed the limit of {TASKS_MAX} for one step", wish.tasks));
         }
         let all = self.capacities.iter().map(|one| (one.cpus, one.gpus));
         let alone = self.spread(wish, all).ok_or_else(|| self.refusal(wish))?;

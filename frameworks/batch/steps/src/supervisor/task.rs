@@ -79,7 +79,7 @@ async fn attend(
     lender: Option<Link>,
 ) -> io::Result<()> {
     let Started { mut child, outputs, input, pmi, terminal } = started;
-    let group = child.id().map(u32::cast_signed).ok_or_else(|| io::Error::other("it ended at once"))?;
+    let group = child.id().map(u32::cast_signed).ok_or_else(|| io::Error::other("the process exited immediately"))?;
     supervisor.state().tasks.insert(group, task.place);
     let (from, mut to) = tokio::io::split(link);
     let ((pieces, mut said), (inputs, unread)) = (mpsc::channel(4), mpsc::channel(1));

@@ -27,7 +27,7 @@ pub(super) fn read(item: &Item<'_>) -> Option<Container> {
 fn docker(item: &Item<'_>) -> Option<Docker> {
     let fields = item.object()?;
     let image = fields.required("image").as_ref().and_then(Item::filled);
-    let why = "credentials of registries are given by 'pullConfig', the agents, or a fetched '.docker/config.json'";
+    let why = "set registry credentials with 'pullConfig', on the agents, or in a fetched '.docker/config.json'";
     fields.refuse_if_present("credential", |item| item.object()?.required("principal")?.text(), why);
     let flag = |key| fields.read(key, Item::flag).unwrap_or(false);
     Some(Docker {
@@ -60,14 +60,14 @@ fn fault(parameter: &Parameter) -> Option<String> {
     let Parameter { key, value } = parameter;
     let (is_right, form) = match key.as_str() {
         "label" | "env" => (value.contains('='), "name=value"),
-        "volume" => (parameter.volume().is_some(), "source:/path/in/container, and :ro if it is only read"),
+        "volume" => (parameter.volume().is_some(), "source:/path/in/container, with :ro for read-only"),
         "user" => (!value.is_empty(), "name or name:group"),
         "workdir" => (value.starts_with('/'), "/path/in/container"),
         known if PARAMETERS.contains(&known) => return None,
         known if EngineOption::NAMES.contains(&known) => return parameter.engine_option().setting().err(),
         other => {
             let known = [PARAMETERS.as_slice(), &EngineOption::NAMES].concat().join(", ");
-            return Some(format!("the option '{other}' is not supported; supported are {known}"));
+            return Some(format!("the option '{other}' is not supported; the supported options are {known}"));
         }
     };
     (!is_right).then(|| format!("the option '{key}' must be written {form}"))

@@ -95,7 +95,7 @@ fn run_once(fields: &Fields<'_>, update: &mut AppUpdate) {
         let policy = item.object()?;
         let attempts = policy.read("maxAttempts", |item| item.whole(1..=10_000)).unwrap_or(1);
         if asked != Some(true) {
-            item.refuse("needs \"runOnce\": true beside it");
+            item.refuse("needs \"runOnce\": true");
         }
         Some(RunOnce { max_attempts: u32::try_from(attempts).unwrap_or(1) })
     });

@@ -88,7 +88,7 @@ fn named_network(address: IpAddress, fields: &Fields<'_>, update: &mut AppUpdate
     if name.is_none() {
         fields.report().refuse(
             &fields.path_of("ipAddress/networkName"),
-            "not defined; name a network of the agents' engines, since the server has no default",
+            "not defined; name a Docker network of the agents, because the server has no default",
         );
     }
     if !address.ports.is_empty() {
@@ -140,7 +140,7 @@ pub(crate) fn network(item: &Item<'_>, support: &Support) -> Option<Network> {
         0 => {
             let name = name.or_else(|| support.default_network_name.clone());
             if name.is_none() && fields.get("name").is_none() {
-                let why = "not defined; name a network of the agents' engines, since the server has no default";
+                let why = "not defined; name a Docker network of the agents, because the server has no default";
                 fields.report().refuse(&fields.path_of("name"), why);
             }
             Some(Network::Container { name: name.unwrap_or_default(), labels })
@@ -159,7 +159,7 @@ fn network_name(item: &Item<'_>) -> Option<String> {
     };
     let middle = name.bytes().all(|byte| inner(byte) || byte == b'-' || byte == b'_');
     if !inner(first) || !inner(last) || !middle || name.len() > 63 {
-        item.refuse("must match '^[a-z0-9]([-a-z0-9_]*[a-z0-9])?$' and have at most 63 letters");
+        item.refuse("must match '^[a-z0-9]([-a-z0-9_]*[a-z0-9])?$' and have at most 63 characters");
     }
     Some(name.to_owned())
 }

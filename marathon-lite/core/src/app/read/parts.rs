@@ -94,7 +94,7 @@ pub(crate) fn artifact(item: &Item<'_>) -> Option<Artifact> {
 fn address(item: &Item<'_>) -> Option<String> {
     let uri = item.filled()?;
     if uri.len() > URI_BYTES_MAX {
-        item.refuse(format!("has {} bytes, at most {URI_BYTES_MAX} are allowed", uri.len()));
+        item.refuse(format!("has {} bytes, and the limit is {URI_BYTES_MAX}", uri.len()));
     }
     if uri.contains(|letter: char| letter.is_whitespace() || letter.is_control()) {
         item.refuse("URI has invalid syntax.");

@@ -92,7 +92,7 @@ fn canary_step(item: &Item<'_>) -> Option<CanaryStep> {
         (true, false) => CanarySize::Instances(u32::try_from(instances?).unwrap_or(u32::MAX)),
         (false, true) => CanarySize::Share(share?),
         _ => {
-            item.refuse("must have either 'instances', a number, or 'share', from 0.001 to 1");
+            item.refuse("must have either 'instances' (a number) or 'share' (from 0.001 to 1)");
             return None;
         }
     };
@@ -118,7 +118,7 @@ pub(crate) fn refuse_resource_limits(fields: &Fields<'_>) {
         let limits = ["cpus", "mem"].map(|key| fields.get(key).is_none_or(|item| limit(&item).is_some()));
         limits.into_iter().all(|well| well).then_some(())
     };
-    let why = "limits above what is asked for are not supported; leave them out";
+    let why = "limits above the requested resources are not supported; leave them out";
     fields.refuse_if_present("resourceLimits", read, why);
 }
 

@@ -349,7 +349,7 @@ fn lists_of_updates() {
     assert_eq!(paths, ["(0)/id", "(1)/cpus"]);
     let body = json!([{"id": "b", "cmd": "x"}, {"id": "/b", "cmd": "y"}]);
     let refusal = changes(&body, |_| None, true, &Support::default()).unwrap_err();
-    assert_eq!(refusal.to_string(), "(1)/id: /b stands in this list twice");
+    assert_eq!(refusal.to_string(), "(1)/id: /b appears twice in this list");
 }
 
 #[test]

@@ -236,8 +236,8 @@ fn what_is_waited_for_is_said_with_numbers() {
     assert_eq!(
         decision.outcome,
         Outcome::Waiting(
-            "1 of 4 new instances are healthy and ready, 1 were launched, 0 wait to be launched; 4 old ones are there, 1 of \
-             them being killed; at least 4 have to be healthy (4 are), at most 6 may exist"
+            "1 of 4 new instances are healthy and ready, 1 are starting, 0 wait to be launched; 4 old ones remain, 1 of \
+             them being killed; at least 4 must be healthy (4 are), at most 6 may exist"
                 .into()
         )
     );

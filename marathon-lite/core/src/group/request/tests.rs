@@ -186,7 +186,7 @@ fn errors_say_where_in_the_tree_they_are() {
         "/groups(0)/id: Identifier is not child of '/'; write an id in it, such as 'a'; \
          /groups(1)/apps(0)/id: Identifier is not child of '/b'; write an id in it, such as 'x'; \
          /groups(1)/apps(1): AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.; \
-         /groups(1)/apps(3)/id: /b/z stands in this group twice"
+         /groups(1)/apps(3)/id: /b/z appears twice in this group"
     );
 }
 

@@ -164,7 +164,7 @@ fn directories(pod: &PodDefinition, container: &PodContainer, instance: &Instanc
             PodVolumeSource::Persistent(_) => volume_of(instance, &mount.name).map(DirectorySource::Volume),
             PodVolumeSource::Ephemeral => DirectoryId::new(format!("{}.{}", instance.id, mount.name))
                 .map(DirectorySource::Shared)
-                .map_err(|why| format!("the name of volume '{}' with that of its instance {why}", mount.name)),
+                .map_err(|why| format!("the name of volume '{}' combined with its instance's id {why}", mount.name)),
         };
         let read_only = mount.read_only.unwrap_or(false);
         Some(source.map(|source| Directory { source, path: mount.mount_path.clone(), read_only }))

@@ -70,7 +70,8 @@ pub(super) fn file<'a>(sources: &'a BTreeMap<String, String>, secret: &str) -> R
         return Ok(path);
     }
     Err(format!(
-        "secret '{secret}' is mounted as a file, but its source '{source}' is none; write file:///path, a file of the agents"
+        "secret '{secret}' is mounted as a file, but its source '{source}' is not a file; write file:///path for a \
+         file on the agents"
     ))
 }
 
@@ -83,7 +84,7 @@ fn secret_of(value: &EnvironmentValue) -> Option<&String> {
 
 fn absent(secret: &str, sources: &BTreeMap<String, String>) -> String {
     match sources.get(secret) {
-        Some(source) => format!("secret '{secret}' is not there: nothing is found under its source '{source}'"),
+        Some(source) => format!("secret '{secret}' was not found at its source '{source}'"),
         None => format!("secret '{secret}' is not defined in '/secrets'"),
     }
 }

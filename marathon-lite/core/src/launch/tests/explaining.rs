@@ -70,7 +70,7 @@ fn words_name_numbers_and_agents() {
     let why = |world: &World| explain(world.item("/a"), world.now).join("\n");
     assert_eq!(
         why(&world),
-        "no offers came for 5.0 s: no agent has anything free for this framework, or it is still being asked"
+        "no offers for 5.0 s: no agent has free resources for this framework, or the master has not answered yet"
     );
     world.offered(&[
         ("h1;rack:b1", "cpus:1;mem:2000;ports:[1-9]"),
@@ -80,15 +80,18 @@ fn words_name_numbers_and_agents() {
     ]);
     assert_eq!(
         why(&world),
-        "constraint [rack, LIKE, a.*] does not hold on 3 of 4 agents (b1, b2)\n\
-         each needs 4 cpus, the most that one agent has free is 3.5, on h2 (3 of 4 agents lack cpus)\n\
-         each needs 1000 MiB of memory, the most that one agent has free is 10, on h2 (1 of 4 agents lack mem)\n\
-         too few ports: each needs 1, the most that one agent has free are 0, on h4 (1 of 4 agents)\n\
-         4 of 4 offers were of no use"
+        "constraint [rack, LIKE, a.*] is not met on 3 of 4 agents (b1, b2)\n\
+         each needs 4 cpus, but the largest free amount is 3.5, on h2 (3 of 4 agents lack cpus)\n\
+         each needs 1000 MiB of memory, but the largest free amount is 10, on h2 (1 of 4 agents lack mem)\n\
+         too few ports: each needs 1, but the largest free amount is 0, on h4 (1 of 4 agents)\n\
+         4 of 4 offers did not fit"
     );
     world.queue.failed(spec.id(), spec.config_version(), spec.backoff(), Default::default(), world.now);
     let delayed = why(&world);
-    assert!(delayed.starts_with("the next launch waits 1.0 s more, because instances failed before\n"), "{delayed}");
+    assert!(
+        delayed.starts_with("the next launch is delayed by 1.0 s, because earlier instances failed\n"),
+        "{delayed}"
+    );
 }
 
 #[test]
@@ -107,8 +110,8 @@ fn those_that_cannot_start_beside_the_others_are_explained() {
     };
     assert_eq!(
         why(json!({"id": "/a", "cmd": "x", "constraints": [["hostname", "UNIQUE"]]})),
-        "constraint [hostname, UNIQUE] does not hold on 2 of 2 agents (h1, h2)\n\
-         2 of 4 offers were of no use\nthe last offer was used 0.0 s ago"
+        "constraint [hostname, UNIQUE] is not met on 2 of 2 agents (h1, h2)\n\
+         2 of 4 offers did not fit\nthe last offer was used 0.0 s ago"
     );
     assert!(why(json!({"id": "/a", "cmd": "x", "cpus": 3})).starts_with("each needs 3 cpus, the most"));
 }
@@ -157,7 +160,7 @@ fn what_no_offer_helps_is_said() {
     let room = "cpus:4;mem:4096;ports:[31000-31099]";
     assert_eq!(world.offered(&[("h1", room)]), "");
     let lines = explain(world.item("/a"), world.now);
-    assert_eq!(lines[0], "no offer helps: secret 'pw' is not there: nothing is found under its source '/s/pw'");
+    assert_eq!(lines[0], "cannot launch on any offer: secret 'pw' was not found at its source '/s/pw'");
     world.secrets.insert("/s/pw".into(), "hush".into());
     assert_eq!(world.offered(&[("h1", room)]), "h1");
     assert!(world.queue.items().get(&path("/a")).is_none());
