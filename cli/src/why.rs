@@ -5,13 +5,13 @@ use crate::{
     master_option::MasterOption,
     output,
     services::{app::describe as describe_app, client::Marathon},
-    subject::{agent_name, find_agent, search_framework, search_task},
+    subject::{agent_name, find_agent, search_framework, search_task, trust::is_trusted},
 };
 use anyhow::{Result, bail};
 use clap::Args;
 use proffer_framework::{
     Explanation, Refusal,
-    operator::{Operator, OperatorError},
+    operator::{Operator, OperatorError, v1},
 };
 use serde_json::Value;
 use std::process::ExitCode;
@@ -84,9 +84,7 @@ async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
 
 /// Asks the frameworks that serve HTTP about an app or a job. Those that know neither answer with an error.
 async fn explain_served(operator: &mut Operator, subject: &str) -> Result<Option<Explained>> {
-    let frameworks = operator.frameworks().await?;
-    let connected = frameworks.into_iter().filter(|framework| framework.connected);
-    for url in connected.filter_map(|framework| framework.info).map(|info| info.webui_url) {
+    for url in trusted_urls(operator.frameworks().await?) {
         let Ok(address) = url.parse() else { continue };
         let Ok(marathon) = Marathon::of(vec![address]) else { continue };
         if let Ok(json) = marathon.get(format!("explain/{subject}")).await
@@ -99,6 +97,12 @@ async fn explain_served(operator: &mut Operator, subject: &str) -> Result<Option
         }
     }
     Ok(None)
+}
+
+/// The addresses of the connected frameworks that may receive the caller's credential.
+fn trusted_urls(frameworks: Vec<v1::FrameworkRecord>) -> Vec<String> {
+    let trusted = frameworks.into_iter().filter(|framework| framework.connected && is_trusted(&framework.principal));
+    trusted.filter_map(|framework| framework.info).map(|info| info.webui_url).collect()
 }
 
 impl From<Explanation> for Explained {
@@ -125,4 +129,21 @@ fn json(explanation: &Explanation) -> Value {
         .map(|reason| serde_json::json!({ "code": reason.code, "message": reason.message, "agents": reason.agents }))
         .collect();
     serde_json::json!({ "summary": explanation.summary, "reasons": reasons })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn frameworks_of_users_and_tasks_are_not_asked() {
+        let framework = |principal: &str| v1::FrameworkRecord {
+            connected: true,
+            principal: principal.to_owned(),
+            info: Some(v1::FrameworkInfo { webui_url: format!("url of {principal}"), ..v1::FrameworkInfo::default() }),
+            ..v1::FrameworkRecord::default()
+        };
+        let frameworks = ["user:ann", "service:batch", "task:f:t", "anonymous"].map(framework);
+        assert_eq!(trusted_urls(frameworks.into()), ["url of service:batch", "url of anonymous"]);
+    }
 }

@@ -1,6 +1,6 @@
 //! Asks frameworks where they would replace their tasks.
 
-use access::Kind;
+use crate::subject::trust::is_trusted;
 use anyhow::{Context, Result, bail, ensure};
 use framework_durable::rehearsal::{Answer, Decision, PATH, Question};
 use kit::{api_address::ApiAddress, servers::Servers};
@@ -55,7 +55,11 @@ async fn decisions(
     const NO_DRY_RUNS: &str = "the framework has no dry runs, or runs an earlier release";
     ensure!(framework.connected, "the framework is not connected");
     let address: ApiAddress = url.parse().ok().context("the framework has no dry runs")?;
-    ensure!(is_trusted(&framework.principal), "it runs as {}, and dry runs only ask frameworks that run as a service", framework.principal);
+    ensure!(
+        is_trusted(&framework.principal),
+        "it runs as {}, and dry runs only ask frameworks that run as a service",
+        framework.principal
+    );
     let route = |server: &ApiAddress| {
         let mut url = server.url().clone();
         url.set_path(PATH);
@@ -74,12 +78,6 @@ async fn decisions(
         Ok((decision, resources))
     };
     tasks.into_iter().map(with_resources).collect()
-}
-
-/// Whether the owner of a framework may choose where the caller sends a request. A user could name another server, or
-/// redirect to one that trusts the caller's machine. Principals have no kind on a cluster without credentials.
-fn is_trusted(principal: &str) -> bool {
-    principal.split_once(':').is_none_or(|(kind, _)| kind == Kind::Service.name())
 }
 
 #[cfg(test)]

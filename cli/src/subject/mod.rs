@@ -2,6 +2,7 @@
 
 mod names;
 pub(crate) mod past;
+pub(crate) mod trust;
 
 use anyhow::{Result, bail};
 use names::{Named, matching};
@@ -81,7 +82,7 @@ fn choose(mut found: Vec<v1::TaskRecord>, name: &str) -> Result<Option<v1::TaskR
         const SHOWN: usize = 5;
         let ids: Vec<_> = active.iter().take(SHOWN).map(|task| format!("{}/{}", task.framework_id, task.id)).collect();
         let more = if active.len() > SHOWN { format!(" and {} more", active.len() - SHOWN) } else { String::new() };
-        bail!("several tasks {name} run: name one of {}{more}", ids.join(", "));
+        bail!("several running tasks are called {name}: name one of {}{more}", ids.join(", "));
     }
     found.sort_by_key(|task| (!is_over(task), task.latest.as_ref().map_or(0, |status| status.timestamp_ms)));
     Ok(found.pop())
@@ -117,7 +118,7 @@ fn framework_of(frameworks: Vec<v1::FrameworkRecord>, name: &str) -> Result<Opti
             [.., newest] if removed => {
                 return Ok(frameworks.iter().find(|framework| framework.id == *newest).cloned());
             }
-            several => bail!("there are several frameworks {name}: name one of {}", several.join(", ")),
+            several => bail!("several frameworks are called {name}: name one of {}", several.join(", ")),
         }
     }
     Ok(None)
@@ -245,6 +246,6 @@ mod tests {
         assert_eq!(chosen(vec![task("a", over, 1), task("b", over, 2)]).unwrap().as_deref(), Some("b"));
         assert_eq!(chosen(vec![task("a", running, 1), task("b", over, 2)]).unwrap().as_deref(), Some("a"));
         let error = chosen(vec![task("a", running, 1), task("b", running, 2)]).unwrap_err().to_string();
-        assert_eq!(error, "several tasks t run: name one of F1/a, F1/b");
+        assert_eq!(error, "several running tasks are called t: name one of F1/a, F1/b");
     }
 }
