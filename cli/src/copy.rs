@@ -37,7 +37,7 @@ pub(crate) struct Options {
     /// TASK is named as for `proffer exec`. A relative PATH starts in the task's working directory. Write ./ before a local
     /// path that has a colon.
     source: String,
-    /// The name of the copy, or a directory to put it in: a local path, or TASK:PATH.
+    /// The destination file or directory: a local path, or TASK:PATH.
     destination: String,
 }
 

@@ -19,19 +19,19 @@ const LINE_CHARACTERS_MAX: usize = 500;
 /// What `history` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// A task, app, agent, job or framework, by id or name, also one that no longer exists. Default: all of them.
+    /// A task, app, agent, job or framework, by id or name. It may have ended or been removed. Default: everything.
     #[arg(value_name = "OBJECT")]
     subject: Option<String>,
-    /// From this time on: yesterday, today, 2h, 2030-12-01 or 2030-12-01T02:00.
+    /// Start of the period: yesterday, today, 2h, 2030-12-01 or 2030-12-01T02:00.
     #[arg(long, value_name = "TIME", value_parser = time)]
     since: Option<u64>,
-    /// Up to this time.
+    /// End of the period.
     #[arg(long, value_name = "TIME", value_parser = time)]
     until: Option<u64>,
-    /// Only failures.
+    /// Show only failures.
     #[arg(long)]
     failed: bool,
-    /// Only events of these kinds, such as task_ended, agent_state, leader_elected or action.
+    /// Show only events of these kinds, such as task_ended, agent_state, leader_elected or action.
     #[arg(long = "kind", value_name = "KIND", value_delimiter = ',')]
     kinds: Vec<String>,
     /// Number of events. The latest ones are shown.

@@ -15,8 +15,8 @@ use std::{process::ExitCode, time::Duration};
 pub(crate) struct Options {
     #[command(flatten)]
     master: MasterOption,
-    /// Time for load balancers to stop using the task before it is asked to end. 0s: none. Default: the task's own
-    /// setting.
+    /// Time for load balancers to stop using the task before it gets SIGTERM. 0s skips draining. Default: the task's
+    /// own setting.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     drain: Option<Duration>,
     /// Time between SIGTERM and SIGKILL. Default: the task's own setting.
@@ -32,7 +32,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     for task in &options.tasks {
         let found = find_task(&mut operator, task).await?;
         if is_over(&found) {
-            eprintln!("{}/{} is over already: {}", found.framework_id, found.id, state_name(found.latest.as_ref()));
+            eprintln!("{}/{} has already ended: {}", found.framework_id, found.id, state_name(found.latest.as_ref()));
             continue;
         }
         let request = v1::KillTaskRequest {

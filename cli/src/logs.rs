@@ -75,7 +75,7 @@ pub(crate) async fn print(
                 eprintln!("proffer: {missing} bytes are missing here: they were removed before they could be read");
             } else if missing > 0 {
                 removed = missing;
-                eprintln!("proffer: the first {missing} bytes of its {path} are no longer there; {KEEP_MORE}");
+                eprintln!("proffer: the first {missing} bytes of the task's {path} are no longer there; {KEEP_MORE}");
             }
             begun = true;
             screen.show(bytes)

@@ -26,8 +26,8 @@ pub(crate) struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Schedule maintenance. Agents are drained at its start and reactivated at its end, and offers contain the
-    /// times.
+    /// Schedule maintenance. The master drains the agents at the start and reactivates them at the end. Offers announce
+    /// both times.
     Schedule(Schedule),
     /// Show scheduled maintenance.
     Show(Show),
@@ -43,7 +43,7 @@ struct Schedule {
     /// Start: 2030-12-01T02:00:00 in the local time zone, or 2030-12-01T02:00:00Z. Default: now.
     #[arg(long, value_name = "DATE", value_parser = start, conflicts_with = "within")]
     start: Option<SystemTime>,
-    /// Start in this time from now.
+    /// Start after this delay.
     #[arg(long = "in", value_name = "TIME", value_parser = humantime::parse_duration)]
     within: Option<Duration>,
     /// Duration. Default: until it is cancelled or the agent is reactivated.
@@ -154,14 +154,14 @@ fn plan(
     within: Option<Duration>,
     duration: Option<Duration>,
 ) -> Result<v1::Unavailability, String> {
-    let too_far = || "maintenance: it is too far away; name a nearer date".to_owned();
+    let too_far = || "maintenance: the date is too far in the future; choose an earlier one".to_owned();
     let start = start.or(now.checked_add(within.unwrap_or_default())).ok_or_else(too_far)?;
     let end = duration.map(|duration| start.checked_add(duration).ok_or_else(too_far)).transpose()?;
     if duration.is_some_and(|duration| duration < Duration::from_millis(1)) {
-        return Err("--for: must be longer than that; leave it out for maintenance without an end".to_owned());
+        return Err("--for: must be at least 1ms; leave it out for maintenance without an end".to_owned());
     }
     if let Some(end) = end.filter(|end| *end <= now) {
-        return Err(format!("--start: this maintenance was over at {}", moment::show(milliseconds(end))));
+        return Err(format!("--start: this maintenance would have ended at {}", moment::show(milliseconds(end))));
     }
     Ok(v1::Unavailability { start_ms: milliseconds(start), end_ms: end.map(milliseconds) })
 }
@@ -171,7 +171,7 @@ fn milliseconds(time: SystemTime) -> u64 {
 }
 
 fn start(text: &str) -> Result<SystemTime, String> {
-    let wrong = || "is no date; write such as 2030-12-01T02:00:00 (local time) or 2030-12-01T02:00:00Z".to_owned();
+    let wrong = || "is not a date; use the form 2030-12-01T02:00:00 (local time) or 2030-12-01T02:00:00Z".to_owned();
     moment::parse(text).map(|start| UNIX_EPOCH + Duration::from_millis(start)).ok_or_else(wrong)
 }
 
@@ -191,7 +191,7 @@ mod tests {
         assert_eq!((planned.start_ms, planned.end_ms), (1_000_001_000, Some(1_000_003_000)));
         assert_eq!(plan(now, Some(now - second), None, None).unwrap().end_ms, None, "it has begun and does not end");
         let over = plan(now, Some(now - second * 2), None, Some(second)).unwrap_err();
-        assert_eq!(over, format!("--start: this maintenance was over at {}", moment::show(999_999_000)));
+        assert_eq!(over, format!("--start: this maintenance would have ended at {}", moment::show(999_999_000)));
         assert!(plan(now, None, None, Some(Duration::ZERO)).unwrap_err().starts_with("--for: "));
     }
 

@@ -44,10 +44,10 @@ pub(crate) struct Options {
     /// Environment variable, as NAME=VALUE.
     #[arg(short, long = "env", value_name = "NAME=VALUE")]
     environment: Vec<Variable>,
-    /// Role to run in. Default: the default role, or your own if you may only use that.
+    /// Role to run in. Default: the default role, or your own role if you may use no other.
     #[arg(long)]
     role: Option<String>,
-    /// Command, then ':::' and the inputs. {} stands for the input; without it, the input is appended.
+    /// Command, then ':::' and the inputs. Each input replaces {} in the command. Without {}, the input is appended.
     #[arg(required = true, trailing_var_arg = true, value_name = "COMMAND")]
     words: Vec<String>,
 }
@@ -80,7 +80,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 /// Waits for the first Ctrl-C, after which the tasks are killed; after the second nobody waits for that.
 async fn interrupted(mut interrupts: Interrupts) {
     interrupts.next().await;
-    eprintln!("proffer: killing what runs (Ctrl-C again to leave at once)");
+    eprintln!("proffer: killing the running tasks (press Ctrl-C again to exit immediately)");
     tokio::spawn(async move {
         interrupts.next().await;
         // The framework's tasks end with its failover timeout.
@@ -95,7 +95,7 @@ fn split(words: Vec<String>) -> Result<(Vec<String>, Vec<String>)> {
         None => (words, io::stdin().lines().collect::<io::Result<_>>()?),
     };
     if command.is_empty() {
-        return Err(usage(format!("COMMAND: there is none before {SEPARATOR}")));
+        return Err(usage(format!("COMMAND: missing before {SEPARATOR}")));
     }
     Ok((command, inputs))
 }

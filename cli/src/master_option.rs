@@ -7,8 +7,9 @@ use proffer_framework::{MasterAddress, operator::Operator};
 /// Which cluster a client command talks to.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct MasterOption {
-    /// Master address. Any master works, also several separated by commas: the leader is found through it. Or the
-    /// ZooKeeper address: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH. Default: that of your latest login.
+    /// Address of any master, or several separated by commas. Proffer finds the leader through them. A ZooKeeper
+    /// address also works: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH. Default: the address of your latest
+    /// login.
     #[arg(
         long = "master",
         value_name = "HOST:PORT",

@@ -40,7 +40,7 @@ pub(crate) async fn show<T: Listed, E: Trouble>(
             // Who has seen the list once waits for a server that is away.
             Err(error) if shown.is_some() && error.is_passing() => {
                 if !away {
-                    eprintln!("proffer: lost {server}; trying to get it back");
+                    eprintln!("proffer: lost {server}; reconnecting");
                 }
                 away = true;
             }

@@ -21,10 +21,10 @@ pub(crate) struct Reserve {
     /// Role that may use the resources, together with the roles below it.
     #[arg(long)]
     role: String,
-    /// Resources to reserve, such as cpus:2;mem:1024. They replace those that the reservation had.
+    /// Resources to reserve, such as cpus:2;mem:1024. They replace the reservation's current resources.
     #[arg(long, value_name = "RESOURCES", default_value = "")]
     resources: String,
-    /// Persistent volume, as NAME:MIB. Volumes of the reservation that are not named are removed with their data.
+    /// Persistent volume, as NAME:MIB. If you leave out an existing volume, it is removed with its data.
     #[arg(long = "volume", value_name = "ID:MIB", value_parser = volume)]
     volumes: Vec<v1::PersistentVolume>,
 }
@@ -70,7 +70,7 @@ pub(crate) async fn unreserve(options: Unreserve) -> Result<()> {
     operator.unreserve(&agent.id, &reservation).await?;
     let name = agent_name(&agent);
     if agent.reservations.iter().any(|info| info.id == reservation) {
-        eprintln!("{reservation} is given back on agent {name}");
+        eprintln!("{reservation} is no longer reserved on agent {name}");
     } else {
         eprintln!("agent {name} has no reservation {reservation}; nothing changed");
     }
@@ -83,6 +83,6 @@ async fn find(operator: &mut Operator, agent: String) -> Result<v1::AgentRecord>
 
 fn volume(text: &str) -> Result<v1::PersistentVolume, String> {
     let (id, size) = text.rsplit_once(':').ok_or("write it as ID:MIB, such as data:1024")?;
-    let size_mib = size.parse().map_err(|_| format!("{size:?} is no number of MiB"))?;
+    let size_mib = size.parse().map_err(|_| format!("{size:?} is not a number of MiB"))?;
     Ok(v1::PersistentVolume { id: id.to_owned(), size_mib })
 }

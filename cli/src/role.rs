@@ -35,7 +35,7 @@ struct Set {
     /// Remove the limit.
     #[arg(long, conflicts_with = "limit")]
     no_limit: bool,
-    /// Amount to keep free for the role and the roles below it while they use less, such as cpus:4;mem:2048.
+    /// Resources guaranteed to the role and the roles below it, such as cpus:4;mem:2048. The unused part is kept free.
     #[arg(long, value_name = "RESOURCES")]
     guarantee: Option<String>,
     /// Remove the guarantee.
@@ -51,7 +51,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let set_limit = set.limit.is_some() || set.no_limit;
     let set_guarantee = set.guarantee.is_some() || set.no_guarantee;
     if set.weight.is_none() && !set_limit && !set_guarantee {
-        return Err(usage("role set: name --weight, --limit, --no-limit, --guarantee or --no-guarantee"));
+        return Err(usage("role set: add --weight, --limit, --no-limit, --guarantee or --no-guarantee"));
     }
     if set.weight.is_some_and(|weight| weight.milli() == 0) {
         return Err(usage("--weight: must be at least 0.001"));
@@ -84,7 +84,7 @@ fn wire(text: &str) -> Result<Vec<v1::Resource>> {
             let (name, amount) = part.split_once(':').context("an amount such as cpus:8")?;
             let amount: Scalar = amount.trim().parse()?;
             if let Some(usual) = ResourceName::new(name.trim()).probably_meant() {
-                eprintln!("proffer: {} is a resource of its own; write {usual} if you mean the usual one", name.trim());
+                eprintln!("proffer: {} is a custom resource; write {usual} if you mean the standard one", name.trim());
             }
             let value = Some(v1::resource::Value::ScalarMilli(amount.milli()));
             Ok(v1::Resource { name: name.trim().to_owned(), value, ..v1::Resource::default() })

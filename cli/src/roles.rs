@@ -21,7 +21,7 @@ pub(crate) struct MasterRole {
 /// What is done to masters that do not run.
 #[derive(Debug, Subcommand)]
 enum MasterAction {
-    /// Create a new registry for a cluster whose registry was lost, so that its agents and tasks are accepted again.
+    /// Replace a lost registry, so that the masters accept the cluster's agents and tasks again.
     Adopt(master::Adopt),
 }
 
@@ -59,7 +59,7 @@ pub(crate) struct BatchRole {
 #[derive(Debug, Args)]
 #[command(disable_help_flag = true, disable_version_flag = true)]
 pub(crate) struct StepShell {
-    /// Options of `ssh`, the host, and the words of a line for its shell.
+    /// Options of `ssh`, then the host, then the command for its shell.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     pub(crate) arguments: Vec<String>,
 }
@@ -95,7 +95,7 @@ pub(crate) struct LauncherRole {
     /// The executor's directory.
     #[arg(long)]
     directory: PathBuf,
-    /// What keeps tasks apart.
+    /// How to isolate tasks from each other.
     #[arg(long, default_value = "auto")]
     isolation: agent_executor::isolation::Choice,
     #[command(flatten)]
@@ -107,7 +107,7 @@ pub(crate) async fn master(role: Box<MasterRole>) -> Result<ExitCode> {
     if let Some(MasterAction::Adopt(adopt)) = role.action {
         let cluster = adopt.cluster.clone();
         let above = master::adopt(adopt).await?;
-        println!("the registry of cluster {cluster} begins anew above epoch {above}; start its masters now");
+        println!("created a new registry for cluster {cluster}, with epochs above {above}; start its masters now");
         return Ok(ExitCode::SUCCESS);
     }
     kit::telemetry::begin(&role.log).map_err(|error| Usage(kit::exit::chain(&error)))?;

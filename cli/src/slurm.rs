@@ -11,7 +11,8 @@ use std::{
 /// What `slurm` does.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Action {
-    /// Create sbatch, srun, squeue and Slurm's other commands as links to this program, and print the line for PATH.
+    /// Create sbatch, srun, squeue and Slurm's other commands as links to this program, and print a command that adds
+    /// them to PATH.
     Link {
         /// Directory for the links. It is created if it is missing.
         #[arg(value_name = "DIR")]

@@ -22,10 +22,10 @@ pub(super) struct File {
 pub(super) fn find(directory: Option<&Path>) -> Result<Vec<File>> {
     let root = match directory {
         Some(directory) => directory.canonicalize().with_context(|| directory.display().to_string())?,
-        None => std::env::current_dir().context("the current directory")?,
+        None => std::env::current_dir().context("cannot find the current directory")?,
     };
     if !root.is_dir() {
-        bail!("{} is no directory", root.display());
+        bail!("{} is not a directory", root.display());
     }
     let listed = if directory.is_none() { versioned(&root) } else { None };
     let mut paths = match listed {

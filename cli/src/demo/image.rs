@@ -59,13 +59,13 @@ async fn make() -> Result<Image> {
     let options = CreateImageOptionsBuilder::default().from_src("-").repo(NAME).tag(&tag).build();
     let mut steps = engine.create_image(Some(options), Some(body_full(Bytes::from(archive))), None);
     while let Some(step) = steps.next().await {
-        let step = step.context("the engine could not make the image")?;
+        let step = step.context("the engine could not build the image")?;
         if let Some(error) = step.error_detail {
-            bail!("the engine could not make the image: {}", error.message.unwrap_or_default());
+            bail!("the engine could not build the image: {}", error.message.unwrap_or_default());
         }
     }
     let name = format!("{NAME}:{tag}");
-    say(&format!("made the image {name} of {} KiB from files of this machine", size / 1024));
+    say(&format!("built the image {name} ({} KiB) from files on this machine", size / 1024));
     drop(steps);
     Ok(Image::Ready { name, engine })
 }
@@ -81,7 +81,7 @@ fn archive() -> Result<Vec<u8>> {
         header.set_size(0);
         tar.append_data(&mut header, format!("{directory}/"), std::io::empty()).context("image")?;
     }
-    let own = env::current_exe().context("this program's own path")?;
+    let own = env::current_exe().context("cannot find this program's path")?;
     let mut programs = vec![("proffer".to_owned(), own)];
     for name in PROGRAMS {
         programs.push((name.to_owned(), find_program(name)?));

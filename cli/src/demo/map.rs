@@ -35,7 +35,7 @@ pub(super) async fn run(master: &MasterAddress, files: &[File], image: Option<&s
     let mut checker = Checker { files, right: 0, complaints: 0 };
     framework_map::run(std::slice::from_ref(master), job, &mut checker, std::future::pending()).await?;
     part.end(checker.right == files.len());
-    say(&format!("{} of {} results are what this machine computes", checker.right, files.len()));
+    say(&format!("{} of {} results match a local computation", checker.right, files.len()));
     Ok(part)
 }
 
@@ -81,7 +81,7 @@ fn check(output: &[u8], expected: &[u8]) -> Result<(), String> {
     // One byte more than expected shows that there is too much.
     let limit = expected.len() as u64 + 1;
     GzDecoder::new(compressed).take(limit).read_to_end(&mut content).map_err(|error| format!("gzip: {error}"))?;
-    if content == expected { Ok(()) } else { Err("the compressed file has another content".to_owned()) }
+    if content == expected { Ok(()) } else { Err("the compressed file has the wrong content".to_owned()) }
 }
 
 fn hexadecimal(bytes: &[u8]) -> String {

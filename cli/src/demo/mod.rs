@@ -32,7 +32,7 @@ const IN_CONTAINERS_MAX: usize = 100;
 /// What `demo` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// Directory whose files are checksummed and compressed. Default: the current repository or directory.
+    /// Directory with files to checksum and compress. Default: the current repository or directory.
     #[arg(long, value_name = "DIR")]
     input: Option<PathBuf>,
     /// Print the summary as JSON.
@@ -44,7 +44,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut interrupts = Interrupts::listen()?;
     let files = files::find(options.input.as_deref()).map_err(|error| usage(format!("--input: {error:#}")))?;
     let bytes: u64 = files.iter().map(|file| file.content.len() as u64).sum();
-    say(&format!("{} files with {} KiB to work on", files.len(), bytes / 1024));
+    say(&format!("{} input files, {} KiB in total", files.len(), bytes / 1024));
     let image = Image::prepare().await;
     let mut cluster = Cluster::prepare(Plan {
         agents: AGENTS,
@@ -62,7 +62,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         worked = work(&mut cluster, &files, &image) => Some(worked),
         () = interrupts.next() => None,
     };
-    say("ending everything");
+    say("stopping everything");
     cluster.end(&mut interrupts).await;
     image.remove().await;
     let Some(worked) = worked else { return Ok(ExitCode::from(130)) };
@@ -87,7 +87,7 @@ async fn work(cluster: &mut Cluster, files: &[File], image: &Image) -> Result<Su
             let files = &files[..files.len().min(IN_CONTAINERS_MAX)];
             summary.add(map::run(&master, files, Some(name)).await?);
         }
-        Image::Missing(why) => say(&format!("no Docker: {why}; the part with containers is left out")),
+        Image::Missing(why) => say(&format!("no Docker: {why}; skipping the part with containers")),
     }
     for part in watch::run(&master).await? {
         summary.add(part);

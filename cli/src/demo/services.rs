@@ -49,7 +49,8 @@ struct Service {
 /// Runs the parts. `http` is where HAProxy listens, if there is one.
 pub(super) async fn run(marathon: &str, http: Option<u16>) -> Result<Vec<Part>> {
     let marathon = Marathon::at(marathon)?;
-    let client = Client::builder().no_proxy().timeout(ANSWER_TIMEOUT).build().context("an HTTP client")?;
+    let client =
+        Client::builder().no_proxy().timeout(ANSWER_TIMEOUT).build().context("cannot create an HTTP client")?;
     let service = Service { marathon, client };
     say(&format!("a web server as a service, with {FEW} instances"));
     let deployed =
@@ -60,18 +61,18 @@ pub(super) async fn run(marathon: &str, http: Option<u16>) -> Result<Vec<Part>> 
         None => None,
     };
     say(match visitors {
-        Some(_) => "clients ask for it through HAProxy from now on",
-        None => "no HAProxy: the part with clients who ask all the time is left out",
+        Some(_) => "clients now send requests to it through HAProxy",
+        None => "no HAProxy: skipping the part with continuous requests",
     });
-    say(&format!("{MANY} instances of it"));
+    say(&format!("scaling to {MANY} instances"));
     let scale = service.change(json!({"instances": MANY}));
     let scaled = service.part("service-scale", MANY, "one", scale).await?;
     let healed = service.heal().await?;
-    say("a new version, without a gap");
+    say("deploying a new version without downtime");
     let before = service.marathon.get(format!("apps/{APP}")).await?["app"]["version"].take();
     let upgrade = service.change(json!({"env": {"VERSION": "two"}}));
     let upgraded = service.part("service-upgrade", MANY, "two", upgrade).await?;
-    say("and back to the one before");
+    say("rolling back to the previous version");
     let back = service.change(json!({"version": before}));
     let taken_back = service.part("service-rollback", MANY, "one", back).await?;
     let mut parts = vec![deployed, scaled, healed, upgraded, taken_back];
@@ -92,7 +93,7 @@ pub(super) async fn run(marathon: &str, http: Option<u16>) -> Result<Vec<Part>> 
 
 /// This same binary as a web server.
 fn definition() -> Result<Value> {
-    let program = kit::program::own().context("this program's own path")?;
+    let program = kit::program::own().context("cannot find this program's path")?;
     let check = json!({
         "protocol": "HTTP", "path": "/health", "intervalSeconds": 1, "timeoutSeconds": 5, "gracePeriodSeconds": 30,
         "maxConsecutiveFailures": 1,
@@ -121,8 +122,8 @@ impl Service {
     /// Makes an instance sick and waits until another one is in its place.
     async fn heal(&self) -> Result<Part> {
         let instances = self.instances().await?;
-        let sick = instances.first().context("an instance")?;
-        say(&format!("{} is made sick", sick.id));
+        let sick = instances.first().context("the service has no instance")?;
+        say(&format!("making {} unhealthy", sick.id));
         let mut part = Part::begin("service-heal", 1);
         self.client.post(format!("{}/break", sick.url)).send().await?.error_for_status()?;
         let begun = Instant::now();
@@ -132,7 +133,7 @@ impl Service {
                 break;
             }
             if begun.elapsed() > PATIENCE {
-                bail!("the sick instance {} was not replaced in time", sick.id);
+                bail!("the unhealthy instance {} was not replaced in time", sick.id);
             }
             sleep(LOOK).await;
         }
@@ -168,7 +169,7 @@ impl Service {
                 say(&format!("{} at {} answers {answer:?}, not {version:?}", instance.id, instance.url));
             }
         }
-        say(&format!("{right} of {count} instances answer that they are version {version}"));
+        say(&format!("{right} of {count} instances report version {version}"));
         Ok(right == count && instances.len() == count)
     }
 }

@@ -36,7 +36,7 @@ impl Visitors {
         let (first, begun) = (client(1)?, Instant::now());
         while let Err(error) = ask(&first, &url, host).await {
             if begun.elapsed() > PATIENCE {
-                return Err(error).context("the service is not reached through HAProxy");
+                return Err(error).context("the service cannot be reached through HAProxy");
             }
             sleep(PAUSE).await;
         }

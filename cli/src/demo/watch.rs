@@ -141,7 +141,7 @@ impl Scheduler for Watcher {
                     context.launch(offer, [task]);
                 }
                 Err(error) => {
-                    say(&format!("the task is described wrongly: {error}"));
+                    say(&format!("invalid task definition: {error}"));
                     return context.teardown();
                 }
             }
@@ -172,7 +172,7 @@ impl Scheduler for Watcher {
     }
 
     fn timer(&mut self, context: &mut Context<'_>, _token: u64) {
-        say("it takes too long");
+        say("timed out");
         context.teardown();
     }
 

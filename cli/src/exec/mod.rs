@@ -22,13 +22,13 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 pub(crate) struct Options {
     #[command(flatten)]
     master: MasterOption,
-    /// Give the command a terminal. Default: if standard input and output are terminals.
+    /// Run the command in a terminal. This is the default if standard input and output are terminals.
     #[arg(short = 't', long, overrides_with = "no_tty")]
     tty: bool,
-    /// Give the command no terminal.
+    /// Run the command without a terminal.
     #[arg(short = 'T', long)]
     no_tty: bool,
-    /// The task, by id or name, or as framework/task. An app or a job stands for its first running task.
+    /// The task, by id or name, or as framework/task. If you name an app or a job, its first running task is used.
     task: String,
     /// The program and its arguments.
     #[arg(trailing_var_arg = true, default_value = "sh")]

@@ -47,7 +47,7 @@ pub(super) async fn release(targets: Targets) -> Result<ExitCode> {
 /// Whether a job may begin is said of all of it.
 fn whole(targets: &[Target]) -> Result<()> {
     match targets.iter().find(|target| target.elements.is_some()) {
-        Some(part) => Err(usage(format!("{part}: only whole jobs are held and released; name job {}", part.job))),
+        Some(part) => Err(usage(format!("{part}: only whole jobs can be held or released; use job {}", part.job))),
         None => Ok(()),
     }
 }

@@ -26,10 +26,10 @@ pub(crate) struct Options {
     master: MasterOption,
     #[command(flatten)]
     output: logs::Output,
-    /// Number of the task, for jobs whose tasks start together.
+    /// Rank of the task, in a job whose tasks start together.
     #[arg(short, long, default_value_t = 0)]
     rank: usize,
-    /// Job, by number or name: 12, or one of an array: 12_3.
+    /// Job, by number or name: 12, or one array element: 12_3.
     #[arg(value_name = "JOB")]
     job: String,
 }
@@ -116,7 +116,7 @@ fn find<'a>(detail: &'a JobDetail, job: &Target) -> Result<&'a ShownRun> {
                 return Err(usage(problem));
             }
             let why = detail.job.why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-            anyhow::bail!("job {job} has not begun{why}")
+            anyhow::bail!("job {job} has not started{why}")
         }
     }
 }

@@ -51,7 +51,7 @@ enum Action {
 /// What `job step` takes.
 #[derive(Debug, Args)]
 struct StepOptions {
-    /// Command line for the shell on each agent. Quote all of it if it contains quotes or variables: 'echo
+    /// Command line for the shell on each agent. Quote the whole line if it contains quotes or variables: 'echo
     /// $PROFFER_PROCID'.
     #[arg(trailing_var_arg = true, required = true)]
     command: Vec<String>,

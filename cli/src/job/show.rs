@@ -72,7 +72,7 @@ fn describe(detail: &JobDetail) -> String {
         let tally = job.elements;
         let failed = tally.over() - tally.completed - tally.cancelled;
         let failed = if failed > 0 { format!(", {failed} failed") } else { String::new() };
-        let counts = format!("{} of {} are over{failed}, {} run", tally.over(), tally.total, tally.active);
+        let counts = format!("{} of {} ended{failed}, {} running", tally.over(), tally.total, tally.active);
         line("array", format!("{array}: {counts}"));
     }
     for run in detail.runs.iter().take(RUNS_MAX) {
@@ -80,7 +80,7 @@ fn describe(detail: &JobDetail) -> String {
         line(&name, describe_run(run));
     }
     if detail.runs.len() > RUNS_MAX {
-        line("...", format!("{} more; --json has all of them", detail.runs.len() - RUNS_MAX));
+        line("...", format!("{} more; --json shows all", detail.runs.len() - RUNS_MAX));
     }
     text
 }

@@ -15,13 +15,13 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 pub(crate) struct Options {
     #[command(flatten)]
     batch: BatchOption,
-    /// User to submit for, which decides the fair share. Default: you.
+    /// User whose fair share the job counts against. Default: you.
     #[arg(long)]
     user: Option<String>,
     #[command(flatten)]
     job: JobOptions,
-    /// Script of this machine that begins with #! and is submitted with the job, or a program on the agents.
-    /// Arguments follow.
+    /// Script or program, followed by its arguments. A local script that begins with #! is sent with the job. Any other
+    /// program must exist on the agents.
     #[arg(trailing_var_arg = true, required_unless_present_any = ["docker", "wrap"], value_name = "COMMAND")]
     command: Vec<String>,
 }

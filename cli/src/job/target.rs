@@ -21,7 +21,7 @@ pub(super) async fn find_job(client: &BatchClient, name: &str) -> Result<Target>
     let jobs: Vec<ShownJob> = client.get(&[], &[("all", true.to_string())]).await?;
     let job = choose(&jobs, name).map_err(usage)?;
     let missing =
-        || usage(format!("there is no job {name}; name one by its number, such as 12, 12_3 or 12_1-5, or its name"));
+        || usage(format!("there is no job {name}; use a job's name or its number, such as 12, 12_3 or 12_1-5"));
     job.map(|job| Target { job, elements: None }).ok_or_else(missing)
 }
 
@@ -47,7 +47,7 @@ impl FromStr for Target {
             Some((job, elements)) => (job, Some(elements.parse::<Array>().map_err(|error| error.to_string())?)),
             None => (text, None),
         };
-        let job = job.parse().map_err(|_| "is no job; write such as 12, 12_3 or 12_1-5".to_owned())?;
+        let job = job.parse().map_err(|_| "is not a job; use a number such as 12, 12_3 or 12_1-5".to_owned())?;
         Ok(Self { job, elements })
     }
 }

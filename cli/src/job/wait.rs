@@ -38,7 +38,7 @@ pub(super) async fn until_over(client: &BatchClient, job: JobId) -> Result<ExitC
             Ok(_) => (seen, away) = (true, false),
             Err(error) if seen && error.is_passing() => {
                 if !away {
-                    eprintln!("proffer: lost the batch framework; trying to get it back");
+                    eprintln!("proffer: lost the batch framework; reconnecting");
                 }
                 away = true;
             }
@@ -52,7 +52,7 @@ pub(super) async fn until_over(client: &BatchClient, job: JobId) -> Result<ExitC
         tokio::select! {
             () = news => {}
             () = interrupts.next() => {
-                eprintln!("proffer: job {job} goes on; `proffer job cancel {job}` ends it");
+                eprintln!("proffer: job {job} continues; `proffer job cancel {job}` cancels it");
                 return Ok(ExitCode::from(130));
             }
         }

@@ -59,7 +59,7 @@ pub(crate) async fn show<T: Listed>(
                 return Err(error);
             }
             if !away {
-                eprintln!("proffer: lost the master ({error:#}); trying to get it back");
+                eprintln!("proffer: lost the master ({error:#}); reconnecting");
             }
             away = true;
             operator = options.master.operator();

@@ -59,7 +59,7 @@ impl FromStr for Network {
 
     fn from_str(text: &str) -> Result<Self, String> {
         Ok(Self(match text {
-            "" => return Err("names no network".to_owned()),
+            "" => return Err("is not a network name".to_owned()),
             "host" => container::Network::Host,
             "bridge" => container::Network::Bridge,
             "none" => container::Network::None,

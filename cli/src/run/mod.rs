@@ -24,7 +24,7 @@ const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) struct Options {
     #[command(flatten)]
     pub(crate) master: MasterOption,
-    /// Task name for `logs` and `kill`. Default: made from the command.
+    /// Task name for `logs` and `kill`. Default: derived from the command.
     #[arg(long)]
     pub(crate) name: Option<String>,
     /// Number of instances. Each uses its own offer.
@@ -60,7 +60,7 @@ pub(crate) struct Options {
     /// Maximum number of processes and threads. 0: unlimited. Default: the agent's setting.
     #[arg(long, value_name = "COUNT")]
     pub(crate) pids_max: Option<u32>,
-    /// Role to run in. Default: the default role, or your own if you may only use that.
+    /// Role to run in. Default: the default role, or your own role if you may use no other.
     #[arg(long)]
     pub(crate) role: Option<String>,
     /// User to run as. Default: your Unix user on a secured cluster, otherwise the agent's user.

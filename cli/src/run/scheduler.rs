@@ -93,7 +93,7 @@ impl RunScheduler {
     /// What tasks wrote could not be shown.
     pub(super) fn exit_code(self) -> Result<ExitCode> {
         if let Some(error) = self.unshown {
-            return Err(anyhow::Error::new(error).context("cannot show what the task writes"));
+            return Err(anyhow::Error::new(error).context("cannot show the task's output"));
         }
         if self.interrupted > 0 {
             return Ok(ExitCode::from(INTERRUPTED));
@@ -163,7 +163,7 @@ impl RunScheduler {
         }
         let running = self.running().count();
         if running > 0 {
-            eprintln!("proffer: killing {} (Ctrl-C again to leave at once)", count(running, "task"));
+            eprintln!("proffer: killing {} (press Ctrl-C again to exit immediately)", count(running, "task"));
         }
         self.kill_all(context);
     }

@@ -13,22 +13,22 @@ pub(crate) struct Grants {
     /// privileged; or the sets viewer, developer, operator and administrator.
     #[arg(long, value_name = "PERMISSIONS")]
     may: Vec<Permissions>,
-    /// Role in which frameworks may run, with the roles below it. The same as --may framework:ROLE.
+    /// Allow frameworks in this role and the roles below it. The same as --may framework:ROLE.
     #[arg(long, value_name = "ROLE", value_delimiter = ',')]
     role: Vec<String>,
-    /// Unix user of the tasks that name none. Default: nobody.
+    /// Unix user for tasks that don't specify one. Default: nobody.
     #[arg(long, value_name = "USER")]
     unix_user: Option<String>,
-    /// Limit of calls per second to each server. 0: none. Default for users: 2000.
+    /// Maximum calls per second to each server. 0: unlimited. Default for users: 2000.
     #[arg(long, value_name = "COUNT")]
     calls: Option<u64>,
-    /// Limit of frameworks. 0: none. Default for users: 100.
+    /// Maximum number of frameworks. 0: unlimited. Default for users: 100.
     #[arg(long, value_name = "COUNT")]
     frameworks: Option<u64>,
-    /// Limit of open streams to each server. 0: none. Default for users: 256.
+    /// Maximum number of open streams to each server. 0: unlimited. Default for users: 256.
     #[arg(long, value_name = "COUNT")]
     streams: Option<u64>,
-    /// Limit of bytes per second in requests to each server. 0: none. Default for users: 67108864.
+    /// Maximum request bytes per second to each server. 0: unlimited. Default for users: 67108864.
     #[arg(long, value_name = "COUNT")]
     bytes: Option<u64>,
 }
@@ -44,8 +44,8 @@ impl Grants {
         let of_role = |role: &String| {
             if Permissions::named(role).is_some() {
                 return Err(usage(format!(
-                    "--role names a role of frameworks; for the set of permissions write --may {role}, for a role of that name \
-                     --may framework:{role}"
+                    "--role takes a framework's role; write --may {role} for the set of permissions, or --may \
+                     framework:{role} for a role with that name"
                 )));
             }
             format!("framework:{role}").parse::<Permission>().map_err(|error| usage(format!("--role: {error}")))

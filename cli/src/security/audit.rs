@@ -23,25 +23,25 @@ const COLUMNS: [&str; 7] = ["time", "principal", "address", "action", "object", 
 /// What `audit` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// Only of this user or principal.
+    /// Show only entries of this user or principal.
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
-    /// From this time on: yesterday, today, 2h, 2030-12-01 or 2030-12-01T02:00. Default: the latest 100 entries.
+    /// Start of the period: yesterday, today, 2h, 2030-12-01 or 2030-12-01T02:00. Default: the latest 100 entries.
     #[arg(long, value_name = "TIME", value_parser = time)]
     since: Option<u64>,
-    /// Up to this time.
+    /// End of the period.
     #[arg(long, value_name = "TIME", value_parser = time, conflicts_with = "follow")]
     until: Option<u64>,
-    /// Only those whose object contains this text.
+    /// Show only entries whose object contains this text.
     #[arg(long, value_name = "TEXT")]
     object: Option<String>,
-    /// Only those whose action contains this text.
+    /// Show only entries whose action contains this text.
     #[arg(long, value_name = "TEXT")]
     action: Option<String>,
-    /// Only those with this result.
+    /// Show only entries with this result.
     #[arg(long, value_parser = ["done", "refused", "failed"], ignore_case = true)]
     result: Option<String>,
-    /// Go on printing new entries.
+    /// Keep printing new entries.
     #[arg(short, long)]
     follow: bool,
     /// Print one JSON object per line.

@@ -22,15 +22,16 @@ pub(crate) enum Action {
     },
     /// Stop trusting the authority that was replaced.
     Retire {
-        /// Also if machines have not renewed their certificates. They have to join again.
+        /// Retire the authority even if some machines have not renewed their certificates. Those machines must join
+        /// again.
         #[arg(long)]
         force: bool,
         #[command(flatten)]
         master: MasterOption,
     },
-    /// Let machines renew certificates that have expired. Revoked ones stay revoked.
+    /// Let machines renew certificates that have expired. Revoked certificates stay revoked.
     Recover {
-        /// Time for which they may.
+        /// How long machines may renew expired certificates.
         #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = validity)]
         time: u64,
         #[command(flatten)]
@@ -42,21 +43,22 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
     let (master, step, done) = match action {
         Action::Show { master } => return show(&master).await,
         Action::Replace { master } => {
-            let next = "machines renew their certificates now; `proffer status` counts those that are left, and `proffer ca retire` finishes";
-            (master, Step::Replace(true), format!("a new authority signs; {next}"))
+            let next = "machines are renewing their certificates; when `proffer status` shows that none are left, run \
+                 `proffer ca retire`";
+            (master, Step::Replace(true), format!("created a new authority; {next}"))
         }
         Action::Retire { force, master } => (
             master,
             Step::RetireByForce(force),
             "only the latest authority is trusted; `proffer ca show` prints it".to_owned(),
         ),
-        Action::Recover { time: 0, .. } => return Err(crate::usage("--for: name a time, such as 1h")),
+        Action::Recover { time: 0, .. } => return Err(crate::usage("--for: give a duration, such as 1h")),
         Action::Recover { time, master } => {
             let until = kit::moment::show(kit::moment::now() + time);
             (
                 master,
                 Step::RecoverMs(time),
-                format!("until {until}, machines renew their expired certificates by themselves"),
+                format!("machines renew their expired certificates automatically until {until}"),
             )
         }
     };

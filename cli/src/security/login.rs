@@ -45,13 +45,13 @@ pub(crate) struct Options {
     /// The token. Default: ask for it, or read it from standard input.
     #[arg(long, env = token::VARIABLE, hide_env_values = true, value_name = "TOKEN")]
     token: Option<String>,
-    /// For a lost administrator's token: get a new one with the certificate of the master that works in this directory.
+    /// Replace a lost administrator token. DIR is a master's directory, whose certificate proves your identity.
     #[arg(long, value_name = "DIR")]
     as_master: Option<PathBuf>,
-    /// Address of marathon-lite for later commands. Default: where the framework named marathon is now.
+    /// Address of marathon-lite for later commands. Default: the current address of the framework named marathon.
     #[arg(long, value_name = "ADDRESSES")]
     marathon: Option<String>,
-    /// Address of the batch framework for later commands. Default: where the framework named batch is now.
+    /// Address of the batch framework for later commands. Default: the current address of the framework named batch.
     #[arg(long, value_name = "ADDRESSES")]
     batch: Option<String>,
 }
@@ -106,7 +106,11 @@ pub(crate) async fn login(options: Options) -> Result<ExitCode> {
 fn masters(url: &str) -> Result<Vec<MasterAddress>> {
     let with_port = || MasterAddress::list(&format!("{}:{MASTER_PORT}", url.trim().trim_end_matches('/')));
     let masters = MasterAddress::list(url).or_else(|error| with_port().map_err(|_| error))?;
-    if masters.is_empty() { Err(usage("URL: name a master, such as https://10.0.0.5:5050")) } else { Ok(masters) }
+    if masters.is_empty() {
+        Err(usage("URL: give a master's address, such as https://10.0.0.5:5050"))
+    } else {
+        Ok(masters)
+    }
 }
 
 /// Users will show their tokens there, so only services count.
@@ -118,8 +122,8 @@ fn address_of(frameworks: &[v1::FrameworkRecord], name: &str) -> String {
 
 async fn of_administrator(directory: &Path, operator: Operator) -> Result<Token> {
     let credential = membership::credential_in(directory)?;
-    let credential =
-        credential.ok_or_else(|| usage(format!("--as-master: {} has no master's certificate", directory.display())))?;
+    let credential = credential
+        .ok_or_else(|| usage(format!("--as-master: {} contains no master certificate", directory.display())))?;
     let mut operator = operator.with_credential(credential);
     let users = overview(&mut operator, false).await?.users;
     let administrator =
@@ -152,7 +156,7 @@ fn ask() -> Result<String> {
 
 pub(crate) fn logout() -> Result<ExitCode> {
     let Some(latest) = logins::all().into_iter().next() else {
-        output::text("there is no login")?;
+        output::text("you are not logged in")?;
         return Ok(ExitCode::SUCCESS);
     };
     logins::remove(&latest.token.fingerprints).context("cannot remove the login")?;

@@ -27,7 +27,8 @@ pub(crate) enum Action {
         #[arg(long)]
         json: bool,
     },
-    /// Withdraw a token and revoke the certificates of all machines that joined with it, or revoke one machine.
+    /// Withdraw a token or a single machine. Withdrawing a token revokes the certificates of all machines that joined
+    /// with it.
     #[command(alias = "revoke")]
     Withdraw {
         /// The id of a token, or the name of a machine such as agent:0a1b2c3d4e5f.
@@ -52,15 +53,16 @@ enum Kind {
 /// What `token create` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Create {
-    /// What the token is for.
+    /// Kind of token.
     #[arg(ignore_case = true)]
     kind: Kind,
-    /// The user; default: you. Or how the names of the machines begin that join with it.
+    /// For a user token: the user (default: you). For other tokens: a prefix for the names of joining machines.
     name: Option<String>,
-    /// Time for which it is valid, or `forever`. Machines that have joined stay. Default: 1day; for users: forever.
+    /// Lifetime of the token, or `forever`. Machines stay in the cluster after it expires. Default: 1day, or forever
+    /// for user tokens.
     #[arg(long, value_name = "TIME", value_parser = validity)]
     valid: Option<u64>,
-    /// Number of machines that may join with it. Default: any.
+    /// Number of machines that may join with the token. Default: unlimited.
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     uses: Option<u32>,
     /// Print only the token.
@@ -70,7 +72,7 @@ pub(crate) struct Create {
     master: MasterOption,
     #[command(
         flatten,
-        next_help_heading = "For services (default: run anybody's work; haproxy-gen and dns need --may view)"
+        next_help_heading = "For services (default: run work for any user; haproxy-gen and dns need --may view)"
     )]
     grants: Grants,
 }
@@ -86,9 +88,7 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
             let is_machine = id.contains(':');
             let withdrawn = call!(master.operator(), withdraw, v1::WithdrawRequest { id })?;
             if is_machine {
-                eprintln!(
-                    "Whoever has the token that it joined with can join again; withdraw that too if it is still valid."
-                );
+                eprintln!("The machine can join again with its token. Withdraw the token too if it is still valid.");
             }
             output::text(&format!("withdrawn; machines whose certificates are revoked: {}", withdrawn.machines))?;
         }
@@ -111,7 +111,7 @@ async fn create(options: &Create) -> Result<()> {
     let record = created.record.clone().unwrap_or_default();
     let uses = record.uses_left.map_or_else(|| "any number of".to_owned(), |uses| uses.to_string());
     eprintln!(
-        "Token {} admits {uses} machines; it expires: {}. Run on a new one:",
+        "Token {} admits {uses} machines; it expires: {}. Run this on a new machine:",
         record.id,
         expiry(record.expires_ms)
     );
@@ -134,7 +134,7 @@ pub(super) fn show_for_user(created: &v1::CreatedToken, is_quiet: bool) -> Resul
         let (record, master) =
             (created.record.clone().unwrap_or_default(), created.masters.first().map_or("MASTER", String::as_str));
         eprintln!(
-            "This token of {} is shown only once; it expires: {}. `proffer login {master}` asks for it and stores it.",
+            "This token for {} is shown only once; it expires: {}. `proffer login {master}` asks for it and stores it.",
             record.name,
             expiry(record.expires_ms)
         );

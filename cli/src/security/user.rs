@@ -21,13 +21,14 @@ use std::process::ExitCode;
 /// What `user` does.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Action {
-    /// Add a user, and print their token. On a cluster of one machine, everybody needs a credential from then on.
+    /// Add a user, and print their token. After the first user is added, even a single-machine cluster requires
+    /// credentials.
     Add {
         /// The user's name.
         name: String,
         #[command(flatten)]
         grants: Grants,
-        /// Time for which the token is valid. Default: forever.
+        /// Lifetime of the token. Default: forever.
         #[arg(long, value_name = "TIME", value_parser = validity)]
         valid: Option<u64>,
         /// Print only the token.
@@ -36,19 +37,19 @@ pub(crate) enum Action {
         #[command(flatten)]
         master: MasterOption,
     },
-    /// Give permissions to a user, take some away, or set their limits.
+    /// Change a user's permissions or limits.
     Change {
         /// The user's name.
         name: String,
         #[command(flatten)]
         grants: Grants,
-        /// Permissions to take away.
+        /// Permissions to remove.
         #[arg(long, value_name = "PERMISSIONS")]
         may_not: Vec<Permissions>,
         #[command(flatten)]
         master: MasterOption,
     },
-    /// Remove a user with their tokens. Their jobs, apps and frameworks stay.
+    /// Remove a user and their tokens. Their jobs, apps and frameworks stay.
     Remove {
         /// The user's name.
         name: String,
@@ -98,8 +99,8 @@ fn stay_logged_in(token: &str) {
             format!("Your login is not stored ({error}); use security/administrator.token in the master's directory.")
         }
     };
-    eprintln!("The cluster asks everybody for a credential from now on. {here}");
-    eprintln!("Apps and jobs that name no user no longer start as root; give `user: root` to those that need it.");
+    eprintln!("The cluster now requires a credential from everybody. {here}");
+    eprintln!("Apps and jobs without a user no longer start as root. Set `user: root` where you need it.");
 }
 
 impl Listed for v1::Identity {

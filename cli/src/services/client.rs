@@ -13,7 +13,7 @@ const DEPLOYMENT_ID: &str = "marathon-deployment-id";
 /// Which marathon-lite a command speaks to.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct MarathonOption {
-    /// Address of marathon-lite. Any instance works, also several separated by commas.
+    /// Address of any marathon-lite instance, or several separated by commas.
     #[arg(
         long = "marathon",
         value_name = "HOST:PORT",

@@ -119,7 +119,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         Action::Stop(Named { marathon, id }) => {
             let request = Request::new(Method::DELETE, format!("deployments/{id}")).with("force", true);
             marathon.client()?.ask(request).await?;
-            eprintln!("deployment {id} is ended; what it did stays");
+            eprintln!("deployment {id} is stopped; its changes so far remain");
             Ok(ExitCode::SUCCESS)
         }
     }

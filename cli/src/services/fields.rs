@@ -22,7 +22,7 @@ impl FromStr for Field {
         let (path, value) = text.split_once('=').ok_or("write FIELD=VALUE, such as cpus=0.5")?;
         let path: Vec<String> = path.split('.').map(str::to_owned).collect();
         if path.iter().any(String::is_empty) {
-            return Err(format!("{text:?}: no field stands before the ="));
+            return Err(format!("{text:?}: the field name before = is missing"));
         }
         Ok(Self { value: value_of(&path, value), path })
     }
@@ -50,9 +50,9 @@ pub(crate) fn changes(definition: &Value, fields: &[Field]) -> Result<Map<String
                 *place = Value::Object(Map::new());
             }
             let whole = path[..index].join(".");
-            let object = place.as_object_mut().ok_or_else(|| {
-                format!("{}: {whole} has no fields of its own; give it as a whole, in JSON", path.join("."))
-            })?;
+            let object = place
+                .as_object_mut()
+                .ok_or_else(|| format!("{}: {whole} has no subfields; give its whole value as JSON", path.join(".")))?;
             place = object.entry(part.clone()).or_insert(Value::Null);
         }
         *place = value.clone();
@@ -99,6 +99,6 @@ mod tests {
         let fields = ["env.B=3", "env.C=4", "env.A=null", "container.docker.image=web:1"];
         let expected = json!({"env": {"B": "3", "C": "4"}, "container": {"docker": {"image": "web:1"}}});
         assert_eq!(changed(app.clone(), &fields), Ok(expected));
-        assert!(changed(app, &["healthChecks.path=/"]).unwrap_err().contains("healthChecks has no fields of its own"));
+        assert!(changed(app, &["healthChecks.path=/"]).unwrap_err().contains("healthChecks has no subfields"));
     }
 }

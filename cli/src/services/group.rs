@@ -40,9 +40,9 @@ enum Action {
     Scale(Scale),
     /// Remove a group with everything in it.
     Rm(Named),
-    /// List the versions that a group can return to, with their changes.
+    /// List a group's versions and their changes.
     Versions(versions::Options),
-    /// Return to an earlier version.
+    /// Roll back to an earlier version.
     Rollback(versions::Rollback),
 }
 
@@ -54,7 +54,7 @@ struct Show {
     /// Print the whole group as JSON.
     #[arg(long)]
     json: bool,
-    /// The group; / is the group of everything.
+    /// The group. / is the root group, which contains everything.
     #[arg(value_name = "GROUP")]
     id: GroupId,
 }
@@ -64,7 +64,7 @@ struct Show {
 struct Described {
     #[command(flatten)]
     change: ChangeOptions,
-    /// Group as JSON or YAML; - reads standard input.
+    /// File with the group as JSON or YAML. - reads standard input.
     #[arg(short, long, value_name = "FILE")]
     file: Option<PathBuf>,
     /// The group, such as /shop.
@@ -80,7 +80,7 @@ struct Scale {
     /// The group.
     #[arg(value_name = "GROUP")]
     id: Id,
-    /// By how much: 2 doubles the instances of each app.
+    /// Scaling factor. 2 doubles the instances of each app.
     factor: f64,
 }
 
@@ -128,11 +128,11 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             let mut group = described(file)?;
             group["id"] = id.to_string().into();
             change
-                .carry_out(Request::new(Method::POST, "groups").json(group), &[], &format!("group {id} is made"))
+                .carry_out(Request::new(Method::POST, "groups").json(group), &[], &format!("group {id} is created"))
                 .await
         }
         Action::Update(Described { change, file, id }) => {
-            let file = file.ok_or_else(|| usage("--file: name the file that says how the group is to be"))?;
+            let file = file.ok_or_else(|| usage("--file: give the file that defines the group"))?;
             let request = Request::new(Method::PUT, format!("groups/{id}")).json(described(Some(file))?);
             change.carry_out(request, &[], &format!("group {id} is updated")).await
         }

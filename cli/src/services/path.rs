@@ -15,7 +15,7 @@ impl FromStr for Id {
 
     fn from_str(text: &str) -> Result<Self, String> {
         match absolute(text) {
-            path if path == "/" => Err("name one, such as /shop/web".to_owned()),
+            path if path == "/" => Err("give an id, such as /shop/web".to_owned()),
             path => Ok(Self(path)),
         }
     }

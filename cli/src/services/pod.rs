@@ -28,7 +28,7 @@ enum Action {
     List(ListOptions),
     /// Show a pod and its instances.
     Show(Show),
-    /// Remove a pod and end its instances.
+    /// Remove a pod and stop its instances.
     Rm(Named),
 }
 

@@ -124,14 +124,14 @@ impl std::fmt::Display for Part {
         let Self { id, instances, launched, running, serving, old, .. } = self;
         write!(f, "{id}: ")?;
         if *instances == 0 {
-            return write!(f, "{old} left to end");
+            return write!(f, "{old} left to stop");
         }
-        write!(f, "{running} of {instances} run")?;
+        write!(f, "{running} of {instances} running")?;
         if serving < running {
             write!(f, ", {serving} healthy")?;
         }
         if launched > running {
-            write!(f, ", {} start", launched - running)?;
+            write!(f, ", {} starting", launched - running)?;
         }
         if *old > 0 {
             write!(f, ", {old} old left")?;
@@ -150,8 +150,8 @@ mod tests {
             let (id, reasons) = ("/web".to_owned(), Vec::new());
             Part { id, instances, launched, running, serving, old, reasons }.to_string()
         };
-        assert_eq!(part(3, 3, 3, 3, 0), "/web: 3 of 3 run");
-        assert_eq!(part(3, 2, 1, 0, 3), "/web: 1 of 3 run, 0 healthy, 1 start, 3 old left");
-        assert_eq!(part(0, 0, 0, 0, 2), "/web: 2 left to end");
+        assert_eq!(part(3, 3, 3, 3, 0), "/web: 3 of 3 running");
+        assert_eq!(part(3, 2, 1, 0, 3), "/web: 1 of 3 running, 0 healthy, 1 starting, 3 old left");
+        assert_eq!(part(0, 0, 0, 0, 2), "/web: 2 left to stop");
     }
 }

@@ -16,8 +16,8 @@ const NOT_ALLOWED: &str = "error.unknown.enum.literal";
 pub(crate) enum Refusal {
     /// Nobody accepts a connection.
     #[error(
-        "no marathon-lite answers at {addresses} ({why}); `proffer up` runs one with a cluster, `proffer marathon` beside \
-         one, --marathon names another"
+        "no marathon-lite answers at {addresses} ({why}); start it with `proffer up` or `proffer marathon`, or give \
+         its address with --marathon"
     )]
     Unreachable {
         /// Where it was looked for.
@@ -26,14 +26,14 @@ pub(crate) enum Refusal {
         why: String,
     },
     /// The connection broke in the middle.
-    #[error("the connection to marathon-lite broke ({0}); whether something was changed is not known")]
+    #[error("the connection to marathon-lite broke ({0}); the change may or may not have been made")]
     Broken(String),
     /// What was sent is wrong.
     #[error("{}", list(.0))]
     Invalid(Vec<Problem>),
     /// Deployments are in the way.
     #[error(
-        "it is being changed by deployment {}; wait until that is done, or add --force to take its place",
+        "it is being changed by deployment {}; wait until that is done, or add --force to cancel that deployment",
         .0.join(" and ")
     )]
     Locked(Vec<String>),
@@ -73,7 +73,7 @@ impl Refusal {
     pub(super) fn of(status: u16, body: &Value) -> Self {
         // Other servers answer in another form.
         let is_unknown = status == 404 && matches!(body["message"].as_str(), None | Some(NO_SUCH_ADDRESS));
-        let message = body["message"].as_str().unwrap_or("it gives no reason").to_owned();
+        let message = body["message"].as_str().unwrap_or("no reason given").to_owned();
         let deployments: Vec<String> =
             body["deployments"].as_array().into_iter().flatten().filter_map(|one| text(&one["id"])).collect();
         match (status, &body["details"]) {
@@ -85,7 +85,8 @@ impl Refusal {
             (400 | 422, _) => Self::Invalid(vec![Problem { path: "/".to_owned(), errors: vec![message] }]),
             (404, _) if !is_unknown => Self::NotFound(message.replace("DeploymentPlan", "Deployment")),
             (404 | 405, _) => {
-                let message = "the server at this address is not marathon-lite, or an older version; name another with --marathon";
+                let message =
+                    "the server at this address is not marathon-lite, or is an older version; check --marathon";
                 Self::Other { status, message: message.to_owned() }
             }
             (401 | 403 | 409 | 429, _) if body["message"].is_string() => Self::Other { status, message },
@@ -140,15 +141,16 @@ fn plain(error: &str) -> String {
         return "is missing".to_owned();
     }
     if error.starts_with("must fully match regular expression") {
-        return "must be of small letters, digits and hyphens, with a letter or digit at both ends".to_owned();
+        return "must consist of lowercase letters, digits and hyphens, and begin and end with a letter or digit"
+            .to_owned();
     }
     let words = match error {
-        "error.expected.jsstring" => "must be a text; in YAML, put it in quotes",
+        "error.expected.jsstring" => "must be a string; in YAML, put it in quotes",
         "error.expected.jsnumber" => "must be a number",
         "error.expected.int" | "error.expected.long" => "must be a whole number",
         "error.expected.jsboolean" => "must be true or false",
         "error.expected.jsarray" => "must be a list",
-        "error.expected.jsobject" => "must be an object with fields of its own",
+        "error.expected.jsobject" => "must be an object",
         "error.expected.date.isoformat" => "must be a date such as 2030-12-01T02:00:00.000Z",
         other => other,
     };

@@ -29,7 +29,7 @@ pub(super) struct Options {
     /// Print JSON.
     #[arg(long)]
     json: bool,
-    /// Of which app or group.
+    /// The app or group.
     id: Id,
 }
 
@@ -38,7 +38,7 @@ pub(super) struct Options {
 pub(super) struct Rollback {
     #[command(flatten)]
     change: ChangeOptions,
-    /// Which app or group.
+    /// The app or group.
     id: Id,
     /// Version from the output of `versions`. Default: the last deployed version that differs in more than the number
     /// of instances.
@@ -167,7 +167,7 @@ pub(super) async fn roll_back(Rollback { change, id, to }: Rollback, kind: Kind)
     };
     let request = Request::new(Method::PUT, format!("{}/{id}", kind.path())).json(json!({"version": version}));
     let running = if kind == Kind::App { vec![id.to_string()] } else { Vec::new() };
-    change.carry_out(request, &running, &format!("{} {id} is as it was in version {version}", kind.name())).await
+    change.carry_out(request, &running, &format!("{} {id} is rolled back to version {version}", kind.name())).await
 }
 
 /// The last version before the present one that is another configuration and did not fail.

@@ -38,7 +38,7 @@ pub(super) struct ChangeOptions {
 pub(super) struct WaitOptions {
     #[command(flatten)]
     pub(super) marathon: MarathonOption,
-    /// Print the deployment's id and return without waiting for its end.
+    /// Print the deployment's id and return without waiting for it to finish.
     #[arg(long)]
     no_wait: bool,
 }
@@ -77,7 +77,8 @@ impl WaitOptions {
         let answer = tokio::select! {
             answer = marathon.ask(request) => answer?,
             () = interrupts.next() => {
-                eprintln!("proffer: left before marathon-lite answered; `proffer deployment list` shows whether it began");
+                eprintln!("proffer: interrupted before marathon-lite answered; `proffer deployment list` shows whether \
+                     the deployment started");
                 return Ok(ExitCode::from(INTERRUPTED));
             }
         };
@@ -105,8 +106,8 @@ pub(super) async fn wait(
         followed = follow(marathon, deployment) => followed?,
         () = interrupts.next() => {
             eprintln!(
-                "proffer: deployment {deployment} goes on; `proffer deployment wait {deployment}` waits for it again, \
-                 `proffer deployment rollback {deployment}` reverts it"
+                "proffer: deployment {deployment} continues; `proffer deployment wait {deployment}` waits for it \
+                 again, `proffer deployment rollback {deployment}` reverts it"
             );
             return Ok(ExitCode::from(INTERRUPTED));
         }
@@ -125,7 +126,7 @@ async fn run_on(marathon: &Marathon, apps: &[String]) -> Result<()> {
         let explanation = marathon.get(format!("explain/{app}")).await?;
         if explanation["reasons"].as_array().is_some_and(|reasons| !reasons.is_empty()) {
             let summary = explanation["summary"].as_str().unwrap_or_default();
-            bail!("it was deployed, but does not run on: {app}: {summary}");
+            bail!("{app} was deployed, but did not keep running: {summary}");
         }
     }
     Ok(())
@@ -138,7 +139,7 @@ pub(super) fn describe(deployment: &Value) -> Result<String> {
     Ok(match look.state {
         State::Succeeded => format!("deployment {id} is done"),
         State::Failed => {
-            let next = look.rolled_back_by.map(|next| format!("; deployment {next} takes back what it changed"));
+            let next = look.rolled_back_by.map(|next| format!("; deployment {next} reverts its changes"));
             format!("deployment {id} failed: {}{}", look.reason, next.unwrap_or_default())
         }
         State::Running => {
@@ -160,11 +161,11 @@ pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> 
             Ok(body) => serde_json::from_value(body)?,
             // One that has nothing to do is over at once, and is not remembered.
             Err(Refusal::NotFound(_)) if !is_known => Look::default(),
-            Err(Refusal::NotFound(_)) => bail!("what became of deployment {id} is not known any more"),
+            Err(Refusal::NotFound(_)) => bail!("the result of deployment {id} is no longer known"),
             Err(error) if error.is_passing() && heard.elapsed() < PATIENCE => {
                 match &error {
                     Refusal::Other { status: 429, message } => shown.say(message),
-                    _ => shown.say("lost marathon-lite; trying to get it back"),
+                    _ => shown.say("lost marathon-lite; reconnecting"),
                 }
                 sleep(LOOK).await;
                 continue;
@@ -175,13 +176,13 @@ pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> 
         match (look.state, &failure) {
             (State::Running, _) => shown.show(&look.progress),
             (State::Succeeded, None) => return Ok(()),
-            (State::Succeeded, Some(why)) => bail!("{why}; what it changed was set back"),
-            (State::Failed, Some(why)) => bail!("{why}; setting it back failed as well: {}", look.reason),
+            (State::Succeeded, Some(why)) => bail!("{why}; its changes were rolled back"),
+            (State::Failed, Some(why)) => bail!("{why}; the rollback failed too: {}", look.reason),
             (State::Failed, None) => {
                 shown.explain();
                 let why = format!("deployment {id} failed: {}", look.reason);
                 let Some(rollback) = look.rolled_back_by else { bail!(why) };
-                shown.say(&format!("{why}; setting back what it changed"));
+                shown.say(&format!("{why}; rolling back its changes"));
                 (id, failure, is_known) = (rollback, Some(why), false);
             }
         }

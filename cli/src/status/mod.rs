@@ -24,7 +24,7 @@ pub(crate) struct Options {
     /// Keep running, and show the status again when it changes.
     #[arg(short, long)]
     watch: bool,
-    /// Show whether the cluster can do without these agents, by id or hostname. Nothing is changed.
+    /// Show whether the cluster can do without these agents, by id or hostname. Changes nothing.
     #[arg(long, value_name = "AGENT", num_args = 1.., conflicts_with = "watch")]
     without: Vec<String>,
 }

@@ -17,7 +17,7 @@ pub(super) fn status(status: &v1::ClusterStatus, now_ms: u64) -> String {
     let mut lines: Vec<String> = facts.map(|(label, text)| format!("{label:<11} {text}")).collect();
     lines.push(String::new());
     lines.push(match (status.problems.len(), status.registry.is_empty()) {
-        (_, true) => "The leader is of an earlier release, and reports only security problems.".to_owned(),
+        (_, true) => "The leader runs an earlier release, and reports only security problems.".to_owned(),
         (0, false) => "No problems.".to_owned(),
         (problems, false) => format!("{}:", count(problems as u64, "problem")),
     });

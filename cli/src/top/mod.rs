@@ -27,7 +27,7 @@ const REFRESH: Duration = Duration::from_secs(2);
 /// The rows on a terminal that is refreshed, unless the options say otherwise.
 const SCREEN_ROWS: usize = 20;
 
-const EARLIER_RELEASE: &str = "the master is of an earlier release, which does not know usage; upgrade it";
+const EARLIER_RELEASE: &str = "the master runs an earlier release, which does not report usage; upgrade it";
 
 /// The objects that are listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -59,7 +59,7 @@ pub(crate) struct Options {
     /// Sort by this column. The largest amounts come first.
     #[arg(long, value_enum, default_value = "cpus")]
     sort: Order,
-    /// Maximum number of rows. 0: all. Default: 20 while a terminal is refreshed, otherwise all.
+    /// Maximum number of rows. 0: all. Default: 20 when watching in a terminal, otherwise all.
     #[arg(short = 'n', long, value_name = "COUNT")]
     limit: Option<usize>,
     /// Show only this agent, by id or hostname.
@@ -74,7 +74,7 @@ pub(crate) struct Options {
     /// Show the list again whenever it changes. This is the default for a table on a terminal.
     #[arg(short, long)]
     watch: bool,
-    /// Show the list once, also on a terminal.
+    /// Show the list once, even on a terminal.
     #[arg(long, conflicts_with = "watch")]
     once: bool,
 }
@@ -115,10 +115,10 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 async fn request(options: &Options, operator: &mut Operator) -> Result<v1::ListUsageRequest> {
     let mut request = usage::request(options.kind.into());
     if options.agent.is_some() && ![Kind::Tasks, Kind::Executors, Kind::Agents].contains(&options.kind) {
-        bail!(Usage("--agent: only tasks, executors and agents can be chosen by agent".to_owned()));
+        bail!(Usage("--agent: only tasks, executors and agents can be filtered by agent".to_owned()));
     }
     if options.framework.is_some() && [Kind::Agents, Kind::Roles].contains(&options.kind) {
-        bail!(Usage("--framework: agents and roles cannot be chosen by framework".to_owned()));
+        bail!(Usage("--framework: agents and roles cannot be filtered by framework".to_owned()));
     }
     if options.agent.is_some() {
         request.agent_id = find_agents(operator, options.agent.as_slice()).await?.pop().unwrap_or_default().id;
@@ -152,7 +152,7 @@ async fn keep_showing(
             }
             Err(error) if error.is_passing() => {
                 if !std::mem::replace(&mut is_away, true) {
-                    eprintln!("proffer: lost the master ({error}); trying to get it back");
+                    eprintln!("proffer: lost the master ({error}); reconnecting");
                 }
                 (shown, operator) = (String::new(), options.master.operator());
             }

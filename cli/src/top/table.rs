@@ -87,9 +87,9 @@ impl Table {
     pub(super) fn remark(&self) -> Option<String> {
         let kind = SubjectKind::from(self.kind).name();
         match (self.rows.len(), self.left_out) {
-            (0, _) => {
-                Some(format!("No {kind} that you may see has current values. The first ones take a few seconds."))
-            }
+            (0, _) => Some(format!(
+                "No {kind} that you may see has current values. The first measurements take a few seconds."
+            )),
             (_, 0) => None,
             (_, left_out) => Some(format!("{left_out} more; --limit 0 shows all.")),
         }

@@ -40,7 +40,7 @@ impl Cluster {
     pub(crate) async fn prepare(plan: Plan) -> Result<Self> {
         Ok(Self {
             layout: Layout::prepare(plan).await?,
-            family: Family::found().context("adopt orphans")?,
+            family: Family::found().context("cannot adopt orphaned processes")?,
             tokens: Tokens::default(),
         })
     }
@@ -71,7 +71,10 @@ impl Cluster {
                 ended = self.family.ended() => ended,
                 created = Box::pin(create) => match created {
                     Err(error) if error.is_passing() && Instant::now() < deadline => continue,
-                    created => return created.with_context(|| format!("the master said last: {}", self.last_words(Role::Master(0)))),
+                    created => {
+                        let words = || format!("the master's last output: {}", self.last_words(Role::Master(0)));
+                        return created.with_context(words);
+                    }
                 },
             };
             self.miss(&ended)?;
@@ -102,10 +105,10 @@ impl Cluster {
             }
             if Instant::now() >= deadline {
                 if is_complete {
-                    bail!("marathon-lite did not begin in time; it said last: {}", self.last_words(Role::Marathon));
+                    bail!("marathon-lite did not start in time; its last output: {}", self.last_words(Role::Marathon));
                 }
                 let words = self.last_words(Role::Master(0));
-                bail!("{registered} of {agents} agents registered in time; the master said last: {words}");
+                bail!("{registered} of {agents} agents registered in time; the master's last output: {words}");
             }
         }
     }
@@ -116,7 +119,7 @@ impl Cluster {
         let words = self.last_words(*role);
         let words = words.trim_start_matches("proffer: ");
         if role.is_extra() {
-            eprintln!("proffer: going on without {role}: {words}");
+            eprintln!("proffer: continuing without {role}: {words}");
             return Ok(());
         }
         if *code == Some(i32::from(kit::exit::USAGE)) {
@@ -135,12 +138,12 @@ impl Cluster {
             let words = self.last_words(role);
             if code == Some(i32::from(kit::exit::FINAL)) {
                 let words = words.trim_start_matches("proffer: ");
-                eprintln!("proffer: {role} has ended and is not started again: {words}");
+                eprintln!("proffer: {role} has ended and will not be restarted: {words}");
                 continue;
             }
             // A killed process has had no time to give a reason.
             let words = if how == Signal::SIGKILL.as_str() { String::new() } else { format!(" ({words})") };
-            eprintln!("proffer: {role} ended with {how}{words}; starting it again");
+            eprintln!("proffer: {role} ended with {how}{words}; restarting it");
             tokio::select! {
                 () = sleep(RESTART_WAIT) => {}
                 () = interrupts.next() => return,
@@ -171,7 +174,7 @@ impl Cluster {
         // First of all, so that they do not start anew what ends with the agents.
         self.end_those(KILL_PATIENCE, |role| matches!(role, Role::Marathon | Role::Batch)).await;
         if !self.end_those(END_PATIENCE, |role| matches!(role, Role::Agent(_))).await {
-            eprintln!("proffer: agents do not end; killing them");
+            eprintln!("proffer: the agents did not stop; killing them");
         }
         self.end_those(KILL_PATIENCE, |role| !matches!(role, Role::ZooKeeper(_))).await;
         self.end_those(KILL_PATIENCE, |_| true).await;

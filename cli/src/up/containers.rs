@@ -14,9 +14,9 @@ pub(super) async fn remove(directory: &Path) {
         Ok(Ok(found)) => engine.remove_all(found).await,
         Ok(Err(error)) if error.is_passing() => return,
         Ok(Err(error)) => Err(error),
-        Err(_) => return eprintln!("proffer: containers of the cluster may be left: the engine does not answer"),
+        Err(_) => return eprintln!("proffer: some of the cluster's containers may remain: the engine does not answer"),
     };
     if let Err(error) = removed {
-        eprintln!("proffer: containers of the cluster may be left: {error}");
+        eprintln!("proffer: some of the cluster's containers may remain: {error}");
     }
 }

@@ -95,7 +95,7 @@ impl Layout {
             Ok(true) => Some(asked_http.map_or_else(|| ports.usual(HTTP_PORT), Ok)?),
             Ok(false) => None,
             Err(error) => {
-                eprintln!("proffer: going on without HAProxy: {}", kit::exit::chain(&error));
+                eprintln!("proffer: continuing without HAProxy: {}", kit::exit::chain(&error));
                 None
             }
         };
@@ -108,9 +108,11 @@ impl Layout {
                 (directory, None)
             }
             None => {
-                let temporary =
-                    tempfile::Builder::new().prefix("proffer-").tempdir().context("make a temporary directory")?;
-                (temporary.path().canonicalize().context("the temporary directory")?, Some(temporary))
+                let temporary = tempfile::Builder::new()
+                    .prefix("proffer-")
+                    .tempdir()
+                    .context("cannot create a temporary directory")?;
+                (temporary.path().canonicalize().context("cannot resolve the temporary directory")?, Some(temporary))
             }
         };
         let (ensemble, address) = match plan.zookeeper {
@@ -170,7 +172,11 @@ impl Layout {
         let marathon = &self.marathon;
         let mut arguments = match role {
             Role::ZooKeeper(index) => {
-                return self.ensemble.as_ref().map(|ensemble| ensemble.command(index)).context("an ensemble");
+                return self
+                    .ensemble
+                    .as_ref()
+                    .map(|ensemble| ensemble.command(index))
+                    .context("there is no ZooKeeper ensemble");
             }
             Role::Master(index) => {
                 // All parts are on this machine, wherever ZooKeeper is.

@@ -24,17 +24,17 @@ pub(crate) struct Options {
     /// Number of agents. They share this machine's resources.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=100))]
     agents: u16,
-    /// Number of masters. Several need --zk, which elects one.
+    /// Number of masters. More than one requires --zk to elect the leader.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     masters: u16,
-    /// Keep the registry in ZooKeeper. Without an ADDRESS (zk://HOST:PORT/PATH), three servers are started.
+    /// Keep the registry in ZooKeeper. Without an ADDRESS (zk://HOST:PORT/PATH), this starts three ZooKeeper servers.
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "")]
     zk: Option<String>,
-    /// Directory for the cluster's state, which the next `up` continues. Default: a temporary directory, removed at
-    /// the end.
+    /// Directory for the cluster's state. The next `up` with this directory resumes the cluster. Default: a temporary
+    /// directory, removed at the end.
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Port of the master. Further masters use the next ones.
+    /// Port of the master. Further masters use the following ports.
     #[arg(long, default_value_t = 5050, value_parser = clap::value_parser!(u16).range(1..))]
     port: u16,
     /// Port of marathon-lite, which keeps services running. 0 takes a free port.
@@ -43,8 +43,7 @@ pub(crate) struct Options {
     /// Port of the batch framework, which runs jobs. 0 takes a free port.
     #[arg(long, value_name = "PORT", default_value_t = BATCH_PORT)]
     batch_port: u16,
-    /// Port of HAProxy for services with host names, if it is installed. 0 takes a free port. Default: 8000 if it is
-    /// free.
+    /// Port on which HAProxy, if installed, serves apps by host name. 0 takes a free port. Default: 8000 if it is free.
     #[arg(long, value_name = "PORT")]
     http_port: Option<u16>,
     /// Port of the DNS server. 0 takes a free port. Default: 8053 if it is free.
@@ -84,10 +83,10 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         cluster.end(&mut interrupts).await;
         return Err(error);
     }
-    let welcomed = crate::output::text(&welcome(cluster.layout())).context("standard output");
+    let welcomed = crate::output::text(&welcome(cluster.layout())).context("cannot write to standard output");
     if welcomed.is_ok() {
         cluster.run(&mut interrupts).await;
-        eprintln!("proffer: ending the cluster and its tasks (Ctrl-C again: at once)");
+        eprintln!("proffer: stopping the cluster and its tasks (press Ctrl-C again to stop immediately)");
     }
     cluster.end(&mut interrupts).await;
     welcomed.map(|()| ExitCode::SUCCESS)
@@ -115,7 +114,7 @@ fn welcome(layout: &Layout) -> String {
         Some(http) => {
             writeln!(text, "  services  http://NAME.localhost:{http}, with the label HAPROXY_0_VHOST=NAME.localhost")
         }
-        None => writeln!(text, "  services  on their agents' ports; with HAProxy installed also by names of their own"),
+        None => writeln!(text, "  services  on their agents' ports; install HAProxy to reach them by host name"),
     };
     let _ = writeln!(text, "  names     dig @127.0.0.1 -p {} APP.marathon.proffer", layout.dns);
     let master =
@@ -131,7 +130,7 @@ fn welcome(layout: &Layout) -> String {
     let slurm = crate::slurm::link(&layout.directory.join("bin"));
     let slurm = slurm.map_or_else(|error| format!("{error:#}"), |export| format!("{export} {jobs}"));
     let _ = writeln!(text, "for sbatch and squeue:  {}", slurm.trim_end());
-    let _ = writeln!(text, "To ask for credentials: {master}proffer user add NAME --may developer");
-    text.push_str("Ctrl-C ends all of it, running tasks included.");
+    let _ = writeln!(text, "To require credentials: {master}proffer user add NAME --may developer");
+    text.push_str("Ctrl-C stops the cluster and all its tasks.");
     text
 }

@@ -15,7 +15,7 @@ impl Ports {
             return self.free();
         }
         if !self.0.insert(port) {
-            return Err(usage(format!("{option}: port {port} is asked for twice; choose another one")));
+            return Err(usage(format!("{option}: port {port} is used twice; choose another one")));
         }
         TcpListener::bind(("127.0.0.1", port)).map_err(|error| {
             usage(format!(
@@ -36,8 +36,8 @@ impl Ports {
     /// A port that is free now.
     pub(super) fn free(&mut self) -> Result<u16> {
         loop {
-            let listener = TcpListener::bind("127.0.0.1:0").context("find a free port")?;
-            let port = listener.local_addr().context("find a free port")?.port();
+            let listener = TcpListener::bind("127.0.0.1:0").context("cannot find a free port")?;
+            let port = listener.local_addr().context("cannot find a free port")?.port();
             if self.0.insert(port) {
                 return Ok(port);
             }
@@ -54,7 +54,7 @@ mod tests {
         let mut ports = Ports::default();
         let free = ports.free().unwrap();
         let error = ports.take("--dns-port", free).unwrap_err().to_string();
-        assert_eq!(error, format!("--dns-port: port {free} is asked for twice; choose another one"));
+        assert_eq!(error, format!("--dns-port: port {free} is used twice; choose another one"));
         assert_ne!(ports.usual(free).unwrap(), free);
         let held = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = held.local_addr().unwrap().port();

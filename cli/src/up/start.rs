@@ -15,7 +15,7 @@ use std::{
 
 /// This same binary, to start a role of the cluster with.
 pub(super) fn this_program() -> Result<PathBuf> {
-    kit::program::own().context("this program's own path")
+    kit::program::own().context("cannot find this program's path")
 }
 
 /// What decides about the roles of the cluster, and must not come from the shell in which it is started.
@@ -67,5 +67,5 @@ pub(super) fn start(
 pub(super) fn last_words(name: &str, directory: &Path) -> String {
     let text = std::fs::read(directory.join(format!("{name}.log"))).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
-    text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("it said nothing").to_owned()
+    text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output").to_owned()
 }

@@ -36,7 +36,10 @@ impl Ensemble {
     pub(super) fn prepare(directory: &Path, free: &mut Ports) -> Result<Self> {
         let present = |jar: &&str| Path::new(jar.trim_end_matches("/*")).exists();
         let jar = JARS.into_iter().find(present).ok_or_else(|| {
-            usage("--zk: ZooKeeper is not installed (on Debian: apt-get install zookeeper); or name one, --zk zk://HOST:PORT/PATH")
+            usage(
+                "--zk: ZooKeeper is not installed; install it (on Debian: apt-get install zookeeper), or use a \
+                 running ensemble with --zk zk://HOST:PORT/PATH",
+            )
         })?;
         if std::process::Command::new("java").arg("-version").output().is_err() {
             return Err(usage("--zk: ZooKeeper needs java, which is not in the PATH"));

@@ -25,13 +25,13 @@ pub enum Error {
     #[error("the store cannot be opened again after a term ended")]
     Lost(#[source] coordination::Error),
     /// What is stored cannot be read.
-    #[error("what is stored cannot be read: {0}")]
+    #[error("the stored state cannot be read: {0}")]
     Stored(String),
     /// The framework cannot run.
     #[error("the framework cannot run")]
     Framework(#[source] proffer_framework::Error),
     /// It cannot speak HTTP to others.
-    #[error("the HTTP client cannot be made")]
+    #[error("the HTTP client cannot be created")]
     Http(#[source] reqwest::Error),
 }
 

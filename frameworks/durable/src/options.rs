@@ -27,18 +27,18 @@ pub struct Options<D: Defaults> {
     /// Allow unauthenticated access from other machines.
     #[arg(long)]
     pub insecure: bool,
-    /// How it joins a secured cluster, and where its audit log goes.
+    /// Settings for joining a secured cluster and for the audit log.
     #[command(flatten)]
     pub membership: membership::Options,
     /// The host names that browsers may use.
     #[command(flatten)]
     pub guard: GuardOptions,
-    /// Address to advertise to other machines. Default: the listening address, or this machine's address on the way to
-    /// ZooKeeper if it listens on all addresses.
+    /// Address to advertise to other machines. Default: the listening address. When listening on all addresses, the
+    /// default is the address that this machine uses to reach ZooKeeper.
     #[arg(long, env = variable::<D>("ADVERTISE"), value_name = "HOST:PORT")]
     pub advertise: Option<String>,
-    /// Master address. Any master works, also several separated by commas: the leader is found through it. Or the
-    /// ZooKeeper address: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
+    /// Address of any master, or several separated by commas. Proffer finds the leader through them. A ZooKeeper
+    /// address also works: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
     #[arg(
         long,
         env = "PROFFER_MASTER",
@@ -66,7 +66,7 @@ pub struct Options<D: Defaults> {
     /// The framework's name.
     #[arg(long, env = variable::<D>("FRAMEWORK_NAME"), default_value = D::NAME, value_name = "NAME")]
     pub framework_name: String,
-    /// Time that tasks keep running while the framework is down.
+    /// How long tasks keep running while the framework is down.
     #[arg(
         long,
         env = variable::<D>("FAILOVER_TIMEOUT"),
@@ -75,7 +75,7 @@ pub struct Options<D: Defaults> {
         value_parser = humantime::parse_duration
     )]
     pub failover_timeout: Duration,
-    /// TOML file with these settings, by their names here. Flags and variables take precedence.
+    /// TOML file with settings, named like these flags. Flags and variables take precedence.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     #[arg(skip)]

@@ -105,7 +105,7 @@ pub async fn who<T>(seat: &Seat<T>) -> Result<Leader<T>, Unanswered> {
         }
     }
     if !seat.is_elected() {
-        return Err(Unanswered::unavailable("its store is away; try again in a moment"));
+        return Err(Unanswered::unavailable("its store is unavailable; try again in a moment"));
     }
     Err(Unanswered::new(StatusCode::BAD_GATEWAY, "Could not determine the current leader"))
 }
@@ -152,7 +152,7 @@ impl Proxy {
             answered = answering => answered,
             // One that stands still, or is cut off, would be waited for in vain.
             () = seat.replaced(leader) => {
-                let why = format!("{leader} stopped leading; whether it was done, the next leader knows");
+                let why = format!("{leader} stopped leading; ask the next leader whether the request took effect");
                 return Err(Unanswered::unavailable(why));
             }
         };

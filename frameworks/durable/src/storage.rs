@@ -93,7 +93,7 @@ impl Storage {
         let Self { batches, results, writer, .. } = self;
         drop((batches, results));
         if let Err(error) = writer.await {
-            tracing::error!(%error, "the writer of the store broke");
+            tracing::error!(%error, "the store's writer failed");
         }
     }
 }

@@ -98,8 +98,11 @@ impl<V, M> Term<V, M> {
     /// The term ended or the store is too slow, so nobody knows yet whether it was done.
     pub async fn request<A>(&self, message: impl FnOnce(oneshot::Sender<A>) -> M) -> Result<A, Unanswered> {
         let (answer, answered) = oneshot::channel();
-        let ended =
-            || Unanswered::unavailable("this instance stopped leading; whether it was done, the next leader knows");
+        let ended = || {
+            Unanswered::unavailable(
+                "this instance stopped leading; ask the next leader whether the request took effect",
+            )
+        };
         let asked = async {
             if !self.inbox.put(message(answer)).await {
                 return Err(ended());
@@ -108,7 +111,9 @@ impl<V, M> Term<V, M> {
         };
         timeout(self.patience, asked).await.unwrap_or_else(|_| {
             let patience = humantime::format_duration(self.patience);
-            Err(Unanswered::unavailable(format!("it was not stored within {patience}; it may still be done")))
+            Err(Unanswered::unavailable(format!(
+                "the change was not stored within {patience}; it may still take effect"
+            )))
         })
     }
 

@@ -56,7 +56,7 @@ pub(crate) async fn hold<O: Office>(
         let first = candidate.cluster.is_none();
         let (objects, tenure) = match begun {
             Err(error) if !first && error.is_passing() => {
-                tracing::error!(why = %kit::exit::chain(&error), "the store is away; what runs runs on");
+                tracing::error!(why = %kit::exit::chain(&error), "the store is unavailable; tasks keep running");
                 stop.run_until_cancelled(tokio::time::sleep(PAUSE)).await;
                 continue;
             }
@@ -83,8 +83,8 @@ pub(crate) async fn hold<O: Office>(
         {
             // Nobody else leads on this store, for its log was still open. So it was restored from a backup.
             tracing::warn!(
-                "the master knows a scheduler of epoch {later}, of which the store knows nothing: the store was probably \
-                 restored from a backup. The next term begins above that epoch"
+                "the master has seen a scheduler with epoch {later}, but the store has no record of it. The store \
+                 was probably restored from a backup. The next term begins above that epoch"
             );
             candidate.above = Some(Epoch(later));
             continue;
@@ -107,7 +107,7 @@ fn judge(ended: Ended, elected: bool) -> Result<After, Error> {
     match ended {
         Ended::Stopped => Ok(After::Stop),
         Ended::Abdicated => {
-            tracing::info!("the term is over, as was asked for; standing by");
+            tracing::info!("the term is over, as requested; standing by");
             Ok(After::Pause)
         }
         Ended::Deposed(fate) => {
@@ -120,7 +120,7 @@ fn judge(ended: Ended, elected: bool) -> Result<After, Error> {
         }
         // The id is forgotten with it; the next term begins another framework and launches everything again.
         Ended::Framework(error @ proffer_framework::Error::Removed(_)) => {
-            tracing::error!(why = %kit::exit::chain(&error), "the framework is no more; beginning another one");
+            tracing::error!(why = %kit::exit::chain(&error), "the framework was removed; registering a new one");
             Ok(After::Pause)
         }
         Ended::Framework(error @ proffer_framework::Error::Superseded(_)) if elected => {
@@ -165,7 +165,7 @@ async fn work(
     poll_fn(|context| {
         // A process that stood still may be here before it is told that its term is over, so this comes first.
         if !tenure.holds() {
-            let why = "the lease was not renewed in time: ZooKeeper did not answer, or this process stood still";
+            let why = "the lease was not renewed in time: ZooKeeper did not answer, or this process was paused";
             return Poll::Ready(Ended::Deposed(Fate::Lost(why.into())));
         }
         if stopped.as_mut().poll(context).is_ready() {

@@ -251,7 +251,9 @@ impl<'a, S: Scheduler> Driver<'a, S> {
     fn find(&mut self, stream: StreamId, address: MasterAddress, subscribe: Subscribe) {
         let known = self.election.take().filter(|(named, _)| *named == address);
         let election = known.map(|(_, election)| election).or_else(|| Election::of(&address).map(Arc::new));
-        let Some(election) = election else { return self.fail(stream, format!("{address} names no election")) };
+        let Some(election) = election else {
+            return self.fail(stream, format!("{address} is not a ZooKeeper address"));
+        };
         self.election = Some((address, Arc::clone(&election)));
         (self.waiting, self.master) = (Some(stream), String::new());
         let (found, inputs) = (self.found.clone(), self.inputs.clone());

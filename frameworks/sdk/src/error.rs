@@ -35,7 +35,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The file with the framework's id holds something else.
-    #[error("id file {path} is none of Proffer's: {message}", path = .path.display())]
+    #[error("id file {path} is not a Proffer id file: {message}", path = .path.display())]
     IdFileContent {
         /// Which.
         path: PathBuf,

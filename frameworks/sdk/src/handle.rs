@@ -68,7 +68,7 @@ impl Handle {
     pub async fn explain(&self, subject: Subject) -> Result<Explanation, Unanswered> {
         match self.ask(Question::Explain(subject)).await? {
             Reply::Explanation(explanation) => Ok(explanation),
-            other => Err(Unanswered::Lost(format!("an answer of another kind came: {other:?}"))),
+            other => Err(Unanswered::Lost(format!("unexpected kind of answer: {other:?}"))),
         }
     }
 

@@ -125,7 +125,7 @@ fn decode(bytes: &[u8]) -> Result<Identity, String> {
     let stored = v1::FrameworkIdentity::decode(bytes).map_err(|error| error.to_string())?;
     let header = stored.header.ok_or("it has no header")?;
     if header.minimum_reader > FORMAT {
-        return Err(format!("it is of format {}, this version reads up to {FORMAT}", header.format));
+        return Err(format!("it has format {}, but this version only reads formats up to {FORMAT}", header.format));
     }
     let framework = FrameworkId::new(stored.framework_id).map_err(|error| format!("the framework's id {error}"))?;
     let cluster = ClusterId::new(header.cluster_id).map_err(|error| format!("the cluster's id {error}"))?;
@@ -170,7 +170,7 @@ mod tests {
         for content in ["hello\n", ""] {
             fs::write(&path, content).unwrap();
             let error = IdFile::new(path.clone()).read().unwrap_err();
-            assert!(error.to_string().contains("id is none of Proffer's"), "{error}");
+            assert!(error.to_string().contains("id is not a Proffer id file"), "{error}");
         }
     }
 }

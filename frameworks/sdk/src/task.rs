@@ -40,7 +40,7 @@ pub enum InvalidTask {
 fn unusable(name: &str, value: &str) -> String {
     if value.is_empty() {
         return format!(
-            "{name}: there is none; a task needs one, or a container, or data or labels for your own executor"
+            "{name}: missing; a task needs a command, a container, or data or labels for your own executor"
         );
     }
     format!("{name}: {value} is not an amount")
@@ -398,7 +398,7 @@ mod tests {
     fn a_task_has_something_to_run() {
         for blank in [task("a").cpus(1), task("a").cpus(1).shell(" \n"), task("a").cpus(1).command([""])] {
             let error = blank.build().unwrap_err();
-            assert!(error.to_string().starts_with("command: there is none"), "{error}");
+            assert!(error.to_string().starts_with("command: missing"), "{error}");
         }
         assert!(task("a").cpus(1).docker("debian:13").build().is_ok(), "the image may have a command");
         assert!(task("a").cpus(1).data("1 2").build().is_ok(), "an executor knows what to do with it");

@@ -48,7 +48,7 @@ pub(crate) async fn follow(
                 };
                 let event = match NumberedEvent::try_from(event) {
                     Ok(event) => event,
-                    Err(invalid) => break StreamEnd::Broken(format!("the master sent what it must not: {invalid}")),
+                    Err(invalid) => break StreamEnd::Broken(format!("the master sent an invalid event: {invalid}")),
                 };
                 if inputs.send(Input::Event { stream, event }).await.is_err() {
                     return;
@@ -70,7 +70,7 @@ pub(crate) async fn call(
     let end = match timeout(CALL_PATIENCE, make(client, request.into())).await {
         Err(_) => CallEnd::Lost(format!("no answer within {} s", CALL_PATIENCE.as_secs())),
         Ok(Err(status)) => call_end(&status),
-        Ok(Ok(Err(invalid))) => CallEnd::Lost(format!("the master answered what it must not: {invalid}")),
+        Ok(Ok(Err(invalid))) => CallEnd::Lost(format!("the master sent an invalid answer: {invalid}")),
         Ok(Ok(Ok(reply))) => CallEnd::Reply(reply),
     };
     // Without a driver nobody is interested.

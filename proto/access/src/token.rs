@@ -43,7 +43,7 @@ pub struct Token {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidToken {
     /// It is something else.
-    #[error("this is not a token of Proffer, which begins with \"proffer.\"")]
+    #[error("this is not a Proffer token; tokens begin with \"proffer.\"")]
     Foreign,
     /// A part is missing or was changed.
     #[error("the token is cut off or damaged; copy all of it again")]

@@ -134,5 +134,5 @@ pub(crate) async fn follow<R: Record>(
 }
 
 fn unstable_peer() -> Error {
-    Error::Peer("the other side keeps changing its database".to_owned())
+    Error::Peer("the other server keeps changing its database".to_owned())
 }

@@ -45,7 +45,7 @@ impl<R: Record> Shared<R> {
     pub(crate) async fn receive(&self, from_store: &str, entries: Vec<R>) -> Result<String, Error> {
         let file = self.local.open().await?;
         if !entries.is_empty() {
-            let busy = || Error::database(&self.local.name, "too much is waiting to be written");
+            let busy = || Error::database(&self.local.name, "too many records are waiting to be written");
             let outcome = self.queue.deliver(from_store, entries).ok_or_else(busy)?;
             outcome.await.map_err(|_| Error::database(&self.local.name, "the process is stopping"))??;
         }

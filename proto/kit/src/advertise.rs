@@ -26,12 +26,15 @@ pub enum Error {
     },
     /// This machine has no address that others could use.
     #[error(
-        "--listen: {0} means all addresses of this machine, but none of them can be reached from other machines, so they would not find this one when it leads; add --advertise HOST:PORT"
+        "--listen: {0} means all addresses of this machine, but other machines can reach none of them and would not \
+         find this server when it leads; add --advertise HOST:PORT"
     )]
     None(SocketAddr),
     /// The process listens for this machine only, and is elected among processes of others.
     #[error(
-        "--listen: {listen} can be reached from this machine only, but ZooKeeper is on another one ({elector}), so other machines would not find this one when it leads; listen on an address of the network, or add --advertise HOST:PORT"
+        "--listen: {listen} can be reached from this machine only, but ZooKeeper is on another machine ({elector}), \
+         so other machines would not find this server when it leads; listen on a network address, or add --advertise \
+         HOST:PORT"
     )]
     Local {
         /// Where the process listens.
@@ -41,7 +44,8 @@ pub enum Error {
     },
     /// The address leads every machine to itself, and the process is elected among processes of others.
     #[error(
-        "--advertise: with {address}, every machine looks for this one on itself, but ZooKeeper is on another machine ({elector}); name an address of the network"
+        "--advertise: {address} is a loopback address that other machines cannot reach, but ZooKeeper is on another \
+         machine ({elector}); advertise a network address"
     )]
     Loopback {
         /// The address.
@@ -67,8 +71,8 @@ pub async fn address(bound: SocketAddr, named: Option<&str>, electors: &[String]
                 return Err(Error::Loopback { address, elector });
             }
             tracing::warn!(
-                "--advertise: on this machine, {address} is an address for this machine only; make sure that other \
-                 machines resolve it to one that they can reach"
+                "--advertise: {address} resolves to a loopback address here; make sure that other machines resolve \
+                 it to an address that they can reach"
             );
         }
         return Ok(address);
@@ -116,13 +120,13 @@ fn read(text: &str, port: u16) -> Result<String, Error> {
     };
     let is_name = |letter: char| letter.is_alphanumeric() || matches!(letter, '-' | '.' | '_');
     if host.is_empty() || !host.chars().all(is_name) {
-        return Err(wrong("it names no host"));
+        return Err(wrong("it has no host"));
     }
     Ok(format!("{host}:{port}"))
 }
 
 /// Why such an address cannot be advertised.
-const UNSPECIFIED: &str = "it means all addresses of a machine, and no machine can be reached there";
+const UNSPECIFIED: &str = "it stands for all addresses, so other machines cannot connect to it";
 
 /// Whether an address leads back to every machine that uses it.
 fn is_loopback(address: &str) -> bool {

@@ -40,7 +40,7 @@ pub enum Error {
         key: String,
     },
     /// A value is neither a text, a number, a yes or no, nor a list of such.
-    #[error("--config: {}: {key} must be a text, a number, true, false or a list of them", path.display())]
+    #[error("--config: {}: {key} must be a string, a number, true, false or a list of them", path.display())]
     Kind {
         /// Which.
         path: PathBuf,

@@ -25,9 +25,9 @@ use std::{net::IpAddr, sync::Arc};
 /// Names that operators can add to those that a listener accepts.
 #[derive(Debug, Clone, Default, Args)]
 pub struct GuardOptions {
-    /// More host names that browsers and local programs may use to reach this server, separated by commas. *.example.com
-    /// allows all names below example.com. Addresses, names without a dot, this machine's own names and the names in
-    /// /etc/hosts are always allowed.
+    /// Additional host names that browsers and local programs may use to reach this server, separated by commas.
+    /// *.example.com allows all names below example.com. Addresses, names without a dot, this machine's own names and
+    /// the names in /etc/hosts are always allowed.
     #[arg(long, env = "PROFFER_ALLOWED_HOSTS", value_name = "HOST", value_delimiter = ',')]
     pub allowed_hosts: Vec<HostPattern>,
 }

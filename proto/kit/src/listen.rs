@@ -18,15 +18,17 @@ const TRIES_MAX: usize = 20;
 pub enum Error {
     /// The address is open to others, and nothing keeps them out.
     #[error(
-        "--listen: {0} can be reached from other machines, and nothing would keep anybody out; join a secured cluster with --join TOKEN, listen on 127.0.0.1, or say --insecure if the network is trusted"
+        "--listen: {0} can be reached from other machines, but this server would not authenticate callers; join a \
+         secured cluster with --join TOKEN, listen on 127.0.0.1, or add --insecure if the network is trusted"
     )]
     Open(SocketAddr),
     /// Somebody listens there already.
-    #[error("--listen: {0} is taken by another process; choose another port or end it")]
+    #[error("--listen: {0} is taken by another process; choose another port or stop that process")]
     Taken(SocketAddr),
     /// The port is for those who have a right to it.
     #[error(
-        "--listen: this process may not listen on {0}; ports below 1024 are for root and for programs with CAP_NET_BIND_SERVICE (systemd: AmbientCapabilities=), or choose a higher port"
+        "--listen: this process may not listen on {0}; ports below 1024 need root or CAP_NET_BIND_SERVICE (systemd: \
+         AmbientCapabilities=); grant that, or choose a higher port"
     )]
     Forbidden(SocketAddr),
     /// The address cannot be used.
@@ -88,7 +90,7 @@ pub async fn udp_and_tcp(address: SocketAddr, insecure: bool) -> Result<(UdpSock
         match UdpSocket::bind(actual).await {
             Ok(socket) => return Ok((socket, listener, actual)),
             Err(error) if address.port() == 0 && tries < TRIES_MAX => {
-                tracing::debug!(%error, %actual, "another port is tried");
+                tracing::debug!(%error, %actual, "trying another port");
                 tries += 1;
             }
             Err(error) => return Err(refused(address, error)),

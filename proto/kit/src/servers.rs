@@ -50,7 +50,7 @@ impl Answer {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unanswered {
     /// Nobody accepts a connection.
-    #[error("nobody answers at {addresses} ({why})")]
+    #[error("no server answers at {addresses} ({why})")]
     Unreachable {
         /// Where it was tried.
         addresses: String,

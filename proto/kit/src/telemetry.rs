@@ -31,7 +31,7 @@ pub struct LogOptions {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The filter does not read.
-    #[error("--log: {filter:?} is no filter such as info or info,master=debug")]
+    #[error("--log: {filter:?} is not a filter such as info or info,master=debug")]
     Filter {
         /// The text.
         filter: String,

@@ -102,6 +102,6 @@ async fn only_over_http2(request: Request, next: Next) -> Response {
 }
 
 async fn not_allowed(method: axum::http::Method, uri: axum::http::Uri) -> Problem {
-    let message = format!("{} cannot be asked with {method}", uri.path());
+    let message = format!("{} does not support {method}", uri.path());
     Problem { status: StatusCode::METHOD_NOT_ALLOWED, field: None, message }
 }

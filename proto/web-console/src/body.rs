@@ -78,7 +78,7 @@ impl Body {
     /// Events of the history, in the given order. Their output is not shown.
     pub fn timeline(events: &[v1::HistoryEvent], places: &Places) -> Self {
         match events {
-            [] => Self::nothing("The history has no events of this."),
+            [] => Self::nothing("The history has no matching events."),
             _ => Self(Shape::Timeline { events: story::happenings(events, places), paging: None }),
         }
     }

@@ -139,7 +139,7 @@ impl Cluster {
     {
         let answer = tokio::time::timeout(PATIENCE, Box::pin(self.member.ask(call))).await;
         answer.map_err(|_| "The master does not answer.".to_owned())?.map_err(|status| match status.code() {
-            _ if is_unknown_call(&status) => "The master is of an earlier release, which has no console.".to_owned(),
+            _ if is_unknown_call(&status) => "The master runs an earlier release, which has no console.".to_owned(),
             Code::Unavailable => format!("The master cannot be reached: {}.", status.message()),
             _ => format!("The master refuses: {}.", status.message()),
         })

@@ -113,7 +113,7 @@ fn page(status: StatusCode, message: &str) -> Page {
         StatusCode::SERVICE_UNAVAILABLE | StatusCode::BAD_GATEWAY => ("Not available now", Body::down(message)),
         _ => ("That did not work", Body::sentences([message])),
     };
-    Page::new(title).crumb(Cell::link("First page", "/")).section(Section::new("", body))
+    Page::new(title).crumb(Cell::link("Home page", "/")).section(Section::new("", body))
 }
 
 #[cfg(test)]

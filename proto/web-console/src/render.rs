@@ -68,7 +68,7 @@ pub(crate) fn answer(page: &Page, frame: Shown, life: Life, viewer: Text) -> Res
     match html(&Context { page, frame, life, viewer, now, zone, assets: &assets::STAMP, version }) {
         Ok(html) => (headers, html).into_response(),
         Err(why) => {
-            Failure::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the page has a fault: {why}")).into_response()
+            Failure::new(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot render the page: {why}")).into_response()
         }
     }
 }

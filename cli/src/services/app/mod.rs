@@ -36,28 +36,29 @@ enum Action {
     List(ListOptions),
     /// Show an app and its instances.
     Show(Show),
-    /// Change an app and replace its instances without a gap.
+    /// Change an app and replace its instances without downtime.
     #[command(after_help = FIELDS)]
     Update(Described),
     /// Change the number of instances.
     Scale(Scale),
-    /// Replace all instances without a gap.
+    /// Replace all instances without downtime.
     Restart(Named),
-    /// Remove apps and end their instances.
+    /// Remove apps and stop their instances.
     Rm(Several),
-    /// List the versions that an app can return to, with their changes.
+    /// List an app's versions and their changes.
     Versions(versions::Options),
-    /// Return to an earlier version.
+    /// Roll back to an earlier version.
     Rollback(versions::Rollback),
     /// Explain an app's state, and why instances don't start.
     Why(Show),
 }
 
 /// What fields there are, for the help.
-const FIELDS: &str = "FIELD is any field of Marathon's app definitions: cmd, cpus, mem, instances, env.NAME, labels.NAME, \
-                      container.docker.image, healthChecks ... VALUE is JSON or text; null resets a field to its default. In \
-                      cmd, $PORT0 is the port to listen on.\n\nExample: proffer app add /shop/web cmd='python3 -m \
-                      http.server $PORT0' cpus=0.1 mem=32 instances=3\n\nWhole files: proffer apply -f FILE";
+const FIELDS: &str = "FIELD is any field of Marathon's app definitions: cmd, cpus, mem, instances, env.NAME, \
+    labels.NAME, container.docker.image, healthChecks ... VALUE is JSON or text; null resets a field to its default. \
+    In cmd, $PORT0 is the port to listen on.\n\n\
+    Example: proffer app add /shop/web cmd='python3 -m http.server $PORT0' cpus=0.1 mem=32 instances=3\n\n\
+    To deploy from a file: proffer apply -f FILE";
 
 /// An app and what is to be of it.
 #[derive(Debug, Args)]
@@ -80,7 +81,7 @@ struct Scale {
     /// The app.
     #[arg(value_name = "APP")]
     id: Id,
-    /// Number of instances. 0 ends all instances and keeps the app.
+    /// Number of instances. 0 stops all instances and keeps the app.
     instances: u32,
 }
 

@@ -46,7 +46,7 @@ impl Documents {
             }
         }
         match documents.apps.len() + documents.groups.len() + documents.pods.len() {
-            0 => Err(wrong(&name(&paths[0]), "there is no document in it")),
+            0 => Err(wrong(&name(&paths[0]), "it contains no document")),
             _ => Ok(documents),
         }
     }
@@ -59,7 +59,7 @@ impl Documents {
                 if !fields.contains_key("id") && fields.keys().any(|key| LISTS.contains(&key.as_str())) =>
             {
                 if let Some(other) = fields.keys().find(|key| !LISTS.contains(&key.as_str())) {
-                    return Err(wrong(&source, format!("/{other} belongs to an app or a group; say its /id too")));
+                    return Err(wrong(&source, format!("/{other} belongs to an app or a group; add its /id")));
                 }
                 let elements = |(_, value)| if let Value::Array(elements) = value { elements } else { vec![value] };
                 fields.into_iter().flat_map(elements).collect()
@@ -109,7 +109,7 @@ impl Documents {
         let first = [&self.apps, &self.groups, &self.pods].into_iter().flatten().next();
         match (self.files, first) {
             (1, Some(document)) => document.source.split(", ").next().unwrap_or_default().to_owned(),
-            (files, _) => format!("what stands in {files} files"),
+            (files, _) => format!("{files} files"),
         }
     }
 }
@@ -119,7 +119,7 @@ pub(in crate::services) fn single(path: &Path) -> Result<Value> {
     let mut values = values(path)?;
     match (values.pop(), values.is_empty()) {
         (Some(document), true) if document.value.is_object() => Ok(document.value),
-        _ => Err(wrong(&name(path), "must hold one document; `proffer apply` takes several")),
+        _ => Err(wrong(&name(path), "must contain one document; `proffer apply` takes several")),
     }
 }
 

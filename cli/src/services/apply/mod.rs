@@ -16,10 +16,10 @@ use std::{path::PathBuf, process::ExitCode};
 /// What `apply` takes.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "A document is an app, a group, a pod or a list of them, in Marathon's form, as JSON or YAML; a \
-                        YAML file can contain several documents. All documents are deployed together. If one is wrong, \
-                        nothing changes. Apps that a group's document leaves out are removed from the group. Other apps \
-                        don't change. If a document sets no number of instances, the number doesn't change."
+    after_help = "A document is an app, a group, a pod or a list of them, in Marathon's format, as JSON or YAML. A \
+                  YAML file can contain several documents. All documents are deployed together. If one is invalid, \
+                  nothing changes. If a group's document leaves out one of the group's apps, that app is removed. \
+                  Other apps don't change. If a document sets no number of instances, the number doesn't change."
 )]
 pub(crate) struct Options {
     #[command(flatten)]
@@ -27,7 +27,7 @@ pub(crate) struct Options {
     /// File, directory with .json, .yaml or .yml files, or - for standard input.
     #[arg(short, long = "file", required = true, value_name = "FILE|DIR")]
     files: Vec<PathBuf>,
-    /// Print the changes and the places of new instances, without changing anything.
+    /// Print the changes and where new instances would run, but change nothing.
     #[arg(long)]
     dry_run: bool,
     /// Print the changes as JSON.
@@ -53,7 +53,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         placements::print(&changes, &planned, options.json)?;
     }
     if changes.is_empty() {
-        eprintln!("nothing to change: everything is as {} says", documents.sources());
+        eprintln!("nothing to change: everything matches {}", documents.sources());
         return Ok(ExitCode::SUCCESS);
     }
     if options.dry_run {
@@ -61,7 +61,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     }
     changes.iter().for_each(|change| eprintln!("{change}"));
     let running: Vec<String> = changes.iter().filter_map(Change::runs).map(str::to_owned).collect();
-    options.change.carry_out(apply(), &running, &format!("everything is as {} says", documents.sources())).await
+    options.change.carry_out(apply(), &running, &format!("everything matches {}", documents.sources())).await
 }
 
 /// What is wrong with a file.

@@ -24,8 +24,8 @@ pub(super) fn print(changes: &[Change], planned: &Value, json: bool) -> io::Resu
         }
     }
     if planned["placements"].is_null() && changes.iter().any(|change| change.runs().is_some()) {
-        let why = planned["placementsError"].as_str().unwrap_or("marathon-lite is of an earlier release");
-        eprintln!("the places of new instances are unknown: {}", printable::line(why, CHARACTERS_MAX));
+        let why = planned["placementsError"].as_str().unwrap_or("marathon-lite runs an earlier release");
+        eprintln!("cannot tell where new instances would run: {}", printable::line(why, CHARACTERS_MAX));
     }
     Ok(())
 }

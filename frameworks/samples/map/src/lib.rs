@@ -79,7 +79,7 @@ pub trait Observer: Send {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The tasks are described wrongly.
-    #[error("the task is described wrongly")]
+    #[error("invalid task definition")]
     Task(#[from] InvalidTask),
     /// It was stopped.
     #[error("stopped")]

@@ -98,7 +98,7 @@ impl Session {
         seen.insert(task.clone());
         self.tasks.is_full().then(|| {
             let message =
-                format!("{} tasks are kept account of already; the limit is tasks_max", self.config.tasks_max);
+                format!("the scheduler already tracks {} tasks; the limit is tasks_max", self.config.tasks_max);
             reject(RejectionKind::Conflict, message)
         })
     }
@@ -232,7 +232,8 @@ fn too_large(acceptances: &[Acceptance]) -> Option<Rejection> {
     let (bytes, tasks) = (acceptances.iter().map(weigh).sum::<usize>(), task_ids(acceptances).count());
     (bytes > ACCEPT_BYTES_MAX || tasks > ACCEPT_TASKS_MAX).then(|| {
         let message = format!(
-            "the {tasks} tasks take about {bytes} bytes; what is accepted at once may have {ACCEPT_TASKS_MAX} tasks and {ACCEPT_BYTES_MAX} bytes: launch on fewer offers at once"
+            "the {tasks} tasks take about {bytes} bytes; one Accept may have at most {ACCEPT_TASKS_MAX} tasks and \
+             {ACCEPT_BYTES_MAX} bytes, so launch on fewer offers at a time"
         );
         reject(RejectionKind::Invalid, message)
     })

@@ -12,7 +12,8 @@ impl Session {
             return;
         }
         if event.epoch < self.epoch {
-            let message = format!("the master is of epoch {}, which {} has followed", event.epoch, self.epoch);
+            let message =
+                format!("the master has epoch {}, but the newer epoch {} has already begun", event.epoch, self.epoch);
             return self.lose_link(&message);
         }
         self.link.hear(self.now);

@@ -192,7 +192,7 @@ impl Session {
             StreamEnd::NotLeader(leader) => self.follow(leader),
             StreamEnd::TooSlow => {
                 self.lose_resume();
-                self.lose_link("the master cut the stream off because it was read too slowly");
+                self.lose_link("the master closed the stream because the scheduler read it too slowly");
             }
             StreamEnd::Broken(message) => self.lose_link(&message),
         }

@@ -45,7 +45,7 @@ impl Session {
         if self.calls.waiting() < WAITING_MAX || matches!(call, Outgoing::Teardown) {
             return self.calls.push(call);
         }
-        let message = format!("{WAITING_MAX} calls are waiting for the master already");
+        let message = format!("{WAITING_MAX} calls are already waiting for the master");
         match call.ticket() {
             Some(ticket) => self.out.push(Effect::Answer { ticket, result: Err(Unanswered::Lost(message)) }),
             None => {

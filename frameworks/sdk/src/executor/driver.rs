@@ -59,7 +59,7 @@ async fn run_in<E: Executor>(environment: Environment, executor: &mut E) -> Resu
             Ok(true) => return Ok(()),
             Ok(false) => waits = backoff(),
             Err(status) if is_final(status.code()) => return Err(Error::Refused(describe(&status))),
-            Err(status) => tracing::debug!(error = %describe(&status), "the agent is away"),
+            Err(status) => tracing::debug!(error = %describe(&status), "the agent is unreachable"),
         }
         driver.tell(|executor, context| executor.disconnected(context));
         driver.rest(waits.next().unwrap_or(RETRY_MAX)).await;
@@ -131,7 +131,7 @@ impl<E: Executor> Driver<'_, E> {
                 event = events.message() => match event? {
                     Some(event) => match ToExecutor::try_from(event) {
                         Ok(event) => self.on_event(event),
-                        Err(invalid) => tracing::warn!(%invalid, "the agent said what it must not"),
+                        Err(invalid) => tracing::warn!(%invalid, "the agent sent an invalid message"),
                     },
                     None => return Ok(false),
                 },

@@ -20,7 +20,7 @@ pub struct Environment {
 
 /// A variable that an executor needs is not there or wrong.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{name} {message}; an executor is started by an agent")]
+#[error("{name} {message}; an executor must be started by an agent")]
 pub struct InvalidEnvironment {
     /// Which.
     pub name: &'static str,
@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn what_is_missing_is_named() {
         let error = Environment::read_from(|_| None).unwrap_err();
-        assert_eq!(error.to_string(), "PROFFER_AGENT_SOCKET is not set; an executor is started by an agent");
+        assert_eq!(error.to_string(), "PROFFER_AGENT_SOCKET is not set; an executor must be started by an agent");
         let environment = Environment::read_from(|name| Some(format!("x-{name}"))).unwrap();
         assert_eq!(environment.executor.as_str(), "x-PROFFER_EXECUTOR_ID");
     }

@@ -318,7 +318,7 @@ impl Operator {
         *moves += 1;
         let unreachable = |message| OperatorError::Unreachable { master: address.to_string(), message };
         if *moves > ELECTION_TRIES_MAX {
-            return Err(unreachable("the master that was elected does not answer".to_owned()));
+            return Err(unreachable("the elected master does not answer".to_owned()));
         }
         if *moves > 1 {
             tokio::time::sleep(ELECTION_PAUSE).await;
@@ -327,7 +327,7 @@ impl Operator {
             Some(election) => Arc::clone(election),
             None => {
                 let election = Election::of(&address).map(Arc::new);
-                election.ok_or_else(|| unreachable("it names no election".to_owned()))?
+                election.ok_or_else(|| unreachable("it is not a ZooKeeper address".to_owned()))?
             }
         };
         self.election = Some(Arc::clone(&election));

@@ -72,7 +72,7 @@ impl Directory {
         if let Some((first, _)) = outdated.first().filter(|_| !force) {
             return Err(Refusal::Invalid(format!(
                 "machines that have not renewed their certificates yet: {}, such as {first}; wait for them, or add \
-                 --force, after which they have to join again",
+                 --force and let them join again",
                 outdated.len()
             )));
         }

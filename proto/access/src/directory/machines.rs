@@ -135,7 +135,7 @@ impl Directory {
     fn join(&self, new: &Applicant<'_>, token: &StoredToken, old: Option<&Certified>) -> Result<Admission, Refusal> {
         if token.kind != new.kind {
             let (given, needed) = (token.kind, new.kind);
-            let why = format!("this is a token of the kind {given}; create one with `proffer token create {needed}`");
+            let why = format!("this token's kind is {given}; create one with `proffer token create {needed}`");
             return Err(Refusal::Unauthenticated(why));
         }
         let earlier = old.and_then(|old| self.machines.get(&old.principal()));

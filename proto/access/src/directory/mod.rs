@@ -123,6 +123,7 @@ pub fn check_name(name: &str) -> Result<(), Refusal> {
     if begins_well && name.len() <= 64 && name.bytes().all(is_allowed) && name != Kind::Anonymous.name() {
         return Ok(());
     }
-    let rule = "a name has up to 64 letters, digits and the signs ._-@, begins with a letter or digit, and is not \"anonymous\"";
+    let rule = "a name has up to 64 letters, digits and the characters ._-@, begins with a letter or digit, and is not \
+         \"anonymous\"";
     Err(Refusal::Invalid(rule.to_owned()))
 }

@@ -173,7 +173,7 @@ fn a_join_token_admits_only_its_kind_and_only_so_often() {
     assert!(world.join(Kind::Master, "h", "m", &[]).unwrap_err().contains("proffer token create master"));
     assert!(world.0.identify_user(&token(Kind::Agent), "h", NOW).unwrap_err().to_string().contains("--join"));
     world.join(Kind::Agent, "h", "a1", &[]).unwrap();
-    assert!(world.join(Kind::Agent, "h", "a2", &[]).unwrap_err().contains("as often as"));
+    assert!(world.join(Kind::Agent, "h", "a2", &[]).unwrap_err().contains("no uses left"));
     let foreign = Token { fingerprints: vec!["other".to_owned()], ..token(Kind::User) };
     assert!(world.0.identify_user(&foreign, "x", NOW).unwrap_err().to_string().contains("another cluster"));
 }

@@ -60,7 +60,7 @@ impl Directory {
     fn account_for(&self, caller: &Identity, new: &NewToken, now_ms: u64) -> Result<Account, Refusal> {
         let invalid = |why: &str| Err(Refusal::Invalid(why.to_owned()));
         if new.kind != Kind::Service && new.account != AccountChange::default() {
-            return invalid("only tokens for services have permissions of their own; see `proffer user change`");
+            return invalid("only service tokens have their own permissions; see `proffer user change`");
         }
         if !new.name.is_empty() {
             check_name(&new.name)?;
@@ -79,7 +79,7 @@ impl Directory {
                 }
                 return require_manager(caller, &account).map(|()| account);
             }
-            Kind::User if new.uses.is_some() => return invalid("only tokens for joining have a number of uses"),
+            Kind::User if new.uses.is_some() => return invalid("only join tokens have a number of uses"),
             Kind::User => self.check_user_token(caller, &new.name, now_ms)?,
             Kind::Anonymous | Kind::Task => return invalid("a token is for an agent, a master, a service or a user"),
         }
@@ -150,7 +150,8 @@ impl Directory {
         let stored = self.valid_token(token, hash, now_ms)?;
         let account = self.accounts.get(&stored.name).filter(|_| stored.kind == Kind::User).ok_or_else(|| {
             Refusal::Unauthenticated(format!(
-                "this token only lets a new {} join, with --join; people and programs get theirs from `proffer user add`",
+                "this token only lets a new {} join, with --join; people and programs get their tokens from \
+                 `proffer user add`",
                 stored.kind
             ))
         })?;
@@ -161,14 +162,14 @@ impl Directory {
         let refused = |why: &str| Err(Refusal::Unauthenticated(why.to_owned()));
         match self.tokens.get(token_id(hash)).filter(|stored| stored.hash == hash) {
             None if !token.fingerprints.iter().any(|fingerprint| self.has_known(fingerprint)) => {
-                refused("the token is of another cluster; check the address, or ask for a token of this cluster")
+                refused("the token belongs to another cluster; check the address, or ask for a token of this cluster")
             }
             None => refused("the token was withdrawn, or never existed; ask an operator for a new one"),
             Some(stored) if stored.is_expired(now_ms) => {
                 refused("the token has expired; ask an operator for a new one")
             }
             Some(stored) if stored.uses_left == Some(0) => {
-                refused("the token was used as often as it may be; ask an operator for a new one")
+                refused("the token has no uses left; ask an operator for a new one")
             }
             Some(stored) => Ok(stored),
         }

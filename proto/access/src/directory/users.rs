@@ -30,7 +30,8 @@ impl AccountChange {
     pub(super) fn applied_to(&self, account: &Account) -> Result<Account, Refusal> {
         let permissions = account.permissions.without(&self.denied);
         if let Some(kept) = self.denied.iter().find(|denied| permissions.include(denied)) {
-            let why = format!("{kept} is a part of a wider permission in {permissions}; take that one away");
+            let why =
+                format!("{kept} is part of a wider permission in {permissions}; remove the wider permission instead");
             return Err(Refusal::Invalid(why));
         }
         let permissions = permissions.with(&self.granted);
@@ -39,8 +40,8 @@ impl AccountChange {
         }
         if let Some(user) = self.unix_user.as_ref().filter(|user| !is_unix_user(user)) {
             return Err(Refusal::Invalid(format!(
-                "{user:?} cannot be the Unix user of tasks that name none: it must be one user, and not root; \
-                 for tasks that ask for root, grant run-as:root"
+                "{user:?} cannot be the default Unix user of tasks, which must be a single user other than root; to \
+                 let tasks ask for root, grant run-as:root"
             )));
         }
         let old = account.limits;

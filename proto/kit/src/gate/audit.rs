@@ -138,7 +138,8 @@ impl Pending {
         let is_change = note.action.or(self.route.and_then(|route| route.action)).is_some() && !note.is_unrecorded;
         let object = note.object.take();
         drop(note);
-        let message = message.as_deref().unwrap_or("the caller hung up before the answer; it may have been done");
+        let message =
+            message.as_deref().unwrap_or("the caller hung up before the answer; the request may have taken effect");
         (is_change || outcome == Outcome::Refused).then(|| self.described(object, outcome, message))
     }
 

@@ -139,7 +139,7 @@ impl Need {
         };
         let checked = match self {
             Self::Nothing => Ok(()),
-            Self::Caller => only(caller.kind != Kind::Agent, "users, whom an administrator can add"),
+            Self::Caller => only(caller.kind != Kind::Agent, "users; an administrator can add one"),
             Self::View => caller.require(&Permission::View),
             Self::Operate => caller.require(&Permission::Operate),
             Self::Framework if caller.permissions.include_a_framework() => Ok(()),

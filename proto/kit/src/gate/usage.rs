@@ -88,7 +88,7 @@ impl Usages {
         let now = Instant::now();
         let used = self.of(caller.principal.as_str(), now);
         let wait = lock(&used).admit(caller.limits, is_stream, now).map_err(|limit| {
-            let remedy = "try again later, or have an operator raise it with `proffer user change`";
+            let remedy = "try again later, or ask an operator to raise the limit with `proffer user change`";
             Denial::Limited(format!("{} is over its limit of {limit}; {remedy}", caller.principal))
         })?;
         let usage = Usage { used: Some(used), bytes_per_second: caller.limits.bytes, is_stream };

@@ -73,7 +73,7 @@ pub enum Unusable {
     #[error("a certificate in it is cut off or damaged")]
     Damaged,
     /// There is no key.
-    #[error("it has no whole private key in PEM format without a password")]
+    #[error("it has no complete, unencrypted private key in PEM format")]
     NoKey,
     /// The key is of another certificate, or of an unknown sort.
     #[error("the key cannot be used with the certificate: {0}")]
@@ -122,7 +122,7 @@ pub fn read(text: &str) -> Result<Vec<CertificateDer<'static>>, Unusable> {
 pub fn with_key(chain: Vec<CertificateDer<'static>>, text: &str) -> Result<CertifiedKey, Unusable> {
     let key = PrivateKeyDer::from_pem_slice(tidy(text).as_bytes()).map_err(|_| Unusable::NoKey)?;
     CertifiedKey::from_der(chain, key, &PROVIDER).map_err(|error| match error {
-        rustls::Error::InconsistentKeys(_) => Unusable::WrongKey("it is the key of another one".to_owned()),
+        rustls::Error::InconsistentKeys(_) => Unusable::WrongKey("it belongs to another certificate".to_owned()),
         error => Unusable::WrongKey(error.to_string()),
     })
 }

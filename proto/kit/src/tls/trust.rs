@@ -23,7 +23,7 @@ pub enum Flaw {
     #[error("is damaged")]
     Damaged,
     /// No trusted authority is in its chain.
-    #[error("is of another cluster or authority: none that is trusted here has signed it")]
+    #[error("belongs to another cluster or authority: no trusted authority has signed it")]
     Foreign,
     /// Its chain does not hold.
     #[error("is not valid: {0}")]
