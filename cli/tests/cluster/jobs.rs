@@ -53,7 +53,7 @@ fn jobs_are_submitted_followed_and_ended() {
     let names: Vec<&str> = list.as_array().unwrap().iter().map(|job| job["name"].as_str().unwrap()).collect();
     assert_eq!(names, ["nap", "true"]);
     let why = cluster.json(&["job", "show", &large, "--json"])["why"].as_str().unwrap().to_owned();
-    assert!(why.starts_with("it waits for an agent with cpus:100000;mem:512: "), "{why}");
+    assert!(why.starts_with("waiting for an agent with 100000 cpus and 512 MiB of memory free: "), "{why}");
     assert!(why.ends_with(", so it will never start"), "{why}");
     wait_until("the list says so too", || cluster.json(&["job", "list", "--json"])[1]["why"] == why);
     cluster.proffer(&["job", "cancel", &sleeping, &large]).success();

@@ -71,9 +71,9 @@ fn a_deployment_that_fails_says_why_and_is_taken_back() {
     let checks = r#"healthChecks=[{"protocol": "TCP", "intervalSeconds": 1}]"#;
     let strategy = r#"upgradeStrategy={"progressDeadlineSeconds": 3, "rollbackOnFailure": true}"#;
     let said = failure(&cluster.proffer(&["app", "update", "/web", checks, strategy]).code(1).stdout(""));
-    assert!(said.contains("/web: 1 run without having passed their health checks yet"), "{said}");
+    assert!(said.contains("/web: 1 started but did not pass the health checks yet"), "{said}");
     let last = said.lines().last().unwrap();
-    assert!(last.contains("made no progress") && last.ends_with("what it changed was set back"), "{last}");
+    assert!(last.contains("made no progress") && last.ends_with("its changes were rolled back"), "{last}");
     assert!(cluster.json(&["app", "show", "/web", "--json"])["healthChecks"].is_null());
     cluster.down();
 }
@@ -83,13 +83,13 @@ fn who_leaves_while_waiting_ends_nothing_and_why_is_known() {
     let cluster = Cluster::up(1);
     let mut adding = cluster.start(&["app", "add", "/big", "cmd=sleep 1000", "cpus=1000", "mem=16"]);
     let mut said = BufReader::new(adding.stderr.take().unwrap()).lines();
-    assert_eq!(said.next().unwrap().unwrap(), "/big: 0 of 1 run");
+    assert_eq!(said.next().unwrap().unwrap(), "/big: 0 of 1 running");
     kill(Pid::from_raw(adding.id().cast_signed()), Signal::SIGINT).unwrap();
     assert_eq!(adding.wait().unwrap().code(), Some(130));
-    assert!(said.any(|line| line.unwrap().contains("goes on")));
+    assert!(said.any(|line| line.unwrap().contains("continues")));
 
     let begun = std::time::Instant::now();
-    let needs = "1 of 1 instances wait: each needs 1000 cpus, the most that one agent has free is ";
+    let needs = "1 of 1 instances are waiting: each needs 1000 cpus, but the largest free amount is ";
     while !cluster.json(&["app", "why", "/big", "--json"])["summary"].as_str().unwrap().starts_with(needs) {
         assert!(begun.elapsed() < super::PATIENCE, "{}", cluster.json(&["app", "why", "/big", "--json"]));
     }

@@ -21,10 +21,10 @@ async fn wrong_tokens_are_explained() -> Result<()> {
     let brief = site.run("token create agent --valid 1s --quiet").await?;
     site.eventually("token list", |list| list.contains("expired")).await?;
     let cases = [
-        (other.run("token create agent --quiet").await?, "is of another cluster"),
+        (other.run("token create agent --quiet").await?, "another cluster"),
         (site.run("token create service --quiet").await?, "proffer token create agent"),
         (once[..once.len() - 5].to_owned(), "cut off"),
-        (once, "used as often as it may be"),
+        (once, "has no uses left"),
         (brief, "has expired"),
     ];
     for (token, expected) in cases {
@@ -32,7 +32,7 @@ async fn wrong_tokens_are_explained() -> Result<()> {
         assert!(said.contains(expected) && !said.contains(&token[token.len() - 20..]), "{said}");
     }
     let foreign = other.run("token create user --quiet").await?;
-    assert!(site.refusal(&foreign, "agents").await?.contains("is of another cluster"));
+    assert!(site.refusal(&foreign, "agents").await?.contains("another cluster"));
     assert!(site.refusal("none", "agents").await?.contains("proffer login"));
     assert!(site.refusal("none", "run -- true").await?.contains("proffer login"));
     Ok(())

@@ -38,9 +38,9 @@ async fn machines_need_no_token_and_their_files_are_read_again() -> Result<()> {
     site.eventually("status", |status| status.contains("2 connected") && !status.contains("warning")).await?;
 
     let wrong = [
-        (issue(&site, "other", "a2", "agent", 20)?, "is of another cluster or authority"),
+        (issue(&site, "other", "a2", "agent", 20)?, "belongs to another cluster or authority"),
         (issue(&site, "ca", "a3", "master", 20)?, "it needs OU=proffer-agent"),
-        ("--ca ca.pem --certificate a1.pem --key m1.key".to_owned(), "the key of another one"),
+        ("--ca ca.pem --certificate a1.pem --key m1.key".to_owned(), "belongs to another certificate"),
     ];
     for (flags, expected) in wrong {
         let mut agent = site.agent("wrong", &flags)?;

@@ -59,7 +59,7 @@ async fn the_authority_is_replaced_while_a_task_runs() -> Result<()> {
 
     kill(&mut agent).await?;
     std::fs::write(site.home().join("agent/security/certificate.pem"), old_certificate)?;
-    says(&site.agent("agent", "")?, "none that is trusted here has signed it").await
+    says(&site.agent("agent", "")?, "no trusted authority has signed it").await
 }
 
 #[tokio::test]

@@ -19,7 +19,7 @@ use std::{
 };
 
 /// What the agent says when it cannot write its journal.
-const CANNOT_WRITE: &str = "the agent does nothing until it can be written again";
+const CANNOT_WRITE: &str = "the agent pauses until it can write the journal again";
 
 struct World {
     scheduler: Scheduler,

@@ -97,8 +97,8 @@ async fn a_watcher_sees_a_wrong_clock_a_missing_zookeeper_server_and_the_next_le
 
     let mut watcher = watch(&site)?;
     says(&watcher, &format!("standby     {second}, version")).await?;
-    says(&watcher, "1 of 2 servers serve").await?;
-    says(&watcher, &format!("ZooKeeper server {stopped} does not serve")).await?;
+    says(&watcher, "1 of 2 servers are available").await?;
+    says(&watcher, &format!("ZooKeeper server {stopped} is unavailable")).await?;
     first.signal(Signal::SIGTERM)?;
     first.ended().await?;
     says(&watcher, &format!("leader      {second}")).await?;

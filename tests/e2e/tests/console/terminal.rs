@@ -247,7 +247,8 @@ async fn a_process_task_is_entered_by_its_owner() -> Result<()> {
     sleepers(&mark, 0).await?;
     // The framework comes back with the new user, so only the agent knows that the task has another.
     let refusal = async || scene.site.refusal(&scene.alice, "exec t -- true").await.unwrap();
-    until("the agent refuses", async || refusal().await.contains("another Unix user than nobody").then_some(())).await
+    until("the agent refuses", async || refusal().await.contains("does not run as the Unix user nobody").then_some(()))
+        .await
 }
 
 #[tokio::test]

@@ -32,7 +32,7 @@ async fn what_ran_before_the_machine_was_started_is_told_as_over() -> Result<()>
     while !missing.is_empty() {
         let status = world.scheduler.update().await?;
         assert_eq!((status.state(), status.reason()), (TaskState::TaskFailed, Reason::AgentRestarted), "{status:?}");
-        assert!(status.message.contains("the machine of the agent was restarted"), "{status:?}");
+        assert!(status.message.contains("the agent's machine was restarted"), "{status:?}");
         missing.remove(&status.task_id);
     }
     world.observe().await?;

@@ -38,7 +38,7 @@ async fn the_queue_says_why_in_numbers() -> Result<()> {
     api.put("/v2/apps", &json!([app("/large", 64.0), nowhere, greedy])).await?;
     for (app, reason, details) in [
         ("/large", "InsufficientCpus", "needs 64 cpus, 4 are free"),
-        ("/nowhere", "UnfulfilledConstraint", "constraint [hostname, LIKE, 10\\..*] does not hold for '127.0.0."),
+        ("/nowhere", "UnfulfilledConstraint", "constraint [hostname, LIKE, 10\\..*] is not met by '127.0.0."),
         ("/greedy", "InsufficientMemory", "needs 100000 MiB of memory, 1024 are free"),
     ] {
         let item = queued(api, app, |item| declined(item, reason) == Some((2, 2))).await?;
@@ -67,7 +67,7 @@ async fn an_app_on_every_agent_is_explained_and_updated() -> Result<()> {
     let item = queued(api, "/edge", is_refused).await?;
     assert_eq!(item["lastUnusedOffers"].as_array().map(Vec::len), Some(2), "{item}");
     let why = api.get("/v2/explain/edge").await?["summary"].to_string();
-    assert!(why.contains("constraint [hostname, UNIQUE] does not hold on 2 of 2 agents"), "{why}");
+    assert!(why.contains("constraint [hostname, UNIQUE] is not met on 2 of 2 agents"), "{why}");
     api.put("/v2/apps/edge?force=true", &json!({"instances": 2})).await?;
     api.settles().await?;
     let before = api.tasks("/edge").await?;

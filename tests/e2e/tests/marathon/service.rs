@@ -71,8 +71,9 @@ async fn apps_get_the_secrets_of_one_directory_and_no_others() -> Result<()> {
     marathon.api.settles().await?;
     until("it has its secret", || async { (fs::read_to_string(&seen).ok()? == "s3cr3t\n").then_some(()) }).await?;
     marathon.api.post("/v2/apps", &app("/thief", "/etc/hostname")).await?;
-    let is_missed =
-        |explanation: &Value| explanation["summary"].as_str()?.contains("secret 'password' is not there").then_some(());
+    let is_missed = |explanation: &Value| {
+        explanation["summary"].as_str()?.contains("secret 'password' was not found").then_some(())
+    };
     marathon.api.shows("it gets none", "/v2/explain/thief", is_missed).await
 }
 
