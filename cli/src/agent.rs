@@ -30,6 +30,8 @@ pub(crate) enum Action {
     Unreserve(Unreserve),
     /// Remove agents permanently and report their tasks as gone.
     Gone(Named),
+    /// Prepare the work directory of a stopped agent for a rollback to version 0.1.
+    Downgrade(agent::journal::Downgrade),
 }
 
 /// Agents.
@@ -47,7 +49,7 @@ pub(crate) struct Named {
 pub(crate) struct Drain {
     #[command(flatten)]
     named: Named,
-    /// Maximum time per task for draining and ending. Default: the task's own setting.
+    /// Maximum time per task to drain and stop. Default: the task's own setting.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     max_grace: Option<Duration>,
     /// After the deadline, remaining tasks are killed. Default: no deadline.
@@ -59,7 +61,7 @@ pub(crate) struct Drain {
     /// Wait until no task runs on the agents.
     #[arg(long)]
     wait: bool,
-    /// Print where the tasks would go without draining. Exits with 1 if a task would have no place.
+    /// Print where the tasks would move, but don't drain. Exits with 1 if a task would fit nowhere.
     #[arg(long)]
     dry_run: bool,
     /// Print the dry run as JSON.
@@ -77,7 +79,7 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
             let mut operator = named.master.operator();
             for agent in find_agents(&mut operator, &named.agents).await? {
                 operator.deactivate_agent(&agent.id).await?;
-                eprintln!("agent {} is not offered any more; its tasks run on", agent_name(&agent));
+                eprintln!("agent {} is deactivated; its tasks keep running", agent_name(&agent));
             }
         }
         Action::Reactivate(named) => {
@@ -90,6 +92,7 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
         }
         Action::Reserve(reserve) => reservation::reserve(reserve).await?,
         Action::Unreserve(unreserve) => reservation::unreserve(unreserve).await?,
+        Action::Downgrade(downgrade) => eprintln!("{}", downgrade.run()?),
         Action::Gone(named) => {
             let mut operator = named.master.operator();
             for agent in find_agents(&mut operator, &named.agents).await? {
@@ -113,7 +116,7 @@ async fn drain_all(drain: Drain) -> Result<()> {
         };
         operator.drain_agent(request).await?;
         let when = if agent.state() == v1::AgentState::Connected { "" } else { " as soon as it is connected" };
-        eprintln!("agent {} is drained{when}: its tasks are ended", agent_name(agent));
+        eprintln!("agent {} will be drained{when}", agent_name(agent));
     }
     if drain.wait {
         wait(&mut operator, &agent_ids(&agents)).await?;
@@ -145,7 +148,7 @@ fn are_drained(listed: &[v1::AgentRecord], agents: &[String]) -> Result<bool> {
         match (agent.state(), agent.duty()) {
             (v1::AgentState::Gone, _) | (_, v1::AgentDuty::Drained) => {}
             (_, v1::AgentDuty::Draining) => all = false,
-            _ => bail!("agent {} was given back before it was drained", agent.id),
+            _ => bail!("agent {} was reactivated before its drain finished", agent.id),
         }
     }
     Ok(all)
@@ -174,6 +177,6 @@ mod tests {
         assert!(!are_drained(&with(v1::AgentDuty::Draining), &names).unwrap());
         assert!(are_drained(&with(v1::AgentDuty::Drained), &names).unwrap());
         let error = are_drained(&with(v1::AgentDuty::Active), &names).unwrap_err().to_string();
-        assert_eq!(error, "agent A1 was given back before it was drained");
+        assert_eq!(error, "agent A1 was reactivated before its drain finished");
     }
 }

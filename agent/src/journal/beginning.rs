@@ -1,12 +1,15 @@
 //! What a file of the journal begins with: its head, and all that the files before it amount to.
 
 use super::{
-    FORMAT, JournalError, convert, frame,
+    FORMAT, JournalError, convert,
+    downgrade::{PREVIOUS_FORMAT, PREVIOUS_VERSION},
+    frame,
     room::Room,
     seal::{self, Seal},
 };
 use agent_core::Fact;
 use proffer_proto::storage::v1::{Header, JournalHeader, JournalRecord, journal_record::Record};
+use proto_types::release::VERSION;
 use std::{
     fs::{self, File},
     io::{self, BufWriter, Write},
@@ -21,7 +24,8 @@ pub(super) struct Beginning<'a> {
     /// Whether records of earlier files are missing.
     pub(super) incomplete: bool,
     pub(super) image: &'a [Fact],
-    pub(super) seal: &'a Seal,
+    /// None: the file is for the previous release, which does not encrypt.
+    pub(super) seal: Option<&'a Seal>,
 }
 
 impl Beginning<'_> {
@@ -56,16 +60,22 @@ impl Beginning<'_> {
 
     /// Writes one record at a time, because the image can have gigabytes.
     fn write(&self, path: &Path) -> Result<u64, JournalError> {
+        let (format, version) =
+            if self.seal.is_some() { (FORMAT, VERSION) } else { (PREVIOUS_FORMAT, PREVIOUS_VERSION) };
         let header = JournalHeader {
-            header: Some(Header { cluster_id: String::new(), format: FORMAT, minimum_reader: FORMAT }),
+            header: Some(Header { cluster_id: String::new(), format, minimum_reader: format }),
             agent_id: agent_id(self.image),
             boot_id: self.boot_id.clone(),
             generation: self.generation,
             incomplete: self.incomplete,
+            version: version.to_owned(),
         };
         let failed = |error| JournalError::Write(path.to_owned(), error);
         let mut file = BufWriter::new(seal::create(path).map_err(failed)?);
-        let facts = self.image.iter().map(|fact| self.seal.close(&convert::to_stored(fact)));
+        let facts = self.image.iter().map(convert::to_stored).map(|record| match self.seal {
+            Some(seal) => seal.close(&record),
+            None => record,
+        });
         let (mut bytes, mut length) = (Vec::new(), 0);
         for record in [JournalRecord { record: Some(Record::Header(header)) }].into_iter().chain(facts) {
             bytes.clear();

@@ -13,10 +13,10 @@ use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 #[derive(Debug, thiserror::Error)]
 pub enum Unreadable {
     /// It says nothing that this version knows.
-    #[error("the record says nothing that this version knows")]
+    #[error("this version does not know the type of the record")]
     Unknown,
     /// A header stands where only facts may.
-    #[error("a header stands between records")]
+    #[error("there is a header between records")]
     Header,
     /// A name in it is none.
     #[error("{field}: {problem}")]

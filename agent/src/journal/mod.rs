@@ -5,20 +5,26 @@
 
 mod beginning;
 mod convert;
+mod downgrade;
 pub(crate) mod frame;
+mod header;
+#[cfg(test)]
+mod release_tests;
 mod room;
 mod seal;
 #[cfg(test)]
 mod tests;
 
 pub use convert::Unreadable;
+pub use downgrade::{Downgrade, DowngradeError};
+pub(crate) use header::writer;
 
 use agent_core::Fact;
 use beginning::Beginning;
 use frame::Frame;
 use proffer_proto::storage::v1::{JournalHeader, JournalRecord, journal_record::Record};
 use prost::Message;
-use proto_types::weight::Weigh;
+use proto_types::{release::VERSION, weight::Weigh};
 use room::Room;
 use seal::Seal;
 use std::{
@@ -55,12 +61,12 @@ pub enum JournalError {
     #[error("cannot write {}", .0.display())]
     Write(PathBuf, #[source] io::Error),
     /// A fact is too large for a record.
-    #[error("a fact of {0} bytes is too large for the journal")]
+    #[error("a record of {0} bytes is too large for the journal")]
     TooLarge(usize),
     /// The key of the journal is missing or another.
     #[error(
         "{} is not the key with which the agent's journal was written; put the right file back there, or use another work \
-         directory, with which the agent begins anew",
+         directory to start a new agent",
         .0.display()
     )]
     Key(PathBuf),
@@ -87,6 +93,8 @@ pub struct Opened {
     pub reports: Vec<String>,
     /// The format of the file. 0: it did not begin as one should.
     format: u32,
+    /// The version of Proffer that wrote the file.
+    version: String,
     /// Whether a sealed record was opened.
     unsealed: bool,
 }
@@ -130,14 +138,19 @@ impl Journal {
         let mut opened = Opened::default();
         let seal = Arc::new(Seal::of(directory)?);
         let Some((generation, path)) = newest(directory)? else {
-            let first =
-                Beginning { generation: 1, boot_id: boot_id.to_owned(), incomplete: false, image: &[], seal: &seal };
+            let first = Beginning {
+                generation: 1,
+                boot_id: boot_id.to_owned(),
+                incomplete: false,
+                image: &[],
+                seal: Some(&seal),
+            };
             return Ok((Self::begin(directory, &first, &seal)?, opened));
         };
         let bytes = fs::read(&path).map_err(|error| JournalError::Read(path.clone(), error))?;
         let whole = read(&path, &bytes, &seal, &mut opened)?;
         if opened.format == 0 {
-            opened.reports.push(format!("{DAMAGED}{} does not begin as a journal does", path.display()));
+            opened.reports.push(format!("{DAMAGED}{} has no journal header", path.display()));
         }
         let damaged = opened.reports.iter().any(|report| report.starts_with(DAMAGED));
         if damaged {
@@ -177,8 +190,8 @@ impl Journal {
             room: Room::keep(directory),
             seal: Arc::clone(&seal),
         };
-        if opened.format < FORMAT {
-            // Its records are readable to everybody who gets a copy.
+        if opened.format < FORMAT || opened.version != VERSION {
+            // An earlier format is not encrypted, and the header must name the version that writes from now on.
             journal.replace_if_possible(&opened.successor(generation, &seal))?;
             boot_id.clone_into(&mut journal.boot_id);
         }
@@ -310,7 +323,7 @@ impl Journal {
         match next.draft(&self.directory) {
             Ok(length) => self.go_on_in(next, length).map(|()| true),
             Err(error) => {
-                tracing::warn!("{}; the journal goes on in its old file", kit::exit::chain(&error));
+                tracing::warn!("{}; the journal continues in its old file", kit::exit::chain(&error));
                 self.limit = self.length + RETRY_BYTES;
                 Ok(false)
             }
@@ -319,7 +332,7 @@ impl Journal {
 
     fn next<'a>(&self, image: &'a [Fact], seal: &'a Seal) -> Beginning<'a> {
         let (boot_id, incomplete) = (self.boot_id.clone(), self.incomplete);
-        Beginning { generation: self.generation + 1, boot_id, incomplete, image, seal }
+        Beginning { generation: self.generation + 1, boot_id, incomplete, image, seal: Some(seal) }
     }
 
     fn go_on_in(&mut self, next: &Beginning<'_>, length: u64) -> Result<(), JournalError> {
@@ -335,7 +348,7 @@ impl Opened {
     /// one is written later.
     fn successor<'a>(&'a self, generation: u64, seal: &'a Seal) -> Beginning<'a> {
         let (boot_id, incomplete) = (self.boot_id.clone(), self.incomplete);
-        Beginning { generation: generation + 1, boot_id, incomplete, image: &self.facts, seal }
+        Beginning { generation: generation + 1, boot_id, incomplete, image: &self.facts, seal: Some(seal) }
     }
 }
 
@@ -377,7 +390,7 @@ fn read(path: &Path, bytes: &[u8], seal: &Seal, opened: &mut Opened) -> Result<u
             Frame::Torn if bytes.len() - at <= TORN_BYTES_MAX => return Ok(at as u64),
             Frame::Torn | Frame::Damaged => {
                 opened.reports.push(format!(
-                    "{DAMAGED}{} at byte {at} of {}; what stands before it counts",
+                    "{DAMAGED}{} at byte {at} of {}; the records before it are used",
                     path.display(),
                     bytes.len()
                 ));
@@ -389,7 +402,7 @@ fn read(path: &Path, bytes: &[u8], seal: &Seal, opened: &mut Opened) -> Result<u
         let record = match JournalRecord::decode(body) {
             Ok(record) => record,
             Err(error) => {
-                opened.reports.push(format!("{DAMAGED}{}: a record is none: {error}", path.display()));
+                opened.reports.push(format!("{DAMAGED}{}: cannot decode a record: {error}", path.display()));
                 continue;
             }
         };
@@ -404,7 +417,7 @@ fn read(path: &Path, bytes: &[u8], seal: &Seal, opened: &mut Opened) -> Result<u
             if !opened.unsealed {
                 return Err(JournalError::Key(seal::path(path.parent().unwrap_or(path))));
             }
-            opened.reports.push(format!("{DAMAGED}{}: a record was sealed with another key", path.display()));
+            opened.reports.push(format!("{DAMAGED}{}: a record was encrypted with another key", path.display()));
             continue;
         };
         match record {
@@ -425,6 +438,7 @@ fn take_header(path: &Path, header: JournalHeader, opened: &mut Opened) -> Resul
         return Err(JournalError::TooNew { path: path.to_owned(), format: format.format });
     }
     opened.boot_id = header.boot_id;
+    opened.version = header.version;
     opened.incomplete = header.incomplete;
     opened.format = format.format.max(1);
     Ok(())

@@ -39,7 +39,7 @@ impl Room {
         if error.kind() != io::ErrorKind::StorageFull || !std::mem::take(&mut self.kept) {
             return false;
         }
-        tracing::warn!("the disk is full; what was kept free for the journal is used now");
+        tracing::warn!("the disk is full; the journal now uses its reserved space");
         self.tried = Instant::now();
         fs::remove_file(&self.path).is_ok()
     }

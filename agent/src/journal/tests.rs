@@ -19,7 +19,7 @@ fn task(name: &str) -> TaskId {
 }
 
 /// One fact of each kind.
-fn facts() -> Vec<Fact> {
+pub(super) fn facts() -> Vec<Fact> {
     let info = TaskInfo {
         id: task("a"),
         name: "a".to_owned(),
@@ -216,18 +216,18 @@ fn a_new_file_replaces_the_old_ones() {
 }
 
 /// The contents and modes of a journal's files, except the key.
-fn files(directory: &Path) -> Vec<(Vec<u8>, u32)> {
+pub(super) fn files(directory: &Path) -> Vec<(Vec<u8>, u32)> {
     let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let paths = paths.filter(|path| !path.ends_with("key"));
     paths.map(|path| (fs::read(&path).unwrap(), fs::metadata(&path).unwrap().permissions().mode() & 0o777)).collect()
 }
 
-fn holds(bytes: &[u8], text: &str) -> bool {
+pub(super) fn holds(bytes: &[u8], text: &str) -> bool {
     bytes.windows(text.len()).any(|part| part == text.as_bytes())
 }
 
 /// A launch with a secret in its environment.
-fn secret_launch() -> Fact {
+pub(super) fn secret_launch() -> Fact {
     let Some(Fact::TaskLaunched(launch)) = facts().into_iter().find(|fact| matches!(fact, Fact::TaskLaunched(_)))
     else {
         panic!("one of the facts is a launch");

@@ -260,7 +260,7 @@ impl Connector {
         let (epoch, message) = match read {
             Ok(read) => read,
             Err(invalid) => {
-                warn!(%address, "a message of the master is passed over: {invalid}");
+                warn!(%address, "ignored a message from the master: {invalid}");
                 return Ok(None);
             }
         };

@@ -12,6 +12,7 @@ use proto_types::{
     AgentId, ExecutorId, FrameworkId, KillPolicy, Principal, TaskKey, TaskState, TaskStatus,
     link::{ExecutorMessage, HeldExecutor, HeldTask, RefusedReason, Registration, ToAgent},
     registry::Fact,
+    release,
     scheduling::Event,
     status::{Reason, Source},
 };
@@ -93,6 +94,14 @@ impl Master {
                 self.cluster
             );
             return Err((RefusedReason::WrongCluster, message));
+        }
+        let (theirs, own) = (&registration.info.version, &self.config.version);
+        if release::are_far_apart(theirs, own) {
+            let message = format!(
+                "the agent has version {theirs}, which is more than one release away from the master's version, {own}. \
+                 Its tasks keep running. Upgrade or roll back the agent or the masters, one release at a time"
+            );
+            return Err((RefusedReason::Invalid, message));
         }
         if self.is_impossible(registration.epoch) {
             let message = format!(
@@ -391,5 +400,49 @@ impl Master {
         let tasks = self.agents.get(id).map(|agent| &agent.tasks).into_iter().flatten();
         let active = |key: &&TaskKey| self.frameworks.task(key).is_some_and(|task| !task.state().is_terminal());
         tasks.filter(active).cloned().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Config, Input};
+    use proto_types::{
+        AgentInfo, ClusterId, Epoch, Now,
+        link::FromAgent,
+        time::{Monotonic, Wall},
+    };
+
+    /// What a master of version 0.3.1 answers an agent of this version, and whether it stores anything.
+    fn answer(version: &str) -> (ToAgent, bool) {
+        let now = Now { monotonic: Monotonic(Duration::ZERO), wall: Wall(0) };
+        let config = Config { version: "0.3.1".to_owned(), ..Config::default() };
+        let mut master = Master::recover(config, ClusterId::new("c").unwrap(), Epoch(1), [], now);
+        let info = AgentInfo { hostname: "host".to_owned(), version: version.to_owned(), ..AgentInfo::default() };
+        let (tasks, executors) = (Vec::new(), Vec::new());
+        let registration =
+            Registration { id: None, cluster: None, info, epoch: Epoch(0), tasks, executors, task_format: 0 };
+        let (message, mut effects) = (FromAgent::Register(Box::new(registration)), Vec::new());
+        master.handle(now, Input::Agent { link: LinkId(1), principal: Principal::anonymous(), message }, &mut effects);
+        let stores = effects.iter().any(|effect| matches!(effect.body, Body::Append(..)));
+        let told = effects.into_iter().find_map(|effect| match effect.body {
+            Body::ToAgent(_, message) => Some(message),
+            _ => None,
+        });
+        (told.unwrap(), stores)
+    }
+
+    #[test]
+    fn only_agents_of_neighbouring_releases_register() {
+        for near in ["0.2.0", "0.3.0", "0.4.7"] {
+            assert!(matches!(answer(near), (ToAgent::Registered { .. }, true)), "{near}");
+        }
+        for far in ["0.1.0", "0.5.0"] {
+            // An agent ends its tasks only if it is refused as gone.
+            let (ToAgent::Refused { reason: RefusedReason::Invalid, message }, false) = answer(far) else {
+                panic!("{far}: {:?}", answer(far));
+            };
+            assert!(message.contains(far) && message.contains("0.3.1"), "{message}");
+        }
     }
 }

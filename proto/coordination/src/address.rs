@@ -107,7 +107,7 @@ fn server(text: &str) -> Result<String, String> {
         return Err(format!("{text:?} names no host"));
     }
     if host.contains(':') && !(host.starts_with('[') && host.ends_with(']')) {
-        return Err(format!("{host:?} is no host; an IPv6 address stands in brackets"));
+        return Err(format!("{host:?} is not a host; put an IPv6 address in brackets"));
     }
     match port.map(str::parse::<u16>) {
         None => Ok(format!("{host}:{PORT}")),

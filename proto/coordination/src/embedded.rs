@@ -323,6 +323,19 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn no_term_begins_after_a_distant_release() {
+        let header = Header { cluster_id: "c".to_owned(), format: entry::FORMAT, minimum_reader: entry::FORMAT };
+        let (version, content) = ("99.7.0".to_owned(), Some(beginning(String::new())));
+        let distant = LogEntry { header: Some(header), epoch: 1, version, content, ..LogEntry::default() };
+        let (_directory, store) = holding(entry::seal(&distant));
+        // If the first attempt wrote an entry, the second would succeed.
+        for _ in 0..2 {
+            let refused = store.begin(candidate()).await.err();
+            assert!(matches!(refused, Some(Error::Damaged { source: Damage::Jump(_), .. })), "{refused:?}");
+        }
+    }
+
+    #[tokio::test]
     async fn a_corrupt_entry_is_named() {
         let (_directory, store) = holding(vec![7; 20]);
         let Err(error) = store.begin(candidate()).await else { panic!("a corrupt log was read") };

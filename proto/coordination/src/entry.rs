@@ -7,7 +7,7 @@ use crate::{Damage, Fate, Record};
 use coordination_core::Sealed;
 use proffer_proto::storage::v1::{EpochBegun, Header, LogEntry, SnapshotPiece, log_entry::Content};
 use prost::Message;
-use proto_types::{ClusterId, Epoch};
+use proto_types::{ClusterId, Epoch, release};
 use std::time::{SystemTime, UNIX_EPOCH};
 use uuid::Uuid;
 
@@ -60,7 +60,8 @@ impl Author {
     pub fn seal(&self, content: Content, stamp: Stamp) -> Sealed {
         let header = Header { cluster_id: self.cluster.to_string(), format: FORMAT, minimum_reader: MINIMUM_READER };
         let Stamp { nonce, written_ms } = stamp;
-        let entry = LogEntry { header: Some(header), epoch: self.epoch.0, nonce, written_ms, content: Some(content) };
+        let (epoch, version) = (self.epoch.0, release::VERSION.to_owned());
+        let entry = LogEntry { header: Some(header), epoch, nonce, written_ms, version, content: Some(content) };
         Sealed { author: coordination_core::Author { epoch: self.epoch, nonce }, bytes: seal(&entry) }
     }
 }
@@ -91,6 +92,7 @@ pub(crate) fn open(index: u64, bytes: &[u8]) -> Result<LogEntry, Damage> {
     let entry = LogEntry::decode(encoding).map_err(|error| Damage::Decode(index, error))?;
     let header = entry.header.clone().unwrap_or_default();
     if header.minimum_reader > FORMAT {
+        release::check_writer(&entry.version)?;
         let (format, needed) = (header.format, header.minimum_reader);
         return Err(Damage::TooNew { entry: index, format, needed, here: FORMAT });
     }

@@ -1,7 +1,7 @@
 //! What can go wrong.
 
 use proffer_proto::convert::Invalid;
-use proto_types::{ClusterId, Epoch};
+use proto_types::{ClusterId, Epoch, release::Jump};
 use std::{io, path::PathBuf};
 
 /// Why a term could not begin.
@@ -49,7 +49,7 @@ pub enum Error {
     },
     /// The log is empty, and should not be. Nothing was changed.
     #[error(
-        "there is no log in {}, but there was one, of cluster {wanted}; what keeps it was wiped, or the path is wrong",
+        "there is no log in {}, but there was one, of cluster {wanted}; its storage was wiped, or the path is wrong",
         .path.display()
     )]
     Emptied {
@@ -60,7 +60,7 @@ pub enum Error {
     },
     /// There is a log where one was to be begun in the place of a lost one. Nothing was changed.
     #[error(
-        "there is a log in {} already, of cluster {found}; stop its masters and remove it first, if nothing of it is wanted",
+        "there is a log in {} already, of cluster {found}; stop its masters and remove it first, if you no longer need it",
         .path.display()
     )]
     NotEmpty {
@@ -120,6 +120,9 @@ pub enum Damage {
         /// The one known here.
         here: u32,
     },
+    /// A version wrote it that is more than one release away.
+    #[error(transparent)]
+    Jump(#[from] Jump),
     /// Entries of two clusters.
     #[error("entry {entry} is of cluster {found:?}, the ones before are of {expected}")]
     Mixed {
@@ -158,7 +161,7 @@ pub enum Fate {
     /// Agents or schedulers have seen this epoch, and the log has not come so far.
     #[error(
         "others have seen epoch {0}, of which the registry knows nothing: it was probably restored from a backup. The next \
-         term begins above that epoch, and takes in what the registry has lost"
+         term begins above that epoch, and accepts the agents and tasks that the registry has lost"
     )]
     Outranked(Epoch),
     /// The term ended before.

@@ -5,13 +5,15 @@ use crate::{
     entry::{Author, open},
     growth::Growth,
 };
-use proffer_proto::storage::v1::{SnapshotPiece, log_entry::Content};
-use proto_types::{ClusterId, Epoch, registry::RegistryChange};
+use proffer_proto::storage::v1::{LogEntry, SnapshotPiece, log_entry::Content};
+use proto_types::{ClusterId, Epoch, registry::RegistryChange, release::check_writer};
 
 /// What the entries read so far amount to.
 #[derive(Debug)]
 pub struct Replay<R: Record = RegistryChange> {
     last: Option<Last>,
+    /// The version that wrote the entry read last. Earlier entries may be many releases old.
+    writer: String,
     changes: Vec<R>,
     growth: Growth,
     /// A snapshot of which not all pieces were read yet.
@@ -59,7 +61,15 @@ pub struct Read<R = RegistryChange> {
 
 impl<R: Record> Default for Replay<R> {
     fn default() -> Self {
-        Self { last: None, changes: Vec::new(), growth: Growth::default(), partial: None, batch: Vec::new(), gap: None }
+        Self {
+            last: None,
+            writer: String::new(),
+            changes: Vec::new(),
+            growth: Growth::default(),
+            partial: None,
+            batch: Vec::new(),
+            gap: None,
+        }
     }
 }
 
@@ -69,7 +79,14 @@ impl<R: Record> Replay<R> {
     /// # Errors
     /// What is wrong with the entry.
     pub fn entry(&mut self, index: u64, bytes: &[u8]) -> Result<(), Damage> {
-        let entry = open(index, bytes)?;
+        let mut entry = open(index, bytes)?;
+        self.writer = std::mem::take(&mut entry.version);
+        // An entry of a distant release may look corrupt.
+        self.take(index, entry, bytes.len())
+            .map_err(|damage| check_writer(&self.writer).map_or_else(Damage::Jump, |()| damage))
+    }
+
+    fn take(&mut self, index: u64, entry: LogEntry, length: usize) -> Result<(), Damage> {
         let cluster = entry.header.map(|header| header.cluster_id).unwrap_or_default();
         self.follow(index, &cluster, Epoch(entry.epoch))?;
         match entry.content {
@@ -83,7 +100,7 @@ impl<R: Record> Replay<R> {
                 let Some((changes, more)) = R::contained(content) else {
                     return Err(Damage::Order { entry: index, why: "it is of a log of another kind" });
                 };
-                self.growth.append(bytes.len());
+                self.growth.append(length);
                 self.batch.extend(changes);
                 if !more {
                     let batch = std::mem::take(&mut self.batch);
@@ -102,8 +119,11 @@ impl<R: Record> Replay<R> {
     /// Who wrote last, if what was read so far is a whole log; none: it is empty.
     ///
     /// # Errors
-    /// Entries are missing.
+    /// Entries are missing, or the last writer is more than one release away.
     pub fn author(&self) -> Result<Option<&Author>, Damage> {
+        if self.last.is_some() {
+            check_writer(&self.writer)?;
+        }
         if let Some(Gap { entry, why }) = self.gap {
             return Err(Damage::Order { entry, why });
         }
@@ -113,7 +133,7 @@ impl<R: Record> Replay<R> {
     /// What was read.
     ///
     /// # Errors
-    /// Entries are missing.
+    /// As for [`Self::author`].
     pub fn finish(self) -> Result<Read<R>, Damage> {
         let (author, next) = (self.author()?.cloned(), self.next());
         Ok(Read { author, next, changes: self.changes, growth: self.growth })
@@ -187,7 +207,7 @@ mod tests {
         FORMAT,
         entry::{CONTENT_BYTES_MAX, Stamp, batches, beginning, pieces, seal},
     };
-    use proffer_proto::storage::v1::{self, Header, LogEntry};
+    use proffer_proto::storage::v1::{self, Header};
     use proto_types::{AgentId, Principal, registry::Fact, time::Wall};
 
     fn author(epoch: u64) -> Author {
@@ -310,6 +330,21 @@ mod tests {
         assert_eq!(read([(0, entry(FORMAT + 5, FORMAT))]), Ok(Vec::new()), "newer, but readable");
         let refused = Damage::TooNew { entry: 0, format: FORMAT + 5, needed: FORMAT + 1, here: FORMAT };
         assert_eq!(read([(0, entry(FORMAT + 5, FORMAT + 1))]), Err(refused));
+    }
+
+    #[test]
+    fn only_the_last_writer_must_be_of_a_neighbouring_release() {
+        let of = |version: &str, minimum_reader, content| {
+            let header = Some(Header { cluster_id: "c".to_owned(), format: minimum_reader, minimum_reader });
+            seal(&LogEntry { header, epoch: 1, version: version.to_owned(), content, ..LogEntry::default() })
+        };
+        let (own, distant) = (by(&author(1), begun()), of("99.7.0", FORMAT, Some(begun())));
+        assert_eq!(open(0, &own).unwrap().version, proto_types::release::VERSION);
+        assert_eq!(read([(0, distant.clone()), (1, own.clone())]), Ok(Vec::new()));
+        let refused = Err(Damage::Jump(check_writer("99.7.0").unwrap_err()));
+        for last in [distant, of("99.7.0", FORMAT + 1, Some(begun())), of("99.7.0", FORMAT, None)] {
+            assert_eq!(read([(0, own.clone()), (1, last)]), refused);
+        }
     }
 
     #[test]

@@ -21,6 +21,7 @@ pub mod offer;
 pub mod problem;
 pub mod reconcile;
 pub mod registry;
+pub mod release;
 mod reservation;
 pub mod resources;
 pub mod scheduling;

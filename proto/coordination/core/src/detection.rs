@@ -100,7 +100,7 @@ impl Detection {
                     self.seen = leader.epoch;
                     Noticed::Leader(leader)
                 }
-                None => Noticed::Trouble(format!("{} holds what this version cannot read", self.paths.leader())),
+                None => Noticed::Trouble(format!("{} holds data that this version cannot read", self.paths.leader())),
             },
             Answer::Missing if question == Question::Who => {
                 self.asks.ask(Question::When, Request::Watch { path: self.paths.leader() });

@@ -90,7 +90,7 @@ impl<R: Record> Log<R> for ZooKeeperLog {
         Box::pin(async move {
             drop(self.commands);
             if let Err(error) = self.task.await {
-                tracing::error!(%error, "the service of the log broke");
+                tracing::error!(%error, "the task that writes the log failed");
             }
         })
     }
@@ -105,7 +105,7 @@ async fn serve(mut campaign: Campaign, mut commands: mpsc::Receiver<Command>, en
                 Effect::Written(index) => drop(writing.take().map(|answer| answer.send(Ok(index)))),
                 Effect::Ended(end) => break Some(end),
                 Effect::Unannounced { path, why } => tracing::warn!(
-                    "ZooKeeper refuses {path}: {why}. This leader works, but whoever looks for it there does not find it. \
+                    "ZooKeeper refuses {path}: {why}. This leader works, but clients cannot find it through ZooKeeper. \
                      Let its user create and delete nodes there, and remove {path} if another user made it; it is tried \
                      again until it succeeds"
                 ),

@@ -117,7 +117,7 @@ impl<R: Record> ZooKeeper<R> {
         let mut bid = Bid::new(candidate.clone());
         loop {
             match campaign.next().await {
-                Effect::Elected => tracing::info!("the first in line; reading the log"),
+                Effect::Elected => tracing::info!("elected; reading the log"),
                 Effect::Entry(index, bytes) => bid.read(index, &bytes).map_err(|mistake| self.mistaken(mistake))?,
                 Effect::Read => {
                     let begun = bid.begin(new_cluster(), Stamp::draw());

@@ -1,0 +1,110 @@
+//! Rewrites the journal of a stopped agent, so that the previous release can read it.
+
+use super::{Journal, JournalError, beginning::Beginning, newest};
+use crate::{
+    driver::Clock,
+    work_directory::{WorkDirectory, WorkDirectoryError},
+};
+use agent_core::{Agent, Config, Fact, Recovered};
+use agent_executor::layout::Layout;
+use clap::Args;
+use nix::unistd::Uid;
+use proto_types::TaskInfo;
+use std::{fs, os::unix::fs::MetadataExt, path::PathBuf};
+
+/// The first version of the previous release.
+pub(super) const PREVIOUS_VERSION: &str = "0.1.0";
+
+/// The format of its journals, which are not encrypted.
+pub(super) const PREVIOUS_FORMAT: u32 = 1;
+
+/// The options of `proffer agent downgrade`.
+#[derive(Debug, Args)]
+pub struct Downgrade {
+    /// Work directory of the stopped agent. Afterwards its journal holds the secrets of running tasks unencrypted.
+    #[arg(long, value_name = "DIR")]
+    pub dir: PathBuf,
+}
+
+/// Why a journal was not rewritten.
+#[derive(Debug, thiserror::Error)]
+pub enum DowngradeError {
+    /// The directory is not the work directory of an agent.
+    #[error("{} has no journal. Name an agent's work directory with --dir", .0.display())]
+    NoJournal(PathBuf),
+    /// The agent could not read files that this user creates.
+    #[error("the journal belongs to the user with id {0}. Run this command as that user")]
+    Owner(u32),
+    /// The agent has not been stopped.
+    #[error("an agent is running in {}. Stop it first, without --stop-tasks", .0.display())]
+    Running(PathBuf),
+    /// The previous release would lose a running task.
+    #[error(
+        "version {PREVIOUS_VERSION} cannot read task {task}, because it uses {feature}. Start the agent again, and stop \
+         the task or drain the agent first"
+    )]
+    Task {
+        /// The task's id.
+        task: String,
+        /// What the previous release does not know.
+        feature: String,
+    },
+    /// The work directory cannot be used.
+    #[error(transparent)]
+    WorkDirectory(WorkDirectoryError),
+    /// The journal cannot be read or written.
+    #[error(transparent)]
+    Journal(#[from] JournalError),
+}
+
+impl Downgrade {
+    /// Replaces the journal with one of the previous format that has only the present state. Returns a report for the
+    /// operator. This version encrypts the journal again when it opens it.
+    ///
+    /// # Errors
+    /// The agent runs, has a task that the previous release cannot read, or its journal cannot be used.
+    pub fn run(&self) -> Result<String, DowngradeError> {
+        let work = self.take()?;
+        let directory = work.layout().journal();
+        let (journal, opened) = Journal::open(&directory, "")?;
+        let recovered = Recovered { facts: opened.facts, rebooted: false, incomplete: false };
+        let image = Agent::recover(Config::default(), recovered, Clock::start().now()).0.image();
+        image.iter().try_for_each(check_readable)?;
+        // The next agent handles a reboot and missing records, so the new file passes both on.
+        let (generation, boot_id, incomplete) = (journal.generation + 1, opened.boot_id, opened.incomplete);
+        let plain = Beginning { generation, boot_id, incomplete, image: &image, seal: None };
+        plain.draft(&directory)?;
+        plain.publish(&directory).map_err(|error| JournalError::Write(directory.clone(), error))?;
+        // Only the newest file counts.
+        let _ = fs::remove_file(&journal.path);
+        let done = format!("decrypted the journal in {}. Start version {PREVIOUS_VERSION} now", directory.display());
+        Ok([opened.reports, vec![done]].concat().join("\n"))
+    }
+
+    /// Locks the work directory, but creates none.
+    fn take(&self) -> Result<WorkDirectory, DowngradeError> {
+        let directory = Layout::new(&self.dir).journal();
+        let no_journal = || DowngradeError::NoJournal(self.dir.clone());
+        let owner = fs::metadata(&directory).map_err(|_| no_journal())?.uid();
+        if owner != Uid::effective().as_raw() {
+            return Err(DowngradeError::Owner(owner));
+        }
+        newest(&directory)?.ok_or_else(no_journal)?;
+        WorkDirectory::take(&self.dir).map_err(|error| match error {
+            WorkDirectoryError::Locked { path, .. } => DowngradeError::Running(path),
+            other => DowngradeError::WorkDirectory(other),
+        })
+    }
+}
+
+fn check_readable(fact: &Fact) -> Result<(), DowngradeError> {
+    let Fact::TaskLaunched(launch) = fact else { return Ok(()) };
+    for task in &launch.tasks {
+        // A successor that has started is an ordinary task, and only a label says otherwise.
+        let started = TaskInfo { labels: proto_types::Labels::new(), ..TaskInfo::clone(task) };
+        if let Some(feature) = started.unreadable(0, !launch.executor.is_built_in()) {
+            return Err(DowngradeError::Task { task: task.id.to_string(), feature });
+        }
+    }
+    Ok(())
+}
