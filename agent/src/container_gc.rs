@@ -29,7 +29,7 @@ pub(crate) async fn run(engine: Engine, owners: Owners, interval: Duration) {
     loop {
         look.tick().await;
         if let Err(error) = collect(&engine, &owners).await {
-            debug!(error = %kit::exit::chain(&error), "containers that nobody asks for may be left");
+            debug!(error = %kit::exit::chain(&error), "cannot clean up orphaned containers");
         }
     }
 }
@@ -38,7 +38,7 @@ async fn collect(engine: &Engine, owners: &Owners) -> Result<(), Error> {
     let mut left = engine.in_directory(&owners.layout.sandboxes()).await?;
     left.retain(|container| !owners.may_want(&container.sandbox));
     if !left.is_empty() {
-        info!(containers = left.len(), "containers that nobody asks for any more are removed");
+        info!(containers = left.len(), "removing orphaned containers");
     }
     engine.remove_all(left).await
 }

@@ -71,7 +71,7 @@ pub(crate) async fn run(directory: PathBuf, events: mpsc::Sender<Event>, shown: 
         match (before, full) {
             (false, true) => warn!(
                 directory = %directory.display(), free_mib = room.free >> 20, free_files = room.free_files,
-                "the disk is full: no disk is offered until there is room"
+                "the disk is full, so the agent offers no disk until there is room"
             ),
             (true, false) => {
                 info!(directory = %directory.display(), free_mib = room.free >> 20, "the disk has room again")

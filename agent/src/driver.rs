@@ -275,7 +275,7 @@ impl Driver {
         }
         let Some((link, handle)) = &self.link else { return };
         if !outbox.master.is_empty() && handle.messages.try_send(outbox.master).is_err() {
-            debug!(?link, "the master reads too slowly or is gone; the link is closed");
+            debug!(?link, "closing the connection to the master, which reads too slowly or is gone");
             self.link = None;
             self.held.clear();
         }
@@ -302,17 +302,19 @@ impl Driver {
             }
         }
         if known.events.try_send(Ok(messages)).is_err() {
-            warn!(?connection, "an executor reads too slowly or is gone; its connection is closed");
+            warn!(?connection, "closing the connection to an executor that reads too slowly or is gone");
             self.executors.remove(&connection);
         }
     }
 
     fn dismiss(&mut self, connection: ConnectionId, why: &Dismissal) {
         let status = match why {
-            Dismissal::Superseded => Status::failed_precondition("another start of this executor has its tasks now"),
+            Dismissal::Superseded => {
+                Status::failed_precondition("a newer process of this executor has taken over its tasks")
+            }
             Dismissal::Unknown => Status::not_found("the agent does not know this executor"),
             Dismissal::Confused(how) => Status::invalid_argument(*how),
-            Dismissal::Replaced => Status::aborted("a newer connection of this executor took the place of this one"),
+            Dismissal::Replaced => Status::aborted("a newer connection of this executor replaced this one"),
         };
         self.end_connection(connection, status);
     }
@@ -320,7 +322,7 @@ impl Driver {
     fn end_connection(&mut self, connection: ConnectionId, status: Status) {
         let Some(known) = self.executors.remove(&connection) else { return };
         let framework = known.framework.as_ref().map(FrameworkId::as_str);
-        info!(?connection, framework, %status, "an executor's connection is ended");
+        info!(?connection, framework, %status, "closing an executor's connection");
         let _ = known.events.try_send(Err(status));
     }
 
@@ -365,8 +367,8 @@ fn set_aside(layout: &Layout) {
     match set_volumes_aside(layout) {
         Ok(None) => {}
         Ok(Some(path)) => {
-            warn!(path = %path.display(), "the data of the former agent's volumes is kept there; remove it")
+            warn!(path = %path.display(), "this directory still holds the former agent's volumes; remove it")
         }
-        Err(error) => error!(%error, "the volumes of the former agent cannot be set aside"),
+        Err(error) => error!(%error, "cannot move the former agent's volumes aside"),
     }
 }

@@ -46,7 +46,7 @@ pub(crate) enum FileFailure {
     #[error("cannot read {0:?}: {1}")]
     Read(String, #[source] io::Error),
     /// Nobody reads any more.
-    #[error("nobody reads any more")]
+    #[error("the reader has disconnected")]
     Closed,
 }
 
@@ -207,7 +207,7 @@ impl Reading {
         let trouble = |error| FileFailure::Read(path.to_owned(), error);
         let kind = found.metadata().map_err(trouble)?.file_type();
         if !kind.is_file() {
-            let what = if kind.is_dir() { "a directory" } else { "no regular file" };
+            let what = if kind.is_dir() { "a directory" } else { "not a regular file" };
             return Err(FileFailure::Kind { path: path.to_owned(), what });
         }
         let mut file = found.open().map_err(trouble)?;
@@ -367,7 +367,7 @@ mod tests {
         let root = directory.path().join("sandbox");
         nix::unistd::mkfifo(&root.join("pipe"), nix::sys::stat::Mode::S_IRWXU).unwrap();
         let failure = ask(&root, request("pipe", FileAction::Read, 0, None)).await.unwrap_err();
-        assert!(matches!(failure, FileFailure::Kind { what: "no regular file", .. }), "{failure}");
+        assert!(matches!(failure, FileFailure::Kind { what: "not a regular file", .. }), "{failure}");
         let reading = Reading::open(&root, "stdout", 0, None).unwrap();
         let (reading, _) = reading.next().unwrap();
         fs::rename(root.join("pipe"), root.join("stdout")).unwrap();

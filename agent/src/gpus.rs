@@ -54,7 +54,7 @@ pub(crate) fn named(text: &str) -> Result<Vec<GpuDevice>, String> {
             Some((first, last)) if first <= last && last < RANGE_MAX => {
                 (first..=last).map(GpuDevice::from_index).collect()
             }
-            Some(_) => return Err(format!("{word:?} is no range of indexes such as 0-3")),
+            Some(_) => return Err(format!("{word:?} is not a range of indexes such as 0-3")),
             None => vec![GpuDevice::new(word).map_err(|error| error.to_string())?],
         };
         for gpu in more {
@@ -88,7 +88,7 @@ pub(crate) fn of_agent(
         return Ok(None);
     }
     if named.is_some() && gpus.len() < count {
-        return Err(format!("gpus:{count} is more than the {} that --gpu-devices names", gpus.len()));
+        return Err(format!("gpus:{count} is more than the {} that --gpu-devices lists", gpus.len()));
     }
     if !gpus.is_empty() && gpus.len() < count {
         tracing::warn!(
@@ -135,7 +135,7 @@ mod tests {
     fn operators_name_gpus_as_they_write_lists() {
         assert_eq!(texts(&named("0, 2-3\tGPU-a,,\n").unwrap()), ["0", "2", "3", "GPU-a"]);
         assert_eq!(named(" none ").unwrap(), []);
-        for (wrong, why) in [("1,0-1", "GPU 1 is named twice"), ("3-1", "no range"), ("0;1", "is no GPU")] {
+        for (wrong, why) in [("1,0-1", "GPU 1 is named twice"), ("3-1", "not a range"), ("0;1", "is not a valid GPU")] {
             assert!(named(wrong).unwrap_err().contains(why), "{wrong}");
         }
     }

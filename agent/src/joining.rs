@@ -43,7 +43,7 @@ impl Joining {
         let joined = tokio::time::timeout(patience, &mut request).await.ok().transpose()?;
         let pending: Option<BoxFuture<'static, _>> = if joined.is_some() { None } else { Some(request) };
         if pending.is_some() {
-            warn!("no master has issued a certificate yet; the agent looks after its tasks meanwhile");
+            warn!("no master has issued a certificate yet; meanwhile the agent keeps its tasks running");
         }
         mark(layout, !member.is_open());
         Ok(Self { member, layout: layout.clone(), is_insecure: options.insecure, pending })

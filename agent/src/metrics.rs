@@ -60,11 +60,11 @@ fn register(registry: &mut Registry, model: &Model) {
     for task in shown.tasks.values() {
         tasks.get_or_create(&vec![("state".to_owned(), task.latest.state.name().to_owned())]).inc();
     }
-    registry.register("tasks", "Tasks held, by state", tasks);
+    registry.register("tasks", "Tasks on the agent, by state", tasks);
 
     let launched: Counter<u64, AtomicU64> = Counter::default();
     launched.inc_by(shown.launched);
-    registry.register("tasks_launched", "Tasks taken since the start of the process", launched);
+    registry.register("tasks_launched", "Tasks accepted since the start of the process", launched);
 
     let ended = Family::<Labels, Counter>::default();
     for (state, count) in &shown.ended {
@@ -95,5 +95,5 @@ fn register(registry: &mut Registry, model: &Model) {
             }
         }
     }
-    registry.register("resources", "What the agent has and what is used of it", resources);
+    registry.register("resources", "Total and used resources of the agent", resources);
 }

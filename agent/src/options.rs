@@ -31,8 +31,8 @@ impl From<Isolation> for Choice {
 /// The options of an agent.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
-    /// Master address. Any master works, also several separated by commas: the leader is found through it. Or the
-    /// ZooKeeper address: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
+    /// Address of any master, or of several separated by commas. The agent finds the leader through them. You can also
+    /// give the ZooKeeper address: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
     #[arg(
         long = "master",
         value_name = "HOST:PORT",
@@ -44,21 +44,21 @@ pub struct Options {
     /// Work directory, with the agent's id, its journal and the sandboxes. Each agent needs its own.
     #[arg(long, value_name = "DIR", env = "PROFFER_AGENT_DIR", default_value = "/var/lib/proffer/agent")]
     pub dir: PathBuf,
-    /// Resources to offer, such as `cpus:4;mem:8192;ports:[31000-32000];gpus(ml):2`. Others are detected.
+    /// Resources to offer, such as `cpus:4;mem:8192;ports:[31000-32000];gpus(ml):2`. The agent detects the rest.
     #[arg(long, value_name = "RESOURCES", env = "PROFFER_AGENT_RESOURCES")]
     pub resources: Option<String>,
-    /// GPUs to offer, by index or UUID, such as `0,1` or `GPU-5f1a…`; `none` for none. Default: all GPUs of this
-    /// machine, or as many as --resources says.
+    /// GPUs to offer, by index or UUID, such as `0,1` or `GPU-5f1a…`; `none` offers no GPUs. Default: all GPUs of
+    /// this machine, or the number given in --resources.
     #[arg(long, value_name = "LIST", env = "PROFFER_AGENT_GPU_DEVICES")]
     pub gpu_devices: Option<String>,
-    /// Cores for tasks that request exclusive ones, such as `0-3,8`; `none` pins no task. Default: the cores that the
-    /// agent may run on.
+    /// Cores for tasks that request exclusive cores, such as `0-3,8`; `none` turns pinning off. Default: the cores that
+    /// the agent may run on.
     #[arg(long, value_name = "LIST", env = "PROFFER_AGENT_CORES")]
     pub cores: Option<String>,
     /// Attributes for constraints, such as `rack:r1;zone:a`.
     #[arg(long, value_name = "ATTRIBUTES", env = "PROFFER_AGENT_ATTRIBUTES", default_value = "")]
     pub attributes: String,
-    /// Listening address for the agent's page, health, metrics and state. Port 0 takes a free one.
+    /// Listening address for the agent's page, health, metrics and state. Port 0 picks a free port.
     #[arg(long, value_name = "ADDRESS", env = "PROFFER_AGENT_LISTEN", default_value = "127.0.0.1:5051")]
     pub listen: SocketAddr,
     /// Allow unauthenticated access from other machines.
@@ -79,7 +79,7 @@ pub struct Options {
     /// Zone, for constraints.
     #[arg(long, value_name = "NAME")]
     pub zone: Option<String>,
-    /// Isolation of tasks' processes.
+    /// How to isolate the processes of tasks.
     #[arg(long, value_enum, default_value_t)]
     pub isolation: Isolation,
     /// Maximum number of processes and threads per task, unless the task sets its own limit. 0: unlimited.
@@ -88,13 +88,13 @@ pub struct Options {
     /// Socket of the Docker engine.
     #[arg(long, value_name = "PATH", env = "PROFFER_DOCKER_SOCKET", default_value = "/var/run/docker.sock")]
     pub docker_socket: PathBuf,
-    /// File with credentials of registries, as `docker login` writes it. Default: that of the agent's user.
+    /// File with registry credentials, as `docker login` writes it. Default: the file of the agent's user.
     #[arg(long, value_name = "PATH", env = "PROFFER_DOCKER_CONFIG")]
     pub docker_config: Option<PathBuf>,
-    /// Directory with seccomp profiles in Docker's format, which containers choose by file name. Default: none.
+    /// Directory with seccomp profiles in Docker's format. Containers choose one by file name. Default: none.
     #[arg(long, value_name = "DIR", env = "PROFFER_SECCOMP_CONFIG_DIR")]
     pub seccomp_config_dir: Option<PathBuf>,
-    /// Time between SIGTERM and SIGKILL for tasks that set none.
+    /// Time between SIGTERM and SIGKILL for tasks without their own grace period.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = humantime::parse_duration)]
     pub kill_grace: Duration,
     /// Time limit for a new executor to connect.
@@ -103,13 +103,13 @@ pub struct Options {
     /// Time limit for running executors to reconnect after the agent has restarted.
     #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = humantime::parse_duration)]
     pub executor_reconnect_timeout: Duration,
-    /// Time after which a built-in executor without tasks ends.
+    /// Time after which a built-in executor without tasks exits.
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = humantime::parse_duration)]
     pub executor_idle_timeout: Duration,
-    /// Time to keep sandboxes of ended tasks. It is shorter if the disk is getting full.
+    /// Time to keep the sandboxes of ended tasks. The agent removes them earlier if the disk is getting full.
     #[arg(long, value_name = "DURATION", default_value = "7days", value_parser = humantime::parse_duration)]
     pub gc_delay: Duration,
-    /// Fraction of the disk to keep free. Old sandboxes are removed earlier to achieve this.
+    /// Fraction of the disk to keep free. The agent removes old sandboxes earlier to achieve this.
     #[arg(long, value_name = "PART", default_value_t = 0.1)]
     pub gc_disk_headroom: f64,
     /// Interval between checks of the disk.
@@ -118,18 +118,18 @@ pub struct Options {
     /// Interval between measurements of the resources that tasks use, from 1s to 3min.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = humantime::parse_duration)]
     pub usage_interval: Duration,
-    /// Amount of standard output to keep per task, in MiB, and the same amount of standard error. The oldest quarter
-    /// is removed first. A task can set its own amount with the variable PROFFER_KEEP_OUTPUT.
+    /// Output to keep per task, in MiB, for each of standard output and standard error. At the limit, the oldest
+    /// quarter is removed. A task can set its own limit with the variable PROFFER_KEEP_OUTPUT.
     #[arg(long, value_name = "MIB", env = "PROFFER_AGENT_KEEP_OUTPUT", default_value_t = KEEP_OUTPUT_DEFAULT)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     pub keep_output: u32,
     /// Stop tasks and executors together with the agent. Default: they keep running.
     #[arg(long)]
     pub stop_tasks: bool,
-    /// Join as a new agent if an operator marked this one as gone. Default: end the tasks and exit.
+    /// Join as a new agent if an operator marked this one as gone. Default: stop the tasks and exit.
     #[arg(long)]
     pub join_anew: bool,
-    /// TOML file with these settings, by their names here. Flags and variables take precedence.
+    /// TOML file that sets these options by name. Flags and environment variables take precedence.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// The program and arguments of the built-in executor. Default: this program, `executor`.

@@ -104,7 +104,7 @@ fn settled<T>(path: &Path, mut read: impl FnMut() -> io::Result<Option<T>>) -> R
             Ok(None) => return Err(FileFailure::Read(name(), io::ErrorKind::TimedOut.into())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(missing(path, name())),
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
-                return Err(FileFailure::Kind { path: name(), what: "no regular file" });
+                return Err(FileFailure::Kind { path: name(), what: "not a regular file" });
             }
             Err(error) => return Err(FileFailure::Read(name(), error)),
         }

@@ -89,7 +89,7 @@ impl Past {
         if memory.written > 2 * TASKS_MAX {
             memory.rewrite();
         } else if let Err(error) = append(&memory.path, &bytes) {
-            warn!(%error, "cannot write down which tasks are over; a later process of the agent will not know them");
+            warn!(%error, "cannot record which tasks have ended; the agent will forget them when it restarts");
         }
     }
 
@@ -150,7 +150,7 @@ impl Memory {
         let _ = fs::remove_file(&new);
         match append(&new, &bytes).and_then(|()| fs::rename(&new, &self.path)) {
             Ok(()) => self.written = self.tasks.len(),
-            Err(error) => warn!(%error, "cannot write down which tasks are over"),
+            Err(error) => warn!(%error, "cannot record which tasks have ended"),
         }
     }
 }

@@ -124,7 +124,7 @@ fn collect(layout: &Layout, model: &Model, policy: Policy, past: &Past, ages: &m
         }
     }
     if removed > 0 {
-        info!(removed, "sandboxes of tasks that are over were removed");
+        info!(removed, "removed sandboxes of ended tasks");
     }
 }
 
@@ -216,7 +216,7 @@ fn remove_unless(path: &Path, aside: &Path, wanted: impl Fn() -> bool) -> u32 {
         return 0;
     }
     if let Err(error) = fs::rename(path, aside) {
-        warn!(path = %path.display(), %error, "a directory cannot be removed");
+        warn!(path = %path.display(), %error, "cannot remove a directory");
         return 0;
     }
     // Whoever wants it only now makes a new one, and then this one does not go back.
@@ -238,7 +238,7 @@ fn remove(path: &Path) -> u32 {
     match fs::remove_dir_all(path) {
         Ok(()) => 1,
         Err(error) => {
-            warn!(path = %path.display(), %error, "a sandbox cannot be removed");
+            warn!(path = %path.display(), %error, "cannot remove a sandbox");
             0
         }
     }

@@ -96,8 +96,8 @@ pub enum AgentError {
     Listen(#[from] kit::listen::Error),
     /// An operator has given the agent up; nothing of it runs any more.
     #[error(
-        "{why}; its tasks have ended, and it does not join the cluster again. To have a new agent on this machine, remove \
-         the work directory {}, or start it with --join-anew", .directory.display()
+        "{why}; its tasks have ended, and it does not join the cluster again. To run a new agent on this machine, \
+         remove the work directory {}, or start the agent with --join-anew", .directory.display()
     )]
     Gone {
         /// How it was said.
@@ -278,7 +278,7 @@ impl Running {
     /// Waits until an operator has given the agent up and nothing of it runs any more, however long its tasks take.
     pub async fn given_up(&self) -> AgentError {
         let why = self.gone.comes().await;
-        info!("{why}; the agent ends its tasks, and then itself");
+        info!("{why}; the agent stops its tasks and then exits");
         self.end_all().await;
         AgentError::Gone { why, directory: self.directory.layout().root().to_owned() }
     }
@@ -349,7 +349,7 @@ fn config(
     let resources = resources.map_err(AgentError::Resources)?;
     for name in resources.iter().map(|resource| &resource.kind.name) {
         if let Some(usual) = name.probably_meant() {
-            warn!("--resources: {name} is a resource of its own, not {usual}; write {usual} if you mean the usual one");
+            warn!("--resources: {name} is a custom resource, not {usual}; write {usual} if you mean the standard one");
         }
     }
     let gpus = gpus::of_agent(&resources, named.as_deref(), &detected)

@@ -48,7 +48,7 @@ impl Terms {
         let recovered = Recovered { facts: opened.facts, rebooted, incomplete };
         let (agent, first) = Agent::recover(config, recovered, self.clock.now());
         if rebooted {
-            info!("the machine was started since; what ran on it before has ended");
+            info!("the machine has restarted, so its earlier tasks have ended");
         }
         // The new file says that records are missing, and so do all that come after it.
         if (rebooted || after_trouble || incomplete)
@@ -93,7 +93,7 @@ impl Terms {
             };
             let Err(error) = ended else { return };
             let way_out = if error.is_full() { " (make room there)" } else { "" };
-            error!("{}{way_out}; the agent does nothing until it can be written again", kit::exit::chain(&error));
+            error!("{}{way_out}; the agent pauses until it can write the journal again", kit::exit::chain(&error));
             match self.begin_again(&mut events).await {
                 Some(begun) => next = Ok(begun),
                 None => return,

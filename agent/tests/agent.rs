@@ -460,7 +460,7 @@ async fn a_custom_executor_that_is_killed_while_it_is_fetched_does_not_start() {
     link.say(1, launch_fetched(&line, &format!("http://{address}/never"), &["a"])).await;
     assert_eq!(link.updates().await, ["a#1 TASK_FAILED"]);
     let agent_message::Message::ExecutorExited(exited) = link.hear().await else { panic!("its end is not told") };
-    assert_eq!(exited.message, "it cannot be started: it was told to end before");
+    assert_eq!(exited.message, "it cannot be started: it was stopped before it started");
     drop(silent);
     let run: Vec<_> = fs::read_dir(directory.path().join("run/f/mine")).unwrap().collect();
     assert!(run.is_empty() && !started.exists(), "{run:?}");

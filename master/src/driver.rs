@@ -259,7 +259,11 @@ impl Driver {
         let absence = self.core.mass_absence();
         if let Some(absence) = absence.filter(|_| self.absence.is_none()) {
             let (missing, agents) = (absence.missing, absence.agents);
-            tracing::warn!(missing, agents, "many agents are missing at once: they are marked unreachable one by one");
+            tracing::warn!(
+                missing,
+                agents,
+                "many agents are missing at once, so the master marks them unreachable one by one"
+            );
         }
         self.absence = absence;
     }
@@ -339,7 +343,7 @@ impl Driver {
         let Some(messages) = self.links.get(&link) else { return };
         if let Err(stuck) = message.split().into_iter().try_for_each(|part| messages.push(part)) {
             // It is gone, or reads so slowly that it is as good as gone; it comes back with all it has.
-            tracing::warn!(link = link.0, "a link to an agent is cut off: {stuck}");
+            tracing::warn!(link = link.0, "disconnected an agent: {stuck}");
             self.links.remove(&link);
             self.broken.push(Input::AgentLinkClosed { link });
         }
@@ -349,7 +353,7 @@ impl Driver {
         let Some(events) = self.connections.get(&connection) else { return };
         self.metrics.events.inc();
         if let Err(stuck) = events.push(event) {
-            tracing::warn!(connection = connection.0, "a scheduler's stream is cut off: {stuck}");
+            tracing::warn!(connection = connection.0, "disconnected a scheduler: {stuck}");
             self.connections.remove(&connection);
             self.broken.push(Input::SchedulerClosed { connection, too_slow: stuck == Stuck::Full });
         }
@@ -372,9 +376,9 @@ impl Driver {
 /// stands still.
 fn why_over(slept: Duration) -> String {
     if slept > STANDSTILL {
-        return format!("this master stood still for {:.1} s, and its lease ended", slept.as_secs_f64());
+        return format!("this master stalled for {:.1} s, and its lease expired", slept.as_secs_f64());
     }
-    "ZooKeeper has not answered for so long that the lease ended; see whether its servers run".to_owned()
+    "the lease expired because ZooKeeper did not answer; check that its servers are running".to_owned()
 }
 
 fn now(start: Instant) -> Now {
@@ -388,7 +392,7 @@ mod tests {
 
     #[test]
     fn only_who_slept_too_long_stood_still() {
-        assert!(why_over(Duration::from_millis(250)).starts_with("ZooKeeper has not answered"));
-        assert!(why_over(Duration::from_secs(20)).starts_with("this master stood still for 20.0 s"));
+        assert!(why_over(Duration::from_millis(250)).starts_with("the lease expired because ZooKeeper"));
+        assert!(why_over(Duration::from_secs(20)).starts_with("this master stalled for 20.0 s"));
     }
 }

@@ -70,16 +70,19 @@ pub enum Error {
         source: coordination::Error,
     },
     /// The term ended, and the log cannot be read again.
-    #[error("the registry cannot be opened again after a term ended")]
+    #[error("the registry cannot be opened again after this master lost the leadership")]
     Lost(#[source] coordination::Error),
     /// A registry cannot be begun in the place of a lost one.
     #[error("nothing was adopted")]
     Adoption(#[source] coordination::Error),
     /// Others stand for election.
-    #[error("nothing was adopted: no turn to write within {0} s; stop the masters that stand for election there first")]
+    #[error(
+        "nothing was adopted, because the registry was not free for writing within {0} s; first stop the masters \
+         that use it"
+    )]
     NoTurn(u64),
     /// Its services cannot be described, which is a fault of the build.
-    #[error("the services cannot be described")]
+    #[error("cannot set up gRPC reflection")]
     Reflection(#[source] kit::web::ReflectionError),
 }
 
@@ -133,7 +136,8 @@ pub async fn run_on(
     let pages = http::router(&handle, metrics.registry()).merge(console::router(&shared));
     let (router, health) = kit::web::with_grpc(services, &names, pages).map_err(Error::Reflection)?;
     let gate = member.gate_with(routes(), format!("master {address}"), Arc::clone(&security) as _);
-    let guard = Guard::new(&options.guard).known_as(&address).with_gate(gate).with_error_pages(web_console::error_pages);
+    let guard =
+        Guard::new(&options.guard).known_as(&address).with_gate(gate).with_error_pages(web_console::error_pages);
     tokio::spawn(serving.clone().run_until_cancelled_owned(member.clone().reload()));
     let server = tokio::spawn(kit::serve::serve(listener, guard, router, serving));
     let office = Office { options, address, handle, security, metrics, health, stop };
@@ -160,7 +164,7 @@ async fn join(options: &Options, address: &str) -> Result<Member, membership::Er
     if options.membership.join.is_some() && !member.has_joined() {
         if options.zk.is_none() {
             return Err(membership::Error::Refused(
-                "further masters are elected through ZooKeeper; add --zk".to_owned(),
+                "additional masters need ZooKeeper for the election; add --zk".to_owned(),
             ));
         }
         member.join().await?;

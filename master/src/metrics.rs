@@ -62,18 +62,18 @@ impl Metrics {
     }
 
     fn register(&self, master: &mut Registry, handle: &Arc<Handle>) {
-        master.register("terms", "Terms begun by this process", self.terms.clone());
-        master.register("inputs", "Inputs taken in", self.inputs.clone());
+        master.register("terms", "Times this process became the leader", self.terms.clone());
+        master.register("inputs", "Inputs processed", self.inputs.clone());
         master.register("events", "Events sent to schedulers", self.events.clone());
-        master.register("effects_held", "Effects that wait for a write", self.effects_held.clone());
+        master.register("effects_held", "Effects waiting for a write to the registry", self.effects_held.clone());
         master.register("registry_writes", "Batches written to the registry", self.writes.clone());
-        let help = "How long a batch took to be durable";
+        let help = "Time to write a batch to the registry";
         master.register_with_unit("registry_write", help, Unit::Seconds, self.write_seconds.clone());
-        master.register("registry_pending", "Changes not being written yet", self.changes_pending.clone());
-        master.register("allocation_rounds", "Rounds of allocation", self.rounds.clone());
-        let help = "How long a round took";
+        master.register("registry_pending", "Changes queued for writing", self.changes_pending.clone());
+        master.register("allocation_rounds", "Allocation rounds", self.rounds.clone());
+        let help = "Duration of an allocation round";
         master.register_with_unit("allocation_round", help, Unit::Seconds, self.round_seconds.clone());
-        master.register("allocation_round_agents", "Agents that a round looked at", self.round_agents.clone());
+        master.register("allocation_round_agents", "Agents examined by allocation rounds", self.round_agents.clone());
         master.register("offers_made", "Offers made", self.offers_made.clone());
         master.register_collector(Box::new(State(Arc::clone(handle))));
     }
@@ -123,9 +123,9 @@ impl Collector for State {
         let model = self.0.model().ok();
         let leads = u64::from(model.is_some());
         gauge(&mut encoder, "leads", "Whether this master leads", leads)?;
-        gauge(&mut encoder, "inputs_waiting", "Inputs that wait for the driver", self.0.waiting() as u64)?;
+        gauge(&mut encoder, "inputs_waiting", "Inputs waiting to be processed", self.0.waiting() as u64)?;
         let Some(model) = model else { return Ok(()) };
-        gauge(&mut encoder, "epoch", "The epoch of the term", model.epoch.0)?;
+        gauge(&mut encoder, "epoch", "The leader's epoch", model.epoch.0)?;
         show(&mut encoder, &model.snapshot().counts)
     }
 }
@@ -134,10 +134,10 @@ fn show(encoder: &mut DescriptorEncoder<'_>, counts: &Counts) -> fmt::Result {
     let agents = AgentStanding::ALL.map(|standing| (standing.name(), counts.agents.get(&standing)));
     family(encoder, "agents", "Agents by state", agents)?;
     let duties = Duty::NAMES.map(|name| (name, counts.duties.get(name)));
-    family(encoder, "agent_duties", "Agents that are not gone, by what operators want of them", duties)?;
+    family(encoder, "agent_duties", "Agents that are not gone, by the state that operators have set", duties)?;
     gauge(encoder, "agents_disk_full", "Connected agents whose disk is full", counts.full_disks)?;
     let tasks = TaskState::ALL.map(|state| (state.name(), counts.tasks.get(&state)));
-    family(encoder, "tasks", "Tasks by state, those over as long as they are kept", tasks)?;
+    family(encoder, "tasks", "Tasks by state, including ended tasks that the master still keeps", tasks)?;
     let frameworks =
         [("connected", Some(&counts.frameworks_connected)), ("disconnected", Some(&counts.frameworks_disconnected))];
     family(encoder, "frameworks", "Frameworks by state", frameworks)?;

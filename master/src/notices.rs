@@ -18,8 +18,10 @@ pub(crate) fn agent(id: &AgentId, old: Option<&AgentView>, new: &AgentView) {
             tracing::info!(agent = %id, %hostname, resources = %new.info.resources, "an agent is connected");
         }
         // Each agent there was, at the beginning of a term.
-        AgentStanding::Recovered => tracing::debug!(agent = %id, %hostname, "an agent is known and not back yet"),
-        AgentStanding::Disconnected => tracing::info!(agent = %id, %hostname, "an agent's link is gone"),
+        AgentStanding::Recovered => {
+            tracing::debug!(agent = %id, %hostname, "an agent is known but has not returned yet")
+        }
+        AgentStanding::Disconnected => tracing::info!(agent = %id, %hostname, "an agent has disconnected"),
         AgentStanding::Unreachable | AgentStanding::Gone
             if old.is_some_and(|old| old.standing == AgentStanding::Recovered) =>
         {
@@ -39,11 +41,11 @@ pub(crate) fn framework(id: &FrameworkId, old: Option<&FrameworkView>, new: &Fra
     let name = &new.info.name;
     let (was_removed, was_connected) = old.map_or((false, false), |old| (old.removed, old.connected));
     if new.removed && !was_removed {
-        tracing::info!(framework = %id, %name, tasks = new.tasks, "a framework is removed");
+        tracing::info!(framework = %id, %name, tasks = new.tasks, "a framework was removed");
     } else if new.connected && !was_connected {
         let incarnation = new.incarnation;
         tracing::info!(framework = %id, %name, incarnation, principal = %new.principal, "a scheduler is connected");
     } else if was_connected && !new.connected && !new.removed {
-        tracing::info!(framework = %id, %name, "a scheduler's stream is gone");
+        tracing::info!(framework = %id, %name, "a scheduler has disconnected");
     }
 }

@@ -48,7 +48,10 @@ impl Office {
             let term = match begun {
                 Err(error) if candidate.cluster.is_some() && error.is_passing() => {
                     let why = kit::exit::chain(&error);
-                    tracing::error!(%why, "the registry cannot be opened; nobody leads until it can, and what runs runs on");
+                    tracing::error!(
+                        %why,
+                        "the registry cannot be opened; no master leads until this is fixed, but tasks keep running"
+                    );
                     self.stop.run_until_cancelled(tokio::time::sleep(PAUSE)).await;
                     continue;
                 }
@@ -60,7 +63,7 @@ impl Office {
             if let Fate::Outranked(seen) = fate {
                 candidate.above = candidate.above.max(Some(seen));
             }
-            tracing::warn!(why = %kit::exit::chain(&fate), "the term is over; standing by");
+            tracing::warn!(why = %kit::exit::chain(&fate), "this master is no longer the leader; standing by");
         }
     }
 

@@ -8,26 +8,26 @@ use std::{net::SocketAddr, path::PathBuf, time::Duration};
 /// How a master runs.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
-    /// Listening address for gRPC and HTTP. Port 0 takes a free one.
+    /// Listening address for gRPC and HTTP. Port 0 picks a free port.
     #[arg(long, env = "PROFFER_MASTER_LISTEN", default_value = "127.0.0.1:5050", value_name = "ADDRESS")]
     pub listen: SocketAddr,
     /// Allow unauthenticated access from other machines.
     #[arg(long)]
     pub insecure: bool,
-    /// Ask for credentials also on a loopback address. On any other address, this is the default.
+    /// Require credentials even on a loopback address. Other addresses require them by default.
     #[arg(long, conflicts_with = "insecure")]
     pub secure: bool,
     /// Joining a secured cluster, certificates and the audit log.
     #[command(flatten)]
     pub membership: membership::Options,
-    /// Time for which the certificates of machines are valid. They are renewed after half of it.
+    /// Lifetime of machine certificates. Machines renew them after half of this time.
     #[arg(long, default_value = "30days", value_name = "TIME", value_parser = lifetime)]
     pub certificate_lifetime: Duration,
     /// The host names that browsers may use.
     #[command(flatten)]
     pub guard: GuardOptions,
-    /// Address to advertise to other machines. Default: the listening address, or this machine's address on the way to
-    /// ZooKeeper if it listens on all addresses.
+    /// Address to advertise to other machines. Default: the listening address. If the master listens on all
+    /// addresses, the default is the local address from which it reaches ZooKeeper.
     #[arg(long, env = "PROFFER_MASTER_ADVERTISE", value_name = "HOST:PORT")]
     pub advertise: Option<String>,
     /// ZooKeeper address: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH. ZooKeeper elects the leader and stores
@@ -37,7 +37,7 @@ pub struct Options {
     /// ZooKeeper session timeout. The servers may enforce a minimum and maximum.
     #[arg(long, env = "PROFFER_ZK_SESSION_TIMEOUT", default_value = "10s", value_name = "TIME", value_parser = positive)]
     pub zk_session_timeout: Duration,
-    /// Directory for the master's credentials and the audit log, and without --zk for the registry.
+    /// Directory for the master's credentials and the audit log. Without --zk, it also holds the registry.
     #[arg(long, env = "PROFFER_MASTER_DIR", default_value = "proffer-master", value_name = "DIRECTORY")]
     pub dir: PathBuf,
     /// Time after which an unanswered offer expires.
@@ -55,13 +55,13 @@ pub struct Options {
     /// Time after which an unreachable agent is removed permanently, with its tasks.
     #[arg(long, env = "PROFFER_MASTER_GONE_AFTER", default_value = "14days", value_name = "TIME", value_parser = positive)]
     pub gone_after: Duration,
-    /// Minimum time between allocation rounds. 0: no minimum; rounds are paced by their cost.
+    /// Minimum time between allocation rounds. With 0, the pause depends only on how long the last round took.
     #[arg(long, env = "PROFFER_MASTER_ALLOCATION_INTERVAL", default_value = "0s", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub allocation_interval: Duration,
     /// Interval between heartbeats to schedulers.
     #[arg(long, env = "PROFFER_MASTER_HEARTBEAT_INTERVAL", default_value = "15s", value_name = "TIME", value_parser = positive)]
     pub heartbeat_interval: Duration,
-    /// TOML file with these settings, by their names here. Flags and variables take precedence.
+    /// TOML file that sets these options by name. Flags and environment variables take precedence.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 }

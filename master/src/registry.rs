@@ -82,7 +82,7 @@ impl Registry {
         let Self { jobs, results, writer, .. } = self;
         drop((jobs, results));
         if let Err(error) = writer.await {
-            tracing::error!(%error, "the registry's writer broke");
+            tracing::error!(%error, "the registry's writer failed");
         }
     }
 

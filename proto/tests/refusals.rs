@@ -130,12 +130,12 @@ fn accepts() {
     refuses(read(|wire| wire.accepts[0].offer_ids.clear()), "accepts[0].offer_ids", "at least one");
     refuses(read(|wire| wire.accepts[0].offer_ids.push("a/b".to_owned())), "accepts[0].offer_ids[1]", "'/'");
     let twice = |wire: &mut v1::AcceptRequest| wire.accepts.push(wire.accepts[0].clone());
-    refuses(read(twice), "accepts[1].offer_ids[0]", "offer o stands here twice");
+    refuses(read(twice), "accepts[1].offer_ids[0]", "offer o appears twice");
     let tasks = |wire: &mut v1::AcceptRequest| {
         let operation = wire.accepts[0].operations[0].clone();
         wire.accepts[0].operations.push(operation);
     };
-    refuses(read(tasks), "accepts[0].operations[1].launch.tasks[0].id", "task t stands here twice");
+    refuses(read(tasks), "accepts[0].operations[1].launch.tasks[0].id", "task t appears twice");
     let nothing = |wire: &mut v1::AcceptRequest| wire.accepts[0].operations[0].operation = None;
     refuses(read(nothing), "accepts[0].operations[0].operation", "is required");
     let empty = |wire: &mut v1::AcceptRequest| {
@@ -154,7 +154,7 @@ fn executors() {
     let at = |field: &str| format!("accepts[0].operations[0].launch.executor.{field}");
     assert!(read(|_| {}).is_ok());
     refuses(read(|executor| executor.id.clear()), &at("id"), "must not be empty");
-    refuses(read(|executor| executor.id = "built-in".to_owned()), &at("id"), "is taken");
+    refuses(read(|executor| executor.id = "built-in".to_owned()), &at("id"), "is reserved");
     refuses(read(|executor| executor.command = None), &at("command.value"), "is required");
     refuses(
         read(|executor| executor.resources = vec![set("cpus", &["a"])]),
@@ -189,8 +189,8 @@ fn resources() {
     all(v1::Resource { name: "a(b)".to_owned(), ..cpus(1) }, ".name", "'('");
     all(v1::Resource { value: None, ..cpus(1) }, ".value", "is required");
     all(cpus(u64::MAX), ".scalar_milli", "too many");
-    all(v1::Resource { name: "mem".to_owned(), ..ports(1, 2) }, ".scalar_milli", "mem is a number");
-    all(v1::Resource { name: "ports".to_owned(), ..cpus(1) }, ".ranges", "ports are ranges");
+    all(v1::Resource { name: "mem".to_owned(), ..ports(1, 2) }, ".scalar_milli", "mem must be a number");
+    all(v1::Resource { name: "ports".to_owned(), ..cpus(1) }, ".ranges", "ports must be ranges");
     all(ports(2, 1), ".ranges.ranges[0].end", "1 is below begin, 2");
     all(ports(0, 1), ".ranges", "ports are 1 to 65535");
     all(ports(1, 65_536), ".ranges", "ports are 1 to 65535");
@@ -215,12 +215,12 @@ fn commands() {
         command.shell = true;
         command.arguments = vec!["a".to_owned()];
     };
-    refuses_command(shell, "arguments", "not with shell");
+    refuses_command(shell, "arguments", "not allowed with shell");
     refuses_command(|command| command.arguments = vec!["a".to_owned(), "\0".to_owned()], "arguments[1]", "NUL");
     let variable = |command: &mut v1::Command| drop(command.environment.insert("A=B".to_owned(), String::new()));
     refuses_command(variable, r#"environment["A=B"]"#, "'='");
     refuses_command(|command| command.user = Some(String::new()), "user", "leave it out");
-    refuses_command(|command| command.user = Some("a b".to_owned()), "user", "no user");
+    refuses_command(|command| command.user = Some("a b".to_owned()), "user", "not a valid user");
     let outside = |command: &mut v1::Command| command.working_directory = Some("../x".to_owned());
     refuses_command(outside, "working_directory", "leads out");
     let absolute = |command: &mut v1::Command| command.working_directory = Some("/tmp".to_owned());
@@ -236,7 +236,7 @@ fn commands() {
         rlimit("CORE", None, None)(command);
         rlimit("CORE", None, None)(command);
     };
-    refuses_command(twice, "rlimits[1].name", "CORE stands here twice");
+    refuses_command(twice, "rlimits[1].name", "CORE appears twice");
 }
 
 #[test]
@@ -253,8 +253,8 @@ fn uris() {
     refuses_command(uri("", None, None), "uris[0].value", "is required");
     refuses_command(uri("hdfs://a/b", None, None), "uris[0].value", "must begin with http://");
     refuses_command(uri("relative", None, None), "uris[0].value", "absolute path");
-    refuses_command(uri("http://host/", None, None), "uris[0].output_file", "give one");
-    refuses_command(uri("http://host", None, None), "uris[0].output_file", "give one");
+    refuses_command(uri("http://host/", None, None), "uris[0].output_file", "specify one");
+    refuses_command(uri("http://host", None, None), "uris[0].output_file", "specify one");
     refuses_command(uri("http://host/a", Some("../b"), None), "uris[0].output_file", "leads out");
     refuses_command(uri("http://host/a", None, Some("12")), "uris[0].sha256", "64 hexadecimal");
     let mut command = v1::Command { value: "true".to_owned(), ..Default::default() };
@@ -266,9 +266,9 @@ fn uris() {
 #[test]
 fn containers() {
     refuses_docker(|docker| docker.image.clear(), "image", "is required");
-    refuses_docker(|docker| docker.image = "--privileged".to_owned(), "image", "no image");
+    refuses_docker(|docker| docker.image = "--privileged".to_owned(), "image", "not a valid image");
     refuses_docker(|docker| docker.network = 99, "network", "99");
-    refuses_docker(|docker| docker.network_name = "n".to_owned(), "network_name", "only with");
+    refuses_docker(|docker| docker.network_name = "n".to_owned(), "network_name", "needs DOCKER_NETWORK_NAMED");
     refuses_docker(|docker| docker.network = v1::DockerNetwork::Named.into(), "network_name", "is required");
     let map = |host_port, container_port| {
         move |docker: &mut v1::Docker| {
@@ -306,7 +306,7 @@ fn containers() {
         let limit = v1::Rlimit { name: "CORE".to_owned(), ..Default::default() };
         task.command.as_mut().unwrap().rlimits.push(limit);
     };
-    refuses_task(contained, limits, "command.rlimits", "not with a container");
+    refuses_task(contained, limits, "command.rlimits", "not allowed with a container");
     let relative = |task: &mut v1::TaskInfo| task.command.as_mut().unwrap().working_directory = Some("a".to_owned());
     refuses_task(contained, relative, "command.working_directory", "absolute");
 }
@@ -389,11 +389,11 @@ fn other_calls() {
     let session_id = || "s".to_owned();
     let updates = vec![v1::Acknowledgement { task_id: "t".to_owned(), sequence: 0 }];
     let acknowledge = v1::AcknowledgeRequest { session_id: session_id(), acknowledgements: updates };
-    refuses(<(SessionId, Call)>::try_from(acknowledge), "acknowledgements[0].sequence", "without a number");
+    refuses(<(SessionId, Call)>::try_from(acknowledge), "acknowledgements[0].sequence", "only updates with a number");
     let kill = v1::KillRequest { session_id: session_id(), task_ids: vec![String::new()], ..Default::default() };
     refuses(<(SessionId, Call)>::try_from(kill), "task_ids[0]", "must not be empty");
     let revive = v1::ReviveRequest { session_id: session_id(), roles: vec!["a".to_owned(), "a".to_owned()] };
-    refuses(<(SessionId, Call)>::try_from(revive), "roles[1]", "role a stands here twice");
+    refuses(<(SessionId, Call)>::try_from(revive), "roles[1]", "role a appears twice");
     let message = v1::SendMessageRequest {
         session_id: session_id(),
         agent_id: "a".to_owned(),
@@ -448,7 +448,7 @@ fn registrations() {
     let state = |register: &mut v1::Register| register.tasks[0].latest.as_mut().unwrap().state = 0;
     refuses(read(state), "register.tasks[0].latest.state", "is required");
     let unknown = |register: &mut v1::Register| register.tasks[0].latest.as_mut().unwrap().state = 99;
-    refuses(read(unknown), "register.tasks[0].latest.state", "99 is no state");
+    refuses(read(unknown), "register.tasks[0].latest.state", "99 is not a known state");
 }
 
 #[test]
@@ -506,7 +506,7 @@ fn stored_changes() {
     refuses(read(Change::FrameworkRegistered(nameless)), "framework_registered.info.id", "is required");
     let limit = vec![cpus(1), cpus(2)];
     let role = storage::v1::RoleUpdated { role: "a".to_owned(), weight_milli: 1, limit, guarantee: vec![] };
-    refuses(read(Change::RoleUpdated(role)), "role_updated.limit[1].name", "cpus stands here twice");
+    refuses(read(Change::RoleUpdated(role)), "role_updated.limit[1].name", "cpus appears twice");
     let agent_id = || "a".to_owned();
     let drain = storage::v1::AgentDrainBegun { agent_id: agent_id(), drain: None };
     refuses(read(Change::AgentDrainBegun(drain)), "agent_drain_begun.drain", "is required");
@@ -584,9 +584,9 @@ fn reservations() {
     };
     wrong(|info| info.id.clear(), "id", "must not be empty");
     wrong(|info| info.role = "*".to_owned(), "role", "everybody");
-    wrong(|info| info.resources[0].revocable = true, "resources[0]", "must be for everybody");
+    wrong(|info| info.resources[0].revocable = true, "resources[0]", "must be plain resources");
     wrong(|info| info.volumes[0].size_mib = 0, "volumes[0].size_mib", "from 1 to");
-    wrong(|info| info.volumes.push(info.volumes[0].clone()), "volumes[1].id", "stands here twice");
+    wrong(|info| info.volumes.push(info.volumes[0].clone()), "volumes[1].id", "appears twice");
     wrong(|info| (info.resources, info.volumes) = Default::default(), "resources", "must not be empty");
 }
 

@@ -19,7 +19,7 @@ impl Agent {
                 self.dismiss(connection, Dismissal::Confused("it subscribed twice"));
                 self.on_executor_closed(connection);
             }
-            (None, _) => self.dismiss(connection, Dismissal::Confused("it spoke before it subscribed")),
+            (None, _) => self.dismiss(connection, Dismissal::Confused("it sent a message before it subscribed")),
             (Some((framework, executor)), FromExecutor::Updates(updates)) => {
                 self.on_updates(connection, &framework, &executor, updates);
             }

@@ -75,8 +75,7 @@ impl Agent {
         if executor.phase == Phase::Dying || executor.exited.is_some() {
             return;
         }
-        let message =
-            format!("the executor was killed: it did not end task {} in the time that it was given", key.task);
+        let message = format!("the executor was killed because it did not stop task {} in time", key.task);
         self.put_down(&key.framework, &id, Some((Reason::ExecutorTerminated, message)));
     }
 

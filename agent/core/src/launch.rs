@@ -89,7 +89,7 @@ impl Agent {
         let refusal = Refusal {
             state: TaskState::Dropped,
             reason: Reason::TaskInvalid,
-            message: "a task of this id ran here before; ids of tasks must not be used again".to_owned(),
+            message: "a task with this id ran here before; give every task a new id".to_owned(),
         };
         self.refuse(framework, executor, role, used, &refusal);
         kept
@@ -109,7 +109,7 @@ impl Agent {
             Some(present) if present.info != *executor => Err(Refusal {
                 state: TaskState::Error,
                 reason: Reason::TaskInvalid,
-                message: format!("executor {} runs here with another description", executor.id),
+                message: format!("executor {} already runs here with another description", executor.id),
             }),
             Some(present) if !present.is_built_in() && matches!(present.phase, Phase::Ending(_) | Phase::Dying) => {
                 dropped(Reason::ExecutorTerminated, "the executor is ending")
@@ -145,7 +145,8 @@ impl Agent {
                 Some(conflict) => Err(conflict),
                 None => free.subtract(&needed).map_err(|insufficient| {
                     format!(
-                        "too little is free on the agent: {insufficient} (needed in all {needed}; the agent has {}, in use are {})",
+                        "the agent has too few free resources: {insufficient} (needed in total: {needed}; the agent \
+                         has {}; in use: {})",
                         self.info.resources, self.frameworks.used
                     )
                 }),
@@ -205,7 +206,7 @@ impl Agent {
     /// it sent the launch.
     fn refuse_executor(&mut self, framework: &FrameworkId, executor: &ExecutorId) {
         if !executor.is_built_in() && self.frameworks.executor(framework, executor).is_none() {
-            let message = "none of its tasks was taken".to_owned();
+            let message = "none of its tasks was accepted".to_owned();
             let (framework, executor) = (framework.clone(), executor.clone());
             self.tell_master(None, FromAgent::ExecutorExited { framework, executor, message });
         }

@@ -206,7 +206,7 @@ impl Agent {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
         let (restarts, rest) = (executor.restarts, executor.rest(self.config.restart_backoff));
         if restarts > self.config.restarts_max {
-            let why = format!("the built-in executor ended {restarts} times in a row, at last: {message}");
+            let why = format!("the built-in executor ended {restarts} times in a row; the last time: {message}");
             self.fail_queued(framework, id, Reason::ExecutorTerminated, &why);
         }
         if self.tasks_of(framework, id).is_empty() {

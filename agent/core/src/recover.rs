@@ -167,7 +167,7 @@ impl Agent {
         }
         for (framework, id) in self.frameworks.all_executors() {
             if rebooted {
-                let why = "the machine of the agent was restarted".to_owned();
+                let why = "the agent's machine was restarted".to_owned();
                 self.end_with_tasks(&framework, &id, Some((Reason::AgentRestarted, why.clone())), &why);
                 continue;
             }

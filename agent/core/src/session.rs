@@ -146,7 +146,7 @@ impl Agent {
     /// Whether a master took the agent for one of another cluster; its link is ended then.
     fn is_foreign(&mut self, link: LinkId, cluster: &ClusterId) -> bool {
         let Some(ours) = self.cluster.as_ref().filter(|ours| *ours != cluster) else { return false };
-        let message = format!("the master admits the agent to cluster {cluster}, the agent is of cluster {ours}");
+        let message = format!("the master belongs to cluster {cluster}, but the agent belongs to cluster {ours}");
         self.drop_link();
         self.close_link(link, Closed::Refused { reason: RefusedReason::WrongCluster, message });
         true

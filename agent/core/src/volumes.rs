@@ -39,7 +39,7 @@ impl Agent {
     pub(crate) fn volume_conflict(&self, task: &TaskInfo) -> Option<String> {
         task.own_volumes().find_map(|volume| {
             if self.wiping.contains(volume) {
-                return Some(format!("the data of an earlier volume {volume} is just being removed"));
+                return Some(format!("the agent is still removing the data of an earlier volume {volume}"));
             }
             // Masters of the first release offer a group's volume as soon as its owner has ended.
             let borrower = self.running().find(|other| other.borrowed_volumes().any(|used| used == volume))?;

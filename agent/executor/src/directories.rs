@@ -93,7 +93,7 @@ pub fn set_volumes_aside(layout: &Layout) -> io::Result<Option<PathBuf>> {
 /// It leads nowhere.
 pub fn leads_to(place: &Path, all: &Path) -> io::Result<PathBuf> {
     let noted = fs::read_link(place.join(FILES))?;
-    let nameless = || io::Error::other(format!("{} leads nowhere", place.join(FILES).display()));
+    let nameless = || io::Error::other(format!("{} is a link without a valid target", place.join(FILES).display()));
     Ok(all.join(noted.file_name().ok_or_else(nameless)?))
 }
 
@@ -271,7 +271,8 @@ fn is_another(note: &Path, user: Option<&str>) -> bool {
 fn link(sandbox: &Path, path: &str, target: &Path, owner: Option<Owner>) -> io::Result<()> {
     let path = Path::new(path);
     let parent = make_directory(sandbox, path.parent().unwrap_or(Path::new("")), owner)?;
-    let name = path.file_name().ok_or_else(|| io::Error::other(format!("{} names nothing", path.display())))?;
+    let name =
+        path.file_name().ok_or_else(|| io::Error::other(format!("{} does not end in a name", path.display())))?;
     match symlinkat(target, &parent, name) {
         Err(Errno::EEXIST) if readlinkat(&parent, name).is_ok_and(|is| Path::new(&is) == target) => Ok(()),
         made => Ok(made?),

@@ -30,7 +30,7 @@ fn launches(launch: ExecutorLaunch) -> Vec<Event> {
         match (TaskLaunch::try_from(wire), TaskId::new(id)) {
             (Ok(launch), _) => tasks.push(launch),
             (Err(invalid), Ok(task)) => unreadable.push((task, format!("its executor cannot read it: {invalid}"))),
-            (Err(error), Err(_)) => tracing::error!(%error, "the agent launches a task without an id"),
+            (Err(error), Err(_)) => tracing::error!(%error, "the agent sent a task without an id"),
         }
     }
     if group && !unreadable.is_empty() {

@@ -31,10 +31,10 @@ pub enum Isolation {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The word is none.
-    #[error("{0:?} is no isolation; say auto, posix or cgroups")]
+    #[error("{0:?} is not an isolation mode; use auto, posix or cgroups")]
     Choice(String),
     /// No cgroups may be made.
-    #[error("cgroups cannot be used: {0}; run the agent as root, or say posix")]
+    #[error("cgroups cannot be used: {0}; run the agent as root, or use --isolation posix")]
     Cgroups(String),
 }
 
@@ -74,7 +74,7 @@ impl Isolation {
                 Ok(hierarchy) => Ok(Self::Cgroups(hierarchy)),
                 Err(why) if choice == Choice::Cgroups => Err(Error::Cgroups(why)),
                 Err(why) => {
-                    tracing::warn!(why, "nothing limits the cpu and memory of tasks, because cgroups cannot be used");
+                    tracing::warn!(why, "tasks have no cpu and memory limits, because cgroups cannot be used");
                     Ok(Self::Posix)
                 }
             },
@@ -94,7 +94,7 @@ impl Isolation {
 impl fmt::Display for Isolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Posix => f.write_str("posix: sessions and process groups, nothing limits cpu or memory"),
+            Self::Posix => f.write_str("posix: sessions and process groups, without cpu or memory limits"),
             Self::Cgroups(hierarchy) => hierarchy.fmt(f),
         }
     }

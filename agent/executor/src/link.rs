@@ -27,20 +27,20 @@ pub(crate) async fn keep(options: Options, events: mpsc::Sender<Event>) {
         match converse(options.socket.clone(), &events).await {
             Ok(()) => pause = PAUSE_MIN,
             Err(error) if is_superseded(&error) => {
-                tracing::warn!("another start of this executor has its tasks");
+                tracing::warn!("a newer process of this executor has taken over its tasks");
                 let _ = events.send(Event::Superseded).await;
                 return;
             }
             Err(error) if is_rejected(&error) => {
                 tracing::error!(%error, "a message between agent and executor was rejected")
             }
-            Err(error) => tracing::debug!(error = %kit::exit::chain(&*error), "the agent is away"),
+            Err(error) => tracing::debug!(error = %kit::exit::chain(&*error), "the agent is disconnected"),
         }
         if events.send(Event::Disconnected).await.is_err() {
             return;
         }
         if is_removed() {
-            tracing::warn!("the agent's directory was removed; nobody will ask for these tasks any more");
+            tracing::warn!("the agent's directory was removed, so no agent will take these tasks back");
             let _ = events.send(Event::Abandoned).await;
             return;
         }

@@ -48,7 +48,7 @@ pub struct Options {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// It was not started by an agent.
-    #[error("{0} is not in the environment; agents start executors, people do not")]
+    #[error("{0} is not in the environment; only agents can start executors")]
     Missing(&'static str),
     /// An id is none.
     #[error("{name}: {source}")]
@@ -65,7 +65,7 @@ pub enum Error {
     #[error("{0}")]
     KeepOutput(String),
     /// Its directory cannot be used.
-    #[error("cannot work in {}", path.display())]
+    #[error("cannot use the directory {}", path.display())]
     Directory {
         /// Which.
         path: PathBuf,

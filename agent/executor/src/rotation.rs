@@ -119,7 +119,7 @@ async fn rotate_all(files: Vec<(PathBuf, Rotation)>) -> Vec<PathBuf> {
         let failed = |(path, rotation): (PathBuf, Rotation)| match rotate(&path, rotation) {
             Ok(()) => None,
             Err(error) => {
-                tracing::warn!(%error, path = %path.display(), "output cannot be put aside; it grows");
+                tracing::warn!(%error, path = %path.display(), "cannot rotate the output, so the file keeps growing");
                 Some(path)
             }
         };

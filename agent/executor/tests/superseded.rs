@@ -21,7 +21,7 @@ impl ExecutorService for Agent {
 
     async fn attach(&self, _: Request<Streaming<ExecutorCall>>) -> Result<Response<Self::AttachStream>, Status> {
         let (sender, receiver) = tokio::sync::mpsc::channel(1);
-        let superseded = Status::failed_precondition("another start of this executor has its tasks now");
+        let superseded = Status::failed_precondition("a newer process of this executor has taken over its tasks");
         sender.send(Err(superseded)).await.map_err(|_| Status::internal("nobody listens"))?;
         Ok(Response::new(ReceiverStream::new(receiver)))
     }

@@ -45,8 +45,9 @@ impl Escape {
                 }
                 Err(error) => warn!(
                     group = %tree.mount().join(tree.own()).display(), %error,
-                    "executors stay in the agent's control group, because the agent may not make others. When a supervisor \
-                     stops the agent by this group, the tasks end too. With systemd, set KillMode=process in the agent's unit"
+                    "executors stay in the agent's control group, because the agent may not create others. If a \
+                     supervisor stops this group, the tasks stop too. With systemd, set KillMode=process in the \
+                     agent's unit"
                 ),
             }
         }
@@ -67,7 +68,7 @@ impl Escape {
                 Ok(door) => doors.push(door),
                 Err(error) => warn!(
                     group = %group.display(), %error,
-                    "an executor stays in the agent's control group, because it gets no other"
+                    "cannot move an executor to its own control group, so it stays in the agent's"
                 ),
             }
         }

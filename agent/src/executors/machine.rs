@@ -149,9 +149,9 @@ async fn carry_out(order: Order, launcher: Launcher, known: Known, events: mpsc:
 async fn wipe(layout: Layout, volume: VolumeId) -> bool {
     let id = volume.clone();
     match tokio::task::spawn_blocking(move || wipe_volume(&layout, &id)).await {
-        Ok(Ok(())) => info!(%volume, "the data of a volume is removed"),
+        Ok(Ok(())) => info!(%volume, "removed the data of a volume"),
         Ok(Err(error)) => {
-            warn!(%volume, %error, "the data of a volume cannot be removed");
+            warn!(%volume, %error, "cannot remove the data of a volume");
             return false;
         }
         Err(_) => return false,
@@ -171,7 +171,7 @@ async fn run(start: ExecutorStart, launcher: &Launcher, known: &Known) -> String
         Ok(child) => child,
         Err(error) => {
             let error = kit::exit::chain(&*error);
-            warn!(%framework, %executor, %error, "an executor cannot be started");
+            warn!(%framework, %executor, %error, "cannot start an executor");
             return format!("it cannot be started: {error}");
         }
     };
@@ -181,11 +181,11 @@ async fn run(start: ExecutorStart, launcher: &Launcher, known: &Known) -> String
         if stop.is_cancelled() {
             process.signal(Signal::SIGKILL, !executor.is_built_in());
         }
-        info!(%framework, %executor, pid = process.pid, "an executor is started");
+        info!(%framework, %executor, pid = process.pid, "started an executor");
     }
     let end = match child.wait().await {
         Ok(status) => describe(status),
-        Err(error) => format!("its end cannot be seen: {error}"),
+        Err(error) => format!("cannot wait for its process: {error}"),
     };
     end_left(process, &executor, &token, &launcher.escape).await;
     tokio::time::sleep(LAST_WORDS).await;
@@ -209,7 +209,7 @@ type Fault = Box<dyn std::error::Error + Send + Sync>;
 
 /// Fetches what an executor needs, and starts it unless it is told to stop before.
 async fn spawn(launcher: &Launcher, start: ExecutorStart, stop: &CancellationToken) -> Result<Child, Fault> {
-    const STOPPED: &str = "it was told to end before";
+    const STOPPED: &str = "it was stopped before it started";
     let start = Arc::new(start);
     let place = {
         let (launcher, start) = (launcher.clone(), Arc::clone(&start));

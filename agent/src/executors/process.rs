@@ -46,7 +46,7 @@ impl Process {
         let pid = Pid::from_raw(self.pid);
         let sent = if session { killpg(pid, signal) } else { kill(pid, signal) };
         if let Err(error) = sent {
-            tracing::debug!(pid = self.pid, %error, "a signal was not sent");
+            tracing::debug!(pid = self.pid, %error, "cannot send a signal");
         }
     }
 

@@ -40,7 +40,7 @@ impl ExecutorService for Attachments {
     async fn attach(&self, request: Request<Streaming<ExecutorCall>>) -> Result<Response<Self::AttachStream>, Status> {
         let connection = ConnectionId(self.connections.fetch_add(1, Ordering::Relaxed));
         let (sender, receiver) = mpsc::channel(BATCHES_MAX);
-        let stopping = |_| Status::unavailable("the agent stops");
+        let stopping = |_| Status::unavailable("the agent is stopping");
         self.events.send(Event::ExecutorOpened(connection, sender)).await.map_err(stopping)?;
         let is_other_user = request.extensions().get().is_some_and(|PeerUser(user)| *user != users::own());
         tokio::spawn(listen(connection, is_other_user, request.into_inner(), self.events.clone()));

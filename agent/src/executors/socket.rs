@@ -40,7 +40,7 @@ impl Socket {
         }
         let metadata = fs::symlink_metadata(&directory)?;
         if !metadata.is_dir() || metadata.uid() != user.as_raw() || metadata.mode() & 0o022 != 0 {
-            let message = format!("{} is not a directory that only this user may write", directory.display());
+            let message = format!("{} must be a directory that only this user may write to", directory.display());
             return Err(io::Error::other(message));
         }
         fs::set_permissions(&directory, Permissions::from_mode(PASSAGE))?;

@@ -51,7 +51,7 @@ pub(super) async fn keep_reporting(usages: Usages, member: Member) {
         match send(&member, &id, records(&id, &current), interval).await {
             Ok(asked) => (pause, refusals) = (asked.min(PAUSE_MAX), 0),
             Err(status) if is_refusal(&status) => refusals += 1,
-            Err(status) => debug!(%status, "the master did not take the usage report"),
+            Err(status) => debug!(%status, "the master did not accept the usage report"),
         }
         let rest = pause.max(PAUSE_MIN);
         sleep(rest).await;

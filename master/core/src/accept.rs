@@ -99,7 +99,8 @@ impl Master {
             let (agent, role) = place.get_or_insert_with(|| (offer.agent.clone(), offer.role.clone()));
             if (&offer.agent, &offer.role) != (&*agent, &*role) {
                 let message = format!(
-                    "offer {offer_id} is of agent {} for role {}, the others are of agent {agent} for role {role}; accept them apart",
+                    "offer {offer_id} is for agent {} and role {}, but the others are for agent {agent} and role \
+                     {role}; accept them separately",
                     offer.agent, offer.role
                 );
                 return Err(reject(RejectionKind::Invalid, field(), message));
@@ -111,7 +112,7 @@ impl Master {
             return Err(reject(RejectionKind::Invalid, format!("{at}.offer_ids"), message));
         };
         let Some(agent) = self.agents.get(&agent_id).filter(|agent| agent.may_be_offered()) else {
-            let message = format!("agent {agent_id} is not connected, or an operator took it out of use");
+            let message = format!("agent {agent_id} is not connected, or an operator took it out of service");
             return Err(reject(RejectionKind::AgentGone, at.to_owned(), message));
         };
         plan.offers.extend(acceptance.offers.iter().cloned());
@@ -126,8 +127,10 @@ impl Master {
     fn offer_gone(&self, field: String, offer: &OfferId) -> Rejection {
         match epoch_of(offer.as_str()) {
             Some(epoch) if epoch < self.epoch => {
-                let message =
-                    format!("offer {offer} is of epoch {epoch}, this is epoch {}; reconcile the tasks", self.epoch);
+                let message = format!(
+                    "offer {offer} is from epoch {epoch}, but the current epoch is {}; reconcile the tasks",
+                    self.epoch
+                );
                 reject(RejectionKind::OutcomeUnknown, field, message)
             }
             _ => {
@@ -225,7 +228,7 @@ impl Master {
         }
         let field = || format!("{at}.resources");
         if let Some(foreign) = need.iter().find(|resource| !resource.kind.usable_by(&step.role)) {
-            let message = format!("{foreign} is reserved for another role than {}", step.role);
+            let message = format!("{foreign} is reserved for a role other than {}", step.role);
             return Err(reject(RejectionKind::Invalid, field(), message));
         }
         if self.agents.get(&step.agent).is_some_and(|agent| agent.disk_full) && need.iter().any(is_plain_disk) {
@@ -245,12 +248,13 @@ impl Master {
             return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free });
         }
         if let Some(volume) = self.shared_volume(&step.agent, &need) {
-            let message = format!("{volume} is a part of a volume; one task gets all of it");
+            let message = format!("{volume} is only part of a volume; a task must use the whole volume");
             return Err(reject(RejectionKind::Invalid, field(), message));
         }
         let pool = plan.pools.entry(step.agent.clone()).or_default();
         if let Err(insufficient) = pool.subtract(&need) {
-            let message = format!("{insufficient} left of what was offered and is free on agent {}", step.agent);
+            let message =
+                format!("{insufficient} left, counting the offered and the free resources of agent {}", step.agent);
             return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free: Some(pool.clone()) });
         }
         if !beyond.is_empty() {
@@ -275,7 +279,7 @@ impl Master {
         }
         let headroom = self.roles.headroom_beside(role, &plan.beyond);
         if !headroom.admit(beyond) {
-            return Err(format!("needs {beyond} more than was offered, role {role} may get {headroom} more"));
+            return Err(format!("needs {beyond} more than was offered, but role {role} may get only {headroom} more"));
         }
         let mut taken = plan.taken.clone();
         taken.join(beyond);
@@ -283,7 +287,9 @@ impl Master {
             return Ok(());
         }
         let withheld = self.roles.withheld_from(role);
-        Err(format!("needs {beyond} more than was offered, and {withheld} are kept free for the guarantees of others"))
+        Err(format!(
+            "needs {beyond} more than was offered, but {withheld} are kept free for the guarantees of other roles"
+        ))
     }
 
     fn carry_out(&mut self, principal: &Principal, id: &FrameworkId, step: Step) {

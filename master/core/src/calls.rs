@@ -27,7 +27,7 @@ impl Master {
         // Ids of sessions can be guessed.
         let is_foreign = |owner: &Principal| owner != principal && (owner.is_verified() || principal.is_verified());
         if self.frameworks.get(&id).is_some_and(|framework| is_foreign(&framework.subscriber)) {
-            let refusal = Refusal::Unauthorized(format!("session {session} is not one of {principal}"));
+            let refusal = Refusal::Unauthorized(format!("session {session} does not belong to {principal}"));
             return self.out.reply(None, call, Err(refusal));
         }
         if let Some(removed) = self.frameworks.get(&id).filter(|framework| framework.removed) {
@@ -100,7 +100,10 @@ impl Master {
     }
 
     fn outcome_unknown(&self, accept: &Accept) -> Reply {
-        let message = format!("the request is of an earlier epoch, this is epoch {}; reconcile the task", self.epoch);
+        let message = format!(
+            "the request is from an earlier epoch, and the current epoch is {}; reconcile the task",
+            self.epoch
+        );
         let kind = RejectionKind::OutcomeUnknown;
         let rejection = Rejection { kind, field: String::new(), message, free: None };
         let tasks =

@@ -10,16 +10,17 @@ use proto_types::{
 pub(crate) fn validate_task(at: &str, task: &TaskInfo) -> Result<(), Rejection> {
     let invalid = |field: &str, message: String| Err(reject(RejectionKind::Invalid, format!("{at}.{field}"), message));
     if task.resources.is_empty() {
-        return invalid("resources", "must not be empty; name at least some cpus or mem".to_owned());
+        return invalid("resources", "must not be empty; request at least some cpus or mem".to_owned());
     }
     if let Some(mistake) = task.resources.mistaken() {
         return invalid("resources", mistake);
     }
     if task.command.shell && task.command.value.trim().is_empty() {
-        return invalid("command.value", "must not be blank; name what is to run".to_owned());
+        return invalid("command.value", "must not be blank; specify what to run".to_owned());
     }
     if task.max_completion_time.is_some_and(|time| time.is_zero()) {
-        let message = "must be at least 1: the task would be killed at once; leave it out for no limit".to_owned();
+        let message =
+            "must be at least 1, or the task would be killed immediately; leave it out for no limit".to_owned();
         return invalid("max_completion_time_ms", message);
     }
     let Some(Container::Docker(docker)) = &task.container else { return Ok(()) };
@@ -52,7 +53,8 @@ impl Master {
     ) -> Result<(), Rejection> {
         let format = self.agents.get(agent).map_or(0, |agent| agent.task_format);
         let Some(what) = task.unreadable(format, own_executor) else { return Ok(()) };
-        let message = format!("agent {agent} runs an earlier version of Proffer that does not know {what}; update it");
+        let message =
+            format!("agent {agent} runs an earlier version of Proffer that does not support {what}; upgrade the agent");
         Err(reject(RejectionKind::Invalid, at.to_owned(), message))
     }
 }

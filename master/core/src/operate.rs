@@ -104,7 +104,7 @@ impl Master {
         }
         if let Some(id) = agents.iter().find(|id| self.is_gone(id)) {
             let written = self.agents.get(id).and_then(|agent| agent.written);
-            let message = format!("agent {id} was marked gone and never comes back");
+            let message = format!("agent {id} was marked gone and cannot return");
             return self.out.operator_reply(written, call, invalid(message));
         }
         let written = agents.iter().filter_map(|id| act(self, id)).max();
@@ -123,7 +123,8 @@ impl Master {
         unavailability: Unavailability,
     ) {
         if let Some(end) = unavailability.end.filter(|end| *end <= self.now.wall) {
-            let message = format!("is in the past: it is {} ms since 1970, now it is {}", end, self.now.wall);
+            let message =
+                format!("is in the past: it is {} ms since 1970, and the current time is {}", end, self.now.wall);
             let refusal = Refusal::Invalid { field: "unavailability.end_ms".to_owned(), message };
             return self.out.operator_reply(None, call, Err(refusal));
         }

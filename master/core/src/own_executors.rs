@@ -42,7 +42,8 @@ impl Master {
         let Some(executor) = executor else { return Ok(false) };
         let field = format!("{at}.executor.id");
         if executor.id.is_built_in() {
-            let message = "\"built-in\" names the executor of Proffer; leave the executor out to use it".to_owned();
+            let message = "\"built-in\" is the name of Proffer's own executor; to use that one, leave the executor out"
+                .to_owned();
             return Err(reject(RejectionKind::Invalid, field, message));
         }
         if let Some(mistake) = executor.resources.mistaken() {

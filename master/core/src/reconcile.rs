@@ -62,7 +62,7 @@ impl Master {
 
     fn made_up(&self, task: &TaskId, state: TaskState, agent: Option<&AgentId>) -> TaskStatus {
         let message = match state {
-            TaskState::Gone => "its agent is here and does not have it",
+            TaskState::Gone => "its agent is connected but does not have the task",
             TaskState::Unreachable => "its agent does not answer",
             TaskState::GoneByOperator => "its agent is gone",
             _ => "there is no such task",

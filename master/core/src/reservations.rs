@@ -140,7 +140,7 @@ impl Master {
         used.add(&agent.borrowed.among(&agent.total).minus(&agent.used));
         let newly_missing = used.minus(total).minus(&used.minus(&agent.total));
         if !newly_missing.is_empty() {
-            let message = format!("tasks on agent {id} use {newly_missing}; end them first");
+            let message = format!("tasks on agent {id} use {newly_missing}; stop them first");
             return Err(Refusal::Conflict(message));
         }
         let mut left = unused(total, &agent.used);
@@ -152,7 +152,8 @@ impl Master {
             }
             // Operators may take from anybody.
             if framework.is_some() && !own {
-                let message = format!("{} of agent {id} are offered to others; try again later", offer.resources);
+                let message =
+                    format!("{} of agent {id} are offered to other frameworks; try again later", offer.resources);
                 return Err(Refusal::Conflict(message));
             }
             in_the_way.insert(offer.id.clone());
@@ -184,13 +185,13 @@ impl Master {
             if framework.is_none() && room.limit.admit(&more.minus(&held(&all))) {
                 return Ok(all);
             }
-            let message = format!("needs {wanted} more, role {role} may get only {} more by its limits", room.limit);
+            let message = format!("needs {wanted} more, but the limits of role {role} allow only {} more", room.limit);
             return Err(Refusal::Conflict(message));
         }
         let more = wanted;
         if framework.is_some() && !room.spare.admit(&more) {
             let withheld = self.roles.withheld_from(role);
-            let message = format!("needs {more} more, and {withheld} are kept free for the guarantees of others");
+            let message = format!("needs {more} more, but {withheld} are kept free for the guarantees of other roles");
             return Err(Refusal::Conflict(message));
         }
         Ok(BTreeSet::new())
@@ -227,8 +228,7 @@ fn check_count(id: &AgentId, agent: &Agent, info: &ReservationInfo) -> Result<()
     if others().count() < RESERVATIONS_MAX && volumes <= VOLUMES_MAX {
         return Ok(());
     }
-    let message =
-        format!("agent {id} may have {RESERVATIONS_MAX} reservations and {VOLUMES_MAX} volumes, and not more");
+    let message = format!("agent {id} may have at most {RESERVATIONS_MAX} reservations and {VOLUMES_MAX} volumes");
     Err(Refusal::Conflict(message))
 }
 
@@ -243,7 +243,8 @@ fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
             return Err(Refusal::Invalid { field, message });
         }
         if agent.discarded.contains(volume) {
-            let message = format!("the data of an earlier volume {volume} is just being removed; try again later");
+            let message =
+                format!("the agent is still removing the data of an earlier volume {volume}; try again later");
             return Err(Refusal::Conflict(message));
         }
     }
@@ -260,5 +261,5 @@ fn check_room(id: &AgentId, agent: &Agent, info: &ReservationInfo, before: &Reso
     if available.contains(&needed) {
         return Ok(());
     }
-    Err(Refusal::Conflict(format!("needs {needed} of agent {id}, which has {available} for everybody")))
+    Err(Refusal::Conflict(format!("needs {needed} of agent {id}, which has {available} unreserved")))
 }

@@ -76,7 +76,7 @@ impl Master {
     }
 
     fn send_away(&mut self, connection: ConnectionId) {
-        let message = "a later master leads".to_owned();
+        let message = "a newer master has become the leader".to_owned();
         let event = Event::Closed { reason: CloseReason::LeadershipLost, message };
         let last = Arc::new(NumberedEvent { number: 0, epoch: self.epoch, event });
         self.out.push(None, Body::ToScheduler(connection, last));
@@ -358,7 +358,7 @@ impl Master {
 pub(crate) fn validate(info: &FrameworkInfo, wants: &Wants) -> Result<(), Refusal> {
     let invalid = |field: &str, message: String| Err(Refusal::Invalid { field: field.to_owned(), message });
     if info.name.trim().is_empty() {
-        return invalid("framework.name", "must not be empty; it is how people find the framework".to_owned());
+        return invalid("framework.name", "must not be empty, because users find the framework by its name".to_owned());
     }
     if info.roles.is_empty() {
         return invalid("framework.roles", "must name at least one role".to_owned());

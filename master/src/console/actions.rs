@@ -38,7 +38,7 @@ pub(super) fn of_agent(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Ac
         actions.push(Action::link("Drain…", format!("{}/drain", agent_page(id.as_str()))));
     }
     if agent.duty != Duty::Active {
-        let explanation = format!("New tasks start on {name} again. Tasks that were told to end still end.");
+        let explanation = format!("New tasks start on {name} again. Tasks that were already asked to stop still stop.");
         actions.push(button("Reactivate", REACTIVATE, "reactivate", explanation).confirm(format!("Reactivate {name}")));
     }
     if agent.standing != AgentStanding::Connected {
@@ -55,7 +55,7 @@ pub(super) fn of_agent(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Ac
 pub(super) fn drain(scene: &Scene, id: &AgentId, agent: &AgentView) -> Action {
     let (name, tasks) = (&agent.info.hostname, count(agent.tasks.into(), "task"));
     let explanation = format!(
-        "Ends {tasks} on {name}, and starts no new ones there. Each task's framework decides whether to replace it."
+        "Stops {tasks} on {name}, and starts no new ones there. Each task's framework decides whether to replace it."
     );
     Action::post(format!("Drain {name}"), DRAIN, explanation)
         .hidden("agent", id)
@@ -71,7 +71,8 @@ fn command(scene: &Scene, verb: &str, id: &AgentId, hostname: &str) -> String {
 
 pub(super) fn of_task(scene: &Scene, key: &TaskKey, task: &TaskView) -> Option<Action> {
     let may = scene.visit.caller.may(&Permission::Operate) || scene.sight.owns_task(&scene.snapshot, key);
-    let explanation = "Asks the task to end, and kills it after its grace period. Its framework may start another one.";
+    let explanation =
+        "Asks the task to stop, and kills it after its grace period. Its framework may start another one.";
     let kill = Action::post("Kill", KILL, explanation).confirm("Kill this task");
     let kill = kill.hidden("framework", &key.framework).hidden("task", &key.task);
     (may && !task.latest.state.is_terminal())

@@ -23,8 +23,8 @@ pub(super) async fn page(scene: Scene) -> Response {
     let query = format!("?q={}", encode(scene.visit.words()));
     let elsewhere = [
         ("Events in the history", scene.places.on_master(&format!("/ui/history{query}"))),
-        ("Apps, also without instances", scene.places.on_framework(MARATHON, "", &format!("/ui/{query}"))),
-        ("Jobs, also waiting ones", scene.places.on_framework(BATCH, "", &format!("/ui/{query}"))),
+        ("Apps, including those without instances", scene.places.on_framework(MARATHON, "", &format!("/ui/{query}"))),
+        ("Jobs, including waiting ones", scene.places.on_framework(BATCH, "", &format!("/ui/{query}"))),
     ];
     let elsewhere = elsewhere.into_iter().filter_map(|(label, href)| Some(Cell::link(label, href?))).collect();
     let page = Page::new("Find")

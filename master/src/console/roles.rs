@@ -35,7 +35,8 @@ pub(super) async fn list_page(scene: Scene) -> Response {
     let columns = ["Role", "Share", "Weight", "Allocated", "Guarantee", "Limit", "Frameworks"];
     let list = List::new(&scene.visit, &columns, "No framework uses a role, and none is configured.");
     let list = list.of(roles, |filter, (role, _)| filter.admits(&[role.as_str()]), row);
-    let page = Page::new("Roles").summary("A share is the largest part of any resource, with the roles below.");
+    let page = Page::new("Roles")
+        .summary("A role's share is the largest fraction that it holds of any resource, including its child roles.");
     scene.render(&page.section(Section::new("", list)), Area::Roles)
 }
 

@@ -27,7 +27,7 @@ pub(super) fn filter(request: v1::ListEventsRequest) -> Result<EventFilter, Inva
     }
     let before = match request.page_token.as_str() {
         "" => None,
-        token => Some(read_page_token(token).ok_or_else(|| invalid("page_token", "is not from a page of events"))?),
+        token => Some(read_page_token(token).ok_or_else(|| invalid("page_token", "is not a page token of this list"))?),
     };
     let unwanted = |word: &str| word.strip_prefix('-').filter(|rest| !rest.is_empty()).map(str::to_owned);
     Ok(EventFilter {

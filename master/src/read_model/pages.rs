@@ -44,9 +44,9 @@ pub(crate) struct Page<T> {
 /// Why there is no such page.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ListError {
-    #[error("{0:?} is no page token of this master; leave it out to begin anew")]
+    #[error("{0:?} is not a page token of this master; leave it out to start from the first page")]
     Token(String),
-    #[error("the version of this page token is no longer kept; begin anew without a token")]
+    #[error("this page token has expired; leave it out to start from the first page")]
     Expired,
     #[error("{message}")]
     Filter { field: &'static str, message: String },

@@ -105,7 +105,7 @@ fn may_schedule(
         Some(Kind::Service) => (caller.kind == Kind::Service, owner),
         Some(Kind::User | Kind::Master) => (false, owner),
         // It is from before the cluster was secured, or from a registry that was lost. It may be marathon-lite's.
-        _ => (caller.kind == Kind::Service || !keeper.is_secured(), "nobody who is known"),
+        _ => (caller.kind == Kind::Service || !keeper.is_secured(), "an unknown user"),
     };
     let why = |Forbidden(why)| Forbidden(format!("the framework belongs to {whose}, and {why}"));
     if is_free { Ok(()) } else { caller.require(&Permission::Operate).map_err(why) }
@@ -118,8 +118,8 @@ fn may_add_framework(caller: &Identity, snapshot: &Snapshot) -> Result<(), Forbi
         return Ok(());
     }
     Err(Forbidden(format!(
-        "{principal} is at its limit of {limit} frameworks; remove one with `proffer teardown`, or have an operator raise \
-         it with `proffer user change {} --frameworks N`",
+        "{principal} is at its limit of {limit} frameworks; remove one with `proffer teardown`, or ask an operator \
+         to raise the limit with `proffer user change {} --frameworks N`",
         caller.name()
     )))
 }

@@ -71,7 +71,7 @@ impl Transfers {
     /// Joins the stream that an agent opened with whoever waits for it. Returns what the agent is sent, which ends when
     /// nobody wants more.
     pub(crate) fn answer(&self, header: &v1::DataHeader, data: Streaming<v1::AgentData>) -> Result<ToAgent, Status> {
-        let gone = || Status::not_found("data.header.token: nobody waits for this stream any more");
+        let gone = || Status::not_found("data.header.token: this stream is no longer needed");
         let asked = self.asked().remove(&header.token).ok_or_else(gone)?;
         let (wanted, unwanted) = oneshot::channel();
         asked.answer.send(Answer { data, is_session: header.session, wanted }).map_err(|_| gone())?;
@@ -115,7 +115,7 @@ impl Transfers {
         let request = FileRequest { key, path, action: FileAction::List, offset: 0, length: None, whole: false };
         let (answer, agent) = (self.open(handle, place, request, Some(inputs)).await?, place.agent.clone());
         if !answer.is_session {
-            let why = format!("agent {agent} is too old for exec and cp; upgrade it, which its tasks survive");
+            let why = format!("agent {agent} is too old for exec and cp; upgrade it (its tasks keep running)");
             return Err(Status::failed_precondition(why));
         }
         Ok(answer.pick(agent, |data| if let Data::Output(output) = data { Some(output) } else { None }))
@@ -134,11 +134,16 @@ impl Transfers {
         inputs: Option<ToAgent>,
     ) -> Result<Answer, Status> {
         let link = link.ok_or_else(|| {
-            Status::unavailable(format!("agent {agent}, where the task's files are, is not connected"))
+            Status::unavailable(format!("agent {agent}, which has the task's files, is not connected"))
         })?;
         let (asked, token) = self.ask(inputs)?;
         let open = Message::OpenData { link, request: OpenData { token: token.name.clone(), request } };
-        handle.inputs().await?.send(open).await.map_err(|_| Status::unavailable("this master leads no more"))?;
+        handle
+            .inputs()
+            .await?
+            .send(open)
+            .await
+            .map_err(|_| Status::unavailable("this master is no longer the leader"))?;
         let late = || Status::unavailable(format!("agent {agent} does not answer"));
         tokio::time::timeout(OPEN_TIMEOUT, asked).await.map_err(|_| late())?.map_err(|_| late())
     }
@@ -148,7 +153,7 @@ impl Transfers {
         let name = uuid::Uuid::new_v4().to_string();
         let mut asked = self.asked();
         if asked.len() == ASKED_MAX {
-            return Err(Status::resource_exhausted("too many files are being asked for at once; try again later"));
+            return Err(Status::resource_exhausted("too many file requests at a time; try again later"));
         }
         asked.insert(name.clone(), Asked { answer, inputs });
         Ok((receiver, Token { name, transfers: self }))
@@ -217,7 +222,10 @@ impl Answer {
                 Ok(Some(Data::Error(error))) if error.not_found => Some(Err(Status::not_found(error.message))),
                 Ok(Some(Data::Error(error))) => Some(Err(Status::failed_precondition(error.message))),
                 Ok(data) => data.and_then(kind).map(Ok),
-                Err(status) => Some(Err(Status::unavailable(format!("agent {agent} broke off: {}", status.message())))),
+                Err(status) => Some(Err(Status::unavailable(format!(
+                    "agent {agent} interrupted the transfer: {}",
+                    status.message()
+                )))),
             })
         });
         picked.boxed()

@@ -120,7 +120,7 @@ impl Operators {
     async fn explain(&self, principal: Principal, call: OperatorCall) -> Result<Explanation, Status> {
         match self.handle.operate(principal, call).await? {
             OperatorReply::Explanation(explanation) => Ok(explanation),
-            _ => Err(Status::internal("an explanation was asked for and something else came")),
+            _ => Err(Status::internal("internal error: unexpected answer to a request for an explanation")),
         }
     }
 }
@@ -247,7 +247,7 @@ impl OperatorService for Operators {
             OperatorReply::Killed(framework) => {
                 Ok(Response::new(v1::KillTaskResponse { framework_id: framework.to_string() }))
             }
-            _ => Err(Status::internal("a kill was asked for and something else came")),
+            _ => Err(Status::internal("internal error: unexpected answer to a kill request")),
         }
     }
 

@@ -69,7 +69,7 @@ impl Terminals {
     ) -> Result<Outputs, Status> {
         let (caller, principal) = caller(&request)?;
         let mut inputs = request.into_inner();
-        let late = |_| Status::deadline_exceeded("start: no message came");
+        let late = |_| Status::deadline_exceeded("start: no message arrived");
         let first = tokio::time::timeout(START_TIMEOUT, inputs.message()).await.map_err(late)??;
         let Some(v1::ExecInput { input: Some(Input::Start(start)) }) = &first else {
             return Err(invalid("start", "must be the first message").into());

@@ -119,7 +119,7 @@ impl Keeper {
         if is_restored {
             let missing = || Error::NoRecords(policy.directory.display().to_string());
             records = copy::read(&policy.directory).ok_or_else(missing)?;
-            tracing::warn!("the registry has no users and certificates; they are taken from this master's copy");
+            tracing::warn!("the registry has no users and certificates; restoring them from this master's copy");
         }
         let key = member.master_key()?.map(MasterKey::new);
         let has_key = key.is_some();
@@ -221,7 +221,10 @@ impl Keeper {
         self.key.get().ok_or_else(|| {
             Status::invalid_argument(match self.state.load().records.is_empty() {
                 true => "this cluster has no certificate authority; `proffer token create` creates one",
-                false => "the leading master has not joined the cluster; stop it, so that one leads that has, and restart it with --join",
+                false => {
+                    "the leading master has not joined the cluster; stop it so that a master that has joined takes \
+                     over, then restart it with --join"
+                }
             })
         })
     }
@@ -275,7 +278,8 @@ impl Keeper {
     }
 
     fn identify_task(&self, token: &Token) -> Result<Identity, Denial> {
-        let foreign = || Denial::Unauthenticated("the task's credential is of another cluster, or damaged".to_owned());
+        let foreign =
+            || Denial::Unauthenticated("the task's credential is damaged or belongs to another cluster".to_owned());
         let key = self.key.get().and_then(|key| key.task_of(token)).ok_or_else(foreign)?;
         let snapshot = self.model.snapshot();
         let are_agents_missing = snapshot.counts.agents.get(&AgentStanding::Recovered).is_some_and(|count| *count > 0);

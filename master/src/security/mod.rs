@@ -38,14 +38,14 @@ pub enum Error {
     NotJoined(String),
     /// The registry is encrypted with another key.
     #[error(
-        "the key in {} does not open the registry; it is of another cluster. Check --zk and --dir, or start with --join \
-         and a token from `proffer token create master`", .0.display()
+        "the key in {} does not open the registry, because it belongs to another cluster. Check --zk and --dir, or \
+         start with --join and a token from `proffer token create master`", .0.display()
     )]
     WrongKey(PathBuf),
     /// The registry is empty, and there is no copy.
     #[error(
-        "this master has joined a secured cluster, but the registry has no users and certificates, and there is no copy \
-         of them in {0}. Check --zk, or first start the master that led last. To begin anew, remove {0}"
+        "this master has joined a secured cluster, but the registry has no users and certificates, and there is no \
+         copy of them in {0}. Check --zk, or first start the master that led last. To start over, remove {0}"
     )]
     NoRecords(String),
     /// Its files cannot be used.

@@ -75,7 +75,7 @@ impl Keeper {
             let trouble = self.round(is_thorough, &mut copied).await.err().map(|status| status.message().to_owned());
             let trouble = trouble.unwrap_or_default();
             if trouble != std::mem::replace(&mut said, trouble.clone()) && !trouble.is_empty() {
-                tracing::warn!("certificates are not kept up to date: {trouble}");
+                tracing::warn!("cannot keep certificates up to date: {trouble}");
             }
             tokio::time::sleep(INTERVAL).await;
         }

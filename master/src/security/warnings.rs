@@ -35,7 +35,7 @@ const INSECURE: Topic = Topic {
     kind: ProblemKind::Security,
     severity: Severity::Warning,
     title: "Servers accept every caller",
-    what: "with --insecure, everybody who can reach these may do everything",
+    what: "with --insecure, anyone who can reach these servers has full access",
     advice: "secure the cluster as docs/security.md describes, and restart them without --insecure",
     command: "proffer token create agent",
 };

@@ -154,7 +154,7 @@ impl Board {
         let Some(address) = &self.zookeeper else { return format!("embedded, in {}", self.directory.display()) };
         let (servers, faulty) = (address.servers(), examined.iter().filter(|server| server.fault.is_some()).count());
         let (hosts, path, all) = (servers.join(","), address.path(), servers.len());
-        format!("ZooKeeper at {hosts}{path}, {} of {all} servers serve", all - faulty)
+        format!("ZooKeeper at {hosts}{path}, {} of {all} servers available", all - faulty)
     }
 
     fn console_url(&self) -> String {

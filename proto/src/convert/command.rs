@@ -44,10 +44,12 @@ pub(crate) fn command(wire: v1::Command, place: Place, at: &At<'_>) -> Result<Co
         return Err(at.field("value").missing());
     }
     if wire.shell && !wire.arguments.is_empty() {
-        return Err(at.field("arguments").invalid("not with shell; write them into value, or leave shell out"));
+        return Err(at
+            .field("arguments")
+            .invalid("is not allowed with shell; put the arguments into value, or leave shell out"));
     }
     if place == Place::Container && !wire.rlimits.is_empty() {
-        return Err(at.field("rlimits").invalid("not with a container"));
+        return Err(at.field("rlimits").invalid("is not allowed with a container"));
     }
     let directory = optional_filled(wire.working_directory, &at.field("working_directory"))?;
     Ok(Command {
@@ -67,7 +69,7 @@ pub(crate) fn command(wire: v1::Command, place: Place, at: &At<'_>) -> Result<Co
 fn placed_directory(wire: v1::Directory, place: Place, at: &At<'_>) -> Result<Directory, Invalid> {
     let source = match wire.volume_id {
         Some(_) if !wire.source.is_empty() => {
-            return Err(at.field("volume_id").invalid("not with a source; leave one of them out"));
+            return Err(at.field("volume_id").invalid("is not allowed with a source; leave one of them out"));
         }
         Some(volume) => DirectorySource::Volume(text::id(&volume, &at.field("volume_id"))?),
         None => {
@@ -83,7 +85,7 @@ fn placed_directory(wire: v1::Directory, place: Place, at: &At<'_>) -> Result<Di
     let is_absolute = path.starts_with('/');
     let path = if is_absolute { path } else { sandbox_path(path, &at.field("path"))? };
     if wire.read_only && place == Place::Process && !is_absolute {
-        return Err(at.field("read_only").invalid("only with a container, or at an absolute path"));
+        return Err(at.field("read_only").invalid("needs a container or an absolute path"));
     }
     Ok(Directory { source, path, read_only: wire.read_only })
 }
@@ -107,7 +109,9 @@ fn uri(wire: v1::Uri, at: &At<'_>) -> Result<Uri, Invalid> {
         .map(|path| sandbox_path(path, &at.field("output_file")))
         .transpose()?;
     if output_file.is_none() && !names_a_file(&value) {
-        return Err(at.field("output_file").invalid(format_args!("{value:?} does not end in a file's name; give one")));
+        return Err(at
+            .field("output_file")
+            .invalid(format_args!("{value:?} does not end in a file name; specify one")));
     }
     if let Some(sum) = &wire.sha256
         && (sum.len() != 64 || !sum.bytes().all(|byte| byte.is_ascii_hexdigit()))
@@ -136,10 +140,10 @@ fn rlimits(wire: Vec<v1::Rlimit>, at: &At<'_>) -> Result<Vec<Rlimit>, Invalid> {
     for (index, v1::Rlimit { name, soft, hard }) in wire.into_iter().enumerate() {
         let at = at.index(index);
         if !RLIMITS.contains(&name.as_str()) {
-            return Err(at.field("name").invalid(format_args!("{name:?} is none of {}", RLIMITS.join(", "))));
+            return Err(at.field("name").invalid(format_args!("{name:?} is not one of {}", RLIMITS.join(", "))));
         }
         if limits.iter().any(|limit| limit.name == name) {
-            return Err(at.field("name").invalid(format_args!("{name} stands here twice")));
+            return Err(at.field("name").invalid(format_args!("{name} appears twice")));
         }
         if hard.is_some_and(|hard| soft.is_none_or(|soft| soft > hard)) {
             return Err(at.field("soft").invalid("must not be above the hard limit"));

@@ -20,11 +20,13 @@ pub(crate) fn container(wire: v1::Container, ports: &Ranges, at: &At<'_>) -> Res
 fn docker(wire: v1::Docker, ports: &Ranges, at: &At<'_>) -> Result<Docker, Invalid> {
     let image = filled(wire.image, &at.field("image"))?;
     if image.starts_with('-') || image.contains(|c: char| c.is_whitespace() || c.is_control()) {
-        return Err(at.field("image").invalid(format_args!("{image:?} is no image; write one such as debian:13")));
+        return Err(at
+            .field("image")
+            .invalid(format_args!("{image:?} is not a valid image name; write for example debian:13")));
     }
     let network = network(wire.network, wire.network_name, at)?;
     if matches!(network, Network::Host | Network::None) && !wire.port_mappings.is_empty() {
-        return Err(at.field("port_mappings").invalid("only with a bridge or named network"));
+        return Err(at.field("port_mappings").invalid("needs a bridge or named network"));
     }
     let entrypoint = wire.entrypoint.map(|wire| {
         let at = at.field("entrypoint");
@@ -61,9 +63,9 @@ fn network(number: i32, name: String, at: &At<'_>) -> Result<Network, Invalid> {
         Ok(DockerNetwork::Bridge) => Network::Bridge,
         Ok(DockerNetwork::None) => Network::None,
         Ok(DockerNetwork::Named) => return Ok(Network::Named(filled(name, &at.field("network_name"))?)),
-        Err(_) => return Err(at.field("network").invalid(format_args!("{number} is no network known here"))),
+        Err(_) => return Err(at.field("network").invalid(format_args!("{number} is not a known network"))),
     };
-    if name.is_empty() { Ok(network) } else { Err(at.field("network_name").invalid("only with DOCKER_NETWORK_NAMED")) }
+    if name.is_empty() { Ok(network) } else { Err(at.field("network_name").invalid("needs DOCKER_NETWORK_NAMED")) }
 }
 
 fn port_mappings(wire: Vec<v1::PortMapping>, ports: &Ranges, at: &At<'_>) -> Result<Vec<PortMapping>, Invalid> {

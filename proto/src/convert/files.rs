@@ -32,7 +32,7 @@ fn file_request(wire: v1::FileRequest, at: &At<'_>) -> Result<FileRequest, Inval
         }
     };
     if wire.whole_output && (action == FileAction::List || !["stdout", "stderr"].contains(&&*wire.path)) {
-        let message = "is for reading or following the path \"stdout\" or \"stderr\" only";
+        let message = "is only allowed for reading or following the path \"stdout\" or \"stderr\"";
         return Err(at.field("whole_output").invalid(message));
     }
     Ok(FileRequest {

@@ -50,7 +50,9 @@ fn command(wire: v1::CommandProbe, at: &At<'_>) -> Result<Probe, Invalid> {
     let at = at.field("command");
     let wire = required(wire.command, &at)?;
     if wire.shell && !wire.arguments.is_empty() {
-        return Err(at.field("arguments").invalid("not with shell; write them into value, or leave shell out"));
+        return Err(at
+            .field("arguments")
+            .invalid("is not allowed with shell; put the arguments into value, or leave shell out"));
     }
     let mut command = list(wire.arguments, &at.field("arguments"), without_nul)?;
     command.insert(0, filled(wire.value, &at.field("value"))?);

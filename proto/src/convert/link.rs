@@ -46,7 +46,9 @@ readable! {
 fn from_agent_message(wire: v1::AgentMessage, at: &At<'_>) -> Result<FromAgent, Invalid> {
     Ok(match required(wire.message, &at.field("message"))? {
         WireFromAgent::Register(wire) => FromAgent::Register(Box::new(registration(wire, &at.field("register"))?)),
-        WireFromAgent::RegisterPart(_) => return Err(at.field("register_part").invalid("is not a whole registration")),
+        WireFromAgent::RegisterPart(_) => {
+            return Err(at.field("register_part").invalid("is not a complete registration"));
+        }
         WireFromAgent::Updates(wire) => {
             FromAgent::Updates(list(wire.updates, &at.field("updates").field("updates"), update)?)
         }

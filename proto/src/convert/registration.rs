@@ -61,7 +61,7 @@ impl Parts {
         if self.bytes > PARTS_BYTES_MAX {
             let limit = PARTS_BYTES_MAX >> 30;
             let message =
-                format!("the agent's task descriptions and updates exceed {limit} GiB; end some of its tasks");
+                format!("the agent's task descriptions and updates exceed {limit} GiB; stop some of its tasks");
             return Err(At::root().field("register_part").invalid(message));
         }
         self.joined.tasks.append(&mut part.tasks);

@@ -39,14 +39,14 @@ fn reservation(wire: v1::ReservationInfo, at: &At<'_>) -> Result<ReservationInfo
         volumes: volumes(wire.volumes, &at.field("volumes"))?,
     };
     if info.role.is_any() {
-        return Err(at.field("role").invalid("\"*\" is everybody; name the role that the resources are for"));
+        return Err(at.field("role").invalid("\"*\" means unreserved; name the role that the resources are for"));
     }
     if let Some(index) = info.resources.iter().position(|one| one.kind != Kind::plain(one.kind.name.clone())) {
-        let message = "must be for everybody: neither reserved, nor a volume, nor revocable";
+        let message = "must be plain resources: not reserved, not a volume and not revocable";
         return Err(at.field("resources").index(index).invalid(message));
     }
     if info.resources.is_empty() && info.volumes.is_empty() {
-        return Err(at.field("resources").invalid("must not be empty; give the reservation back to end it"));
+        return Err(at.field("resources").invalid("must not be empty; to end the reservation, release it"));
     }
     if let Some(name) = info.needs().beyond_max() {
         return Err(at.invalid(format_args!("{name} adds up to more than {}", Scalar::MAX)));
@@ -64,7 +64,7 @@ fn volumes(wire: Vec<v1::PersistentVolume>, at: &At<'_>) -> Result<BTreeMap<Volu
         }
         let id = id(&volume.id, &at.field("id"))?;
         if volumes.insert(id, Scalar::from_units(volume.size_mib)).is_some() {
-            return Err(at.field("id").invalid(format_args!("volume {} stands here twice", volume.id)));
+            return Err(at.field("id").invalid(format_args!("volume {} appears twice", volume.id)));
         }
     }
     Ok(volumes)

@@ -67,7 +67,7 @@ pub(crate) fn bounds(wire: Vec<v1::Resource>, at: &At<'_>) -> Result<Limits, Inv
         let at = at.index(index);
         let (name, amount) = amount(item, &at)?;
         if limits.get(&name).is_some() {
-            return Err(at.field("name").invalid(format_args!("{name} stands here twice; give one bound for each")));
+            return Err(at.field("name").invalid(format_args!("{name} appears twice; give one bound per resource")));
         }
         limits.tighten(&name, amount);
     }
@@ -90,9 +90,11 @@ fn resource(wire: v1::Resource, at: &At<'_>) -> Result<Resource, Invalid> {
     match (&name, &value) {
         (ResourceName::Ports, Value::Ranges(ports)) => check_ports(ports, &at.field("ranges"))?,
         (ResourceName::Custom(_), _) => {}
-        (ResourceName::Ports, _) => return Err(at.field("ranges").invalid("ports are ranges, such as 31000 to 32000")),
+        (ResourceName::Ports, _) => {
+            return Err(at.field("ranges").invalid("ports must be ranges, such as 31000 to 32000"));
+        }
         (_, Value::Scalar(_)) => {}
-        (name, _) => return Err(at.field("scalar_milli").invalid(format_args!("{name} is a number"))),
+        (name, _) => return Err(at.field("scalar_milli").invalid(format_args!("{name} must be a number"))),
     }
     let reservation = wire.reservation.map(|wire| reservation(wire, &at.field("reservation"))).transpose()?;
     let volume = wire.volume_id.map(|id| volume(&id, &name, &at.field("volume_id"))).transpose()?;
@@ -102,7 +104,9 @@ fn resource(wire: v1::Resource, at: &At<'_>) -> Result<Resource, Invalid> {
 
 fn check_ports(ports: &Ranges, at: &At<'_>) -> Result<(), Invalid> {
     match ports.beyond_ports() {
-        Some((begin, end)) => Err(at.invalid(format_args!("{begin}-{end} are no ports; ports are 1 to {}", u16::MAX))),
+        Some((begin, end)) => {
+            Err(at.invalid(format_args!("{begin}-{end} is not a valid port range; ports are 1 to {}", u16::MAX)))
+        }
         None => Ok(()),
     }
 }
@@ -120,7 +124,8 @@ fn value(wire: WireValue, at: &At<'_>) -> Result<Value, Invalid> {
             let at = at.field("set");
             match wire.items.iter().position(|item| !is_item(item)) {
                 Some(index) => {
-                    let message = "must be a text without ',', ';', braces, control characters and outer spaces";
+                    let message =
+                        "must not contain ',', ';', braces or control characters, or begin or end with a space";
                     return Err(at.field("items").index(index).invalid(message));
                 }
                 None => Value::Set(wire.items.into_iter().collect()),
@@ -131,7 +136,9 @@ fn value(wire: WireValue, at: &At<'_>) -> Result<Value, Invalid> {
 
 pub(crate) fn scalar(milli: u64, at: &At<'_>) -> Result<Scalar, Invalid> {
     if milli > Scalar::MAX.milli() {
-        return Err(at.invalid(format_args!("{milli} thousandths are too many; at most {}", Scalar::MAX.milli())));
+        return Err(
+            at.invalid(format_args!("{milli} thousandths are too many; the maximum is {}", Scalar::MAX.milli()))
+        );
     }
     Ok(Scalar::from_milli(milli))
 }
@@ -149,7 +156,7 @@ pub(crate) fn ranges(wire: v1::Ranges, at: &At<'_>) -> Result<Ranges, Invalid> {
 fn reservation(wire: v1::Reservation, at: &At<'_>) -> Result<Reservation, Invalid> {
     let role = text::role(&wire.role, &at.field("role"))?;
     if role.is_any() {
-        return Err(at.field("role").invalid("\"*\" is everybody; leave the reservation out"));
+        return Err(at.field("role").invalid("\"*\" means unreserved; leave the reservation out"));
     }
     let id = Some(wire.id).filter(|id| !id.is_empty());
     Ok(Reservation { role, id: id.map(|id| text::id(&id, &at.field("id"))).transpose()? })
@@ -168,7 +175,7 @@ fn amount(wire: v1::Resource, at: &At<'_>) -> Result<(ResourceName, Scalar), Inv
     match (resource.value, &resource.kind) {
         (Value::Scalar(amount), kind) if *kind == Kind::plain(kind.name.clone()) => Ok((resource.kind.name, amount)),
         (Value::Scalar(_), _) => {
-            Err(at.invalid("must be a plain amount, neither reserved, nor a volume, nor revocable"))
+            Err(at.invalid("must be a plain amount: not reserved, not a volume and not revocable"))
         }
         (_, kind) => Err(at.invalid(format_args!("{} must be a number here", kind.name))),
     }

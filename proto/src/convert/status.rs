@@ -72,7 +72,7 @@ pub fn refused(refusal: &Refusal) -> Status {
 #[must_use]
 pub fn not_leader(leader: Option<&str>) -> Status {
     let message = leader.map_or_else(
-        || "this master does not lead, and knows of none that does".to_owned(),
+        || "this master does not lead, and knows no leader".to_owned(),
         |leader| format!("this master does not lead; ask {leader}"),
     );
     with_info(Code::Unavailable, message, NOT_LEADER, leader.map(|leader| ("leader", leader.to_owned())))

@@ -105,13 +105,13 @@ pub(crate) fn asked_executor(wire: v1::ExecutorInfo, at: &At<'_>) -> Result<Exec
     text::check_size(&wire, MESSAGE_BYTES_MAX, at)?;
     let executor = known_executor(wire, at)?;
     if executor.id.is_built_in() {
-        return Err(at.field("id").invalid("\"built-in\" is taken; leave the executor out to use the built-in one"));
+        return Err(at.field("id").invalid("\"built-in\" is reserved; leave the executor out to use the built-in one"));
     }
     if executor.command.value.is_empty() {
         return Err(at.field("command").field("value").missing());
     }
     if !executor.command.directories.is_empty() {
-        return Err(at.field("command").field("directories").invalid("for tasks only"));
+        return Err(at.field("command").field("directories").invalid("is only allowed for tasks"));
     }
     Ok(executor)
 }

@@ -81,7 +81,7 @@ fn state(number: i32, at: &At<'_>) -> Result<TaskState, Invalid> {
         Ok(v1::TaskState::TaskGoneByOperator) => TaskState::GoneByOperator,
         Ok(v1::TaskState::TaskUnknown) => TaskState::Unknown,
         Ok(v1::TaskState::Unspecified) => return Err(at.missing()),
-        Err(_) => return Err(at.invalid(format_args!("{number} is no state known here"))),
+        Err(_) => return Err(at.invalid(format_args!("{number} is not a known state"))),
     })
 }
 

@@ -52,7 +52,7 @@ pub(crate) fn roles(texts: Vec<String>, at: &At<'_>) -> Result<Vec<Role>, Invali
         let at = at.index(index);
         let role = role(text, &at)?;
         if roles.contains(&role) {
-            return Err(at.invalid(format_args!("role {role} stands here twice; name each role once")));
+            return Err(at.invalid(format_args!("role {role} appears twice; name each role once")));
         }
         roles.push(role);
     }
@@ -67,7 +67,7 @@ pub(crate) fn filled(text: String, at: &At<'_>) -> Result<String, Invalid> {
 /// A text that is absent rather than empty.
 pub(crate) fn optional_filled(text: Option<String>, at: &At<'_>) -> Result<Option<String>, Invalid> {
     match text {
-        Some(text) if text.is_empty() => Err(at.invalid("must not be empty; leave it out to say nothing")),
+        Some(text) if text.is_empty() => Err(at.invalid("must not be empty; leave it out instead")),
         Some(text) => without_nul(text, at).map(Some),
         None => Ok(None),
     }
@@ -77,7 +77,7 @@ pub(crate) fn optional_filled(text: Option<String>, at: &At<'_>) -> Result<Optio
 pub(crate) fn user(text: Option<String>, at: &At<'_>) -> Result<Option<String>, Invalid> {
     match optional_filled(text, at)? {
         Some(user) if user.contains(|c: char| matches!(c, '/' | ':') || c.is_whitespace() || c.is_control()) => {
-            Err(at.invalid(format_args!("{user:?} is no user; write a name or a number")))
+            Err(at.invalid(format_args!("{user:?} is not a valid user; write a name or a number")))
         }
         user => Ok(user),
     }
@@ -95,7 +95,7 @@ pub(crate) fn environment(
 ) -> Result<BTreeMap<String, String>, Invalid> {
     for (name, value) in &variables {
         if name.is_empty() || name.contains(['=', '\0']) {
-            return Err(at.key(name).invalid("a variable's name must not be empty nor contain '=' or NUL"));
+            return Err(at.key(name).invalid("a variable's name must not be empty or contain '=' or NUL"));
         }
         if value.contains('\0') {
             return Err(at.key(name).invalid("must not contain a NUL character"));
@@ -136,7 +136,7 @@ pub(crate) fn absolute_path(path: String, at: &At<'_>) -> Result<String, Invalid
 pub(crate) fn port(number: u32, at: &At<'_>) -> Result<u16, Invalid> {
     match u16::try_from(number) {
         Ok(port) if port > 0 => Ok(port),
-        _ => Err(at.invalid(format_args!("{number} is no port; ports are 1 to 65535"))),
+        _ => Err(at.invalid(format_args!("{number} is not a valid port; ports are 1 to 65535"))),
     }
 }
 
@@ -164,7 +164,7 @@ pub(crate) fn or_empty(id: Option<impl ToString>) -> String {
 pub(crate) fn check_size(thing: &impl prost::Message, most: usize, at: &At<'_>) -> Result<(), Invalid> {
     let length = thing.encoded_len();
     if length > most {
-        return Err(at.invalid(format_args!("has {length} bytes in all, at most {most} are allowed")));
+        return Err(at.invalid(format_args!("has {length} bytes in total, but at most {most} are allowed")));
     }
     Ok(())
 }

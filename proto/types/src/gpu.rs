@@ -12,7 +12,7 @@ pub struct GpuDevice(Arc<str>);
 
 /// Why a text names no GPU.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no GPU; name one by its index such as 0, or by its UUID, as `nvidia-smi -L` shows them")]
+#[error("{0:?} is not a valid GPU; use an index such as 0 or a UUID, as `nvidia-smi -L` shows them")]
 pub struct InvalidGpuDevice(String);
 
 impl GpuDevice {

@@ -204,7 +204,8 @@ pub enum InvalidRole {
     /// A part between slashes is empty, `.`, `..` or `*`, begins with `-`, or has a space, backslash or control
     /// character.
     #[error(
-        "role {role:?}: part {part:?} is not allowed; parts are non-empty words without spaces, not '.', '..', '*', nor beginning with '-'"
+        "role {role:?}: part {part:?} is not allowed; a part must not be empty, '.', '..' or '*', contain spaces, or \
+         begin with '-'"
     )]
     Part {
         /// The whole text.

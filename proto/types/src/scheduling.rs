@@ -330,7 +330,7 @@ pub enum Refusal {
     #[error("framework {0} is not registered here: it was torn down, or its failover timeout passed")]
     FrameworkRemoved(FrameworkId),
     /// The framework is of another cluster.
-    #[error("this is cluster {here}, the framework is of cluster {theirs}")]
+    #[error("this is cluster {here}, but the framework belongs to cluster {theirs}")]
     WrongCluster {
         /// This one.
         here: ClusterId,
@@ -356,7 +356,8 @@ pub enum Refusal {
 pub fn superseded(current: u64, given: u64) -> String {
     if current == given {
         return format!(
-            "another scheduler of this framework subscribed later with the same incarnation, {given}; give each start a higher one"
+            "another scheduler of this framework subscribed later with the same incarnation, {given}; use a higher \
+             incarnation at each start"
         );
     }
     format!("a scheduler with incarnation {current} has taken over; this one has {given}")

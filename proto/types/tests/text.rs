@@ -29,8 +29,8 @@ fn resources_that_do_not_read_say_why() {
     for (text, words) in [
         ("cpus", "name:value"),
         (":1", "must not be empty"),
-        ("cpus(a:1", "is no name"),
-        ("cpus)a(:1", "is no name"),
+        ("cpus(a:1", "is not a valid resource name"),
+        ("cpus)a(:1", "is not a valid resource name"),
         ("cpus):1", "name:value or"),
         ("c pus:1", "spaces"),
         ("cpus:x", "neither a number"),
@@ -45,7 +45,7 @@ fn resources_that_do_not_read_say_why() {
         ("ports:[a]", "neither a number"),
         ("ports:[1-99999999999999999999]", "neither a number"),
         ("cpus(a b):1", "part \"a b\""),
-        ("cpus{REV}:1", "is no name"),
+        ("cpus{REV}:1", "is not a valid resource name"),
         ("a/b:1", "'/'"),
     ] {
         let error = text.parse::<Resources>().expect_err(text).to_string();

@@ -124,7 +124,7 @@ fn only_the_present_start_of_an_executor_is_heard() {
     world.attach_as("stranger", "x", &["a"], vec![]);
     assert_eq!(world.done(), ["executor: shutdown", "executor: closed, Unknown"]);
     world.report(crate::ConnectionId(99), 1, status("a", Running));
-    assert_eq!(world.done(), ["executor: closed, Confused(\"it spoke before it subscribed\")"]);
+    assert_eq!(world.done(), ["executor: closed, Confused(\"it sent a message before it subscribed\")"]);
 }
 
 #[test]

@@ -76,7 +76,7 @@ impl Executor {
             && *until > self.now.monotonic
         {
             let left = until.since(self.now.monotonic).as_secs_f64();
-            status.message = format!("it is drained for {left} s at most before it is asked to end");
+            status.message = format!("draining for up to {left} s before the task is asked to stop");
         }
         self.report(id, status);
     }

@@ -228,7 +228,7 @@ fn a_task_is_drained_before_it_is_asked_to_end() {
     world.run(served(task("t")));
     world.kill("t");
     assert_eq!(world.states("t"), [TaskState::Running, TaskState::Killing]);
-    assert_eq!(world.last("t").message, "it is drained for 60 s at most before it is asked to end");
+    assert_eq!(world.last("t").message, "draining for up to 60 s before the task is asked to stop");
     world.advance(59);
     world.kill("t");
     assert_eq!(world.effects, [], "a kill that is repeated changes nothing");

@@ -36,7 +36,7 @@ pub(super) async fn search(
     of_agent: Option<PathBuf>,
 ) -> Result<DockerCredentials, String> {
     let permit = searches.clone().try_acquire_owned();
-    let permit = permit.map_err(|_| "too many programs that keep credentials do not answer".to_owned())?;
+    let permit = permit.map_err(|_| "too many credential helpers do not answer".to_owned())?;
     let (answer, found) = oneshot::channel();
     let spec = spec.clone();
     let search = move || {
@@ -45,8 +45,8 @@ pub(super) async fn search(
     };
     thread::Builder::new().name("credentials".to_owned()).spawn(search).map_err(|error| error.to_string())?;
     match timeout(TIMEOUT, found).await {
-        Ok(found) => found.unwrap_or_else(|_| Err("nobody could look them up".to_owned())),
-        Err(_) => Err(format!("they were not found within {} s", TIMEOUT.as_secs())),
+        Ok(found) => found.unwrap_or_else(|_| Err("the credential lookup failed".to_owned())),
+        Err(_) => Err(format!("the credential lookup timed out after {} s", TIMEOUT.as_secs())),
     }
 }
 
@@ -66,11 +66,14 @@ fn find(spec: &Spec, of_agent: Option<&Path>) -> Result<DockerCredentials, Strin
 /// The task's; none if it has none for this registry.
 fn own(spec: &Spec, servers: &[&str]) -> Result<Option<DockerCredential>, String> {
     if let Some(text) = &spec.docker.credentials {
-        let text = without_helpers(text).ok_or("those of the task are not in the form of Docker's config.json")?;
+        let text =
+            without_helpers(text).ok_or("the task's credentials are not in the format of Docker's config.json")?;
         match look_up(&text, servers) {
             Err(CredentialRetrievalError::NoCredentialConfigured) => {}
             found => {
-                return found.map(Some).map_err(|error| format!("those of the task: {}", error.to_string().trim_end()));
+                return found
+                    .map(Some)
+                    .map_err(|error| format!("the task's credentials: {}", error.to_string().trim_end()));
             }
         }
     }

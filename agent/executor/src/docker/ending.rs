@@ -94,7 +94,7 @@ async fn inspect(docker: &Docker, id: &str) -> Result<ContainerInspectResponse, 
     let answer = timeout(ANSWER, docker.inspect_container(id, None)).await.map_err(|_| Error::late(ANSWER))?;
     answer.map_err(|error| match status(&error) {
         Some(404) => Error::Gone(id.to_owned()),
-        _ => Error::of("tell of the container", &error),
+        _ => Error::of("inspect the container", &error),
     })
 }
 

@@ -43,7 +43,7 @@ pub(super) const QUICK: Duration = Duration::from_secs(30);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LAST_PAUSE: Duration = Duration::from_secs(30);
 
-const PULLED_IN_VAIN: &str = "it was pulled but is not there";
+const PULLED_IN_VAIN: &str = "the image is missing although it was pulled";
 
 /// A Docker engine. Clones are the same one.
 #[derive(Debug, Clone)]
@@ -349,7 +349,7 @@ async fn inspect_image(docker: &Docker, image: &str) -> Result<ImageConfig, Fail
     match call(QUICK, docker.inspect_image(image)).await.map_err(Failure::Other)? {
         Ok(image) => Ok(image.config.unwrap_or_default()),
         Err(error) if lacks_image(&error) => Err(Failure::LacksImage(PULLED_IN_VAIN.to_owned())),
-        Err(error) => Err(Failure::Other(Error::of("tell of the image", &error))),
+        Err(error) => Err(Failure::Other(Error::of("inspect the image", &error))),
     }
 }
 
@@ -369,7 +369,7 @@ fn begins_in_sandbox(image: &ImageConfig, spec: &Spec) -> bool {
 async fn create_and_start(docker: &Docker, name: &str, mut body: ContainerCreateBody) -> Result<String, Failure> {
     match Box::pin(try_to_start(docker, name, body.clone())).await {
         Err(Failure::Other(Error::LacksInit(reason))) => {
-            tracing::warn!(reason, "containers get no init process, and may ignore that they are asked to end");
+            tracing::warn!(reason, "containers get no init process, so they may ignore SIGTERM");
             body.host_config.get_or_insert_default().init = Some(false);
             Box::pin(try_to_start(docker, name, body)).await
         }
@@ -411,7 +411,7 @@ async fn try_to_start(docker: &Docker, name: &str, body: ContainerCreateBody) ->
 /// Removes a container that nobody wants: now, or else when the engine can. What it was asked for it may still do later.
 async fn discard(docker: &Docker, id: &str) {
     if let Err(error) = remove(docker, id).await {
-        tracing::warn!(container = id, %error, "a container that nobody wants is left for now");
+        tracing::warn!(container = id, %error, "cannot remove an unneeded container for now");
         let (docker, id) = (docker.clone(), id.to_owned());
         tokio::spawn(async move { remove_at_last(&docker, &id).await });
     }
@@ -420,7 +420,7 @@ async fn discard(docker: &Docker, id: &str) {
 async fn remove_at_last(docker: &Docker, id: &str) {
     let mut pause = FIRST_PAUSE;
     while let Err(error) = remove(docker, id).await {
-        tracing::warn!(container = id, %error, "a container is to be removed; the engine is asked again");
+        tracing::warn!(container = id, %error, "cannot remove a container; retrying");
         sleep(pause).await;
         pause = (pause * 2).min(LAST_PAUSE);
     }

@@ -26,7 +26,7 @@ pub enum Error {
         reason: String,
     },
     /// Somebody else listens there.
-    #[error("port {0} of this machine is taken")]
+    #[error("port {0} of this machine is already in use")]
     PortTaken(String),
     /// The container has no such program.
     #[error("command {command:?} cannot be executed in the container: {reason}")]
@@ -48,7 +48,7 @@ pub enum Error {
         reason: String,
     },
     /// It was given up while its image was waited for.
-    #[error("nobody wants the container any more")]
+    #[error("the container is no longer needed")]
     Unwanted,
     /// There is no such container.
     #[error("container {0} is gone")]
@@ -62,7 +62,7 @@ pub enum Error {
         reason: String,
     },
     /// The files for the output cannot be written.
-    #[error("the output cannot be kept in {}: {source}", .path.display())]
+    #[error("cannot write the output to {}: {source}", .path.display())]
     Output {
         /// The sandbox.
         path: PathBuf,
@@ -79,14 +79,14 @@ impl Error {
     }
 
     pub(super) fn late(limit: Duration) -> Self {
-        Self::Unreachable(format!("nothing within {} s", limit.as_secs()))
+        Self::Unreachable(format!("timed out after {} s", limit.as_secs()))
     }
 
     pub(super) fn of(what: &'static str, error: &Api) -> Self {
         match error {
             Api::DockerResponseServerError { message, .. } => Self::Refused { what, reason: one_line(message) },
             Api::DockerStreamError { error } => Self::Refused { what, reason: one_line(error) },
-            Api::RequestTimeoutError => Self::Unreachable("nothing within the time of a request".to_owned()),
+            Api::RequestTimeoutError => Self::Unreachable("the request timed out".to_owned()),
             Api::SocketNotFoundError(path) => Self::Unreachable(format!("there is no {path}")),
             Api::IOError { .. } | Api::HyperResponseError { .. } | Api::HyperLegacyError { .. } => {
                 Self::Unreachable(innermost(error))
@@ -210,7 +210,7 @@ mod tests {
             "driver failed: Bind for 0.0.0.0:8080 failed: port is already allocated",
             "driver failed: listen tcp6 [::]:8080: bind: address already in use",
         ] {
-            assert_eq!(start(taken), "port 8080 of this machine is taken");
+            assert_eq!(start(taken), "port 8080 of this machine is already in use");
         }
         assert_eq!(
             start("network nonet not found"),

@@ -97,7 +97,7 @@ impl Follow {
         let path = self.sandbox.join("stderr");
         let said = open_regular(&path, OpenOptions::new().append(true)).and_then(|mut file| file.write_all(GIVEN_UP));
         if let Err(error) = said {
-            tracing::warn!(path = %path.display(), %error, "cannot note that output is missing");
+            tracing::warn!(path = %path.display(), %error, "cannot record that output is missing");
         }
     }
 }
@@ -157,7 +157,7 @@ async fn follow(docker: &Docker, id: &str, (sandbox, rotation): (&Path, Rotation
             Err(Interrupted::Engine(error)) if status(&error) == Some(404) => return,
             Err(Interrupted::Engine(error)) => tracing::debug!(container = id, %error, "log interrupted"),
             Err(Interrupted::Files(error)) => {
-                tracing::warn!(container = id, sandbox = %sandbox.display(), %error, "output cannot be written");
+                tracing::warn!(container = id, sandbox = %sandbox.display(), %error, "cannot write the output");
             }
         }
         sleep(pause).await;
@@ -252,7 +252,7 @@ fn add(batch: &mut Batch, resume: &mut Resume, message: &LogOutput) {
         LogOutput::StdIn { .. } | LogOutput::Console { .. } => return,
     };
     let Some((stamp, text)) = stamp::split(bytes) else {
-        tracing::warn!("a message of the log has no time");
+        tracing::warn!("a log message has no timestamp");
         return;
     };
     if !resume.admits(stream, stamp) {

@@ -91,7 +91,7 @@ fn no_archive(file: &Path) -> io::Result<io::Error> {
     File::open(file)?.take(40).read_to_end(&mut first)?;
     let text: String = String::from_utf8_lossy(&first).chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     let what =
-        if text.trim().is_empty() { "has nothing readable in it".to_owned() } else { format!("begins with {text:?}") };
+        if text.trim().is_empty() { "has no readable content".to_owned() } else { format!("begins with {text:?}") };
     Ok(io::Error::new(io::ErrorKind::InvalidData, format!("it is neither a tar nor a zip archive: it {what}")))
 }
 
@@ -132,7 +132,7 @@ fn untar(reader: impl Read, sandbox: &mut Sandbox<'_>) -> io::Result<()> {
 }
 
 fn link<R: Read>(entry: &tar::Entry<'_, R>, path: &Path) -> io::Result<PathBuf> {
-    let link = entry.link_name()?.ok_or_else(|| refused(path, "a link to nothing"))?;
+    let link = entry.link_name()?.ok_or_else(|| refused(path, "a link without a target"))?;
     Ok(link.into_owned())
 }
 

@@ -120,7 +120,7 @@ async fn copy(path: &Path, target: &Path, owner: Option<Owner>) -> Result<(), Fa
     let metadata = tokio::fs::metadata(path).await.map_err(unread)?;
     // A pipe may never end, nor a device.
     if !metadata.is_file() {
-        return Err(Fault::Read("it is no regular file".to_owned()));
+        return Err(Fault::Read("it is not a regular file".to_owned()));
     }
     match owner {
         None => pour(File::open(path).await.map_err(unread)?, target).await?,

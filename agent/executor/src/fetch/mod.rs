@@ -56,7 +56,7 @@ pub enum Fault {
     #[error("names a file on the host {0:?}; only files on the agent itself can be fetched")]
     Host(String),
     /// There is no place for it.
-    #[error("{0:?} is no name for a file in the sandbox; set output_file")]
+    #[error("{0:?} is not a valid file name in the sandbox; set output_file")]
     Name(String),
     /// The server's answer is not the file.
     #[error("{0}")]
@@ -65,7 +65,7 @@ pub enum Fault {
     #[error("{0}")]
     Transfer(String),
     /// Nothing came for too long.
-    #[error("not a byte came for {0} s")]
+    #[error("no data arrived for {0} s")]
     Stalled(u64),
     /// It cannot be read on this machine.
     #[error("{0}")]
@@ -90,10 +90,10 @@ pub enum Fault {
     #[error("cannot unpack it: {0}")]
     Unpack(String),
     /// It cannot be handed over.
-    #[error("cannot give it to its user: {0}")]
+    #[error("cannot make the task's user its owner: {0}")]
     Own(String),
     /// The process is ending.
-    #[error("was broken off")]
+    #[error("was interrupted")]
     BrokenOff,
 }
 
@@ -169,7 +169,8 @@ impl One {
         let keep = move || Ok(cache::keep(&cache, &kept, &from, cache::BYTES_MAX));
         // A copy that cannot be kept is no reason to fail the task.
         if let Err(error) = blocking(keep).await? {
-            tracing::warn!(%error, uri = kit::passwords::hide_in_address(&self.uri.value), "cannot keep a fetched file");
+            let uri = kit::passwords::hide_in_address(&self.uri.value);
+            tracing::warn!(%error, uri, "cannot cache a fetched file");
         }
         Ok(())
     }
@@ -185,7 +186,7 @@ impl One {
             Err(Fault::Checksum { .. }) => {
                 tracing::warn!(
                     uri = kit::passwords::hide_in_address(&self.uri.value),
-                    "a kept file is damaged; it is fetched again"
+                    "a cached file is damaged; fetching it again"
                 );
                 Ok(false)
             }

@@ -58,7 +58,10 @@ impl<'a> Sandbox<'a> {
                         return Err(wrong(format!("{} goes through a link", path.display())));
                     }
                     if !kind.is_dir() {
-                        return Err(wrong(format!("{} goes through what is no directory", path.display())));
+                        return Err(wrong(format!(
+                            "{} goes through something that is not a directory",
+                            path.display()
+                        )));
                     }
                 }
                 Err(error) => return Err(error),
@@ -86,7 +89,7 @@ impl<'a> Sandbox<'a> {
     /// Writes what comes into a file, if there is room for all of it.
     pub(super) fn fill(&mut self, file: &mut File, from: &mut impl Read) -> io::Result<()> {
         let written = io::copy(&mut from.take(self.left.saturating_add(1)), file)?;
-        let too_much = || wrong(format!("what is in it is larger than {} bytes", self.room));
+        let too_much = || wrong(format!("its contents are larger than {} bytes", self.room));
         self.left = self.left.checked_sub(written).ok_or_else(too_much)?;
         Ok(())
     }

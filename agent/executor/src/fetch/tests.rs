@@ -335,11 +335,11 @@ async fn names_stay_in_the_sandbox() {
     for name in ["", "../escaped", "/tmp/escaped", "a/../../escaped", ".", "a\0b"] {
         let named = Uri { output_file: Some(name.to_owned()), ..uri(&value) };
         let error = get(named, &place).await.unwrap_err();
-        assert!(error.contains("is no name for a file in the sandbox"), "{name:?}: {error}");
+        assert!(error.contains("is not a valid file name in the sandbox"), "{name:?}: {error}");
     }
     for value in ["http://127.0.0.1:9", "http://127.0.0.1:9/a/", "http://127.0.0.1:9/%2e%2e%2fescaped", "/"] {
         let error = get(uri(value), &place).await.unwrap_err();
-        assert!(error.contains("is no name for a file in the sandbox"), "{value:?}: {error}");
+        assert!(error.contains("is not a valid file name in the sandbox"), "{value:?}: {error}");
     }
     assert!(!place.path().join("escaped").exists());
     get(Uri { output_file: Some("a/b/c".to_owned()), ..uri(&value) }, &place).await.unwrap();
@@ -369,7 +369,7 @@ async fn what_is_no_file_is_refused() {
     nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).unwrap();
     for path in [directory, pipe, "/dev/zero".into()] {
         let error = get(uri(path.display().to_string()), &place).await.unwrap_err();
-        assert!(error.contains("no regular file"), "{error}");
+        assert!(error.contains("not a regular file"), "{error}");
     }
 }
 
@@ -453,7 +453,7 @@ fn what_is_too_large_unpacked_is_not_unpacked() {
         };
         unpack(fits).unwrap();
         let error = unpack(fits - 1).unwrap_err().to_string();
-        assert_eq!(error, format!("what is in it is larger than {} bytes", fits - 1), "{name}");
+        assert_eq!(error, format!("its contents are larger than {} bytes", fits - 1), "{name}");
     }
 }
 

@@ -14,7 +14,7 @@ pub(crate) struct Frames {
 
 /// What arrived is no message.
 #[derive(Debug, thiserror::Error)]
-#[error("what arrived is no message")]
+#[error("received an invalid message")]
 pub(crate) struct Garbled;
 
 impl Frames {

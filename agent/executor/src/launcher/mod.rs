@@ -45,7 +45,7 @@ pub(crate) const RECORDS: &str = "processes";
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Its directory cannot be entered.
-    #[error("cannot work in {}", path.display())]
+    #[error("cannot use the directory {}", path.display())]
     Directory {
         /// Which.
         path: PathBuf,

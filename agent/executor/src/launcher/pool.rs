@@ -100,7 +100,7 @@ impl Pool {
         {
             // What an earlier task left in memory may not fit into the new limit.
             self.remove(slot);
-            tracing::debug!(%error, "a used cgroup cannot be used again");
+            tracing::debug!(%error, "cannot reuse a cgroup");
             return self.take_fresh(limits);
         }
         Ok(slot)

@@ -125,8 +125,8 @@ fn explain(spec: &ProcessSpec, stage: Stage, error: Errno) -> String {
     let what = error.desc();
     match stage {
         Stage::Limits => format!("cannot set its limits: {what}"),
-        Stage::User => format!("cannot become its user: {what}; the agent must run as root for that"),
-        Stage::Directory => format!("cannot work in {:?}: {what}", spec.directory),
+        Stage::User => format!("cannot switch to its user: {what}; the agent must run as root for that"),
+        Stage::Directory => format!("cannot enter the working directory {:?}: {what}", spec.directory),
         Stage::Execute => format!("cannot execute {:?}: {what}", spec.program),
     }
 }
@@ -189,7 +189,7 @@ fn affinity(cores: &[u32]) -> Option<CpuSet> {
 fn make_sandbox(spec: &ProcessSpec) -> Result<(), String> {
     let owner = spec.user.as_ref().map(|user| Owner { uid: user.uid, gid: user.gid });
     let made = sandbox::make(Path::new(&spec.sandbox), owner.map_or(Access::Own, Access::Of));
-    made.map_err(|error| format!("cannot make the sandbox {}: {error}", spec.sandbox))
+    made.map_err(|error| format!("cannot create the sandbox {}: {error}", spec.sandbox))
 }
 
 /// The paths at which the program may be: itself, or its name in each directory of PATH.

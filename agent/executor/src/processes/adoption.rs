@@ -44,8 +44,8 @@ pub(crate) async fn adopt(client: &Client, launch: &TaskLaunch) -> (Adoption, Op
         Some(Recorded::Failed(failed)) => Adoption::Lost(failed.message),
         None => {
             let killed = kill_strays(&launch.sandbox);
-            let strays = if killed > 0 { format!("; {killed} processes of it were ended") } else { String::new() };
-            Adoption::Lost(format!("its executor ended before it was known to be started{strays}"))
+            let strays = if killed > 0 { format!("; {killed} of its processes were killed") } else { String::new() };
+            Adoption::Lost(format!("its executor ended before the start was confirmed{strays}"))
         }
     };
     (adoption, None)

@@ -127,7 +127,7 @@ impl Keeper {
             if self.serve(stream, first).await == End::Told {
                 return;
             }
-            tracing::warn!("the launcher is gone; its tasks run on");
+            tracing::warn!("the launcher is gone; its tasks keep running");
             found = self.find().await;
             self.give_up_unanswered().await;
         }
@@ -145,7 +145,7 @@ impl Keeper {
             match begin(self.isolation).await {
                 Ok(stream) => return Some(stream),
                 Err(error) => {
-                    tracing::error!(error, "no launcher looks after the tasks that run");
+                    tracing::error!(error, "no launcher supervises the running tasks");
                     tokio::select! {
                         request = self.requests.recv() => self.fail(request?, &error).await,
                         () = tokio::time::sleep(RETRY_PAUSE) => {}
@@ -228,7 +228,7 @@ impl Keeper {
         let recorded = read_records(Path::new(".")).tasks;
         for (task, sandbox) in unanswered.into_iter().filter(|(task, _)| !recorded.contains_key(task)) {
             kill_strays(&sandbox);
-            let message = "its launcher ended before it was known to be started".to_owned();
+            let message = "its launcher ended before the start was confirmed".to_owned();
             report(&self.events, &task, |task| Input::StartFailed { task, message }).await;
         }
     }
@@ -255,7 +255,7 @@ async fn begin(isolation: Choice) -> Result<UnixStream, String> {
             return Ok(stream);
         }
         if let Ok(Some(status)) = child.try_wait() {
-            return Err(format!("the launcher ended at once: {status}; its words are in the executor's stderr"));
+            return Err(format!("the launcher ended immediately: {status}; see the executor's stderr"));
         }
         tokio::time::sleep(PAUSE).await;
     }
@@ -329,11 +329,11 @@ pub(super) fn exit(exited: &ProcessExited) -> Exit {
     match (exited.code, exited.signal) {
         // A shell ends with 128 + 9 if what it ran was killed.
         (Some(code), _) if !out_of_memory.is_empty() && code != 137 => {
-            Exit::Explained { code, why: format!("a process of it was killed because {out_of_memory}") }
+            Exit::Explained { code, why: format!("one of its processes was killed because {out_of_memory}") }
         }
         _ if !out_of_memory.is_empty() => Exit::OutOfMemory(out_of_memory.to_owned()),
         (Some(code), _) => Exit::Code(code),
         (None, Some(signal)) => Exit::Signal(signal),
-        (None, None) => Exit::Unknown("exit code unknown: it ended while nobody could wait for it".to_owned()),
+        (None, None) => Exit::Unknown("exit code unknown: the task ended while it was not supervised".to_owned()),
     }
 }

@@ -49,7 +49,7 @@ fn plan(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>) ->
     if let Some(only) = only_user
         && users::find_other(only)?.map(|only| only.user) != user.as_ref().map(|user| user.user)
     {
-        return Err(format!("the task runs as another Unix user than {only}, so you need the permission operate"));
+        return Err(format!("the task does not run as the Unix user {only}, so you need the permission operate"));
     }
     Ok(Plan {
         pid: started.pid,

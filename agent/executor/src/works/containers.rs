@@ -142,7 +142,7 @@ impl Containers {
             };
             let adopted = |adoption| Input::Adopted { task: task.clone(), adoption };
             let input = match found {
-                None => adopted(Adoption::Lost("its executor ended before its container was made".to_owned())),
+                None => adopted(Adoption::Lost("its executor ended before its container was created".to_owned())),
                 Some(found) => {
                     lock(&known).insert(task.clone(), Some(found.id.clone()));
                     if found.running {
@@ -155,7 +155,7 @@ impl Containers {
                         let _ = events.send(Event::Input(adopted(running))).await;
                         exited(&engine, &launch, &found.id, &events).await
                     } else {
-                        let unknown = || Exit::Unknown("its container was made and never ran".to_owned());
+                        let unknown = || Exit::Unknown("its container was created but never ran".to_owned());
                         let exit = found.exit.map_or_else(unknown, |exit| exit_of(&launch, &exit));
                         adopted(Adoption::Exited(exit))
                     }

@@ -15,7 +15,9 @@ pub(super) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, 
     fetched.map_err(|error| kit::exit::chain(&error))?;
     let hand_over = move |launch: &TaskLaunch| {
         let given = sandbox::hand_over(&launch.sandbox, access);
-        given.map_err(|error| format!("cannot give the sandbox {} to its user: {error}", launch.sandbox.display()))
+        given.map_err(|error| {
+            format!("cannot make the task's user the owner of the sandbox {}: {error}", launch.sandbox.display())
+        })
     };
     aside(launch, hand_over).await
 }
@@ -33,7 +35,7 @@ fn make(
 ) -> Result<Access, String> {
     let access = Access::to(launch)?;
     let made = by(&launch.sandbox, access).and_then(|()| directories::prepare(launch, group, access));
-    made.map_err(|error| format!("cannot make the sandbox {}: {error}", launch.sandbox.display()))?;
+    made.map_err(|error| format!("cannot create the sandbox {}: {error}", launch.sandbox.display()))?;
     Ok(access)
 }
 

@@ -65,7 +65,9 @@ impl Left {
         loop {
             match self.engine.in_directory(&self.sandboxes).await {
                 Ok(found) => return found,
-                Err(error) => tracing::debug!(error = %kit::exit::chain(&error), "no engine to look for containers"),
+                Err(error) => {
+                    tracing::debug!(error = %kit::exit::chain(&error), "cannot look for containers without an engine")
+                }
             }
             sleep(RETRY_PAUSE).await;
         }

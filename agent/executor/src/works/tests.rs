@@ -159,7 +159,7 @@ async fn a_container_is_found_again_although_its_agent_has_another_id() {
     let Some(bench) = Bench::new().await else { return };
     bench.make("t", &bench.sandboxes().join("t")).await;
     let (containers, mut incoming) = bench.containers(&bench.engine);
-    let never = Exit::Unknown("its container was made and never ran".to_owned());
+    let never = Exit::Unknown("its container was created but never ran".to_owned());
     let expected = Input::Adopted { task: TaskId::new("t").unwrap(), adoption: Adoption::Exited(never) };
     assert_eq!(bench.adopt(&containers, &mut incoming, "t").await, expected);
 }

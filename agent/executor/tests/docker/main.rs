@@ -360,7 +360,7 @@ async fn ports_of_a_bridge_are_mapped_and_a_taken_one_named() {
     other.docker.network = Network::Bridge;
     other.docker.port_mappings = spec.docker.port_mappings.clone();
     let error = bench.start(&other).await.unwrap_err();
-    assert_eq!(error.to_string(), format!("port {port} of this machine is taken"));
+    assert_eq!(error.to_string(), format!("port {port} of this machine is already in use"));
     assert_eq!(bench.left().await, std::slice::from_ref(&started.id));
 
     let heard = tokio::task::spawn_blocking(move || {

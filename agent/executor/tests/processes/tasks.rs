@@ -209,7 +209,7 @@ async fn what_cannot_be_started_says_why() {
     fs::create_dir_all(blocked.parent().unwrap()).unwrap();
     fs::write(&blocked, "not a directory").unwrap();
     let status = world.outcome(shell("f", "true")).await;
-    assert!(status.message.contains("cannot make the sandbox"), "{}", status.message);
+    assert!(status.message.contains("cannot create the sandbox"), "{}", status.message);
     assert_eq!(world.outcome(shell("g", "true")).await.state, TaskState::Finished, "others are not disturbed");
     world.end().await;
 }

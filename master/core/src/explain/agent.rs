@@ -29,14 +29,15 @@ impl Master {
             Duty::Active => {}
             Duty::Deactivated => reasons.push(line(
                 "duty",
-                "an operator deactivated it: its tasks run on, and nothing is offered; `proffer agent reactivate` ends this"
+                "an operator deactivated it, so its tasks keep running but nothing is offered; undo this with \
+                 `proffer agent reactivate`"
                     .to_owned(),
                 1,
             )),
-            duty => reasons.push(line("duty", format!("it is {}: nothing is offered", duty.name()), 1)),
+            duty => reasons.push(line("duty", format!("it is {}, so nothing is offered", duty.name()), 1)),
         }
         if agent.disk_full {
-            let message = "its disk is full: no disk is offered until there is room; remove files there";
+            let message = "its disk is full, so it offers no disk until there is room; remove files there";
             reasons.push(line("disk_full", message.to_owned(), 1));
         }
         if let Some(planned) = agent.unavailability {

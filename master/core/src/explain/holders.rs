@@ -18,7 +18,7 @@ impl Master {
         let mut texts: Vec<String> =
             holders.into_iter().take(HOLDERS_MAX).map(|(id, framework)| self.holding(id, framework)).collect();
         if others > 0 {
-            texts.push(format!("{others} more frameworks have less"));
+            texts.push(format!("{others} more frameworks hold less"));
         }
         (!texts.is_empty()).then(|| texts.join("; "))
     }
@@ -30,10 +30,7 @@ impl Master {
         }
         if !framework.offered.is_empty() {
             let timeout = seconds(self.config.offer_timeout);
-            parts.push(format!(
-                "holds {} in offers that it has not answered, for {timeout} s at most",
-                framework.offered
-            ));
+            parts.push(format!("holds {} in unanswered offers, which expire within {timeout} s", framework.offered));
         }
         format!("framework {} ({id}) {}", framework.info.name, parts.join(" and "))
     }
@@ -47,7 +44,8 @@ impl Master {
         let left = framework.neglect.until().map_or(Duration::ZERO, |until| until.since(self.now.monotonic));
         let times = if silences == 1 { "once".to_owned() } else { format!("{silences} times in a row") };
         let message = format!(
-            "its scheduler let offers expire {times} without an answer; it gets one offer at a time until it accepts or declines one, the next in {} s",
+            "its scheduler let offers expire {times} without an answer, so it gets one offer at a time until it \
+             accepts or declines one; the next offer comes in {} s",
             seconds(left)
         );
         Some(line("unanswered", message, 0))

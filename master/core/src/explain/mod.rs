@@ -53,7 +53,7 @@ impl Master {
         let framework = self.frameworks.get(id).ok_or_else(missing)?;
         let mut reasons = Vec::new();
         if framework.removed {
-            reasons.push(line("removed", "the framework was removed; its tasks are being ended".to_owned(), 0));
+            reasons.push(line("removed", "the framework was removed; its tasks are being stopped".to_owned(), 0));
         } else if let Some(away) = &framework.away {
             let left = away.deadline.since(self.now.monotonic);
             let message = format!("its scheduler is not connected; the framework is removed in {} s", seconds(left));
@@ -61,15 +61,22 @@ impl Master {
         }
         reasons.extend(self.explain_neglect(framework));
         if !framework.offers.is_empty() {
-            let message =
-                format!("it holds {} offers with {}; it has only to accept", framework.offers.len(), framework.offered);
+            let message = format!(
+                "it holds {} offers with {} and only needs to accept them",
+                framework.offers.len(),
+                framework.offered
+            );
             reasons.push(line("offered", message, 0));
         }
         for role in &framework.info.roles {
             self.explain_role_of(id, framework, role, &mut reasons);
         }
         if reasons.is_empty() {
-            reasons.push(line("waiting", "nothing keeps it from offers; the next round makes them".to_owned(), 0));
+            reasons.push(line(
+                "waiting",
+                "nothing blocks its offers; they follow in the next allocation round".to_owned(),
+                0,
+            ));
         }
         Ok(explanation(reasons))
     }
@@ -102,21 +109,24 @@ impl Master {
         push(census.filtered, "filtered", filtered);
         let until = census.ignored_until.map_or(Duration::ZERO, |until| until.since(self.now.monotonic));
         let ignored = format!(
-            "{} kept away because its scheduler let their offers expire, the first for {} s more",
+            "{} withheld because the scheduler let their offers expire; the first is offered again in {} s",
             count_of(census.ignored),
             seconds(until)
         );
         push(census.ignored, "ignored", ignored);
-        push(census.busy, "busy", format!("{} without anything free", count_of(census.busy)));
+        push(census.busy, "busy", format!("{} without free resources", count_of(census.busy)));
         push(census.small, "insufficient", self.explain_minimum(framework, role, &census));
         if let Some(holders) = holders {
             push(census.busy + census.small, "held", holders);
         }
         let others = some(&self.roles.withheld_from(role));
-        let withheld = format!("{} with nothing beside {others} guaranteed to other roles", count_of(census.withheld));
+        let withheld = format!(
+            "{} with nothing free except {others}, which is guaranteed to other roles",
+            count_of(census.withheld)
+        );
         push(census.withheld, "guaranteed", withheld);
         let full = format!(
-            "{} with a full disk, of which no disk is offered: {}",
+            "{} with a full disk and therefore no disk to offer: {}",
             count_of(count(census.full.iter())),
             names(&census.full)
         );
@@ -148,17 +158,17 @@ impl Master {
         if missing.is_empty() {
             return String::new();
         }
-        format!(", and may have up to {missing} more on agents that are not back since this master leads")
+        format!(", and may have up to {missing} more on agents that have not returned since the leader changed")
     }
 
     fn explain_minimum(&self, framework: &Framework, role: &Role, census: &Census) -> String {
         let minimum = framework.wants.constraints.get(role).map(|constraints| &constraints.minimum);
         match minimum.filter(|minimum| !minimum.is_empty()) {
             Some(minimum) => format!(
-                "it wants at least {minimum} on one agent, the largest has {} free",
+                "it wants at least {minimum} on one agent, but the largest has {} free",
                 each(minimum, &self.largest_free(role, minimum))
             ),
-            None => format!("{} with too little free to be worth an offer", count_of(census.small)),
+            None => format!("{} with too few free resources for an offer", count_of(census.small)),
         }
     }
 
@@ -203,7 +213,8 @@ impl Master {
     }
 
     pub(crate) fn explain_role(&self, role: &Role) -> Result<Explanation, Refusal> {
-        let missing = || Refusal::NotFound(format!("there is no role {role}: nobody subscribed for it or set it"));
+        let missing =
+            || Refusal::NotFound(format!("there is no role {role}: no framework uses it, and it is not configured"));
         let node = self.roles.get(role).ok_or_else(missing)?;
         let share = Scalar::from_milli(self.roles.share_milli(node) * 100);
         let weight = Scalar::from_milli(node.weight_milli);
@@ -212,11 +223,12 @@ impl Master {
         if !node.limit.is_empty() {
             let left = self.roles.headroom(role);
             let missing = self.explain_missing();
-            let message = format!("its limit is {}, with those above it {left} are left{missing}", node.limit);
+            let message =
+                format!("its limit is {}; this limit and those of its parent roles leave {left}{missing}", node.limit);
             reasons.push(line("limit", message, 0));
         }
         if !node.guarantee.is_empty() {
-            let message = format!("{} are kept free for it as long as it has less", node.guarantee);
+            let message = format!("{} are guaranteed to it; the unused part is kept free", node.guarantee);
             reasons.push(line("guarantee", message, 0));
         }
         if !node.reserved.is_empty() {

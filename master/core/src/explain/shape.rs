@@ -43,14 +43,14 @@ impl Master {
         let framework = self.frameworks.get(id).ok_or_else(missing)?;
         let role = role.or(framework.info.roles.first()).ok_or_else(missing)?;
         if resources.is_empty() {
-            let message = "must not be empty; name at least some cpus or mem".to_owned();
+            let message = "must not be empty; request at least some cpus or mem".to_owned();
             return Err(Refusal::Invalid { field: "shape.resources".to_owned(), message });
         }
         let need = Need { resources, amounts: resources.quantities(), ports: resources.ports() };
         let mut reasons = vec![self.explain_fit(id, role, &need)];
         if !self.roles.headroom(role).admit(&need.amounts) {
             let headroom = self.roles.headroom(role);
-            reasons.push(line("limit", format!("role {role} may get only {headroom} more by its limits"), 0));
+            reasons.push(line("limit", format!("the limits of role {role} allow only {headroom} more"), 0));
         }
         self.explain_role_of(id, framework, role, &mut reasons);
         Ok(explanation(reasons))
@@ -74,7 +74,7 @@ impl Master {
         let ever = count(here().filter(large_enough));
         if ever > 0 {
             let message = format!(
-                "needs {wanted} on one agent, {}; {} would have room if nothing else ran there or was offered",
+                "needs {wanted} on one agent, but {}; {} would have room without other tasks and offers",
                 need.compare(&self.largest_free(role, &need.amounts), "free"),
                 count_of(ever)
             );
@@ -93,7 +93,7 @@ impl Master {
         let reserved = count(here().filter(|agent| need.fits(&agent.total)));
         if reserved > 0 {
             let message = format!(
-                "needs {wanted} on one agent; {} would have room, but it is reserved for other roles",
+                "needs {wanted} on one agent; {} would have room, but the resources are reserved for other roles",
                 count_of(reserved)
             );
             return line("reserved", message, all);
@@ -107,7 +107,7 @@ impl Master {
         } else {
             let largest = each(&need.amounts, &largest);
             format!(
-                "needs {wanted} on one agent, the largest of {} has {largest} in all; it will never run here",
+                "needs {wanted} on one agent, but the largest of {} has {largest} in total; it will never run here",
                 count_of(all)
             )
         };

@@ -31,26 +31,26 @@ impl Master {
         if let Some(agent) = agent.filter(|agent| agent.standing != AgentStanding::Connected) {
             reasons.push(line(
                 "agent",
-                format!("agent {} is {} and says nothing new", task.agent, agent.standing.name()),
+                format!("agent {} is {}, so this state may be out of date", task.agent, agent.standing.name()),
                 1,
             ));
         }
         if let Some(agent) = agent.filter(|agent| agent.duty != Duty::Active) {
             let message = match agent.duty {
-                Duty::Draining(_) => format!("agent {} is draining: the task was told to end", task.agent),
+                Duty::Draining(_) => format!("agent {} is draining, so the task was asked to stop", task.agent),
                 duty => format!("agent {} is {}", task.agent, duty.name()),
             };
             reasons.push(line("duty", message, 1));
         }
         if state == TaskState::Staging && task.received == 0 {
-            let message = "the agent has not said anything about it yet".to_owned();
+            let message = "the agent has not reported on the task yet".to_owned();
             reasons.push(line("staging", message, 1));
         }
         if agent.is_some_and(|agent| agent.kills.contains_key(key)) {
-            reasons.push(line("killing", "it was asked to end".to_owned(), 0));
+            reasons.push(line("killing", "it was asked to stop".to_owned(), 0));
         }
         if !task.tail.is_empty() {
-            let message = format!("its scheduler has {} updates still to acknowledge", task.tail.len());
+            let message = format!("its scheduler has not yet acknowledged {} updates", task.tail.len());
             reasons.push(line("unacknowledged", message, 0));
         }
         Ok(explanation(reasons))

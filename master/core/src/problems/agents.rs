@@ -171,7 +171,7 @@ fn disk_full(case: &Case<'_>, agent: &str) -> Problem {
 fn drain_overdue(case: &Case<'_>, agent: &str) -> Problem {
     let (drain, tasks) = (case.view.duty.drain().unwrap_or_default(), case.tasks());
     let (reason, remedy) = if case.view.standing != AgentStanding::Connected {
-        let reason = format!("The drain cannot end {tasks}, because the agent does not answer.");
+        let reason = format!("The drain cannot stop {tasks}, because the agent does not answer.");
         (reason, format!("proffer agent gone {agent}"))
     } else if drain.deadline.is_some() {
         (format!("The deadline has passed, and the agent still has {tasks}."), format!("proffer why {agent}"))
@@ -184,7 +184,7 @@ fn drain_overdue(case: &Case<'_>, agent: &str) -> Problem {
         let mark_gone = if drain.mark_gone { " --mark-gone" } else { "" };
         (reason, format!("proffer agent drain {agent} --deadline 1m{mark_gone}"))
     };
-    case.problem(ProblemKind::DrainOverdue, "drains for too long", reason, remedy)
+    case.problem(ProblemKind::DrainOverdue, "has been draining for too long", reason, remedy)
 }
 
 /// The words for many agents with the same problem.
@@ -211,7 +211,7 @@ const MANY_FULL: Many = Many {
 
 const MANY_OVERDUE: Many = Many {
     kind: ProblemKind::DrainOverdue,
-    state: "drain for too long",
+    state: "have been draining for too long",
     advice: "A drain with --deadline kills remaining tasks.",
     remedy: "proffer agents",
 };

@@ -67,9 +67,9 @@ pub(super) fn zookeeper(servers: &[ZooKeeperServer], now: Wall) -> impl Iterator
             severity: Severity::Warning,
             since: now,
             subjects: Vec::new(),
-            title: format!("ZooKeeper server {address} does not serve"),
+            title: format!("ZooKeeper server {address} is unavailable"),
             reason: format!(
-                "{address}: {}. {serving} of {} servers serve. Without a majority, no master can lead.",
+                "{address}: {}. {serving} of {} servers are available. Without a majority, no master can lead.",
                 fault.as_ref()?,
                 servers.len()
             ),

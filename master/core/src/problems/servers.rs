@@ -56,7 +56,7 @@ pub struct ServerReport {
 
 /// A server is not noted, because too many are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the master lists at most {SERVERS_MAX} servers, and at most {SERVERS_OF_SENDER_MAX} of one sender")]
+#[error("the master lists at most {SERVERS_MAX} servers, and at most {SERVERS_OF_SENDER_MAX} per sender")]
 pub struct TooManyServers;
 
 #[derive(Debug, Default)]
@@ -222,8 +222,8 @@ fn scheduler_away(id: &FrameworkId, view: &FrameworkView, since: Wall) -> Proble
 
 fn without_scheduler(view: &FrameworkView) -> String {
     format!(
-        "The framework has {}, and nobody replaces a task that fails. After {} without a scheduler, the master kills \
-         its tasks.",
+        "The framework has {}, and failed tasks are not replaced. After {} without a scheduler, the master kills its \
+         tasks.",
         count(view.tasks.into(), "task"),
         span(view.info.failover_timeout)
     )

@@ -31,7 +31,7 @@ fn each_task_gets_its_verdict() {
     assert_eq!(kinds(&verdicts), [None, Some(RejectionKind::Conflict), None, Some(RejectionKind::Invalid)]);
     assert_eq!(
         message(&verdicts[1]),
-        "accepts[0].operations[0].launch.tasks[1].resources: needs cpus:2, has cpus:1 left of what was offered and is free on agent A1-1"
+        "accepts[0].operations[0].launch.tasks[1].resources: needs cpus:2, has cpus:1 left, counting the offered and the free resources of agent A1-1"
     );
     let launched = world.to_agents[&agent.link].iter().filter_map(|message| match message {
         ToAgent::Launch(launch) => Some(launch.launch.tasks.len()),
@@ -69,7 +69,7 @@ fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
     let offers = world.offers(&scheduler);
     let verdicts = world.accept(&scheduler, &offers, vec![launch(&tasks)]);
     assert_eq!(kinds(&verdicts), [Some(RejectionKind::Invalid), Some(RejectionKind::Invalid), None]);
-    let expected = "agent A1-1 runs an earlier version of Proffer that does not know the directory /srv outside the sandbox; update it";
+    let expected = "agent A1-1 runs an earlier version of Proffer that does not support the directory /srv outside the sandbox; upgrade the agent";
     assert!(message(&verdicts[0]).ends_with(expected), "{}", message(&verdicts[0]));
     assert!(message(&verdicts[1]).contains("the option link of containers"), "{}", message(&verdicts[1]));
 }
@@ -323,7 +323,7 @@ fn what_nobody_can_mean_is_refused() {
         message(&world.accept(&scheduler, &offers, vec![launch(&[task])])[0])
     };
     let at = "accepts[0].operations[0].launch.tasks[0]";
-    let expected = format!("{at}.resources: mem:0.032 is less than 1 MiB; 32 MiB are mem:32, or 32000 as scalar_milli");
+    let expected = format!("{at}.resources: mem:0.032 is less than 1 MiB; for 32 MiB, write mem:32, or 32000 as scalar_milli");
     assert_eq!(refused(1, "cpus:1;mem:0.032", |_| {}), expected);
     assert!(refused(2, "disk:0.5", |_| {}).contains("disk:0.5 is less than 1 MiB"));
     assert!(refused(3, "gpus:0.002", |_| {}).contains("gpus:0.002 is not a whole number"));

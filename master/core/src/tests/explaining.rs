@@ -18,7 +18,7 @@ fn too_much_is_named_with_numbers() {
     let answer = world.explain(&scheduler, shape("cpus:16"));
     assert!(
         answer.starts_with(
-            "impossible: needs cpus:16 on one agent, the largest of 2 agents has cpus:12 in all; it will never run here"
+            "impossible: needs cpus:16 on one agent, but the largest of 2 agents has cpus:12 in total; it will never run here"
         ),
         "{answer}"
     );
@@ -42,7 +42,7 @@ fn filters_limits_and_minimums_are_named_with_numbers() {
     assert_eq!(
         answer,
         "filtered: role a: the framework declined the offers of 1 agent; new offers follow after 4.2 s\n\
-         insufficient: role b: it wants at least cpus:16 on one agent, the largest has cpus:12 free\n\
+         insufficient: role b: it wants at least cpus:16 on one agent, but the largest has cpus:12 free\n\
          suppressed: it suppressed offers for role c, and gets none until it revives them\n"
     );
     let limit = Some(Limits::from_iter([(ResourceName::Cpus, Scalar::ZERO)]));
@@ -65,7 +65,7 @@ fn a_task_says_where_it_stands() {
     let answer = world.explain(&scheduler, Subject::Task(task_id("t")));
     assert_eq!(
         answer,
-        "state: STAGING for 0 s on agent A1-1 (host2)\nstaging: the agent has not said anything about it yet\n"
+        "state: STAGING for 0 s on agent A1-1 (host2)\nstaging: the agent has not reported on the task yet\n"
     );
 }
 
@@ -82,7 +82,7 @@ fn ports_are_looked_at_too() {
     assert!(answer.starts_with(expected), "{answer}");
     world.run(&scheduler, "t", "cpus:1;ports:[80-80]");
     let answer = world.explain(&scheduler, shape("ports:[80-80]"));
-    assert!(answer.starts_with("insufficient: needs ports:[80-80] on one agent, no agent has them all free; 1 agent"));
+    assert!(answer.starts_with("insufficient: needs ports:[80-80] on one agent, but no agent has them all free; 1 agent"));
 }
 
 #[test]

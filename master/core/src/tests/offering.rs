@@ -168,9 +168,9 @@ fn who_holds_the_resources_is_named_with_amounts() {
     world.allocate();
     let shape = Subject::Shape { resources: "cpus:2".parse().unwrap(), role: None };
     let why = world.explain(&waiting, shape);
-    let expected = "insufficient: needs cpus:2 on one agent, the largest has cpus:0 free; 2 agents would have room";
+    let expected = "insufficient: needs cpus:2 on one agent, but the largest has cpus:0 free; 2 agents would have room";
     assert!(why.starts_with(expected), "{why}");
-    let holder = "framework hog (F1-1) uses cpus:1 and holds cpus:7;mem:2048 in offers that it has not answered";
+    let holder = "framework hog (F1-1) uses cpus:1 and holds cpus:7;mem:2048 in unanswered offers";
     assert!(why.contains(holder), "{why}");
 }
 
@@ -191,7 +191,7 @@ fn disk_is_not_offered_while_it_is_full() {
     assert_eq!(world.offered(&scheduler), ["cpus:3"]);
     let why = world.explain(&scheduler, Subject::Framework);
     assert!(
-        why.contains("disk_full: role *: 1 agent with a full disk, of which no disk is offered: A1-1 (host2)"),
+        why.contains("disk_full: role *: 1 agent with a full disk and therefore no disk to offer: A1-1 (host2)"),
         "{why}"
     );
     disk(&mut world, false);
@@ -260,7 +260,7 @@ fn what_is_guaranteed_to_a_role_is_kept_free_for_it() {
     world.allocate();
     assert_eq!(world.offered(&greedy), ["cpus:3"]);
     let why = world.explain(&greedy, Subject::Framework);
-    assert!(why.contains("cpus:5 guaranteed to other roles"), "{why}");
+    assert!(why.contains("cpus:5, which is guaranteed to other roles"), "{why}");
     let owner = world.scheduler("owner", &["a"]);
     world.allocate();
     assert_eq!(world.offered(&owner), ["cpus:1", "cpus:4"]);

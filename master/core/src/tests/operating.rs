@@ -216,7 +216,7 @@ fn a_drained_agent_has_no_task_and_no_offer_until_it_is_reactivated() {
     world.operate(drain(&agent.id)).unwrap();
     assert_eq!((duty(&world, &agent.id), kills(&world, &agent, "t")), ("draining", vec![None]));
     let why = world.explain(&scheduler, Subject::Task(task_id("t")));
-    assert!(why.contains("agent A1-1 is draining: the task was told to end"), "{why}");
+    assert!(why.contains("agent A1-1 is draining, so the task was asked to stop"), "{why}");
     world.update(&agent, &key, TaskState::Killing, 2);
     assert_eq!(duty(&world, &agent.id), "draining");
     world.update(&agent, &key, TaskState::Killed, 3);

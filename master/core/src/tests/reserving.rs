@@ -64,7 +64,7 @@ fn an_operator_sets_resources_aside_and_gives_them_back() {
     reserve(&mut world, &agent, info).unwrap();
     assert_eq!(world.offers(&one).len(), 1);
     let shape = Subject::Shape { resources: "cpus:3".parse().unwrap(), role: None };
-    assert!(world.explain(&two, shape).contains("it is reserved for other roles"));
+    assert!(world.explain(&two, shape).contains("the resources are reserved for other roles"));
     unreserve(&mut world, &agent, "r").unwrap();
     unreserve(&mut world, &agent, "r").unwrap();
     world.allocate();
@@ -89,7 +89,7 @@ fn a_framework_reserves_for_itself_out_of_what_it_is_offered() {
     assert_eq!(refused, "reservation.role: role b is not among the framework's roles");
     let other = world.scheduler("g", &["b"]);
     let refused = why(reserve_own(&mut world, &other, &agent, foreign));
-    assert!(refused.contains("are offered to others; try again later"), "{refused}");
+    assert!(refused.contains("are offered to other frameworks; try again later"), "{refused}");
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn what_is_used_stays_reserved_and_what_is_not_there_cannot_be() {
     let agent = world.agent("cpus:4;disk:1000");
     let info = |cpus: &str, volumes: &[(&str, u64)]| reservation("r", "a", cpus, volumes);
     let refused = why(reserve(&mut world, &agent, info("cpus:5", &[])));
-    assert_eq!(refused, format!("needs cpus:5 of agent {}, which has cpus:4;disk:1000 for everybody", agent.id));
+    assert_eq!(refused, format!("needs cpus:5 of agent {}, which has cpus:4;disk:1000 unreserved", agent.id));
     reserve(&mut world, &agent, info("cpus:2", &[("v", 100)])).unwrap();
     world.allocate();
     let offers = world.offers(&scheduler);
@@ -111,7 +111,7 @@ fn what_is_used_stays_reserved_and_what_is_not_there_cannot_be() {
     assert_eq!(rejection.message, "volume v is not among the task's resources");
     assert_eq!(verdicts[1].result, Ok(()));
     let refused = why(unreserve(&mut world, &agent, "r"));
-    assert!(refused.ends_with("use cpus(a, r):2;disk(a, r)[v]:100; end them first"), "{refused}");
+    assert!(refused.ends_with("use cpus(a, r):2;disk(a, r)[v]:100; stop them first"), "{refused}");
     assert!(why(reserve(&mut world, &agent, info("cpus:2", &[]))).contains("use disk(a, r)[v]:100"));
     reserve(&mut world, &agent, info("cpus:3", &[("v", 200)])).unwrap();
     let refused = why(reserve(&mut world, &agent, reservation("s", "b", "cpus:1", &[("v", 1)])));
@@ -148,7 +148,7 @@ fn data_of_volumes_that_are_no_more_is_removed_at_last() {
     let wipe = |ids: &[&str]| ToAgent::WipeVolumes(ids.iter().map(|id| id.parse().unwrap()).collect());
     assert_eq!(world.to_agents[&agent.link].last(), Some(&wipe(&["v"])));
     let refused = why(reserve(&mut world, &agent, reservation("s", "a", "cpus:1", &[("v", 100)])));
-    assert!(refused.contains("just being removed"), "{refused}");
+    assert!(refused.contains("still removing the data"), "{refused}");
     unreserve(&mut world, &agent, "r").unwrap();
     // Until the agent says that it is done, it is told again, also by another master.
     world.registry = world.master.snapshot();
@@ -170,7 +170,7 @@ fn limits_hold_for_reservations() {
     let change = RoleChange { limit, ..RoleChange::default() };
     world.operate(OperatorCall::UpdateRole { role: role("a"), change: Box::new(change) }).unwrap();
     let refused = why(reserve(&mut world, &agent, reservation("r", "a/x", "cpus:5", &[])));
-    assert_eq!(refused, "needs cpus:5 more, role a/x may get only cpus:4 more by its limits");
+    assert_eq!(refused, "needs cpus:5 more, but the limits of role a/x allow only cpus:4 more");
     reserve(&mut world, &agent, reservation("r", "a/x", "cpus:3", &[])).unwrap();
     let scheduler = world.scheduler("f", &["a"]);
     world.allocate();
@@ -200,7 +200,7 @@ fn operators_may_take_back_offers_for_a_role_at_its_limit() {
     assert_eq!(world.offered(&scheduler), ["cpus(a, r):4"]);
     // What moves to another role counts there wholly.
     let refused = why(reserve(&mut world, &elsewhere, reservation("r", "a", "cpus:4", &[])));
-    assert!(refused.contains("role a may get only"), "{refused}");
+    assert!(refused.contains("the limits of role a allow only"), "{refused}");
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn a_framework_may_not_reserve_what_is_guaranteed_to_others() {
     world.allocate();
     assert_eq!(world.offered(&scheduler), ["cpus:3"]);
     let refused = why(reserve_own(&mut world, &scheduler, &agent, reservation("r", "b", "cpus:4", &[])));
-    assert!(refused.contains("kept free for the guarantees of others"), "{refused}");
+    assert!(refused.contains("kept free for the guarantees of other roles"), "{refused}");
     reserve_own(&mut world, &scheduler, &agent, reservation("r", "b", "cpus:3", &[])).unwrap();
 }
 
@@ -235,7 +235,7 @@ fn a_volume_belongs_to_one_task_at_a_time() {
     let sharing = TaskInfo { resources: half, ..TaskInfo::clone(&with_volume("t", "cpus:1", "v")) };
     let verdicts = world.accept(&scheduler, &offers, vec![launch(&[Arc::new(sharing)])]);
     let rejection = verdicts[0].result.as_ref().unwrap_err();
-    assert!(rejection.message.contains("is a part of a volume"), "{}", rejection.message);
+    assert!(rejection.message.contains("is only part of a volume"), "{}", rejection.message);
 }
 
 #[test]
@@ -300,7 +300,7 @@ fn outlive_the_owner(world: &mut World) -> (Scheduler, AgentHandle, TaskKey) {
 fn assert_in_use_until_the_end(world: &mut World, scheduler: &Scheduler, agent: &AgentHandle, borrower: &TaskKey) {
     world.allocate();
     assert_eq!(world.offered(scheduler), ["cpus:3;disk:900"]);
-    assert!(why(unreserve(world, agent, "r")).contains("use disk(a, r)[v]:100; end them first"));
+    assert!(why(unreserve(world, agent, "r")).contains("use disk(a, r)[v]:100; stop them first"));
     let verdicts = world.accept(scheduler, &world.offers(scheduler), vec![launch(&[owner("next")])]);
     assert!(verdicts[0].result.is_err());
     world.update(agent, borrower, TaskState::Finished, 2);

@@ -34,7 +34,7 @@ pub(super) fn accept(wire: v1::AcceptRequest, at: &At<'_>, left_out: &mut LeftOu
     let count: usize =
         wire.accepts.iter().flat_map(|part| &part.operations).map(|operation| tasks(operation).len()).sum();
     if count > ACCEPT_TASKS_MAX {
-        let message = format!("{count} tasks are too many for one call; at most {ACCEPT_TASKS_MAX}: use several");
+        let message = format!("{count} tasks are too many for one call; send at most {ACCEPT_TASKS_MAX} per call");
         return Err(at.invalid(message));
     }
     let mut reader = Reader {
@@ -115,7 +115,7 @@ impl Reader<'_> {
         for (index, text) in wire.iter().enumerate() {
             let offer: OfferId = id(text, &at.index(index))?;
             if self.offers.contains(&offer) || !own.insert(offer.clone()) {
-                return Err(at.index(index).invalid(format_args!("offer {offer} stands here twice")));
+                return Err(at.index(index).invalid(format_args!("offer {offer} appears twice")));
             }
             offers.push(offer);
         }
@@ -148,7 +148,7 @@ impl Reader<'_> {
         for (index, wire) in wire.tasks.into_iter().enumerate() {
             let (name, at) = (wire.id.clone(), at.index(index));
             let read = startable::task(wire, executor.is_some(), &at).and_then(|task| {
-                let twice = || at.field("id").invalid(format_args!("task {} stands here twice", task.id));
+                let twice = || at.field("id").invalid(format_args!("task {} appears twice", task.id));
                 if self.tasks.insert(task.id.clone()) { Ok(task) } else { Err(twice()) }
             });
             match read {

@@ -117,7 +117,7 @@ calls! {
 
 fn acknowledgement(wire: v1::Acknowledgement, at: &At<'_>) -> Result<(TaskId, u64), Invalid> {
     if wire.sequence == 0 {
-        return Err(at.field("sequence").invalid("updates without a number are not acknowledged"));
+        return Err(at.field("sequence").invalid("only updates with a number can be acknowledged"));
     }
     Ok((id(&wire.task_id, &at.field("task_id"))?, wire.sequence))
 }

@@ -103,7 +103,7 @@ impl LeftOut {
 pub trait CallResponse: TryFrom<Reply> {
     /// Adds what was left out. Default: of this call, nothing ever is.
     fn tell(&mut self, left_out: LeftOut) {
-        debug_assert!(left_out.into_first().is_none(), "this call is read as a whole");
+        debug_assert!(left_out.into_first().is_none(), "this call cannot be read in parts");
     }
 }
 

@@ -13,7 +13,7 @@ use proto_types::scheduling::Reply;
 
 /// A reply of a kind that the call does not have: a fault of the master, never of the caller.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("this call is not answered so: {0:?}")]
+#[error("unexpected answer to this call: {0:?}")]
 pub struct Unexpected(pub Reply);
 
 /// Each response is one kind of reply; the closures write and read it.

@@ -222,7 +222,7 @@ impl EngineOption {
             "shm-size" => Setting::SharedMemory(bytes(value).ok_or("a size such as 64m")?),
             "stop-signal" => Setting::StopSignal(text()?),
             "sysctl" => pair().map(|(name, value)| Setting::KernelParameter(name, value))?,
-            "tmpfs" => temporary_files(value).ok_or("/path/in/container, and :options if there are any")?,
+            "tmpfs" => temporary_files(value).ok_or("/path/in/container, optionally followed by :options")?,
             "ulimit" => limit(value).ok_or("name=soft:hard")?,
             "userns" => Setting::UserMode(text()?),
             "uts" => Setting::UtsMode(text()?),
@@ -244,7 +244,7 @@ impl EngineOption {
             "storage-opt" => pair().map(|(name, value)| Setting::StorageOption(name, value))?,
             "volume-driver" => Setting::VolumeDriver(text()?),
             "volumes-from" => Setting::VolumesFrom(text()?),
-            _ => return Err("one that is known"),
+            _ => return Err("a supported option"),
         })
     }
 }

@@ -50,7 +50,7 @@ impl ResourceName {
         let milli = amount.milli();
         match self {
             Self::Mem | Self::Disk if Scalar::ZERO < amount && amount < Scalar::from_units(1) => Some(format!(
-                "{self}:{amount} is less than 1 MiB; {milli} MiB are {self}:{milli}, or {} as scalar_milli",
+                "{self}:{amount} is less than 1 MiB; for {milli} MiB, write {self}:{milli}, or {} as scalar_milli",
                 milli * 1000
             )),
             Self::Gpus if !milli.is_multiple_of(1000) => {

@@ -13,7 +13,7 @@ pub struct Scalar(u64);
 
 /// Why a text is no amount.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not an amount; write a number such as 2 or 0.5, with at most three decimals, not negative")]
+#[error("{0:?} is not an amount; write a non-negative number with at most three decimals, such as 2 or 0.5")]
 pub struct InvalidScalar(pub String);
 
 impl Scalar {

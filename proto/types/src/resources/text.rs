@@ -39,7 +39,7 @@ pub enum InvalidText {
         name: String,
     },
     /// A name that is none.
-    #[error("{name:?} is no name of a resource: it {why}")]
+    #[error("{name:?} is not a valid resource name: it {why}")]
     Name {
         /// The text.
         name: String,

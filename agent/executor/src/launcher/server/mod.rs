@@ -161,7 +161,7 @@ impl Server {
         }
         // What cannot be written down could not be found again.
         if let Err(error) = self.records.put(&[]) {
-            self.failed(&spec.task_id, format!("cannot note that it starts: {error}"));
+            self.failed(&spec.task_id, format!("cannot record its start: {error}"));
             return;
         }
         let begun = if self.pool.is_some() { self.ask_nursery(spec) } else { self.raise_guardian(spec) };
@@ -173,7 +173,7 @@ impl Server {
     fn ask_nursery(&mut self, spec: &ProcessSpec) -> Result<(), String> {
         let limits = Limits::of(spec);
         let Some(pool) = &mut self.pool else { return Ok(()) };
-        let unmade = |error| format!("cannot make its cgroup: {error}");
+        let unmade = |error| format!("cannot create its cgroup: {error}");
         let mut slot = pool.take(&limits).map_err(unmade)?;
         if slot.nursery.ask(spec).is_err() {
             // It was killed while it had nothing to do, which is not this task's fault.
@@ -383,7 +383,7 @@ impl Server {
             && let Err(error) = self.records.put(&fresh)
             && !was_behind
         {
-            tracing::error!(%error, "cannot write down what happens to processes; none is started until it can be");
+            tracing::error!(%error, "cannot record the state of processes; no process starts until this works again");
         }
         let is_due = self.pace.is_due(&fresh, Instant::now());
         let Some(connection) = &mut self.connection else { return };
