@@ -113,7 +113,7 @@ fn those_that_cannot_start_beside_the_others_are_explained() {
         "constraint [hostname, UNIQUE] is not met on 2 of 2 agents (h1, h2)\n\
          2 of 4 offers did not fit\nthe last offer was used 0.0 s ago"
     );
-    assert!(why(json!({"id": "/a", "cmd": "x", "cpus": 3})).starts_with("each needs 3 cpus, the most"));
+    assert!(why(json!({"id": "/a", "cmd": "x", "cpus": 3})).starts_with("each needs 3 cpus, but the"));
 }
 
 #[test]
