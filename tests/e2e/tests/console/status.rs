@@ -97,7 +97,7 @@ async fn a_watcher_sees_a_wrong_clock_a_missing_zookeeper_server_and_the_next_le
 
     let mut watcher = watch(&site)?;
     says(&watcher, &format!("standby     {second}, version")).await?;
-    says(&watcher, "1 of 2 servers are available").await?;
+    says(&watcher, "1 of 2 servers available").await?;
     says(&watcher, &format!("ZooKeeper server {stopped} is unavailable")).await?;
     first.signal(Signal::SIGTERM)?;
     first.ended().await?;
