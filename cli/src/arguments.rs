@@ -1,12 +1,12 @@
-//! What may stand on the command line.
+//! The commands of the command line.
 
 use crate::{
-    completions, copy, demo, exec, files, history, job, kill, lists, logs, maintenance, map, role, roles, run, security, services, slurm,
-    status, teardown, top, up, why,
+    completions, copy, demo, exec, files, generate, history, job, kill, lists, logs, maintenance, map, role, roles,
+    run, security, services, slurm, status, teardown, top, up, why,
 };
 use clap::{CommandFactory, Parser, Subcommand};
 
-/// A two-level cluster manager: masters offer the resources of agents to frameworks.
+/// A cluster manager for services, batch jobs and your own schedulers.
 #[derive(Debug, Parser)]
 #[command(name = "proffer", version, max_term_width = 120, propagate_version = true)]
 pub(crate) struct Cli {
@@ -16,7 +16,7 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Demonstrate everything: start a cluster, run real work on it and check the results.
+    /// Start a demo cluster, run example workloads and check their results.
     Demo(demo::Options),
     /// Run a whole cluster on this machine until Ctrl-C.
     Up(up::Options),
@@ -37,11 +37,11 @@ pub(crate) enum Command {
     Group(Box<services::group::Options>),
     /// Manage pods: containers that run together.
     Pod(services::pod::Options),
-    /// Follow deployments, and roll them back.
+    /// List, follow and roll back deployments.
     Deployment(services::deployment::Options),
     /// Show the state of the cluster and its current problems.
     Status(status::Options),
-    /// Show the resources that tasks and agents really use.
+    /// Show the measured resource usage of tasks and agents.
     Top(top::Options),
     /// Show what happened to a task, app, agent or job.
     History(history::Options),
@@ -51,7 +51,7 @@ pub(crate) enum Command {
     Frameworks(lists::frameworks::Options),
     /// List the tasks.
     Tasks(lists::tasks::Options),
-    /// List the outstanding offers.
+    /// List the offers that frameworks have not answered yet.
     Offers(lists::ListOptions),
     /// List the roles.
     Roles(lists::ListOptions),
@@ -65,7 +65,7 @@ pub(crate) enum Command {
     Cp(copy::Options),
     /// Kill a task.
     Kill(kill::Options),
-    /// Explain the state of an agent, framework, task, role, app or job, and why it waits.
+    /// Explain the state of an agent, framework, task, role, app or job.
     Why(why::Options),
     /// Set a role's weight, limit and guarantee.
     Role(role::Options),
@@ -79,20 +79,20 @@ pub(crate) enum Command {
     /// Manage users and their permissions.
     #[command(subcommand)]
     User(Box<security::user::Action>),
-    /// Store your token for a cluster, which all commands and programs then use.
+    /// Log in to a cluster: store your token for later commands.
     Login(security::login::Options),
     /// Remove your latest login.
     Logout,
-    /// Show who you are to the cluster, and what you may do.
+    /// Show your user name and permissions.
     Whoami(security::login::WhoAmI),
     /// Show, replace or recover the cluster's certificate authority.
     #[command(subcommand)]
     Ca(security::authority::Action),
-    /// Show who changed what, and who was refused.
+    /// Show the audit log of changes and refused requests.
     Audit(security::audit::Options),
     /// Run a master.
     Master(Box<roles::MasterRole>),
-    /// Run an agent, or take agents out of service and back.
+    /// Run an agent, or manage agents: drain, reactivate, reserve and more.
     Agent(Box<roles::AgentRole>),
     /// Run marathon-lite, which keeps services running (Marathon's REST API).
     Marathon(Box<roles::MarathonRole>),
@@ -131,10 +131,13 @@ pub(crate) enum Command {
     DemoService,
     /// Print shell completions.
     Completions(completions::Options),
+    /// Generate man pages, example configuration files or the command reference.
+    #[command(subcommand)]
+    Generate(generate::Action),
 }
 
-/// The roles, and what the names of their variables begin with.
-const ROLES: [(&str, &str); 6] = [
+/// The roles, and the prefixes of their variables.
+pub(crate) const ROLES: [(&str, &str); 6] = [
     ("master", "PROFFER_MASTER"),
     ("agent", "PROFFER_AGENT"),
     ("marathon", "PROFFER_MARATHON"),

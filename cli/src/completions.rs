@@ -8,7 +8,7 @@ use std::process::ExitCode;
 /// What `completions` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// For which shell.
+    /// The shell that will load the completions.
     shell: Shell,
 }
 

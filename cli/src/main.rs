@@ -12,6 +12,7 @@ mod demo;
 mod exec;
 mod failure;
 mod files;
+mod generate;
 mod history;
 mod interrupts;
 mod job;
@@ -61,6 +62,10 @@ fn main() -> ExitCode {
     if arguments.get(1).is_some_and(|command| command == agent_executor::visit::COMMAND) {
         // It enters a task's namespaces, which only a process of one thread may do.
         return agent_executor::visit::run();
+    }
+    if arguments.get(1).is_some_and(|command| command == generate::COMMAND) {
+        // SAFETY: no other thread has been started yet.
+        unsafe { generate::forget_settings() };
     }
     kit::passwords::hide_in_arguments();
     let arguments = match kit::configuration::layer(&arguments::command(), arguments) {
@@ -154,6 +159,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Ca(action) => security::authority::run(action).await,
         Command::Audit(options) => security::audit::run(options).await,
         Command::Completions(options) => Ok(completions::run(&options)),
+        Command::Generate(action) => generate::run(action),
     }
 }
 

@@ -1,0 +1,11 @@
+//! The manual is true: its commands exist and work, its links resolve, and its reference is up to date.
+
+mod commands;
+mod generated;
+mod links;
+mod markdown;
+mod metrics;
+mod program;
+mod shell;
+mod variables;
+mod walk;

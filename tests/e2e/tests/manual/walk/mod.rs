@@ -1,0 +1,112 @@
+//! Follows each page of the manual from top to bottom, on its own `proffer up` with two agents.
+//!
+//! HTML comments on lines of their own tell the test what to do:
+//!
+//! - `<!-- run -->` runs the next code block, line by line. Other blocks are never run.
+//! - `<!-- file: NAME -->` writes the next code block to an executable file.
+//! - `<!-- needs: PAGE.md -->` writes the files of another page.
+//! - `<!-- run: COMMAND -->` runs a command that readers don't see.
+//! - `<!-- wait: COMMAND -->` repeats a command until it succeeds.
+//!
+//! Each line must exit with 0, unless its comment says "exits with N". A line whose comment mentions Ctrl-C is
+//! interrupted after its first output. A line that ends with `&` runs in the background, and its exit code is ignored.
+
+mod addresses;
+mod session;
+
+use crate::{
+    markdown::{Page, Part},
+    shell::Line,
+};
+use anyhow::{Context, Result, bail, ensure};
+use futures::{StreamExt, stream};
+use session::Session;
+use std::path::Path;
+
+/// Pages that are followed at the same time.
+const AT_A_TIME: usize = 4;
+
+/// These pages must have commands that are run.
+const MAIN_PAGES: [&str; 9] =
+    ["README", "services", "jobs", "dry-runs", "exec", "history", "usage", "roles", "draining"];
+
+enum Step {
+    Write { name: String, text: String },
+    Run(Line),
+    Wait(Line),
+}
+
+fn steps(page: &Page) -> Result<Vec<Step>> {
+    let (mut steps, mut parts) = (Vec::new(), page.parts.iter());
+    while let Some(part) = parts.next() {
+        let Part::Line(line) = part else { continue };
+        let Some(order) = line.trim().strip_prefix("<!-- ").and_then(|rest| rest.strip_suffix(" -->")) else {
+            continue;
+        };
+        let mut block = || match parts.next() {
+            Some(Part::Block { text, .. }) => Ok(text.clone()),
+            _ => bail!("{}: no code block follows {line}", page.path.display()),
+        };
+        match order.split_once(": ").unwrap_or((order, "")) {
+            ("run", "") => steps.extend(Line::all(&block()?).into_iter().map(Step::Run)),
+            ("run", command) => steps.push(Step::Run(Line::parse(command))),
+            ("wait", command) => steps.push(Step::Wait(Line::parse(command))),
+            ("file", name) => steps.push(Step::Write { name: name.to_owned(), text: block()? }),
+            ("needs", other) => steps.extend(files_of(&page.path.with_file_name(other))?),
+            _ => bail!("{}: unknown instruction {line}", page.path.display()),
+        }
+    }
+    Ok(steps)
+}
+
+fn files_of(path: &Path) -> Result<Vec<Step>> {
+    Ok(steps(&Page::read(path)?)?.into_iter().filter(|step| matches!(step, Step::Write { .. })).collect())
+}
+
+async fn follow(steps: Vec<Step>) -> Result<()> {
+    let mut session = Session::start().await?;
+    let mut result = Ok(());
+    for step in &steps {
+        result = match step {
+            Step::Write { name, text } => session.write(name, text),
+            Step::Run(line) => session.run(line).await.with_context(|| line.code.clone()),
+            Step::Wait(line) => session.repeat(line).await.with_context(|| line.code.clone()),
+        };
+        if result.is_err() {
+            break;
+        }
+    }
+    result.and(session.stop().await)
+}
+
+#[tokio::test]
+async fn every_page_can_be_followed() -> Result<()> {
+    let mut walks = Vec::new();
+    for page in Page::all()? {
+        let steps = steps(&page)?;
+        if steps.iter().any(|step| matches!(step, Step::Run(_))) {
+            walks.push((page.path, steps));
+        }
+    }
+    for name in MAIN_PAGES {
+        ensure!(walks.iter().any(|(path, _)| path.ends_with(format!("{name}.md"))), "{name}.md runs no commands");
+    }
+    let walks = stream::iter(walks).map(|(path, steps)| async move {
+        Box::pin(follow(steps)).await.err().map(|error| format!("{}: {error:#}", path.display()))
+    });
+    let failures: Vec<Option<String>> = walks.buffer_unordered(AT_A_TIME).collect().await;
+    let failures: Vec<String> = failures.into_iter().flatten().collect();
+    ensure!(failures.is_empty(), "\n{}", failures.join("\n\n"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn wrong_exit_codes_are_found() -> Result<()> {
+    let mut session = Session::start().await?;
+    session.run(&Line::parse("proffer run -- sh -c 'exit 3'  # exits with 3")).await?;
+    for line in ["proffer run -- false", "proffer agents  # exits with 1", "curl localhost:8080/v2/apps/missing"] {
+        let error = session.run(&Line::parse(line)).await.err().context(line)?;
+        assert!(error.to_string().contains("instead of"), "{line}: {error}");
+    }
+    session.stop().await
+}
