@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# Builds the Debian package from a directory with bin/ and share/: build.sh PREFIX VERSION OUTPUT
+set -euo pipefail
+prefix=$1 version=$2 output=$3
+here=$(dirname "$0")
+root=$(mktemp -d)
+trap 'rm -rf "$root"' EXIT
+chmod 755 "$root"
+
+cp -r "$prefix" "$root/usr"
+mv "$root"/usr/share/zsh/{site-functions,vendor-completions}
+rm "$root/usr/share/doc/proffer/LICENSE"
+install -m 644 "$here/copyright" "$root/usr/share/doc/proffer/"
+
+# These files are short and rarely change, so that an upgrade has no reason to ask about the operator's edits.
+install -D -m 644 -t "$root/etc/proffer" "$here"/../config/*.toml
+chmod 600 "$root/etc/proffer/agent.toml"
+install -d "$root/var/lib/proffer"
+
+units=$root/lib/systemd/system
+install -D -m 644 -t "$units" "$here"/../systemd/*.service
+for unit in "$units"/*.service; do
+    [ "$unit" = "$units/proffer-agent.service" ] || install -D -m 644 -t "$unit.d" "$here/../systemd/10-hardening.conf"
+done
+
+size=$(du -sk "$root" | cut -f 1)
+install -D -m 755 -t "$root/DEBIAN" "$here"/{postinst,prerm,postrm}
+sed "s/@VERSION@/$version/; s/@SIZE@/$size/" "$here/control" >"$root/DEBIAN/control"
+(cd "$root" && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles)
+(cd "$root" && find lib usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
+dpkg-deb --root-owner-group -Zxz --build "$root" "$output" >/dev/null
