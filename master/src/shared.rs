@@ -1,6 +1,8 @@
 //! The parts that a master's services and pages share, over all its terms.
 
-use crate::{Options, events::Events, handle::Handle, rpc::Transfers, security::Security, status::Board, usage::Usages};
+use crate::{
+    Options, events::Events, handle::Handle, rpc::Transfers, security::Security, status::Board, usage::Usages,
+};
 use kit::shutdown::CancellationToken;
 use std::sync::Arc;
 

@@ -18,8 +18,8 @@ mod watch;
 
 pub(crate) use files::Transfers;
 pub(crate) use operator::Operators;
-pub(crate) use rehearsal::without as rehearse_without;
 pub(crate) use records::{agent_record, framework_record, role_record, task_record};
+pub(crate) use rehearsal::without as rehearse_without;
 
 use crate::shared::Shared;
 use proffer_proto::convert::registration::AGENT_MESSAGE_BYTES_MAX;

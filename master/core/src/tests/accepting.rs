@@ -323,7 +323,8 @@ fn what_nobody_can_mean_is_refused() {
         message(&world.accept(&scheduler, &offers, vec![launch(&[task])])[0])
     };
     let at = "accepts[0].operations[0].launch.tasks[0]";
-    let expected = format!("{at}.resources: mem:0.032 is less than 1 MiB; for 32 MiB, write mem:32, or 32000 as scalar_milli");
+    let expected =
+        format!("{at}.resources: mem:0.032 is less than 1 MiB; for 32 MiB, write mem:32, or 32000 as scalar_milli");
     assert_eq!(refused(1, "cpus:1;mem:0.032", |_| {}), expected);
     assert!(refused(2, "disk:0.5", |_| {}).contains("disk:0.5 is less than 1 MiB"));
     assert!(refused(3, "gpus:0.002", |_| {}).contains("gpus:0.002 is not a whole number"));

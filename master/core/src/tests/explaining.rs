@@ -82,7 +82,9 @@ fn ports_are_looked_at_too() {
     assert!(answer.starts_with(expected), "{answer}");
     world.run(&scheduler, "t", "cpus:1;ports:[80-80]");
     let answer = world.explain(&scheduler, shape("ports:[80-80]"));
-    assert!(answer.starts_with("insufficient: needs ports:[80-80] on one agent, but no agent has them all free; 1 agent"));
+    assert!(
+        answer.starts_with("insufficient: needs ports:[80-80] on one agent, but no agent has them all free; 1 agent")
+    );
 }
 
 #[test]
