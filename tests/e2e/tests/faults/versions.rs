@@ -1,5 +1,7 @@
 //! Masters, agents, executors and schedulers of the release of 2026-12-23 work with today's in every combination.
 
+mod rolling;
+
 use crate::{
     plans::{World, plan, start},
     upgrades::replace,
