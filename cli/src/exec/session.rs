@@ -18,6 +18,8 @@ const INPUTS_MAX: usize = 4;
 /// Characters of the longest message of a server that is shown.
 const MESSAGE_CHARACTERS_MAX: usize = 2000;
 
+const MASTER_TOO_OLD: &str = "the master is too old for exec and cp; upgrade it";
+
 /// An open session. Dropping it ends the command.
 pub(crate) struct Session {
     outputs: Streaming<ExecOutput>,
@@ -92,7 +94,7 @@ impl Drop for Session {
 
 fn explain_age(status: Status) -> Status {
     match status.code() {
-        Code::Unimplemented => Status::failed_precondition("the master is too old for exec and cp; upgrade it"),
+        Code::Unimplemented => Status::failed_precondition(MASTER_TOO_OLD),
         _ => status,
     }
 }
@@ -101,6 +103,8 @@ fn broken(status: &Status) -> anyhow::Error {
     let message = kit::printable::line(status.message(), MESSAGE_CHARACTERS_MAX);
     match status.code() {
         Code::FailedPrecondition => anyhow!("{message}"),
+        // Version 0.1 answers unknown calls in plain HTTP, which shows only when the stream is read.
+        Code::Internal if message.contains("404 Not Found") => anyhow!(MASTER_TOO_OLD),
         // What a master itself answers has no cause.
         _ if std::error::Error::source(status).is_some() => {
             anyhow!("the connection to the master was lost, which ends the command")

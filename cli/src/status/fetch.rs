@@ -1,6 +1,6 @@
 //! Asks the leading master for the status.
 
-use crate::security::{call, overview};
+use crate::security::overview;
 use access::{Permission, Permissions};
 use anyhow::{Result, ensure};
 use proffer_framework::operator::{Operator, v1};
@@ -29,7 +29,16 @@ pub(super) async fn status(operator: &mut Operator) -> Result<v1::ClusterStatus>
 
 async fn of_earlier_release(operator: &mut Operator) -> Result<v1::ClusterStatus> {
     let cluster = operator.cluster().await?;
-    let caller = call!(operator, who_am_i, v1::WhoAmIRequest {})?.identity.unwrap_or_default();
+    let asked = operator.access(|mut client| async move {
+        match client.who_am_i(v1::WhoAmIRequest {}).await {
+            Err(status) if is_unknown_call(&status) => Ok(Response::new(None)),
+            answer => answer.map(|response| response.map(|answer| Some(answer.identity.unwrap_or_default()))),
+        }
+    });
+    // Version 0.1 has no security.
+    let Some(caller) = asked.await? else {
+        return Ok(v1::ClusterStatus { cluster: Some(cluster), ..v1::ClusterStatus::default() });
+    };
     // The master would show an empty cluster.
     let may_view = caller.permissions.parse::<Permissions>().is_ok_and(|all| all.include(&Permission::View));
     ensure!(
