@@ -66,7 +66,12 @@ impl Downgrade {
     pub fn run(&self) -> Result<String, DowngradeError> {
         let work = self.take()?;
         let directory = work.layout().journal();
-        let (journal, opened) = Journal::open(&directory, "")?;
+        let (mut journal, opened) = Journal::open(&directory, "")?;
+        if opened.incomplete {
+            // Opening has cut off a torn record. The next agent must learn of that even if the downgrade is refused.
+            journal.boot_id.clone_from(&opened.boot_id);
+            journal.rotate(&opened.facts)?;
+        }
         let recovered = Recovered { facts: opened.facts, rebooted: false, incomplete: false };
         let image = Agent::recover(Config::default(), recovered, Clock::start().now()).0.image();
         image.iter().try_for_each(check_readable)?;

@@ -92,6 +92,12 @@ fn a_task_that_the_previous_release_cannot_read_prevents_a_downgrade() {
     let before = files(&directory);
     assert!(matches!(downgrade(work.path()), Err(DowngradeError::Task { task, .. }) if task == "a"));
     assert_eq!(files(&directory), before);
+
+    let path = newest(&directory).unwrap().unwrap().1;
+    fs::write(&path, [fs::read(&path).unwrap(), vec![7]].concat()).unwrap();
+    downgrade(work.path()).unwrap_err();
+    let (_, opened) = Journal::open(&directory, "boot-1").unwrap();
+    assert_eq!((opened.incomplete, &*opened.boot_id), (true, "boot-1"), "a torn record is not forgotten");
 }
 
 #[test]
