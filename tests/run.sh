@@ -5,6 +5,8 @@
 #   tests/run.sh PART [FILTER]   one crate, by name or directory, and the crates that depend on it; no whole clusters
 #   tests/run.sh FILTER          the form, and the tests whose names contain FILTER
 set -euo pipefail
+# Tasks of other Unix users run the programs that are built here.
+umask 022
 cd "$(dirname "$0")/.."
 
 # Prints the name of the workspace's crate that has this name or directory, if there is one.

@@ -199,7 +199,7 @@ fn resources() {
     let reserved = |reservation| v1::Resource { reservation: Some(reservation), ..cpus(1) };
     let reservation = |role: &str| v1::Reservation { role: role.to_owned(), ..Default::default() };
     all(reserved(reservation("")), ".reservation.role", "part \"\" is not allowed");
-    all(reserved(reservation("*")), ".reservation.role", "everybody");
+    all(reserved(reservation("*")), ".reservation.role", "means unreserved");
     let named = v1::Reservation { id: "a/b".to_owned(), ..reservation("a") };
     all(reserved(named), ".reservation.id", "'/'");
 
@@ -229,7 +229,7 @@ fn commands() {
     let rlimit = |name: &'static str, soft, hard| {
         move |command: &mut v1::Command| command.rlimits.push(v1::Rlimit { name: name.to_owned(), soft, hard })
     };
-    refuses_command(rlimit("RLIMIT_CORE", None, None), "rlimits[0].name", "none of AS");
+    refuses_command(rlimit("RLIMIT_CORE", None, None), "rlimits[0].name", "not one of AS");
     refuses_command(rlimit("CORE", Some(2), Some(1)), "rlimits[0].soft", "above the hard");
     refuses_command(rlimit("CORE", None, Some(1)), "rlimits[0].soft", "above the hard");
     let twice = |command: &mut v1::Command| {
@@ -583,7 +583,7 @@ fn reservations() {
         refuses(ReservationInfo::try_from(wire), field, message);
     };
     wrong(|info| info.id.clear(), "id", "must not be empty");
-    wrong(|info| info.role = "*".to_owned(), "role", "everybody");
+    wrong(|info| info.role = "*".to_owned(), "role", "means unreserved");
     wrong(|info| info.resources[0].revocable = true, "resources[0]", "must be plain resources");
     wrong(|info| info.volumes[0].size_mib = 0, "volumes[0].size_mib", "from 1 to");
     wrong(|info| info.volumes.push(info.volumes[0].clone()), "volumes[1].id", "appears twice");

@@ -63,7 +63,7 @@ async fn an_agent_with_a_wrong_path_keeps_its_tasks() -> Result<()> {
     let _stranger = stranger(&world.cluster, &other)?;
     world.cluster.kill_agent(0).await?;
     world.cluster.restart_agent(0, &other)?;
-    says(world.cluster.agent(0), "is of another cluster").await?;
+    says(world.cluster.agent(0), "belongs to another cluster").await?;
     world.cluster.kill_agent(0).await?;
     let address = world.cluster.address();
     world.cluster.restart_agent(0, &address)?;

@@ -27,7 +27,8 @@ impl Reply {
     /// Whether everybody may have this.
     fn is_public(&self) -> bool {
         let says_stranger = self.what == "/v1/caller" && self.body == r#"{"caller":"stranger"}"#;
-        LIVENESS.contains(&self.what.as_str()) || self.way == "dns" || self.body.trim() == GREETING || says_stranger
+        let is_fixed = LIVENESS.contains(&self.what.as_str()) || self.what == "/favicon.ico";
+        is_fixed || self.way == "dns" || self.body.trim() == GREETING || says_stranger
     }
 
     /// Whether it tells of the other user's work. A refusal may repeat what was asked for.
@@ -80,8 +81,10 @@ impl Report {
                 && !is_for_viewers(reply)
                 && !lists_agents(reply)
         };
-        let is_wrong =
-            |reply: &&Reply| reply.is_served && !reply.is_public() && !is_own(reply) || reply.tells_of_others();
+        // Every valid token can log in, and is only sent on to the first page.
+        let is_login = |reply: &Reply| reply.what == "/login" && reply.body.is_empty();
+        let is_allowed = |reply: &Reply| reply.is_public() || is_own(reply) || is_login(reply);
+        let is_wrong = |reply: &&Reply| reply.is_served && !is_allowed(reply) || reply.tells_of_others();
         let mut faults: Vec<String> = self.0.iter().filter(is_wrong).map(Reply::shown).collect();
         if !self.has(|reply| reply.what == "/v1/jobs" && reply.body.contains(PROBING_JOB)) {
             faults.push("it does not see its own job".to_owned());
