@@ -1,4 +1,5 @@
-//! Open consoles that behave as the pages' script does, without the cost of a browser each.
+//! Open consoles that load their page as the script does, without the cost of a browser each. Unlike the script, they
+//! never slow down, which makes no difference on a quiet cluster.
 
 use anyhow::{Context, Result};
 use e2e::{cluster::Cluster, pass::Http};
@@ -12,14 +13,11 @@ use std::{
 };
 use tokio::{
     task::JoinSet,
-    time::{Instant, interval_at, sleep},
+    time::{Instant, interval_at},
 };
 
 /// How often the script loads its page although nothing has changed.
 pub(super) const REFRESH: Duration = Duration::from_secs(15);
-
-/// So many updates may follow each other at once. After that, the script loads one page per second.
-const BURST: f64 = 8.0;
 
 /// The pages that the consoles show, in turn.
 const PAGES: [&str; 4] = ["/", "/ui/tasks", "/", "/ui/agents"];
@@ -62,7 +60,6 @@ impl Viewers {
 impl Viewer {
     async fn watch(self, mut changes: reqwest::Response, first_refresh: Duration) -> Result<()> {
         let mut refresh = interval_at(Instant::now() + first_refresh, REFRESH);
-        let (mut allowance, mut counted) = (BURST, Instant::now());
         loop {
             tokio::select! {
                 _ = refresh.tick() => {}
@@ -72,10 +69,6 @@ impl Viewer {
                         continue;
                     }
                 }
-            }
-            (allowance, counted) = (BURST.min(allowance + counted.elapsed().as_secs_f64()) - 1.0, Instant::now());
-            if allowance < 0.0 {
-                sleep(Duration::from_secs_f64(-allowance)).await;
             }
             // One load covers all events that have arrived meanwhile.
             while let Some(Ok(Some(_))) = changes.chunk().now_or_never() {}
