@@ -1,4 +1,4 @@
-//! The smallest framework: three tasks, then the end.
+//! A minimal framework. It runs three tasks and exits.
 
 use proffer_framework::{Context, Framework, Offer, Scheduler, TaskState, TaskStatus, task};
 

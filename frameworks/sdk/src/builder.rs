@@ -55,7 +55,7 @@ pub struct Builder {
 }
 
 impl Framework {
-    /// Begins to describe a framework of this name.
+    /// Starts to build a framework with this name.
     pub fn builder(name: impl Into<String>) -> Builder {
         Builder {
             name: name.into(),
@@ -78,16 +78,16 @@ impl Framework {
         }
     }
 
-    /// A handle for other tasks.
+    /// Returns a handle that controls the driver from other async tasks.
     #[must_use]
     pub fn handle(&self) -> Handle {
         self.handle.clone()
     }
 
-    /// Runs the scheduler until it stops, its framework is torn down, or it cannot go on.
+    /// Runs the scheduler until it stops, its framework is torn down, or a fatal error occurs.
     ///
     /// # Errors
-    /// Why it cannot go on.
+    /// The driver cannot continue, for example because another scheduler has taken over.
     pub async fn run<S: Scheduler>(mut self, scheduler: &mut S) -> Result<(), Error> {
         if let Some(keeper) = &self.keeper
             && let Some(Identity { framework, cluster, incarnation }) = keeper.ask().await?
@@ -103,80 +103,80 @@ impl Framework {
 }
 
 impl Builder {
-    /// Where a master is, `host:port`, or several, separated by commas. Default: 127.0.0.1:5050. Any will do: they know
-    /// who leads. With the feature `zookeeper` also where they are elected, `zk://host:port[,host:port ...]/path`.
+    /// Sets the address of any master, `host:port`, or several separated by commas. The driver finds the leader through
+    /// them. With the feature `zookeeper`, `zk://host:port[,host:port ...]/path` also works. Default: 127.0.0.1:5050.
     #[must_use]
     pub fn master(mut self, addresses: impl Into<String>) -> Self {
         self.masters.push(addresses.into());
         self
     }
 
-    /// The roles that it wants offers for. Default: `*`.
+    /// Sets the roles for which the framework gets offers. Default: `*`.
     #[must_use]
     pub fn roles<R: Into<String>>(mut self, roles: impl IntoIterator<Item = R>) -> Self {
         self.roles = roles.into_iter().map(Into::into).collect();
         self
     }
 
-    /// As whom its tasks run. Default: as the agent.
+    /// Sets the Unix user of the framework's tasks. Default: the agent's user.
     #[must_use]
     pub fn user(mut self, user: impl Into<String>) -> Self {
         self.user = Some(user.into());
         self
     }
 
-    /// How long its tasks outlive its scheduler. Default: one hour.
+    /// Sets how long tasks keep running while no scheduler is connected. Default: one hour.
     #[must_use]
     pub fn failover_timeout(mut self, timeout: Duration) -> Self {
         self.failover_timeout = timeout;
         self
     }
 
-    /// Where people find it.
+    /// Sets the URL of the framework's web interface.
     #[must_use]
     pub fn webui_url(mut self, url: impl Into<String>) -> Self {
         self.webui_url = url.into();
         self
     }
 
-    /// A label, for people and tools.
+    /// Adds a label to the framework.
     #[must_use]
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.insert(name.into(), value.into());
         self
     }
 
-    /// Roles without offers until they are revived.
+    /// Suppresses offers for these roles until the scheduler revives them.
     #[must_use]
     pub fn suppressed<R: Into<String>>(mut self, roles: impl IntoIterator<Item = R>) -> Self {
         self.suppressed = roles.into_iter().map(Into::into).collect();
         self
     }
 
-    /// Which offers it wants for a role.
+    /// Limits the offers for a role to those that match the constraints.
     #[must_use]
     pub fn constraints(mut self, role: impl Into<String>, constraints: OfferConstraints) -> Self {
         self.constraints.insert(role.into(), constraints);
         self
     }
 
-    /// How many offers and unacknowledged updates it can take at once.
+    /// Sets the maximum numbers of outstanding offers and unacknowledged updates.
     #[must_use]
     pub fn credit(mut self, offers: u32, updates: u32) -> Self {
         self.credit = Credit { offers, updates };
         self
     }
 
-    /// Keeps the framework's id in this file, so that the next scheduler takes over its tasks. Default: every run is a
-    /// framework of its own.
+    /// Stores the framework's id in this file, so that the next scheduler takes over its tasks. By default, every run
+    /// registers a new framework.
     #[must_use]
     pub fn id_file(mut self, path: impl Into<PathBuf>) -> Self {
         self.id_file = Some(path.into());
         self
     }
 
-    /// Keeps the framework's id in ZooKeeper, in the node at this address, `zk://host:port[,host:port ...]/path`, so that
-    /// the next scheduler takes over its tasks wherever it runs.
+    /// Stores the framework's id in the ZooKeeper node at `zk://host:port[,host:port ...]/path`. The next scheduler
+    /// then takes over the tasks, even on another machine.
     #[cfg(feature = "zookeeper")]
     #[must_use]
     pub fn id_in_zookeeper(mut self, address: impl Into<String>) -> Self {
@@ -184,39 +184,39 @@ impl Builder {
         self
     }
 
-    /// Which scheduler of the framework this is; the higher takes over from the lower, and of equal ones the later from the
-    /// earlier. Default: the time of the start.
+    /// Sets the scheduler's incarnation. A scheduler takes over from one with a lower incarnation. If both are equal,
+    /// the later scheduler takes over. Default: the start time.
     #[must_use]
     pub fn incarnation(mut self, incarnation: u64) -> Self {
         self.incarnation = Some(incarnation);
         self
     }
 
-    /// Has the scheduler acknowledge updates itself, with [`crate::Context::acknowledge`].
+    /// Turns off automatic acknowledgements. The scheduler must call [`crate::Context::acknowledge`] for its updates.
     #[must_use]
     pub fn explicit_acknowledgements(mut self) -> Self {
         self.explicit_acknowledgements = true;
         self
     }
 
-    /// Gives up if no master answers the first subscription in this time. Default: it is tried for ever.
+    /// Gives up if no master answers the first subscription within this time. By default, the driver retries forever.
     #[must_use]
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.connect_timeout = Some(timeout);
         self
     }
 
-    /// How many tasks may be active at once. Default: a million.
+    /// Sets the maximum number of active tasks. Default: one million.
     #[must_use]
     pub fn tasks_max(mut self, max: usize) -> Self {
         self.tasks_max = max;
         self
     }
 
-    /// Checks the description and reads the id file.
+    /// Validates the settings and reads the id file.
     ///
     /// # Errors
-    /// What is wrong.
+    /// A setting is invalid, or the id file cannot be used.
     pub fn build(self) -> Result<Framework, Error> {
         let masters = self.masters()?;
         let role = |role: &String| Role::new(role).map_err(Error::Role);
@@ -267,7 +267,7 @@ impl Builder {
     /// Builds the framework and runs the scheduler.
     ///
     /// # Errors
-    /// What is wrong with the description, or why it cannot go on.
+    /// The errors of [`Builder::build`] and [`Framework::run`].
     pub async fn run<S: Scheduler>(self, scheduler: &mut S) -> Result<(), Error> {
         self.build()?.run(scheduler).await
     }

@@ -11,7 +11,7 @@ const STREAM_WINDOW: u32 = 4 << 20;
 /// How the address of an election begins.
 const ELECTED: &str = "zk://";
 
-/// Where a master listens, `host:port`; or, with the feature `zookeeper`, where masters are elected,
+/// The address of a master, `host:port`. With the feature `zookeeper`, it can also be the masters' ZooKeeper address,
 /// `zk://[user:password@]host:port[,host:port ...]/path`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct MasterAddress(String);
@@ -50,10 +50,10 @@ impl FromStr for MasterAddress {
 }
 
 impl MasterAddress {
-    /// Several addresses, separated by commas, or that of an election.
+    /// Parses addresses separated by commas, or one ZooKeeper address.
     ///
     /// # Errors
-    /// The first that is none.
+    /// An address is invalid.
     pub fn list(text: &str) -> Result<Vec<Self>, Error> {
         if text.starts_with(ELECTED) {
             return Ok(vec![text.parse()?]);
@@ -61,13 +61,13 @@ impl MasterAddress {
         text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(Self::from_str).collect()
     }
 
-    /// Whether masters are elected there.
+    /// Whether this is a ZooKeeper address.
     #[must_use]
     pub fn is_elected(&self) -> bool {
         self.0.starts_with(ELECTED)
     }
 
-    /// The address as text, in full: that of an election may hold a password.
+    /// The full address as text. A ZooKeeper address may contain a password.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -102,8 +102,9 @@ fn elected(_: &str) -> Result<String, String> {
     Err("this program was built without the feature zookeeper; name masters as host:port".to_owned())
 }
 
-/// A connection to a master, opened when it is first used. It uses TLS and shows a token if it finds one: in
-/// `PROFFER_TOKEN`, in the file that `PROFFER_TOKEN_FILE` names, among the logins of `proffer login`, or that of the task.
+/// Returns a connection to a master, which opens on first use. If a token is available, the connection uses TLS and
+/// sends the token. The token comes from `PROFFER_TOKEN`, the file in `PROFFER_TOKEN_FILE`, `proffer login`, or the
+/// task that runs this program.
 #[must_use]
 pub fn channel(master: &MasterAddress) -> Channel {
     channel_with(master, None)

@@ -11,7 +11,7 @@ use proto_types::{
 };
 use std::{sync::Arc, time::Duration};
 
-/// What a handler may do. Calls are collected while it runs and leave together when it returns.
+/// The calls that a handler can make. The driver collects them and sends them together when the handler returns.
 #[derive(Debug)]
 pub struct Context<'a> {
     pub(crate) calls: &'a mut Vec<UserCall>,
@@ -20,24 +20,24 @@ pub struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// Launches tasks on an offer, with the built-in executor. What is left of the offer is declined.
+    /// Launches tasks on an offer with the built-in executor, and declines the rest of the offer.
     pub fn launch(&mut self, offer: &Offer, tasks: impl IntoIterator<Item = TaskInfo>) {
         self.launch_all(std::slice::from_ref(offer), tasks);
     }
 
-    /// Launches tasks on offers of one agent, with the built-in executor. What is left of the offers is declined.
+    /// Launches tasks on several offers of one agent with the built-in executor, and declines the rest of the offers.
     pub fn launch_all(&mut self, offers: &[Offer], tasks: impl IntoIterator<Item = TaskInfo>) {
         let tasks: Vec<_> = tasks.into_iter().map(Arc::new).collect();
         self.accept_launches(offers, vec![Launch { executor: None, tasks, group: false }]);
     }
 
-    /// Launches tasks that live and die together on an offer.
+    /// Launches a task group on an offer. Its tasks start together and fail together.
     pub fn launch_group(&mut self, offer: &Offer, tasks: impl IntoIterator<Item = TaskInfo>) {
         let tasks: Vec<_> = tasks.into_iter().map(Arc::new).collect();
         self.accept_launches(std::slice::from_ref(offer), vec![Launch { executor: None, tasks, group: true }]);
     }
 
-    /// Launches tasks on an offer, with an executor of the framework's own.
+    /// Launches tasks on an offer with a custom executor.
     pub fn launch_with(&mut self, offer: &Offer, executor: ExecutorInfo, tasks: impl IntoIterator<Item = TaskInfo>) {
         let tasks: Vec<_> = tasks.into_iter().map(Arc::new).collect();
         self.accept_launches(
@@ -46,99 +46,101 @@ impl Context<'_> {
         );
     }
 
-    /// Uses offers, with all that can be said about it.
+    /// Accepts offers. Use this if the `launch` methods lack an option that you need.
     pub fn accept(&mut self, acceptance: Acceptance) {
         self.calls.push(UserCall::Accept { acceptances: vec![acceptance], all_or_nothing: false });
     }
 
-    /// Uses offers of several agents: everything is launched, or nothing.
+    /// Accepts offers of several agents atomically. Either all tasks are launched, or none.
     pub fn accept_all_or_nothing(&mut self, acceptances: Vec<Acceptance>) {
         self.calls.push(UserCall::Accept { acceptances, all_or_nothing: true });
     }
 
-    /// Refuses an offer. Its agent's resources, or fewer, are not offered again for five seconds.
+    /// Declines an offer. For five seconds, the master only offers this agent again if it has more to offer.
     pub fn decline(&mut self, offer: &Offer) {
         self.decline_for([offer.id.clone()], REFUSE_DEFAULT);
     }
 
-    /// Refuses offers for so long.
+    /// Declines offers like [`Context::decline`], but for the time `refuse`.
     pub fn decline_for(&mut self, offers: impl IntoIterator<Item = OfferId>, refuse: Duration) {
         self.calls.push(UserCall::Decline { offers: offers.into_iter().collect(), filters: Filters { refuse } });
     }
 
-    /// Kills a task as its description says.
+    /// Kills a task with its own kill policy.
     pub fn kill(&mut self, task: TaskId) {
         self.kill_all([task], KillPolicy::default());
     }
 
-    /// Kills tasks. What the policy leaves open is as each one's description says. Tasks that are being killed already can
-    /// only be given less time: with [`KillPolicy::UNDRAINED`] those that are being drained go on to their end.
+    /// Kills tasks. Unset fields of `policy` come from each task's own kill policy.
+    ///
+    /// Killing a task again can only shorten its remaining time. For example, [`KillPolicy::UNDRAINED`] ends the
+    /// draining of a task, so that the agent stops it.
     pub fn kill_all(&mut self, tasks: impl IntoIterator<Item = TaskId>, policy: KillPolicy) {
         self.calls.push(UserCall::Kill { tasks: tasks.into_iter().collect(), policy });
     }
 
-    /// Wants offers again for all roles; whatever was refused counts no more.
+    /// Resumes offers for all roles, including offers of declined resources.
     pub fn revive(&mut self) {
         self.revive_roles([]);
     }
 
-    /// Wants offers again for these roles, none: for all.
+    /// Resumes offers for these roles. An empty list means all roles.
     pub fn revive_roles(&mut self, roles: impl IntoIterator<Item = Role>) {
         self.calls.push(UserCall::Revive(roles.into_iter().collect()));
     }
 
-    /// Wants no offers until it revives.
+    /// Stops offers until the scheduler calls [`Context::revive`].
     pub fn suppress(&mut self) {
         self.suppress_roles([]);
     }
 
-    /// Wants no offers for these roles, none: for all.
+    /// Stops offers for these roles. An empty list means all roles.
     pub fn suppress_roles(&mut self, roles: impl IntoIterator<Item = Role>) {
         self.calls.push(UserCall::Suppress(roles.into_iter().collect()));
     }
 
-    /// Wants offers for these roles from now on, and for no others. The rest of the framework's description stays.
+    /// Replaces the roles for which the framework gets offers. Its other settings stay the same.
     pub fn set_roles(&mut self, roles: impl IntoIterator<Item = Role>) {
         self.calls.push(UserCall::SetRoles(roles.into_iter().collect()));
     }
 
-    /// Acknowledges an update, with [`crate::Builder::explicit_acknowledgements`] only.
+    /// Acknowledges an update. Only call this with [`crate::Builder::explicit_acknowledgements`].
     pub fn acknowledge(&mut self, status: &TaskStatus) {
         self.calls.push(UserCall::Acknowledge { task: status.task.clone(), sequence: status.sequence });
     }
 
-    /// Asks what is known of tasks, none: of all. The answers come as updates.
+    /// Requests the status of these tasks. An empty list means all tasks. The answers arrive as updates.
     pub fn reconcile(&mut self, queries: impl IntoIterator<Item = Query>) {
         self.calls.push(UserCall::Reconcile(queries.into_iter().collect()));
     }
 
-    /// Sends bytes to an executor, at most once.
+    /// Sends bytes to an executor. The message arrives at most once.
     pub fn send_message(&mut self, agent: AgentId, executor: ExecutorId, data: Vec<u8>) {
         // Nobody waits for the answer.
         self.calls.push(UserCall::Ask { ticket: Ticket(0), question: Question::Message { agent, executor, data } });
     }
 
-    /// Replaces the framework's description and what offers it wants.
+    /// Replaces the framework's description and the offers that it wants.
     pub fn update_framework(&mut self, framework: FrameworkInfo, wants: Wants) {
         self.calls.push(UserCall::UpdateFramework { framework: Box::new(framework), wants });
     }
 
-    /// Has [`crate::Scheduler::timer`] called with this token after so long.
+    /// Starts a timer. After `wait`, the driver calls [`crate::Scheduler::timer`] with `token`.
     pub fn after(&mut self, wait: Duration, token: u64) {
         self.timers.set(wait, token);
     }
 
-    /// Stops the driver. The framework stays for its failover timeout, and its tasks run on.
+    /// Stops the driver. The framework stays registered and its tasks keep running until the failover timeout expires.
     pub fn stop(&mut self) {
         self.calls.push(UserCall::Stop);
     }
 
-    /// Removes the framework for good, kills its tasks and stops the driver.
+    /// Removes the framework permanently, kills its tasks and stops the driver.
     pub fn teardown(&mut self) {
         self.calls.push(UserCall::Teardown);
     }
 
-    /// A handle for other tasks.
+    /// Returns a handle that controls the driver from other async tasks.
     #[must_use]
     pub fn handle(&self) -> Handle {
         self.handle.clone()

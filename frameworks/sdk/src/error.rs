@@ -5,71 +5,71 @@ use std::{io, path::PathBuf};
 
 pub use framework_core::Unanswered;
 
-/// Why a scheduler ended otherwise than by its own wish.
+/// Why a scheduler could not start or had to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A role is none.
+    /// A role is invalid.
     #[error("roles")]
     Role(#[source] InvalidRole),
-    /// The address of a master is none.
+    /// A master's address is invalid.
     #[error("master {address:?} is not an address such as 127.0.0.1:5050: {message}")]
     Address {
-        /// The text.
+        /// The address.
         address: String,
         /// What is wrong with it.
         message: String,
     },
-    /// The address of an election is none.
+    /// The masters' ZooKeeper address is invalid.
     #[error("master zk://...: {message}")]
     Election {
         /// What is wrong with it.
         message: String,
     },
     /// The file with the framework's id cannot be used.
-    #[error("id file {path}", path = .path.display())]
+    #[error("cannot use the id file {path}", path = .path.display())]
     IdFile {
-        /// Which.
+        /// The file's path.
         path: PathBuf,
         /// Why.
         #[source]
         source: io::Error,
     },
-    /// The file with the framework's id holds something else.
+    /// The id file has invalid content.
     #[error("id file {path} is not a Proffer id file: {message}", path = .path.display())]
     IdFileContent {
-        /// Which.
+        /// The file's path.
         path: PathBuf,
         /// What is wrong with it.
         message: String,
     },
-    /// The address of the node for the framework's id is none.
-    #[error("id in ZooKeeper: {message}")]
+    /// The ZooKeeper address for the framework's id is invalid.
+    #[error("invalid address for the id in ZooKeeper: {message}")]
     IdAddress {
         /// What is wrong with it.
         message: String,
     },
-    /// The node with the framework's id cannot be used.
+    /// The ZooKeeper node with the framework's id cannot be used.
     #[cfg(feature = "zookeeper")]
-    #[error("id in ZooKeeper")]
+    #[error("cannot use the id in ZooKeeper")]
     IdNode(#[source] coordination::NodeError),
-    /// No master could be reached in the time set for it.
+    /// No master answered within the connect timeout.
     #[error("no master at {masters}: {message}")]
     Unreachable {
-        /// Where it was looked for.
+        /// The addresses that the driver tried.
         masters: String,
-        /// The last trouble.
+        /// The last error.
         message: String,
     },
     /// A scheduler of a higher incarnation has taken over.
-    #[error("superseded: {0}")]
+    #[error("this scheduler was superseded: {0}")]
     Superseded(String),
-    /// The framework is no more.
+    /// The framework was torn down, or its failover timeout expired.
     #[error("the framework was removed: {0}")]
     Removed(String),
-    /// The subscription was refused for good.
+    /// The master refused the subscription permanently.
     #[error("the master refused the subscription")]
     Refused(#[source] Refusal),
-    /// Nobody confirmed the teardown in time.
+    /// No master confirmed the teardown in time.
     #[error("the teardown was not confirmed: {0}")]
     TeardownUnconfirmed(String),
     /// The driver has stopped.
@@ -77,7 +77,7 @@ pub enum Error {
     Stopped,
 }
 
-/// An error with its causes, in one line.
+/// Displays an error and its causes on one line.
 #[derive(Debug)]
 pub struct Trouble<'a>(pub &'a dyn std::error::Error);
 

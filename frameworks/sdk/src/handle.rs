@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, oneshot};
 /// How many commands may wait for the driver; whoever sends more waits.
 pub(crate) const COMMANDS_MAX: usize = 1024;
 
-/// What other tasks may ask of a driver. Cheap to clone.
+/// Controls a driver from other async tasks. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Handle {
     commands: mpsc::Sender<Command>,
@@ -33,7 +33,7 @@ impl Handle {
         (Self { commands, superseded_by: Arc::default() }, receiver)
     }
 
-    /// The incarnation of the scheduler in whose favour the master refused this one. None if that did not happen.
+    /// If the master refused this scheduler because another one has taken over, returns the other one's incarnation.
     #[must_use]
     pub fn superseded_by(&self) -> Option<u64> {
         self.superseded_by.get().copied()
@@ -47,7 +47,7 @@ impl Handle {
         }
     }
 
-    /// Has [`crate::Scheduler::woken`] called soon. Several calls may become one.
+    /// Makes the driver call [`crate::Scheduler::woken`] soon. The driver may merge several wake-ups into one.
     pub fn wake(&self) {
         // A full queue wakes the driver as well.
         let _ = self.commands.try_send(Command::Wake);
@@ -61,7 +61,7 @@ impl Handle {
         self.call(UserCall::Kill { tasks, policy }).await
     }
 
-    /// Why there are no offers, where a task stands, or whether and where a task would fit.
+    /// Explains why there are no offers, what state a task is in, or whether and where a task would fit.
     ///
     /// # Errors
     /// The master refused, the call was lost, or the driver has stopped.
@@ -72,7 +72,7 @@ impl Handle {
         }
     }
 
-    /// Sends bytes to an executor, at most once; says whether its agent was connected.
+    /// Sends bytes to an executor, and returns whether its agent was connected. The message arrives at most once.
     ///
     /// # Errors
     /// The master refused, the call was lost, or the driver has stopped.
@@ -81,8 +81,9 @@ impl Handle {
         Ok(matches!(reply, Reply::Sent(true)))
     }
 
-    /// Sets resources of an agent aside for a role of the framework, out of what is free there or offered to it. They come
-    /// as new offers, marked with the reservation's id. One of the same id is changed.
+    /// Reserves an agent's resources for one of the framework's roles. The resources must be free or on offer to this
+    /// framework. They then arrive in new offers, marked with the reservation's id. If the id exists, this updates that
+    /// reservation.
     ///
     /// # Errors
     /// The master refused, or the driver has stopped.
@@ -90,15 +91,15 @@ impl Handle {
         self.ask(Question::Reserve { agent, reservation: Box::new(reservation) }).await.map(drop)
     }
 
-    /// Gives reserved resources back. Data on their volumes is removed.
+    /// Releases a reservation and deletes the data on its volumes.
     ///
     /// # Errors
-    /// The master refused, such as while a task uses them, or the driver has stopped.
+    /// The master refused, for example because a task uses the reservation, or the driver has stopped.
     pub async fn unreserve(&self, agent: AgentId, reservation: ReservationId) -> Result<(), Unanswered> {
         self.ask(Question::Unreserve { agent, reservation }).await.map(drop)
     }
 
-    /// Stops the driver. The framework stays for its failover timeout, and its tasks run on.
+    /// Stops the driver. The framework stays registered and its tasks keep running until the failover timeout expires.
     ///
     /// # Errors
     /// The driver has stopped already.
@@ -106,7 +107,7 @@ impl Handle {
         self.call(UserCall::Stop).await
     }
 
-    /// Removes the framework for good, kills its tasks and stops the driver.
+    /// Removes the framework permanently, kills its tasks and stops the driver.
     ///
     /// # Errors
     /// The driver has stopped already.

@@ -1,15 +1,15 @@
 //! Write a scheduler for Proffer.
 //!
-//! Implement [`Scheduler`], and run it: the driver subscribes, finds the leader, comes back after failures, acknowledges
-//! and reconciles; your code sees each offer and each update once, in order, and answers through its [`Context`]. This
-//! is a whole framework, which runs three tasks and ends:
+//! Implement [`Scheduler`] and run it. The driver subscribes, finds the leader, reconnects after failures,
+//! acknowledges updates and reconciles tasks. Your code sees each offer and each update once, in order, and makes calls
+//! through its [`Context`]. This complete framework runs three tasks and exits:
 //!
 //! ```no_run
 #![doc = include_str!("../examples/hello.rs")]
 //! ```
 //!
-//! The session's rules are those of the crate `framework-core`; this crate gives them a connection, a clock and a file.
-//! [`executor`] is the other side: write what runs the tasks. [`operator`] is for tools.
+//! The crate `framework-core` implements the protocol. This crate adds the connection, the clock and the id file.
+//! Use [`executor`] to write a custom executor, and [`operator`] to write tools.
 
 mod builder;
 mod checking;

@@ -5,19 +5,20 @@ use proto_types::{
     AgentId, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus, scheduling::Refusal,
 };
 
-/// A scheduler: what it does with offers and with what becomes of its tasks.
+/// The handlers of a scheduler. They react to offers and status updates.
 ///
-/// The driver calls one handler at a time, from one task. A handler answers through its [`Context`] and must not block:
-/// what takes longer belongs into a task of its own, which has a [`crate::Handle`]. All that a handler asks for leaves
-/// together once it returned, and only then are the updates it was given acknowledged.
+/// The driver calls one handler at a time. A handler makes calls through its [`Context`] and must not block. Run slow
+/// work in a separate async task, and give it a [`crate::Handle`]. When a handler returns, the driver sends its calls
+/// together. Only then does the driver acknowledge the updates that the handler received.
 #[expect(unused_variables, reason = "the names of parameters without a use are documentation here")]
 pub trait Scheduler: Send {
-    /// The subscription stands. Unless it is `resumed`, all earlier offers were rescinded, and the driver asks what
-    /// became of all tasks, whose answers come as updates where they are news.
+    /// The scheduler is subscribed. Unless `resumed` is true, all earlier offers were rescinded, and the driver
+    /// reconciles all tasks. Any changes arrive as updates.
     fn subscribed(&mut self, context: &mut Context<'_>, framework: &FrameworkId, resumed: bool) {}
 
-    /// There is no subscription: it broke, or no master answers. The driver goes on trying, and calls this at once and then
-    /// every 15 seconds until there is one. Default: the reason is logged, or printed if the program logs nothing.
+    /// The subscription broke, or no master answers. The driver keeps retrying. It calls this handler at once, and then
+    /// every 15 seconds until it is subscribed. By default, this logs the reason, or prints it if logging is not set
+    /// up.
     fn disconnected(&mut self, context: &mut Context<'_>, message: &str) {
         if tracing::dispatcher::has_been_set() {
             tracing::warn!("not connected to a master: {message}");
@@ -26,31 +27,32 @@ pub trait Scheduler: Send {
         }
     }
 
-    /// New offers. Those neither accepted nor declined are held, and rescinded by the master after a while.
+    /// New offers have arrived. If you neither accept nor decline an offer, you hold it until the master rescinds it.
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>);
 
-    /// Offers that are no more.
+    /// These offers are no longer valid.
     fn rescinded(&mut self, context: &mut Context<'_>, offers: Vec<OfferId>) {}
 
-    /// A report on a task. After a terminal state none follows. Delivered at least once: a scheduler that takes over
-    /// from another sees again what that one had not acknowledged.
+    /// A status update has arrived. No update follows a terminal state. Updates arrive at least once: after a failover,
+    /// the new scheduler gets the updates that the old one had not acknowledged.
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus);
 
-    /// A task was not launched, and its offer is gone; or its machine was restarted at once, and nothing is left of it.
+    /// A task was not launched, and its offer is no longer valid. This also happens if the leader changed during the
+    /// launch, and neither the new leader nor the agent has a record of the task.
     fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {}
 
-    /// Bytes from an executor.
+    /// A message from an executor has arrived.
     fn message(&mut self, context: &mut Context<'_>, agent: AgentId, executor: ExecutorId, data: Vec<u8>) {}
 
-    /// An agent, or one executor of it, is lost. Its tasks get updates of their own.
+    /// An agent or one of its executors is lost. Its tasks get separate updates.
     fn failure(&mut self, context: &mut Context<'_>, agent: AgentId, executor: Option<ExecutorId>, message: &str) {}
 
-    /// The master refused a call as a whole: a mistake of this scheduler.
+    /// The master refused a whole call. This indicates a bug in the scheduler.
     fn refused(&mut self, context: &mut Context<'_>, call: &'static str, refusal: Refusal) {
         tracing::warn!(call, %refusal, "the master refused a call");
     }
 
-    /// A time asked for with [`Context::after`] has come.
+    /// A timer from [`Context::after`] has expired.
     fn timer(&mut self, context: &mut Context<'_>, token: u64) {}
 
     /// Somebody called [`crate::Handle::wake`].

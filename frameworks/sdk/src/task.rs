@@ -11,23 +11,23 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// Why a description makes no task.
+/// Why a task's description is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTask {
-    /// The id is none.
+    /// The id is invalid.
     #[error("task id {id:?}")]
     Id {
-        /// The text.
+        /// The id.
         id: String,
         /// What is wrong with it.
         #[source]
         source: InvalidId,
     },
-    /// An amount is negative, not a number, too large, or so little that nobody can mean it. Or there is no command: then
-    /// `value` is empty.
+    /// An amount is negative, not a number, too large or implausibly small. If `value` is empty, the task has no
+    /// command.
     #[error("{}", unusable(.name, .value))]
     Amount {
-        /// Of what.
+        /// The name of the resource or field.
         name: &'static str,
         /// The amount, and what is wrong with it if that is not obvious.
         value: String,
@@ -60,7 +60,7 @@ fn mistake(resources: &Resources) -> Option<InvalidTask> {
     })
 }
 
-/// Describes a task, step by step.
+/// Builds the description of a task.
 #[derive(Debug, Clone)]
 pub struct TaskBuilder {
     id: String,
@@ -77,7 +77,7 @@ pub struct TaskBuilder {
     trouble: Option<InvalidTask>,
 }
 
-/// Begins to describe a task. Its id must never have been used by the framework before.
+/// Starts to build a task. The framework must never have used this id before.
 pub fn task(id: impl Into<String>) -> TaskBuilder {
     TaskBuilder {
         id: id.into(),
@@ -96,7 +96,7 @@ pub fn task(id: impl Into<String>) -> TaskBuilder {
 }
 
 impl TaskBuilder {
-    /// Its name, for people. Default: its id.
+    /// Sets the task's display name. Default: its id.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.name = Some(name.into());
@@ -113,7 +113,7 @@ impl TaskBuilder {
         self
     }
 
-    /// Runs a line by the shell.
+    /// Runs a shell command.
     #[must_use]
     pub fn shell(mut self, line: impl Into<String>) -> Self {
         self.command.value = line.into();
@@ -122,59 +122,59 @@ impl TaskBuilder {
         self
     }
 
-    /// Sets a variable of its environment.
+    /// Sets an environment variable.
     #[must_use]
     pub fn env(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.command.environment.insert(name.into(), value.into());
         self
     }
 
-    /// As whom it runs. Default: the framework's user.
+    /// Sets the task's Unix user. Default: the framework's user.
     #[must_use]
     pub fn user(mut self, user: impl Into<String>) -> Self {
         self.command.user = Some(user.into());
         self
     }
 
-    /// Where it runs: relative to the sandbox, or absolute in a container.
+    /// Sets the working directory. It is relative to the sandbox, or an absolute path in a container.
     #[must_use]
     pub fn working_directory(mut self, directory: impl Into<String>) -> Self {
         self.command.working_directory = Some(directory.into());
         self
     }
 
-    /// Fetches this into the sandbox first.
+    /// Fetches a URI into the sandbox before the task starts.
     #[must_use]
     pub fn uri(mut self, uri: Uri) -> Self {
         self.command.uris.push(uri);
         self
     }
 
-    /// How many processors it gets; three decimals count.
+    /// Sets the number of CPUs, with up to three decimals.
     #[must_use]
     pub fn cpus(self, cpus: impl Into<f64>) -> Self {
         self.amount("cpus", ResourceName::Cpus, cpus.into())
     }
 
-    /// How much memory it gets, in MiB.
+    /// Sets the memory in MiB.
     #[must_use]
     pub fn mem(self, mebibytes: impl Into<f64>) -> Self {
         self.amount("mem", ResourceName::Mem, mebibytes.into())
     }
 
-    /// How much disk it gets, in MiB.
+    /// Sets the disk space in MiB.
     #[must_use]
     pub fn disk(self, mebibytes: impl Into<f64>) -> Self {
         self.amount("disk", ResourceName::Disk, mebibytes.into())
     }
 
-    /// How many graphics processors it gets.
+    /// Sets the number of GPUs.
     #[must_use]
     pub fn gpus(self, gpus: impl Into<f64>) -> Self {
         self.amount("gpus", ResourceName::Gpus, gpus.into())
     }
 
-    /// Ports that it gets, from the first to the last of each pair.
+    /// Gives the task these port ranges. Each pair is the first and the last port of a range.
     #[must_use]
     pub fn ports(mut self, ranges: impl IntoIterator<Item = (u16, u16)>) -> Self {
         match Ranges::new(ranges.into_iter().map(|(first, last)| (u64::from(first), u64::from(last)))) {
@@ -187,35 +187,35 @@ impl TaskBuilder {
         self
     }
 
-    /// More that it gets.
+    /// Adds resources to the task.
     #[must_use]
     pub fn resources(mut self, resources: &Resources) -> Self {
         self.resources.add(resources);
         self
     }
 
-    /// Runs it in a Docker container of this image, on the agent's own network.
+    /// Runs the task in a Docker container of this image, on the agent's network.
     #[must_use]
     pub fn docker(mut self, image: impl Into<String>) -> Self {
         self.docker_mut().image = image.into();
         self
     }
 
-    /// The network of its container.
+    /// Sets the container's network.
     #[must_use]
     pub fn network(mut self, network: Network) -> Self {
         self.docker_mut().network = network;
         self
     }
 
-    /// Makes a TCP port of its container reachable on the agent. The agent's port must be among its ports.
+    /// Publishes a TCP port of the container on the agent. `host_port` must be one of the task's ports.
     #[must_use]
     pub fn publish(mut self, host_port: u16, container_port: u16) -> Self {
         self.docker_mut().port_mappings.push(PortMapping { host_port, container_port, protocol: Protocol::Tcp });
         self
     }
 
-    /// Mounts a directory of the agent in its container.
+    /// Mounts a directory of the agent in the container.
     #[must_use]
     pub fn volume(mut self, source: impl Into<String>, path: impl Into<String>, read_only: bool) -> Self {
         let mount = Mount { source: source.into(), container_path: path.into(), read_only };
@@ -223,101 +223,103 @@ impl TaskBuilder {
         self
     }
 
-    /// Sets an option of `docker run` for which there is no other method, such as `shm-size` to `1g`.
+    /// Sets an option of `docker run` that has no method here, such as `shm-size` to `1g`.
     #[must_use]
     pub fn docker_option(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.docker_mut().options.push(EngineOption { name: name.into(), value: value.into() });
         self
     }
 
-    /// All of its container.
+    /// Replaces all container settings.
     #[must_use]
     pub fn container(mut self, docker: Docker) -> Self {
         self.docker = Some(docker);
         self
     }
 
-    /// How its health is found out, with all that can be said about it.
+    /// Sets the health check. Use this if the `healthy_` methods lack an option that you need.
     #[must_use]
     pub fn health_check(mut self, check: HealthCheck) -> Self {
         self.health_check = Some(check);
         self
     }
 
-    /// It is healthy while a line of the shell succeeds, asked this often.
+    /// Sets a health check that runs a shell command at this interval. The task is healthy while the command succeeds.
     #[must_use]
     pub fn healthy_while(self, line: impl Into<String>, interval: Duration) -> Self {
         let probe = Probe::Command { command: vec![line.into()], shell: true, environment: BTreeMap::new() };
         self.probe(probe, interval)
     }
 
-    /// It is healthy while a GET of this path on 127.0.0.1 answers 200 to 399, asked this often.
+    /// Sets a health check that sends a GET request for this path to 127.0.0.1 at this interval. The task is healthy
+    /// while the status is 200 to 399.
     #[must_use]
     pub fn healthy_over_http(self, port: u16, path: impl Into<String>, interval: Duration) -> Self {
         self.probe(Probe::Http { scheme: "http".to_owned(), port, path: path.into() }, interval)
     }
 
-    /// How long load balancers have, once it is killed, to take it out of use before it is asked to end. Default: no time.
+    /// Sets the drain time. After a kill, the agent waits this long before it asks the task to stop, so that load
+    /// balancers can take the task out of service. Default: no draining.
     #[must_use]
     pub fn kill_drain(mut self, drain: Duration) -> Self {
         self.kill_policy.drain = Some(drain);
         self
     }
 
-    /// How long it has from being asked to end until it is ended hard. Default: the agent's.
+    /// Sets the grace period between asking the task to stop and killing it by force. Default: the agent's setting.
     #[must_use]
     pub fn kill_grace(mut self, grace: Duration) -> Self {
         self.kill_policy.grace = Some(grace);
         self
     }
 
-    /// The most processes and threads that it may have at once. 0: unlimited. Default: what the agent allows.
+    /// Limits the number of processes and threads. 0 means unlimited. Default: the agent's limit.
     #[must_use]
     pub fn pids_max(mut self, most: u32) -> Self {
         self.command.pids_max = Some(most);
         self
     }
 
-    /// After so long it is killed and counts as failed.
+    /// Sets a time limit. After it, the agent kills the task and reports it as failed.
     #[must_use]
     pub fn max_completion_time(mut self, time: Duration) -> Self {
         self.max_completion_time = Some(time);
         self
     }
 
-    /// A label.
+    /// Adds a label to the task.
     #[must_use]
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.insert(name.into(), value.into());
         self
     }
 
-    /// Makes it a successor of `first`, which must come earlier in the same launch and have the same resources. It waits on
-    /// the agent, and takes over these resources when `first` and its earlier successors have ended. After waiting for one
-    /// second it is DROPPED.
+    /// Makes this task a successor of `first`, which must come earlier in the same launch and have the same resources.
+    /// The task waits on the agent, and takes over these resources when `first` and its earlier successors have ended.
+    /// If that takes more than one second, the task becomes DROPPED.
     #[must_use]
     pub fn successor_of(self, first: &TaskId) -> Self {
         self.label(SUCCESSOR_OF, first.as_str())
     }
 
-    /// Bytes for an executor of the framework's own.
+    /// Sets data for a custom executor.
     #[must_use]
     pub fn data(mut self, data: impl Into<Vec<u8>>) -> Self {
         self.data = data.into();
         self
     }
 
-    /// How others find it.
+    /// Sets the task's service discovery information.
     #[must_use]
     pub fn discovery(mut self, discovery: Discovery) -> Self {
         self.discovery = Some(discovery);
         self
     }
 
-    /// The task.
+    /// Builds the task.
     ///
     /// # Errors
-    /// The first thing that is wrong with it.
+    /// The description is invalid. The error names the first problem.
     pub fn build(self) -> Result<TaskInfo, InvalidTask> {
         if let Some(trouble) = self.trouble {
             return Err(trouble);

@@ -3,34 +3,34 @@
 use proto_types::{ClusterId, FrameworkInfo, Rejection, scheduling::Wants, task::Launch};
 use std::time::Duration;
 
-/// How many tasks a session keeps account of if nothing else is said. Each costs some 200 bytes.
+/// The default limit on the tasks that a session tracks. Each takes about 200 bytes.
 pub const TASKS_MAX: usize = 1_000_000;
 
-/// Finds the tasks of a launch that a master would refuse whatever the cluster has: their numbers, and what is wrong.
+/// Finds the tasks of a launch that are invalid in any cluster. Returns their indices and the reasons.
 pub type Check = fn(&Launch) -> Vec<(usize, Rejection)>;
 
-/// What a session is told once.
+/// The settings of a session.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The framework; with its id if it was registered before.
+    /// The framework's description. It includes the id if the framework was registered before.
     pub framework: FrameworkInfo,
-    /// The cluster that the id is of.
+    /// The cluster that issued the framework's id.
     pub cluster: Option<ClusterId>,
-    /// Which scheduler of the framework this is: a higher one takes over from a lower one. Kept for all reconnections.
+    /// The scheduler's incarnation. It stays the same across reconnections. A higher one takes over from a lower one.
     pub incarnation: u64,
-    /// What it wants.
+    /// The offers that the framework wants.
     pub wants: Wants,
     /// Addresses of masters, `host:port`. At least one.
     pub masters: Vec<String>,
-    /// Makes request ids different from those of every other scheduler of the framework, ever. Masters know this scheduler
-    /// by it when it comes back.
+    /// The prefix of request ids. No other scheduler of the framework may ever use the same one. Masters use it to
+    /// recognise this scheduler when it reconnects.
     pub request_prefix: String,
-    /// Looks at tasks before they are asked for.
+    /// Validates tasks before the session sends them to the master.
     pub check: Check,
     /// Whether the scheduler acknowledges updates itself.
     pub explicit_acknowledgements: bool,
-    /// How many tasks are kept account of; launches beyond are refused here.
+    /// The maximum number of tracked tasks. The session rejects further launches.
     pub tasks_max: usize,
-    /// How long the first subscription may take; none: it is tried for ever.
+    /// The timeout of the first subscription. If none, the session retries forever.
     pub connect_timeout: Option<Duration>,
 }

@@ -6,55 +6,55 @@ use proto_types::{
     scheduling::{Call, Refusal, Reply, Subscribe},
 };
 
-/// Something to be done by the shell, in the order made.
+/// An action for the shell. The shell must perform effects in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     /// Open an event stream.
     OpenStream {
         /// Its number.
         stream: StreamId,
-        /// To which master, `host:port`.
+        /// The master's address, `host:port`.
         master: String,
-        /// With this.
+        /// The subscription request.
         subscribe: Box<Subscribe>,
     },
-    /// Close an event stream. Nothing it still brings is of interest.
+    /// Close an event stream and ignore its remaining events.
     CloseStream(StreamId),
     /// Call the master of the stream opened last.
     Call {
         /// Its number.
         call: CallId,
-        /// In which session.
+        /// The session that the call belongs to.
         session: SessionId,
-        /// What.
+        /// The call's content.
         body: Call,
     },
     /// Tell the scheduler.
     Deliver(Notice),
-    /// Answer what the scheduler asked.
+    /// Answer a question of the scheduler.
     Answer {
-        /// Where it asked.
+        /// The question's ticket.
         ticket: Ticket,
         /// The answer.
         result: Result<Reply, Unanswered>,
     },
-    /// Keep who this framework is, for the next scheduler.
+    /// Store the framework's identity for the next scheduler.
     Keep {
         /// Its id.
         framework: FrameworkId,
-        /// Of which cluster.
+        /// The cluster that issued the id.
         cluster: ClusterId,
     },
-    /// Forget who this framework was: the id is dead.
+    /// Delete the stored identity, because the id is no longer valid.
     Forget,
-    /// It is over. The last effect of all.
+    /// The session has ended. No effects follow.
     Stop(Outcome),
 }
 
-/// Something that a scheduler is told.
+/// A notification for the scheduler.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notice {
-    /// The subscription stands.
+    /// The scheduler is subscribed.
     Subscribed {
         /// The framework's id.
         framework: FrameworkId,
@@ -62,41 +62,41 @@ pub enum Notice {
         cluster: ClusterId,
         /// The master's version.
         version: String,
-        /// Whether an earlier subscription goes on. If not, all earlier offers were rescinded.
+        /// Whether this continues an earlier subscription. If not, all earlier offers were rescinded.
         resumed: bool,
     },
-    /// There is no subscription: it broke, or no master answers. Comes at once, and at intervals until there is one.
+    /// The subscription broke, or no master answers. This comes at once, and repeats until the scheduler is subscribed.
     Disconnected {
         /// Why.
         message: String,
     },
     /// New offers.
     Offers(Vec<Offer>),
-    /// Offers that are no more.
+    /// Offers that are no longer valid.
     Rescinded(Vec<OfferId>),
-    /// Reports on tasks, in order for each.
+    /// Status updates. The updates of each task are in order.
     Updates(Vec<TaskStatus>),
-    /// A task was not launched, or nothing is left of it.
+    /// A task was not launched, or the cluster has no record of its launch.
     Rejected {
-        /// Which.
+        /// The task.
         task: TaskId,
         /// Why.
         rejection: Rejection,
     },
     /// Bytes from an executor.
     Message {
-        /// Where it is.
+        /// The executor's agent.
         agent: AgentId,
-        /// Which.
+        /// The executor.
         executor: ExecutorId,
-        /// What it says.
+        /// The message.
         data: Vec<u8>,
     },
-    /// An agent, or one executor of it, is lost. For information.
+    /// An agent or one of its executors is lost. This is only informational.
     Failure {
         /// The agent.
         agent: AgentId,
-        /// The executor; none: the whole agent.
+        /// The executor, or none if the whole agent is lost.
         executor: Option<ExecutorId>,
         /// Why.
         message: String,
@@ -113,43 +113,43 @@ pub enum Notice {
 /// How a session ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// The scheduler stopped; its framework stays.
+    /// The scheduler stopped. Its framework stays registered.
     Asked,
     /// The scheduler tore its framework down.
     TornDown,
-    /// The scheduler wanted to tear its framework down, and nobody confirmed it in time.
+    /// The scheduler requested a teardown, but no master confirmed it in time.
     TeardownUnconfirmed {
-        /// The last trouble.
+        /// The last error.
         message: String,
     },
-    /// No master could be reached in the time set for it.
+    /// No master answered within the connect timeout.
     NeverConnected {
-        /// The last trouble.
+        /// The last error.
         message: String,
     },
     /// A scheduler of a higher incarnation has taken over.
     Superseded {
         /// What the master said.
         message: String,
-        /// The incarnation of the other one, if the master refused the first subscription of this one in its favour.
+        /// The other scheduler's incarnation. It is only set if the master refused this scheduler's first subscription.
         by: Option<u64>,
     },
-    /// The framework is no more: somebody tore it down, or its failover timeout passed.
+    /// The framework was torn down, or its failover timeout expired.
     Removed {
         /// What the master said.
         message: String,
     },
-    /// The subscription was refused for good.
+    /// The master refused the subscription permanently.
     Refused(Refusal),
 }
 
-/// Why a question of the scheduler has no answer.
+/// Why a request of the scheduler got no answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unanswered {
-    /// The session ended first.
+    /// The session ended before the answer arrived.
     #[error("the scheduler stopped before there was an answer")]
     Stopped,
-    /// The master refused it.
+    /// The master refused the request.
     #[error("the master refused")]
     Refused(#[source] Refusal),
     /// The call was lost.

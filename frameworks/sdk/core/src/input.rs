@@ -7,24 +7,24 @@ use proto_types::{
     time::Monotonic,
 };
 
-/// When an input is handled, and a number drawn for it.
+/// The time at which an input is handled, and a random number.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Moment {
     /// The time.
     pub now: Monotonic,
-    /// From 0 to 1000; spreads the retries of many schedulers.
+    /// A random number from 0 to 1000. It keeps schedulers from retrying at the same time.
     pub jitter_permille: u16,
 }
 
-/// An event stream, numbered by the session, never used twice.
+/// Identifies an event stream. The session never reuses a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamId(pub u64);
 
-/// A unary call, numbered by the session, never used twice.
+/// Identifies a unary call. The session never reuses a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(pub u64);
 
-/// Where an answer to the scheduler goes, numbered by the shell.
+/// Matches an answer to the scheduler's question. The shell assigns the numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
@@ -33,41 +33,41 @@ pub struct Ticket(pub u64);
 pub enum Input {
     /// Begin.
     Start,
-    /// Time has passed; comes at [`crate::Session::next_deadline`].
+    /// Time has passed. Send this at [`crate::Session::next_deadline`].
     Tick,
     /// A stream brought an event.
     Event {
-        /// Which.
+        /// The stream.
         stream: StreamId,
-        /// What.
+        /// The event.
         event: NumberedEvent,
     },
     /// A stream ended, or could not be opened.
     StreamEnded {
-        /// Which.
+        /// The stream.
         stream: StreamId,
-        /// How.
+        /// How it ended.
         end: StreamEnd,
     },
     /// A stream is still being opened. This is the reason for the delay.
     Trouble {
-        /// Which.
+        /// The stream.
         stream: StreamId,
-        /// Why, for people.
+        /// A human-readable reason.
         message: String,
     },
-    /// Somebody who follows the masters' election says who leads now.
+    /// The masters' election has a new leader at this address.
     Leader(String),
     /// A call ended.
     CallEnded {
-        /// Which.
+        /// The call.
         call: CallId,
-        /// How.
+        /// How it ended.
         end: CallEnd,
     },
     /// The scheduler asks for something.
     User(UserCall),
-    /// The scheduler has handled everything that was delivered and has asked for everything it wants for now.
+    /// The scheduler has handled all notices so far, and has made all its calls.
     Handled,
 }
 
@@ -76,11 +76,11 @@ pub enum Input {
 pub enum StreamEnd {
     /// The master refused the subscription.
     Refused(Refusal),
-    /// This master does not lead; perhaps it knows who does.
+    /// This master is not the leader. The value is the leader's address, if known.
     NotLeader(Option<String>),
     /// The scheduler read too slowly.
     TooSlow,
-    /// The connection failed; for people.
+    /// The connection failed. The value is a human-readable reason.
     Broken(String),
 }
 
@@ -91,97 +91,97 @@ pub enum CallEnd {
     Reply(Reply),
     /// It was refused as a whole.
     Refused(Refusal),
-    /// The master does not lead; perhaps it knows who does.
+    /// This master is not the leader. The value is the leader's address, if known.
     NotLeader(Option<String>),
-    /// Nobody knows whether it arrived; for people.
+    /// The call may or may not have arrived. The value is a human-readable reason.
     Lost(String),
 }
 
-/// What a scheduler asks for.
+/// A request of the scheduler.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UserCall {
-    /// Use offers; each acceptance for itself, or everything or nothing.
+    /// Accept offers.
     Accept {
-        /// What is done with which offers.
+        /// The offers and the operations on them.
         acceptances: Vec<Acceptance>,
-        /// Whether everything is done or nothing.
+        /// Whether all acceptances must succeed together. If not, each succeeds or fails separately.
         all_or_nothing: bool,
     },
-    /// Refuse offers.
+    /// Decline offers.
     Decline {
-        /// Which.
+        /// The offers.
         offers: Vec<OfferId>,
-        /// How long they are kept away.
+        /// How long the master should not offer these resources again.
         filters: Filters,
     },
-    /// End suppression and filters of roles; none: of all.
+    /// Resume offers and clear the filters of these roles. An empty list means all roles.
     Revive(Vec<Role>),
-    /// Stop offers for roles; none: for all.
+    /// Stop offers for these roles. An empty list means all roles.
     Suppress(Vec<Role>),
-    /// Want offers for these roles from now on, and for no others.
+    /// Replace the roles for which the framework gets offers.
     SetRoles(Vec<Role>),
     /// Kill tasks.
     Kill {
-        /// Which.
+        /// The tasks.
         tasks: Vec<TaskId>,
-        /// How long they get.
+        /// How much time the tasks get to stop.
         policy: KillPolicy,
     },
-    /// An update is done with, and those of its range before it. Only with explicit acknowledgements.
+    /// Acknowledge an update and the earlier ones in its range. This needs explicit acknowledgements.
     Acknowledge {
-        /// Of which task.
+        /// The update's task.
         task: TaskId,
-        /// Its number.
+        /// The update's sequence number.
         sequence: u64,
     },
-    /// Ask what is known of tasks; none: of all. The answers are delivered as updates.
+    /// Request the status of these tasks. An empty list means all tasks. The answers arrive as updates.
     Reconcile(Vec<Query>),
-    /// Replace the framework's description and what it wants.
+    /// Replace the framework's description and the offers that it wants.
     UpdateFramework {
         /// The description.
         framework: Box<FrameworkInfo>,
-        /// What it wants.
+        /// The offers that it wants.
         wants: Wants,
     },
-    /// Ask something that has an answer for whoever asks.
+    /// Send a request that has an answer.
     Ask {
-        /// Where the answer goes.
+        /// Identifies the answer.
         ticket: Ticket,
-        /// What.
+        /// The request.
         question: Question,
     },
-    /// Remove the framework for good, then stop.
+    /// Remove the framework permanently, then stop.
     Teardown,
-    /// Stop; the framework stays, and its tasks run on.
+    /// Stop the session. The framework stays registered, and its tasks keep running.
     Stop,
 }
 
-/// Something that has an answer.
+/// A request that has an answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Question {
-    /// Why there are no offers, where a task stands, or whether a task would fit.
+    /// Asks why there are no offers, what state a task is in, or whether a task would fit.
     Explain(Subject),
     /// Sends bytes to an executor, at most once.
     Message {
-        /// Where it is.
+        /// The executor's agent.
         agent: AgentId,
-        /// Which.
+        /// The executor.
         executor: ExecutorId,
-        /// What.
+        /// The message.
         data: Vec<u8>,
     },
-    /// Sets resources of an agent aside for a role of the framework.
+    /// Reserves resources on an agent for one of the framework's roles.
     Reserve {
-        /// Of which agent.
+        /// The agent.
         agent: AgentId,
-        /// What; one of the same id is changed.
+        /// The reservation. It updates an existing one with the same id.
         reservation: Box<ReservationInfo>,
     },
-    /// Gives them back. Data on their volumes is removed.
+    /// Releases a reservation and deletes the data on its volumes.
     Unreserve {
-        /// Of which agent.
+        /// The agent.
         agent: AgentId,
-        /// Which.
+        /// The reservation.
         reservation: ReservationId,
     },
 }

@@ -1,6 +1,6 @@
-//! The scheduler's side of the conversation with a master, as a machine: it subscribes, finds the leader, comes back
-//! after failures, numbers, deduplicates, acknowledges and reconciles, so that a scheduler sees each thing once and in
-//! order.
+//! The scheduler's side of the protocol, as a state machine. It subscribes, finds the leader and reconnects after
+//! failures. It also numbers, deduplicates, acknowledges and reconciles, so that a scheduler sees each event once and
+//! in order.
 //!
 //! ```text
 //!            Start, Tick                       OpenStream, CloseStream
@@ -47,7 +47,7 @@ const STOP_PATIENCE: Duration = Duration::from_secs(5);
 /// How long a teardown may take. It is durable only once it is answered, so this is longer than [`STOP_PATIENCE`].
 const TEARDOWN_PATIENCE: Duration = Duration::from_secs(15);
 
-/// One scheduler's standing with the cluster.
+/// The state of one scheduler's connection to the cluster.
 #[derive(Debug)]
 pub struct Session {
     config: Config,
@@ -89,7 +89,7 @@ struct Stopping {
 }
 
 impl Session {
-    /// A session that has not begun.
+    /// Creates a session. It does nothing until it gets [`Input::Start`].
     #[must_use]
     pub fn new(config: Config) -> Self {
         Self {
@@ -112,7 +112,7 @@ impl Session {
         }
     }
 
-    /// Takes an input and says what is to be done, in this order.
+    /// Handles an input and returns the effects to perform, in order.
     pub fn handle(&mut self, moment: Moment, input: Input) -> Vec<Effect> {
         self.now = moment.now;
         self.jitter_permille = moment.jitter_permille.min(1000);
@@ -139,7 +139,7 @@ impl Session {
         std::mem::take(&mut self.out)
     }
 
-    /// When [`Input::Tick`] is due at the latest; none: nothing is waited for.
+    /// The latest time for the next [`Input::Tick`], or none if no timer is pending.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Monotonic> {
         if self.link.is_stopped() {
@@ -150,7 +150,7 @@ impl Session {
         [self.link.deadline(), stop, connect, self.calls_deadline()].into_iter().flatten().min()
     }
 
-    /// The tasks known, and of how many of them nothing terminal is known.
+    /// The number of known tasks, and how many of them have not reached a terminal state.
     #[must_use]
     pub fn task_counts(&self) -> (usize, usize) {
         self.tasks.counts()

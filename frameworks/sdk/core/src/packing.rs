@@ -5,20 +5,20 @@ use proto_types::{
     resources::{Kind, Ranges, Resource, Value},
 };
 
-/// What of an offer its framework may use for this role: everything unreserved, and what is reserved for the role.
+/// The resources of an offer that its role may use: the unreserved ones, and those reserved for the role.
 #[must_use]
 pub fn usable(offer: &Offer) -> Resources {
     offer.resources.usable_by(&offer.role)
 }
 
-/// What is left of an agent's offers while tasks are put into them.
+/// Tracks the remaining resources of an agent's offers while you assign tasks to them.
 #[derive(Debug, Clone, Default)]
 pub struct Packing {
     left: Resources,
 }
 
 impl Packing {
-    /// Begins with the whole offer.
+    /// Starts with all usable resources of the offer.
     #[must_use]
     pub fn new(offer: &Offer) -> Self {
         Self { left: usable(offer) }
@@ -29,8 +29,8 @@ impl Packing {
         self.left.add(&usable(offer));
     }
 
-    /// Takes what a task needs out of what is left; false, and nothing changed, if there is too little. What is
-    /// reserved for the role is used where the plain kind does not suffice.
+    /// Takes a task's resources from the remaining ones and returns them. It uses reserved resources if the unreserved
+    /// ones are not enough. If too little remains, it takes nothing and returns `None`.
     pub fn take(&mut self, needed: &Resources) -> Option<Resources> {
         if self.left.subtract(needed).is_ok() {
             return Some(needed.clone());
@@ -44,7 +44,7 @@ impl Packing {
         Some(taken)
     }
 
-    /// Takes one port, with whatever reservation it has: its number, and what a task asks for.
+    /// Takes one port, reserved or not. Returns its number and the resources to add to the task.
     pub fn take_port(&mut self) -> Option<(u16, Resources)> {
         let port = self.left.ports().numbers().next()?;
         let one = Resource { kind: Kind::plain(ResourceName::Ports), value: Value::Ranges(Ranges::single(port)) };
@@ -52,7 +52,7 @@ impl Packing {
         Some((u16::try_from(port).ok()?, taken))
     }
 
-    /// What is left.
+    /// The remaining resources.
     #[must_use]
     pub fn left(&self) -> &Resources {
         &self.left

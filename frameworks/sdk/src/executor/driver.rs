@@ -23,13 +23,13 @@ const EVENT_BYTES_MAX: usize = 64 << 20;
 const RETRY_MIN: Duration = Duration::from_millis(50);
 const RETRY_MAX: Duration = Duration::from_secs(1);
 
-/// Why an executor ended otherwise than by its own wish.
+/// Why an executor could not start or had to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It was not started by an agent.
+    /// No agent started this process.
     #[error(transparent)]
     Environment(#[from] InvalidEnvironment),
-    /// The agent does not want it.
+    /// The agent refused the executor.
     #[error("the agent refused this executor: {0}")]
     Refused(String),
 }
@@ -37,7 +37,7 @@ pub enum Error {
 /// Runs an executor until it stops.
 ///
 /// # Errors
-/// It was not started by an agent, or the agent does not want it.
+/// No agent started this process, or the agent refused the executor.
 pub async fn run<E: Executor>(executor: &mut E) -> Result<(), Error> {
     run_in(Environment::read()?, executor).await
 }

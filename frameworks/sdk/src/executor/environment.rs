@@ -3,36 +3,36 @@
 use proto_types::{ExecutorId, FrameworkId};
 use std::{env, path::PathBuf};
 
-/// What the agent tells an executor at its start, in its environment.
+/// The settings that the agent passes to an executor in environment variables.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Environment {
     /// The agent's Unix socket: `PROFFER_AGENT_SOCKET`.
     pub socket: PathBuf,
-    /// Whose executor this is: `PROFFER_FRAMEWORK_ID`.
+    /// The id of the executor's framework: `PROFFER_FRAMEWORK_ID`.
     pub framework: FrameworkId,
-    /// Which: `PROFFER_EXECUTOR_ID`.
+    /// The executor's id: `PROFFER_EXECUTOR_ID`.
     pub executor: ExecutorId,
-    /// Proves that the agent started it: `PROFFER_EXECUTOR_TOKEN`.
+    /// The token that authenticates the executor to the agent: `PROFFER_EXECUTOR_TOKEN`.
     pub token: String,
-    /// Its own directory: `PROFFER_SANDBOX`.
+    /// The executor's sandbox directory: `PROFFER_SANDBOX`.
     pub sandbox: PathBuf,
 }
 
-/// A variable that an executor needs is not there or wrong.
+/// A required environment variable is missing or invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{name} {message}; an executor must be started by an agent")]
 pub struct InvalidEnvironment {
-    /// Which.
+    /// The variable's name.
     pub name: &'static str,
     /// What is wrong with it.
     pub message: String,
 }
 
 impl Environment {
-    /// Reads it from this process's environment.
+    /// Reads the settings from this process's environment.
     ///
     /// # Errors
-    /// The first variable that is not there or wrong.
+    /// A variable is missing or invalid.
     pub fn read() -> Result<Self, InvalidEnvironment> {
         Self::read_from(|name| env::var(name).ok())
     }

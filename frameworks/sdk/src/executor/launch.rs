@@ -5,16 +5,17 @@ use std::{path::PathBuf, sync::Arc};
 
 /// One task to start. The environment of its command names the GPUs that it may use.
 ///
-/// Executors and their tests make and take apart such values, so no field is ever added.
+/// This struct will never get new fields, so executors and their tests can construct and destructure it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskLaunch {
     /// The task.
     pub task: Arc<TaskInfo>,
     /// Its sandbox.
     pub sandbox: PathBuf,
-    /// As whom, if its command names nobody.
+    /// The user to run the task as, unless its command names one.
     pub user: Option<String>,
-    /// Whether an earlier start of this executor had it already: then it is adopted or reported failed, never started.
+    /// Whether an earlier run of this executor already received the task. If so, adopt the task or report it as failed.
+    /// Never start it again.
     pub adopt: bool,
 }
 

@@ -1,8 +1,8 @@
-//! Write an executor of your own: what runs a framework's tasks on an agent.
+//! Write a custom executor. An executor runs a framework's tasks on an agent.
 //!
-//! Implement [`Executor`] and [`run`] it. The agent starts it with what it must know in its environment; the driver
-//! connects over the agent's Unix socket, keeps every update until the agent has it on disk, and connects again when the
-//! agent restarts, while the tasks run on.
+//! Implement [`Executor`] and [`run`] it. The agent starts your program and passes its settings in environment
+//! variables. The driver connects to the agent's Unix socket and keeps every update until the agent has stored it. If
+//! the agent restarts, the driver reconnects and the tasks keep running.
 
 mod driver;
 mod environment;
@@ -24,37 +24,39 @@ use tokio::sync::mpsc;
 /// Reports and messages that may wait for the driver; whoever sends more waits.
 const COMMANDS_MAX: usize = 1024;
 
-/// What an executor does. The driver calls one handler at a time; a handler must not block.
+/// The handlers of an executor. The driver calls one at a time. A handler must not block.
 #[expect(unused_variables, reason = "the names of parameters without a use are documentation here")]
 pub trait Executor: Send {
-    /// The agent is there: for the first time, or again after its restart. `kill_grace` holds for tasks that name none.
+    /// The executor has connected to the agent, for the first time or after the agent's restart. `kill_grace` is the
+    /// grace period of tasks that set none.
     fn connected(&mut self, context: &mut Context<'_>, agent: &AgentId, hostname: &str, kill_grace: Duration) {}
 
-    /// The agent is away. Tasks run on; updates are kept.
+    /// The connection to the agent is lost. Tasks keep running, and the driver keeps their updates.
     fn disconnected(&mut self, context: &mut Context<'_>) {}
 
-    /// Start these tasks, with `group` so that they live and die together. Each is asked for once.
+    /// Start these tasks. If `group` is true, they must start together and fail together. The driver passes each task
+    /// once.
     fn launch(&mut self, context: &mut Context<'_>, tasks: Vec<TaskLaunch>, group: bool);
 
-    /// End a task. What the policy leaves open is as the task's description says, and then as the agent does. A task that is
-    /// drained first is KILLING from now on. Another kill of the same task can only leave it less time.
+    /// Kill a task. Unset fields of the policy come from the task's own kill policy, or else from the agent's defaults.
+    /// Report the task as KILLING as soon as it starts draining. A second kill can only shorten its remaining time.
     fn kill(&mut self, context: &mut Context<'_>, task: TaskId, policy: KillPolicy);
 
-    /// Bytes from the scheduler.
+    /// A message from the scheduler has arrived.
     fn message(&mut self, context: &mut Context<'_>, data: Vec<u8>) {}
 
-    /// End all tasks without draining them, then [`Context::stop`].
+    /// Kill all tasks without draining them, then call [`Context::stop`].
     fn shutdown(&mut self, context: &mut Context<'_>, grace: Option<Duration>);
 }
 
-/// What a handler may do.
+/// The calls that a handler can make.
 #[derive(Debug)]
 pub struct Context<'a> {
     commands: &'a mut VecDeque<Command>,
     handle: &'a Reporter,
 }
 
-/// What an executor's own tasks may do. Cheap to clone.
+/// Sends updates and messages from outside a handler, such as from another async task. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Reporter {
     commands: mpsc::Sender<Command>,
@@ -69,25 +71,26 @@ enum Command {
 }
 
 impl Context<'_> {
-    /// Reports on a task. The driver delivers it, however long the agent is away.
+    /// Sends a status update. If the agent is down, the driver keeps the update until the agent is back.
     ///
-    /// A report above 512 KiB is replaced by one that names the limit, and FINISHED then becomes FAILED.
+    /// If an update exceeds 512 KiB, the driver replaces its content with an error message and turns FINISHED into
+    /// FAILED.
     pub fn update(&mut self, status: TaskStatus) {
         self.commands.push_back(Command::Update(Box::new(status)));
     }
 
-    /// Sends bytes to the scheduler, at most once; while the agent is away they are lost.
-    /// A message above 512 KiB is dropped, with an error in the log.
+    /// Sends bytes to the scheduler. The message arrives at most once, and is lost if the agent is down. The driver
+    /// drops messages above 512 KiB and logs an error.
     pub fn send_message(&mut self, data: Vec<u8>) {
         self.commands.push_back(Command::Message(data));
     }
 
-    /// Ends the driver once every task is over and the agent has every update.
+    /// Stops the driver once all tasks have ended and the agent has received all updates.
     pub fn stop(&mut self) {
         self.commands.push_back(Command::Stop);
     }
 
-    /// For tasks of the executor's own.
+    /// Returns a reporter for use outside handlers.
     #[must_use]
     pub fn reporter(&self) -> Reporter {
         self.handle.clone()
@@ -95,33 +98,34 @@ impl Context<'_> {
 }
 
 impl Reporter {
-    /// Reports on a task. The driver delivers it, however long the agent is away.
+    /// Sends a status update. If the agent is down, the driver keeps the update until the agent is back.
     ///
-    /// A report above 512 KiB is replaced by one that names the limit, and FINISHED then becomes FAILED.
+    /// If an update exceeds 512 KiB, the driver replaces its content with an error message and turns FINISHED into
+    /// FAILED.
     pub async fn update(&self, status: TaskStatus) {
         // Without a driver the process is about to end, and nobody is left to tell.
         let _ = self.commands.send(Command::Update(Box::new(status))).await;
     }
 
-    /// Sends bytes to the scheduler, at most once; while the agent is away they are lost.
-    /// A message above 512 KiB is dropped, with an error in the log.
+    /// Sends bytes to the scheduler. The message arrives at most once, and is lost if the agent is down. The driver
+    /// drops messages above 512 KiB and logs an error.
     pub async fn send_message(&self, data: Vec<u8>) {
         let _ = self.commands.send(Command::Message(data)).await;
     }
 
-    /// Ends the driver once every task is over and the agent has every update.
+    /// Stops the driver once all tasks have ended and the agent has received all updates.
     pub async fn stop(&self) {
         let _ = self.commands.send(Command::Stop).await;
     }
 
-    /// What the agent said at the start.
+    /// The settings that the agent passed to the executor.
     #[must_use]
     pub fn environment(&self) -> &Environment {
         &self.environment
     }
 }
 
-/// A bare report on a task, of now.
+/// Creates a status update with this state and message, and the current time.
 #[must_use]
 pub fn report(task: &TaskId, state: TaskState, message: impl Into<String>) -> TaskStatus {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -72,7 +72,8 @@ impl Updates {
 fn within_limit(update: NumberedStatus) -> NumberedStatus {
     let Err(invalid) = check_update_size(&update) else { return update };
     let TaskStatus { task, state, source, timestamp, healthy, exit_code, signal, .. } = update.status;
-    let message = format!("dropped the content of a {state} update, which {}; use a file", invalid.message);
+    let message =
+        format!("dropped the content of a {state} update, which {}; use a file for large data", invalid.message);
     tracing::error!(%task, "{message}");
     // A task whose result is lost must not look successful.
     let state = if state == TaskState::Finished { TaskState::Failed } else { state };

@@ -3,7 +3,7 @@
 use super::{Operator, OperatorError, v1};
 
 impl Operator {
-    /// Has no more offers made of an agent; its tasks run on.
+    /// Stops offering an agent's resources. Its tasks keep running.
     ///
     /// # Errors
     /// The call failed.
@@ -16,7 +16,7 @@ impl Operator {
         .map(|_: v1::DeactivateAgentResponse| ())
     }
 
-    /// Has no more offers made of an agent, and ends its tasks.
+    /// Stops offering an agent's resources, and kills its tasks.
     ///
     /// # Errors
     /// The call failed.
@@ -29,7 +29,7 @@ impl Operator {
         .map(|_: v1::DrainAgentResponse| ())
     }
 
-    /// Has an agent offered again.
+    /// Puts an agent back into service.
     ///
     /// # Errors
     /// The call failed.
@@ -42,7 +42,7 @@ impl Operator {
         .map(|_: v1::ReactivateAgentResponse| ())
     }
 
-    /// Says that an agent never comes back.
+    /// Removes an agent permanently.
     ///
     /// # Errors
     /// The call failed.
@@ -55,7 +55,7 @@ impl Operator {
         .map(|_: v1::MarkAgentGoneResponse| ())
     }
 
-    /// Sets resources of an agent aside for a role.
+    /// Reserves resources on an agent for a role.
     ///
     /// # Errors
     /// The call failed.
@@ -69,7 +69,7 @@ impl Operator {
         .map(|_: v1::ReserveResourcesResponse| ())
     }
 
-    /// Gives reserved resources back. Data on their volumes is removed.
+    /// Releases a reservation and deletes the data on its volumes.
     ///
     /// # Errors
     /// The call failed.
@@ -83,7 +83,7 @@ impl Operator {
         .map(|_: v1::UnreserveResourcesResponse| ())
     }
 
-    /// Plans the maintenance of agents.
+    /// Schedules maintenance for agents.
     ///
     /// # Errors
     /// The call failed.
@@ -96,7 +96,7 @@ impl Operator {
         .map(|_: v1::ScheduleMaintenanceResponse| ())
     }
 
-    /// Takes back what is planned for agents, or ends the maintenance that has begun.
+    /// Cancels the scheduled maintenance of agents, or ends it if it has begun.
     ///
     /// # Errors
     /// The call failed.

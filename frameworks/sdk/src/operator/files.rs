@@ -3,22 +3,22 @@
 use super::{Operator, OperatorError, v1};
 use tonic::Streaming;
 
-/// What is wanted of a sandbox.
+/// Selects a file or directory in a task's sandbox.
 #[derive(Debug, Clone)]
 pub struct FileWanted {
-    /// Whose task.
+    /// The id of the task's framework.
     pub framework: String,
-    /// Which.
+    /// The task's id.
     pub task: String,
-    /// The agent that ran it, as its updates say; empty: the master knows.
+    /// The task's agent, as named in its updates. If empty, the master looks it up.
     pub agent: String,
-    /// The path in the task's sandbox; empty: the sandbox itself.
+    /// The path in the task's sandbox. An empty path means the sandbox itself.
     pub path: String,
-    /// Where reading starts, in bytes; negative: so many before the end.
+    /// The byte at which reading starts. A negative offset counts from the end.
     pub offset: i64,
 }
 
-/// What comes of a sandbox, piece by piece.
+/// A stream of chunks from a sandbox.
 #[derive(Debug)]
 pub struct Files {
     chunks: Streaming<v1::FileChunk>,
@@ -26,7 +26,7 @@ pub struct Files {
 }
 
 impl Files {
-    /// The next piece; none at the end.
+    /// Returns the next chunk, or `None` at the end.
     ///
     /// # Errors
     /// The file cannot be read, or the connection broke.
@@ -49,7 +49,7 @@ impl Operator {
         Ok(entries)
     }
 
-    /// Reads a file to its present end.
+    /// Reads a file to its current end.
     ///
     /// # Errors
     /// There is no such task or file, or the call failed.
@@ -57,7 +57,7 @@ impl Operator {
         self.files(wanted, v1::FileAction::Read).await
     }
 
-    /// Reads a file and what is appended to it until its task is over.
+    /// Reads a file, and follows it until its task has ended.
     ///
     /// # Errors
     /// There is no such task or file, or the call failed.
@@ -65,8 +65,8 @@ impl Operator {
         self.files(wanted, v1::FileAction::Follow).await
     }
 
-    /// Reads all that is kept of what a task wrote to its `stdout` or `stderr`, the oldest first. Offsets count from the
-    /// first byte that it ever wrote there; where a chunk begins later than the one before ended, output was removed.
+    /// Reads the retained `stdout` or `stderr` of a task, oldest first. Offsets count from the first byte that the task
+    /// wrote. A gap between two chunks means that the agent has removed that output.
     ///
     /// # Errors
     /// There is no such task or output, or the call failed.
@@ -74,7 +74,7 @@ impl Operator {
         self.open(wanted, v1::FileAction::Read, true).await
     }
 
-    /// The same, and what the task appends until it is over.
+    /// Like [`Self::read_output`], but follows the output until the task has ended.
     ///
     /// # Errors
     /// There is no such task or output, or the call failed.

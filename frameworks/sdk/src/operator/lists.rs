@@ -5,16 +5,16 @@ use super::{Operator, OperatorError, v1};
 /// The largest page there is: fewer round trips for long lists.
 const PAGE_SIZE: u32 = 1000;
 
-/// Which tasks are listed.
+/// Selects the tasks to list.
 #[derive(Debug, Clone, Default)]
 pub struct TaskFilter {
-    /// Only of this framework; empty: of all.
+    /// Only tasks of this framework. Empty means any framework.
     pub framework: String,
-    /// Only on this agent; empty: on all.
+    /// Only tasks on this agent. Empty means any agent.
     pub agent: String,
-    /// Only of this id; empty: of all.
+    /// Only tasks with this id. Empty means any id.
     pub task: String,
-    /// Whether tasks that are over are left out.
+    /// Whether to leave out tasks that have ended.
     pub active_only: bool,
 }
 
@@ -72,7 +72,7 @@ impl Operator {
         })
     }
 
-    /// All offers outstanding.
+    /// All outstanding offers.
     ///
     /// # Errors
     /// A call failed.

@@ -1,4 +1,4 @@
-//! For tools: lists, changes, explanations and files, from whichever master leads.
+//! A client for tools. It lists, changes and explains the cluster and reads sandbox files, through the leading master.
 
 mod agents;
 mod files;
@@ -44,15 +44,15 @@ pub enum OperatorError {
     /// No master answered.
     #[error("no master answers at {master}: {message}")]
     Unreachable {
-        /// Where it was looked for.
+        /// The addresses that the client tried.
         master: String,
         /// Why.
         message: String,
     },
-    /// No master leads.
+    /// No master is the leader.
     #[error("the master at {master} does not lead and knows of no leader; try again in a few seconds")]
     NoLeader {
-        /// Who said so.
+        /// The master that reported this.
         master: String,
     },
     /// The master refused.
@@ -66,7 +66,7 @@ pub enum OperatorError {
     },
 }
 
-/// A connection to the leading master for tools.
+/// A tool's connection to the leading master.
 #[derive(Debug, Clone)]
 pub struct Operator {
     /// Whom to ask: masters, or their election.
@@ -82,7 +82,7 @@ pub struct Operator {
 }
 
 impl OperatorError {
-    /// Whether the same call may succeed a little later: the master, or the agent that it asked, is away.
+    /// Whether a retry may succeed, for example because the master or an agent was only unreachable.
     #[must_use]
     pub fn is_passing(&self) -> bool {
         !matches!(self, Self::Refused(_))
@@ -90,13 +90,13 @@ impl OperatorError {
 }
 
 impl Operator {
-    /// A client of this master, or of the one that leads in its stead.
+    /// Creates a client of this master. If another master is the leader, the client uses that one.
     #[must_use]
     pub fn new(master: MasterAddress) -> Self {
         Self::of(vec![master])
     }
 
-    /// A client of whichever of these masters leads; of the default one if none is named.
+    /// Creates a client that finds the leader through these masters. An empty list means the default address.
     #[must_use]
     pub fn of(masters: Vec<MasterAddress>) -> Self {
         let master = masters.first().cloned().unwrap_or_default();
@@ -104,7 +104,7 @@ impl Operator {
         Self { masters, election: None, master, channel, credential: None, on_wait: None }
     }
 
-    /// Shows this credential, not the one that [`crate::channel`] would find.
+    /// Uses this credential instead of the one that [`crate::channel`] would find.
     #[must_use]
     pub fn with_credential(mut self, credential: Credential) -> Self {
         self.channel = self.channel.map(|_| channel_with(&self.master, Some(credential.clone())));
@@ -112,8 +112,8 @@ impl Operator {
         self
     }
 
-    /// Makes a call about users, tokens, certificates or the audit log. It is made again at the leader if this master is
-    /// none.
+    /// Makes a call about users, tokens, certificates or the audit log. If this master is not the leader, the client
+    /// repeats the call at the leader.
     ///
     /// # Errors
     /// The call failed.
@@ -125,8 +125,8 @@ impl Operator {
             .await
     }
 
-    /// Makes a call of any of the master's services over the channel that `call` gets. It is made again at the leader if
-    /// this master is none.
+    /// Calls any of the master's services. `call` gets the channel to use. If this master is not the leader, the client
+    /// repeats the call at the leader.
     ///
     /// # Errors
     /// The call failed.
@@ -137,20 +137,20 @@ impl Operator {
         self.ask_over(call).await
     }
 
-    /// Tells this function why a call has to wait for a leader, if that takes longer than two seconds.
+    /// Sets a callback that gets the reason when a call waits more than two seconds for a leader.
     #[must_use]
     pub fn on_wait(mut self, tell: fn(&str)) -> Self {
         self.on_wait = Some(tell);
         self
     }
 
-    /// Where the master is that answered last.
+    /// The address of the master that answered last.
     #[must_use]
     pub fn master(&self) -> &MasterAddress {
         &self.master
     }
 
-    /// The cluster as a whole.
+    /// Returns an overview of the cluster.
     ///
     /// # Errors
     /// The call failed.
@@ -158,7 +158,7 @@ impl Operator {
         self.ask(|mut client| async move { client.get_cluster(v1::GetClusterRequest {}).await }).await
     }
 
-    /// Everything that changes, of these kinds; none: of all.
+    /// Watches changes of these kinds. An empty list means all kinds.
     ///
     /// # Errors
     /// The call failed.
@@ -171,7 +171,7 @@ impl Operator {
         .await
     }
 
-    /// Why a framework gets no offers.
+    /// Explains why a framework gets no offers.
     ///
     /// # Errors
     /// The call failed.
@@ -179,7 +179,7 @@ impl Operator {
         self.explain(v1::explain_subject_request::Subject::FrameworkId(framework.to_owned())).await
     }
 
-    /// Where a task stands: its id, or `framework/id`.
+    /// Explains a task's state. `task` is its id, or `framework/id`.
     ///
     /// # Errors
     /// The call failed.
@@ -187,7 +187,7 @@ impl Operator {
         self.explain(v1::explain_subject_request::Subject::Task(task.to_owned())).await
     }
 
-    /// What is the matter with a role.
+    /// Explains a role's state.
     ///
     /// # Errors
     /// The call failed.
@@ -208,7 +208,7 @@ impl Operator {
         .map(|_: v1::UpdateRoleResponse| ())
     }
 
-    /// Kills a task; says whose it is.
+    /// Kills a task, and returns its framework's id.
     ///
     /// # Errors
     /// The call failed.
@@ -221,7 +221,7 @@ impl Operator {
         .map(|response: v1::KillTaskResponse| response.framework_id)
     }
 
-    /// Removes a framework for good.
+    /// Removes a framework permanently.
     ///
     /// # Errors
     /// The call failed.
@@ -234,7 +234,7 @@ impl Operator {
         .map(|_: v1::TeardownFrameworkResponse| ())
     }
 
-    /// Where does this agent stand, and who has its resources? Masters of earlier versions do not know.
+    /// Explains an agent's state and the use of its resources. Older masters do not support this.
     ///
     /// # Errors
     /// The call failed.
