@@ -58,7 +58,7 @@ pub(crate) fn carry_out(objects: &Objects, check: impl Fn(&Stored) -> Result<(),
     if let Some(path) = restore {
         match restorable(&path, check) {
             Ok(restored) => {
-                tracing::warn!(path = %path.display(), objects = restored.len(), "restoring a backup over all stored state");
+                tracing::warn!(path = %path.display(), objects = restored.len(), "restoring a backup, which replaces all stored state");
                 stored = restored;
             }
             Err(error) => {

@@ -69,7 +69,7 @@ impl Metrics {
         let help = "Time to store a batch";
         marathon.register_with_unit("commit", help, Unit::Seconds, metrics.commit_seconds.clone());
         marathon.register("http_responses", "Responses by status code", metrics.responses.clone());
-        marathon.register("effects_held", "Effects that wait for the store", metrics.effects_held.clone());
+        marathon.register("effects_held", "Actions that wait until a change is stored", metrics.effects_held.clone());
         marathon.register("requests_waiting", "Requests waiting for a response", metrics.requests_waiting.clone());
         marathon.register_collector(Box::new(State(Arc::clone(seat))));
         registry.register_collector(Box::new(AppMetrics(Arc::clone(seat))));

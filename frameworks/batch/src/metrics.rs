@@ -114,7 +114,7 @@ fn encode_jobs(encoder: &mut DescriptorEncoder<'_>, view: &View) -> fmt::Result 
     let mut jobs: Vec<&Job> = view.unended().collect();
     jobs.sort_by_key(|job| job.tally.active == 0);
     let omitted = jobs.split_off(jobs.len().min(JOBS_MAX)).len();
-    let help = "Jobs that have not ended and have no metrics of their own";
+    let help = "Unfinished jobs without metrics of their own, because there are too many";
     let mut metric = encoder.encode_descriptor("proffer_batch_jobs_omitted", help, None, MetricType::Gauge)?;
     metric.encode_gauge(&i64::try_from(omitted).unwrap_or(i64::MAX))?;
     let help = "Elements of a job by state";
@@ -128,7 +128,7 @@ fn encode_jobs(encoder: &mut DescriptorEncoder<'_>, view: &View) -> fmt::Result 
         let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
         jobs.iter().try_for_each(|job| metric.encode_family(&OfJob { job_id: job.id.0 })?.encode_gauge(&value(job)))
     };
-    let help = "Failed attempts of a job's elements that are retried";
+    let help = "Failed attempts of a job's unfinished elements";
     gauge("proffer_batch_job_failed_attempts", help, |job| job.failures.into())?;
     let help = "Submission time of a job";
     gauge("proffer_batch_job_submit_timestamp_seconds", help, |job| job.submitted_ms as f64 / 1000.0)

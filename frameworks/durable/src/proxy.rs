@@ -105,7 +105,7 @@ pub async fn who<T>(seat: &Seat<T>) -> Result<Leader<T>, Unanswered> {
         }
     }
     if !seat.is_elected() {
-        return Err(Unanswered::unavailable("its store is unavailable; try again in a moment"));
+        return Err(Unanswered::unavailable("the framework's store is unavailable; try again in a moment"));
     }
     Err(Unanswered::new(StatusCode::BAD_GATEWAY, "Could not determine the current leader"))
 }

@@ -183,7 +183,7 @@ pub fn client(channel: Channel) -> RehearsalServiceClient<Channel> {
 #[must_use]
 pub fn explain_age(status: Status) -> Status {
     match is_unknown_call(&status) {
-        true => Status::failed_precondition("the master's release has no dry runs; upgrade the master"),
+        true => Status::failed_precondition("the master is too old for dry runs; upgrade the master"),
         false => status,
     }
 }

@@ -39,7 +39,7 @@ pub(super) fn of_spec(scene: &Scene<'_>, spec: &RunSpec, has_problem: bool) -> V
         // Pods have no such commands.
         if spec.is_pod() { action } else { action.command(format!("proffer app {name} {id}{arguments}{force}")) }
     };
-    let explanation = format!("Starts or stops instances of {id} until this many run. Others keep running.");
+    let explanation = format!("Starts or stops instances of {id} to reach this number. No instance is restarted.");
     let scale = button("Scale", "scale", explanation, " N").number("instances", "Instances", instances.into());
     let restart = (!spec.is_pod() && instances > 0).then(|| {
         let explanation = format!("Replaces every instance of {id}, following its upgrade strategy.");
@@ -49,7 +49,7 @@ pub(super) fn of_spec(scene: &Scene<'_>, spec: &RunSpec, has_problem: bool) -> V
     let rollback = scene.view.rollback_target(spec).map(|target| {
         let (version, fields) = (target.version(), listed(&changed_fields(spec, &target)));
         let (time, instances) = (clock::second(version.millis()), count(target.instances().into(), "instance"));
-        let explanation = format!("Returns {id} to its version of {time}, with {instances}. That changes {fields}.");
+        let explanation = format!("Returns {id} to its version from {time}, with {instances}. That changes {fields}.");
         let label = format!("Roll back to {}", clock::minute(version.millis()));
         let action = button(&label, "rollback", explanation, &format!(" {version}")).hidden("version", version);
         if has_problem { action.main() } else { action }

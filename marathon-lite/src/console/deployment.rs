@@ -131,7 +131,10 @@ fn ended_steps(scene: &Scene<'_>, ended: &Ended) -> Section {
         ]
     };
     let list = List::new(scene.visit, &["Step", "App", "Change", "State"], "You have no permission to see its steps.");
-    let note =
-        if outline.left_out > 0 { format!("{} further changes are not kept", outline.left_out) } else { String::new() };
+    let note = if outline.left_out > 0 {
+        format!("{} more changes were not recorded", outline.left_out)
+    } else {
+        String::new()
+    };
     Section::new("Steps", list.of(&outline.actions, passes, row)).note(note)
 }

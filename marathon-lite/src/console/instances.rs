@@ -28,7 +28,7 @@ pub(super) fn section(scene: &Scene<'_>, spec: &RunSpec, usage: &BTreeMap<String
         |filter: &Filter, (one, task): &(&Instance, &TaskId)| filter.admits(&[task.as_str(), state(one).1, &one.host]);
     let row = |(one, task): (&Instance, &TaskId)| row(scene, spec, one, state(one), task, usage.get(task.as_str()));
     let list = List::new(scene.visit, &COLUMNS, "No instance exists right now.").of(tasks, passes, row);
-    Section::new("Instances", list).note("used of requested")
+    Section::new("Instances", list).note("resources show the used and the requested amount")
 }
 
 /// A task's short name: the start of its instance's UUID, and in a pod the name of its container.

@@ -43,7 +43,7 @@ impl View {
         }
         match self.expected {
             Some((first, at)) if first == id && at > now.wall.0 => Some(format!(
-                "{}; the time limits of running jobs let it start in {} at the latest",
+                "{}; it will start in {} at the latest, based on the time limits of running jobs",
                 needs(job),
                 span(at - now.wall.0)
             )),
@@ -97,7 +97,7 @@ impl Job {
         let [cpus, mem, gpus] = [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus].map(most);
         let suitable = fits.iter().filter(|(_, count)| *count > 0).count();
         let old = agents.clone().filter(|info| demand.needs_upgrade(info)).count();
-        let upgrade = if old > 0 { format!("{old} need an upgrade for Slurm's jobs, ") } else { String::new() };
+        let upgrade = if old > 0 { format!("{old} need an upgrade to run Slurm jobs, ") } else { String::new() };
         Some(format!(
             "{}: {suitable} of {} agents can run one of its tasks, {upgrade}and none has more than {cpus} cpus, {mem} MiB or \
              {gpus} GPUs, so it will never start",
@@ -119,9 +119,9 @@ fn needs(job: &Job) -> String {
     let each = words(&each);
     match (tasks, job.spec.nodes) {
         (1, _) => format!("waiting for an agent with {} free{like}{exclusive}", words(&job.spec.least_resources())),
-        (_, None) => format!("waiting for {tasks} times {each}, all at once{more}{like}{exclusive}"),
+        (_, None) => format!("waiting for {tasks} sets of {each}, all at once{more}{like}{exclusive}"),
         (_, Some(nodes)) => {
-            format!("waiting for {tasks} times {each}, all at once on {nodes} agents{more}{like}{exclusive}")
+            format!("waiting for {tasks} sets of {each}, all at once on {nodes} agents{more}{like}{exclusive}")
         }
     }
 }

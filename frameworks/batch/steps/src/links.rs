@@ -28,7 +28,7 @@ pub fn create(directory: &Path, program: &Path) -> io::Result<()> {
     let is_own = |path: &Path| path.read_link().is_ok_and(|target| target.file_name() == program.file_name());
     if let Some(other) = present.iter().find(|path| !is_own(path)) {
         return Err(io::Error::other(format!(
-            "{} is another program; remove it or choose another directory",
+            "{} exists and is not a link to this program; remove it or choose another directory",
             other.display()
         )));
     }
@@ -68,7 +68,7 @@ mod tests {
         fs::remove_file(path("srun")).unwrap();
         fs::write(path("srun"), "real").unwrap();
         let refusal = create(directory.path(), Path::new("/third/proffer")).unwrap_err();
-        assert!(refusal.to_string().contains("srun is another program"), "{refusal}");
+        assert!(refusal.to_string().contains("srun exists and is not a link"), "{refusal}");
         assert_eq!(path("sbatch").read_link().unwrap(), Path::new("/new/proffer"));
     }
 }

@@ -236,7 +236,7 @@ impl Session {
 
     fn on_never_launched(&mut self, status: &TaskStatus) {
         if self.tasks.forget_unreported(&status.task) {
-            let message = "the master changed while the launch was under way, and there is no such task".to_owned();
+            let message = "the master changed during the launch, and the new master does not know the task".to_owned();
             let rejection = Rejection { kind: RejectionKind::OfferGone, field: String::new(), message, free: None };
             self.deliver(Notice::Rejected { task: status.task.clone(), rejection });
         }

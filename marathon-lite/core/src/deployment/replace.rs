@@ -233,8 +233,8 @@ fn describe(input: &Replace<'_>, counts: &Counts, bounds: &Bounds, canary: Canar
     let starting = (new_staying + input.ended).saturating_sub(*taken_over);
     let mut text = format!(
         "{taken_over} of {} new instances are healthy and ready, {starting} are starting, {launch} wait to be \
-         launched; {old_active} old ones remain, {} of them being killed; at least {} must be healthy ({} are), at \
-         most {} may exist",
+         launched; {old_active} old ones remain, {} of them being killed; the upgrade needs at least {} healthy \
+         instances (now {}) and allows at most {} in total",
         input.instances,
         old_active - old_staying,
         bounds.minimum,

@@ -87,15 +87,17 @@ impl<'a> Kind<'a> {
         let agents = format!("{} of {offered} agents", self.agents);
         match shortage {
             Shortage::Amount { name, needed, free: Scalar::ZERO } => {
-                format!("each needs {}, and none is free ({agents})", amount(name, *needed))
+                format!("each instance needs {}, and none is free ({agents})", amount(name, *needed))
             }
             Shortage::Amount { name, needed, free } => {
                 let needed = amount(name, *needed);
-                format!("each needs {needed}, but the largest free amount is {free}, on {host} ({agents} lack {name})")
+                format!(
+                    "each instance needs {needed}, but the largest free amount is {free}, on {host} ({agents} lack {name})"
+                )
             }
             Shortage::Ports { needed, free } => {
                 format!(
-                    "too few ports: each needs {needed}, but the largest free amount is {free}, on {host} ({agents})"
+                    "too few ports: each instance needs {needed}, but the largest free amount is {free}, on {host} ({agents})"
                 )
             }
             Shortage::Constraint { .. } if self.found.is_empty() => {
@@ -104,16 +106,18 @@ impl<'a> Kind<'a> {
             Shortage::Constraint { .. } => {
                 format!("constraint {key} is not met on {agents} ({})", self.found.join(", "))
             }
-            Shortage::PortTaken(port) => format!("each needs port {port}, which is in use on {agents}"),
+            Shortage::PortTaken(port) => format!("each instance needs port {port}, which is in use on {agents}"),
             Shortage::NoSuchPort { port, ports } if self.agents == offered => format!(
                 "no agent offers port {port} ({host} offers {}); use another port, or add it to the --resources of an agent",
                 some_ports(ports)
             ),
-            Shortage::NoSuchPort { port, .. } => format!("each needs port {port}, which {agents} do not offer"),
+            Shortage::NoSuchPort { port, .. } => {
+                format!("each instance needs port {port}, which {agents} do not offer")
+            }
             Shortage::Role => format!("{agents} offered nothing for the accepted resource roles"),
             Shortage::Reservation => format!("{agents} have no volume of this app"),
-            Shortage::Maintenance { .. } => format!("{agents} go into maintenance"),
-            Shortage::Scarce => format!("{agents} have gpus, which are kept for apps that use them"),
+            Shortage::Maintenance { .. } => format!("{agents} are scheduled for maintenance"),
+            Shortage::Scarce => format!("{agents} have GPUs and are kept for apps that need GPUs"),
             Shortage::BetterElsewhere => {
                 format!("{agents} fit, but the app waits for one that matches its constraints better")
             }

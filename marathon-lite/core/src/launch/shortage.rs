@@ -101,7 +101,7 @@ impl Shortage {
             Self::NoSuchPort { port, ports } => {
                 format!("needs port {port}, which the agent does not offer; it offers {}", some_ports(ports))
             }
-            Self::Scarce => "its agent has gpus, which are kept for apps that use them".to_owned(),
+            Self::Scarce => "its agent has GPUs and is kept for apps that need GPUs".to_owned(),
         }
     }
 }

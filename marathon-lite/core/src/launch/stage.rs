@@ -163,7 +163,7 @@ impl Stage<'_> {
             let needed = resources.unreserved().quantities();
             if !headroom.admit(&needed) {
                 return Err(format!(
-                    "each needs {needed}, but limits and guarantees leave role {role} only {headroom}"
+                    "each instance needs {needed}, but limits and guarantees leave role {role} only {headroom}"
                 ));
             }
             *headroom =

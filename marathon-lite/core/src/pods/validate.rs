@@ -49,7 +49,8 @@ pub(super) fn pod(pod: &PodDefinition, previous: Option<&str>, support: &Support
         linux.check(pod.containers.iter().all(|container| container.image.is_some()), "", report);
         let images = pod.containers.iter().filter(|container| container.image.is_some()).count();
         if linux.private_ipc().is_some() && (1..pod.containers.len()).contains(&images) {
-            let why = "PRIVATE needs an image in all containers or in none: processes cannot share memory with images";
+            let why = "PRIVATE needs an image in all containers or in none, because plain processes cannot share \
+                       memory with Docker containers";
             report.refuse("/linuxInfo/ipcInfo/mode", why);
         }
     }
@@ -145,13 +146,19 @@ fn endpoint_numbers(pod: &PodDefinition, report: &Report) {
             report.refuse(&format!("{path}/containerPort"), "is not allowed with host networking; use 'hostPort'");
         }
         if host && endpoint.host_port.is_none() {
-            report.refuse(&format!("{path}/hostPort"), "not defined; it is needed with host networking (0: any)");
+            report.refuse(
+                &format!("{path}/hostPort"),
+                "not defined; it is needed with host networking (0 means any free port)",
+            );
         }
         if !host && endpoint.container_port.is_none() {
-            report.refuse(&format!("{path}/containerPort"), "not defined; it is needed without host networking");
+            report.refuse(
+                &format!("{path}/containerPort"),
+                "not defined; it is needed unless the pod uses host networking",
+            );
         }
         if endpoint.network_names.iter().any(|name| !names.contains(name.as_str())) {
-            report.refuse(&format!("{path}/networkNames"), "must be names of '/networks'");
+            report.refuse(&format!("{path}/networkNames"), "must only name networks from '/networks'");
         }
     }
 }

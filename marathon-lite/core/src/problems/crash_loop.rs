@@ -47,7 +47,7 @@ impl View {
         let is_since_change = began_after <= CAUSED_WITHIN.saturating_add(streak.longest);
         let fields = if is_since_change { self.last_change(spec) } else { Vec::new() };
         if !fields.is_empty() {
-            reason += &format!(" It began {} after the change of {}.", span(began_after), listed(&fields));
+            reason += &format!(" The failures began {} after a change to {}.", span(began_after), listed(&fields));
         }
         let mut subjects = vec![self.subject(SubjectKind::App, id), self.subject(SubjectKind::Task, &last.task)];
         // The last end may be no part of the streak, such as that of an instance on a lost agent.

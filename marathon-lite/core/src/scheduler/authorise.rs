@@ -173,6 +173,6 @@ fn may_read_secret(caller: &Identity, source: &str) -> Result<(), Forbidden> {
         return Ok(());
     }
     caller.require(&Permission::Privileged).map_err(|why| {
-        Forbidden(format!("the secret {source} is not file:GROUP/NAME of a group that the caller deploys to: {why}"))
+        Forbidden(format!("the secret {source} is outside the groups that you may deploy to (file:GROUP/NAME): {why}"))
     })
 }

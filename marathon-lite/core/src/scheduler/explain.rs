@@ -119,7 +119,7 @@ fn unhealthy(all: &[&Instance]) -> Vec<String> {
         let (failures, why) = check.map_or((0, None), |check| {
             (check.consecutive_failures, check.last_failure_cause.as_deref().filter(|cause| !cause.is_empty()))
         });
-        let why = why.map(|why| format!(", last: {why}")).unwrap_or_default();
+        let why = why.map(|why| format!(", last failure: {why}")).unwrap_or_default();
         format!("{} on {} is unhealthy: {failures} checks failed in a row{why}", one.id, one.host)
     };
     let mut lines: Vec<String> = sick.iter().take(NAMED_MAX).map(line).collect();
@@ -137,12 +137,16 @@ fn unproven(all: &[&Instance]) -> Vec<String> {
     let mut lines = Vec::new();
     if !unknown.is_empty() {
         let failure = |one: &&&Instance| one.health.iter().find_map(|check| check.last_failure_cause.clone());
-        let why = unknown.iter().find_map(failure).map(|why| format!(", last: {why}")).unwrap_or_default();
+        let why = unknown.iter().find_map(failure).map(|why| format!(", last failure: {why}")).unwrap_or_default();
         lines.push(format!("{} started but did not pass the health checks yet{why}", unknown.len()));
     }
     if !unready.is_empty() {
         let answer = |one: &&&Instance| one.readiness.last_response.as_ref().map(|(status, ..)| *status);
-        let why = unready.iter().find_map(answer).map(|status| format!(", last: status {status}")).unwrap_or_default();
+        let why = unready
+            .iter()
+            .find_map(answer)
+            .map(|status| format!(", last response: status {status}"))
+            .unwrap_or_default();
         lines.push(format!("{} started but did not pass the readiness check yet{why}", unready.len()));
     }
     lines

@@ -57,7 +57,7 @@ impl Marathon {
                 task: id.clone(),
                 state: TaskState::Killed,
                 message: format!(
-                    "killed because its health check failed {} times in a row, last: {}",
+                    "killed because its health check failed {} times in a row, last failure: {}",
                     health.consecutive_failures,
                     health.last_failure_cause.unwrap_or_default()
                 ),

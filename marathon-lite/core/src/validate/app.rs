@@ -48,7 +48,7 @@ pub fn app_change(before: &AppDefinition, after: &AppDefinition, at: &str, repor
 pub(crate) fn identifier(id: &PathId, at: &str, report: &Report) {
     let path = format!("{at}/id");
     match id.name() {
-        None => report.refuse(&path, "must name something below '/', which is a group"),
+        None => report.refuse(&path, "must not be '/', which is the root group; write an id such as '/web'"),
         Some(name) if RESERVED.contains(&name) => report.refuse(
             &path,
             format!("must not end with any of the following reserved keywords: {}", RESERVED.join(", ")),

@@ -15,7 +15,7 @@ pub(super) fn check(app: &AppDefinition, at: &str, report: &Report) {
         return;
     }
     if app.container.as_ref().is_none_or(|container| container.docker.is_none()) {
-        let why = "must be [{\"mode\": \"host\"}] without an image: processes are in the agent's own network";
+        let why = "must be [{\"mode\": \"host\"}] for an app without an image, because it uses the agent's network";
         report.refuse(&format!("{at}/networks"), why);
     }
     port_mappings(app, mappings, &format!("{at}/container/portMappings"), report);
@@ -70,7 +70,7 @@ fn port_mappings(app: &AppDefinition, mappings: &[PortMapping], path: &str, repo
     let names: BTreeSet<&str> = named_networks(&app.networks).collect();
     for (index, mapping) in mappings.iter().enumerate() {
         if mapping.network_names.iter().any(|name| !names.contains(name.as_str())) {
-            report.refuse(&format!("{path}({index})/networkNames"), "must be names of '/networks'");
+            report.refuse(&format!("{path}({index})/networkNames"), "must only name networks from '/networks'");
         }
     }
 }

@@ -45,10 +45,13 @@ fn check_volume(app: &AppDefinition, volume: &Volume, image: bool, path: &str, s
         Volume::Persistent(volume) => {
             volumes_available(&format!("{path}/persistent"), support, report);
             if volume.container_path.contains('/') {
-                report.refuse(&format!("{path}/containerPath"), "must not contain '/': it is a name in the sandbox");
+                report.refuse(
+                    &format!("{path}/containerPath"),
+                    "must not contain '/', because it is a name in the sandbox",
+                );
             }
             if volume.disk.max_size.is_some_and(|most| most < volume.disk.size) {
-                report.refuse(&format!("{path}/persistent/maxSize"), "must be at least the size");
+                report.refuse(&format!("{path}/persistent/maxSize"), "must be at least 'size'");
             }
         }
         Volume::Secret(SecretVolume { secret, container_path }) => {
@@ -81,7 +84,7 @@ pub(crate) fn volumes_available(path: &str, support: &Support, report: &Report) 
 /// Checks that an app or pod with persistent volumes has the role for which their disk is reserved.
 pub(crate) fn resident_role(role: &str, path: &str, support: &Support, report: &Report) {
     if role != support.role {
-        let why = format!("must be '{}' with persistent volumes, whose disk is reserved for that role", support.role);
+        let why = format!("must be '{}', because persistent volumes are reserved for that role", support.role);
         report.refuse(path, why);
     }
 }
@@ -96,7 +99,7 @@ pub(crate) fn mount_path(mount_path: &str, path: &str, report: &Report) {
 /// Checks what of the agent is mounted. Engines have volumes with names, too.
 pub(crate) fn host_path(host_path: &str, image: bool, path: &str, report: &Report) {
     if !image && !host_path.starts_with('/') {
-        report.refuse(path, "must be an absolute path without an image");
+        report.refuse(path, "must be an absolute path if the container has no image");
     }
 }
 

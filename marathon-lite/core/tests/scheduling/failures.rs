@@ -66,12 +66,12 @@ fn it_is_said_how_an_app_does_and_why() {
     world.answer_health(|_| ProbeResult::Failed("refused".to_owned()));
     let Explanation { summary, reasons, .. } = why(&world);
     assert!(summary.starts_with("0 of 2 instances are in service: web."), "{summary}");
-    assert!(reasons[1].ends_with("is unhealthy: 1 checks failed in a row, last: refused"), "{reasons:?}");
+    assert!(reasons[1].ends_with("is unhealthy: 1 checks failed in a row, last failure: refused"), "{reasons:?}");
     world.answer_health(|_| ProbeResult::Passed);
     world.update("/web", json!({"cpus": 16}));
     world.pass(3);
     let Explanation { summary, deployments, .. } = why(&world);
-    let expected = "2 new instances are waiting, while 2 old ones are in service: each needs 16 cpus, but the largest free amount is 7, on a1 (2 of 2 agents lack cpus)";
+    let expected = "2 new instances are waiting, while 2 old ones are in service: each instance needs 16 cpus, but the largest free amount is 7, on a1 (2 of 2 agents lack cpus)";
     assert_eq!(summary, expected);
     assert!(deployments[0].ends_with("is in progress, step 1 of 1"), "{deployments:?}");
 }
@@ -121,7 +121,7 @@ fn instances_that_are_killed_for_their_health_count_as_restarts() {
     }
     let restarts = world.view().restarts[&path("/web")].clone();
     assert_eq!((restarts.count, restarts.last.state), (3, TaskState::Killed));
-    assert_eq!(restarts.last.message, "killed because its health check failed 2 times in a row, last: refused");
+    assert_eq!(restarts.last.message, "killed because its health check failed 2 times in a row, last failure: refused");
 }
 
 #[test]
@@ -141,7 +141,8 @@ fn checks_that_fail_during_the_grace_period_are_shown_and_kill_nobody() {
     assert_eq!((world.count("failed_health_check_event"), world.count("instance_health_changed_event")), (0, 1));
     let now = Timestamp::from_millis(world.now.wall.0);
     let why = world.view().explain(&path("/web"), now).expect("it is there").summary;
-    let expected = "0 of 1 instances are in service: 1 started but did not pass the health checks yet, last: refused";
+    let expected =
+        "0 of 1 instances are in service: 1 started but did not pass the health checks yet, last failure: refused";
     assert_eq!(why, expected);
 }
 

@@ -121,7 +121,7 @@ fn a_crash_loop_names_its_change_and_the_remedy_ends_it() {
     world.pass(3);
     (0..3).for_each(|_| fail_once(&mut world, 0));
     let problem = only(&world);
-    assert!(problem.reason.ends_with(" after the change of env.DB_HOST."), "{}", problem.reason);
+    assert!(problem.reason.ends_with(" after a change to env.DB_HOST."), "{}", problem.reason);
     assert_eq!(problem.remedy, format!("proffer app rollback /web {good}"));
     world.update("/web", json!({"version": good.to_string()}));
     assert_eq!(problems(&world), []);

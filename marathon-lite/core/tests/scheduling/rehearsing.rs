@@ -71,7 +71,7 @@ fn a_drain_respects_constraints_and_fixed_ports_and_moves_pods_whole() {
     world.cluster.add_agent("a2", SIZE);
     world.pass(1);
     let fates = drain(&world, "a1");
-    assert_eq!(fates[0], "fixed: each needs port 1000, which is in use on 1 of 1 agents");
+    assert_eq!(fates[0], "fixed: each instance needs port 1000, which is in use on 1 of 1 agents");
     assert!(fates[1].starts_with("pod -> a2 with cpus:") && fates[2].starts_with("pod -> a2"), "{fates:?}");
     assert_eq!(fates[3..], ["unique: constraint [hostname, UNIQUE] is not met on 1 of 1 agents (a2)"]);
 }
@@ -83,7 +83,8 @@ fn two_roles_do_not_get_the_same_room() {
     world.create(with(app("/dev/b", 2.0, 1), "role", json!("dev")));
     world.pass(300);
     world.cluster.add_agent("a2", "cpus:3;mem:1000;ports:[1000-1009]");
-    let lacking = "dev_b: each needs 2 cpus, but the largest free amount is 1, on a2 (1 of 1 agents lack cpus)";
+    let lacking =
+        "dev_b: each instance needs 2 cpus, but the largest free amount is 1, on a2 (1 of 1 agents lack cpus)";
     assert_eq!(drain(&world, "a1"), ["a -> a2 with cpus:2;mem:1", lacking]);
 }
 
@@ -96,7 +97,7 @@ fn instances_with_data_get_homes_keep_them_and_cannot_move() {
     let placed = apply(&mut world, json!([database(0.5, 5)]));
     assert_eq!(placed[..2], ["/db 2 on a1", "/db 2 on a2"]);
     assert!(
-        placed[2].starts_with("/db 1 nowhere: each needs 40 MiB of disk, but the largest free amount is 20"),
+        placed[2].starts_with("/db 1 nowhere: each instance needs 40 MiB of disk, but the largest free amount is 20"),
         "{placed:?}"
     );
     world.create(database(0.5, 1));
@@ -125,7 +126,7 @@ fn a_deployment_uses_the_room_of_the_instances_that_it_ends() {
     assert_eq!(world.running().len(), 0);
     world.create(app("/web", 2.0, 4));
     world.pass(1);
-    let full = "/web 1 nowhere: each needs 2 cpus, and none is free (2 of 2 agents)";
+    let full = "/web 1 nowhere: each instance needs 2 cpus, and none is free (2 of 2 agents)";
     assert_eq!(apply(&mut world, json!([app("/web", 2.0, 5)])), [full]);
     assert_eq!(apply(&mut world, json!([app("/web", 4.0, 2)])), ["/web 1 on a1", "/web 1 on a2"]);
     let placed = apply(&mut world, json!([app("/new", 2.0, 2), app("/web", 2.0, 3)]));
@@ -137,7 +138,8 @@ fn a_limit_bounds_all_agents_together() {
     let mut world = World::new(&[("a1", SIZE), ("a2", SIZE)]);
     let mut scenario = world.cluster.scenario(&[]);
     scenario.headrooms.insert(Role::any(), [(ResourceName::Cpus, Scalar::from_units(3))].into_iter().collect());
-    let refused = "/web 1 nowhere: each needs cpus:2;mem:1, but limits and guarantees leave role * only cpus:1";
+    let refused =
+        "/web 1 nowhere: each instance needs cpus:2;mem:1, but limits and guarantees leave role * only cpus:1";
     assert_eq!(apply_in(&mut world, scenario, json!({"apps": [app("/web", 2.0, 2)]})), ["/web 1 on a1", refused]);
 }
 

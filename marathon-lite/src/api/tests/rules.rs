@@ -65,7 +65,7 @@ async fn nobody_leads() {
     let mut world = World::new();
     world.api.seat.leave().unwrap().end();
     let got = world.get("/v2/apps").await;
-    let away = json!({"message": "its store is unavailable; try again in a moment"});
+    let away = json!({"message": "the framework's store is unavailable; try again in a moment"});
     assert_eq!((got.status.as_u16(), got.json()), (503, away), "nobody else could");
     let (_sightings, elected) = watch::channel(Sighting::default());
     world.api.seat = Arc::new(Seat::new("h0:8080".into(), Some(elected)));

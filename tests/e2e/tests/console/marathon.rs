@@ -115,7 +115,7 @@ async fn a_crash_loop_is_shown_everywhere_until_it_is_rolled_back() -> Result<()
 
     let problem = until("the master knows the crash loop", || async { problems(cluster).await?.pop() }).await?;
     assert_eq!((problem.kind.as_str(), problem.title.as_str()), ("crash_loop", "/shop/web keeps failing"));
-    assert!(problem.reason.contains("3”") && problem.reason.contains("the change of env.DB_HOST"), "{problem:?}");
+    assert!(problem.reason.contains("3”") && problem.reason.contains("a change to env.DB_HOST"), "{problem:?}");
     admin.sees("/", &["keeps failing", "href=\"/ui/apps/shop/web\"", "env.DB_HOST"]).await?;
     let page = admin.sees("/ui/apps/shop/web", &["keeps failing", "Roll back to ", "&lt;b&gt;no 42", &good]).await?;
     assert!(!page.contains("hunter2") && !page.contains("<b>no "), "{page}");

@@ -113,7 +113,7 @@ async fn a_real_drain_and_a_real_apply_confirm_their_dry_runs() -> Result<()> {
     world.runs(&before).await?;
     let (code, answer) = world.json("agent drain --dry-run --json old").await?;
     let expected = [
-        "large: each needs 3 cpus, but the largest free amount is 1.75, on new (1 of 1 agents lack cpus)",
+        "large: each instance needs 3 cpus, but the largest free amount is 1.75, on new (1 of 1 agents lack cpus)",
         "unique: constraint [hostname, UNIQUE] is not met on 1 of 1 agents (new)",
         "small -> new",
     ];
@@ -125,7 +125,7 @@ async fn a_real_drain_and_a_real_apply_confirm_their_dry_runs() -> Result<()> {
 
     world.site.run("agent drain --wait old").await?;
     world.runs(&["filler on new", "small on new", "unique on new"]).await?;
-    for (app, reason) in [("/large", "each needs 3 cpus"), ("/unique", "[hostname, UNIQUE] is not met")] {
+    for (app, reason) in [("/large", "each instance needs 3 cpus"), ("/unique", "[hostname, UNIQUE] is not met")] {
         world.site.eventually(&format!("why {app}"), |output| output.contains(reason)).await?;
     }
     let count = |audit: &str, action: &str| audit.matches(&format!("\"{action}\"")).count();

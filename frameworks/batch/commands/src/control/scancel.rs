@@ -38,7 +38,7 @@ struct Options {
     /// Only jobs with this name
     #[arg(short, long, alias = "jobname", env = "SCANCEL_NAME")]
     name: Option<String>,
-    /// Only jobs of this user. Default: yours, unless you are root or give ids
+    /// Only jobs of this user. Default: yours, unless you are root or give job ids
     #[arg(short, long, env = "SCANCEL_USER")]
     user: Vec<String>,
     /// Only your jobs

@@ -22,7 +22,7 @@ mv -fT -- "$part" "$1""#;
 struct Options {
     /// The file on this machine
     source: String,
-    /// Its path on the agents
+    /// Destination path on the agents
     destination: String,
     /// Replace existing files
     #[arg(short, long)]
@@ -41,7 +41,8 @@ pub(crate) async fn sbcast(arguments: &[String]) -> Result<i32, Failure> {
     let Options { source, mut destination, force, preserve, .. } = arguments::parse("sbcast", arguments)?;
     let variables = inherited::variables();
     let job = Allocation::of(&variables).ok().filter(|job| job.is_supervised);
-    let job = job.ok_or_else(|| Failure::Other("this command only runs in a job of sbatch or salloc".to_owned()))?;
+    let job =
+        job.ok_or_else(|| Failure::Other("this command only runs in a job started by sbatch or salloc".to_owned()))?;
     let unreadable = |why: String| Failure::Other(format!("Can't open `{source}`: {why}"));
     let file = std::fs::metadata(&source).map_err(|error| unreadable(error.to_string()))?;
     if !file.is_file() {

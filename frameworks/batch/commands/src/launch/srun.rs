@@ -61,7 +61,7 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
 async fn run(mut step: Step, options: &JobOptions, variables: Variables, is_own_job: bool) -> Result<i32, Failure> {
     let job = Allocation::of(&variables).ok().filter(|job| job.is_supervised);
     let job = job.ok_or_else(|| {
-        Failure::Other("steps need a job of sbatch or salloc; in other jobs, use `proffer job step`".to_owned())
+        Failure::Other("steps need a job started by sbatch or salloc; in other jobs, use `proffer job step`".to_owned())
     })?;
     step.wish =
         if is_own_job { wish::of_whole_job(options, &variables, &job)? } else { wish::of(options, &variables, &job)? };

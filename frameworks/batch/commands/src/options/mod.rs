@@ -106,7 +106,7 @@ impl JobOptions {
     /// The value of an option that counts something.
     pub(crate) fn count(&self, name: &str) -> Result<Option<u32>, Failure> {
         let count = |given: &Given| {
-            given.value.parse().map(NonZeroU32::get).map_err(|_| given.invalid("write a whole number from 1"))
+            given.value.parse().map(NonZeroU32::get).map_err(|_| given.invalid("write a whole number of at least 1"))
         };
         self.last_of(&[name]).map(count).transpose()
     }

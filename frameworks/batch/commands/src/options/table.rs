@@ -7,7 +7,7 @@ pub(super) const SHARED: &[(&str, &str)] = &[
     ("J job-name=NAME", "Job name. Default: the program's name"),
     (
         "d dependency=CONDITIONS",
-        "Jobs to wait for: afterok:12, afterany:12_3:13, afternotok:12, aftercorr:12, after:12+5 or singleton. Commas mean all, ? means any",
+        "Jobs to wait for: afterok:12, afterany:12_3:13, afternotok:12, aftercorr:12, after:12+5 or singleton. Join conditions with commas to require all of them, or with ? to require any one",
     ),
     ("n ntasks|tasks=COUNT", "Number of tasks. They all start together"),
     ("N nodes=COUNT", "Number of agents to use, or a range: 2-4"),
@@ -15,7 +15,7 @@ pub(super) const SHARED: &[(&str, &str)] = &[
     ("c cpus-per-task|cpus=COUNT", "CPUs per task. Default: 1"),
     (
         "mem=AMOUNT",
-        "Memory: 512 (MiB) or 4G. Per agent in Slurm's commands, where 0 means all. Per task in `job submit`, by default 512",
+        "Memory: 512 (MiB) or 4G. In Slurm's commands it is per agent, and 0 means all memory. In `job submit` it is per task, and the default is 512",
     ),
     ("mem-per-cpu=AMOUNT", "Memory per CPU. Default in Slurm's commands: the agent's memory divided by its CPUs"),
     ("mem-per-gpu=AMOUNT", "Memory per GPU"),
@@ -23,7 +23,10 @@ pub(super) const SHARED: &[(&str, &str)] = &[
     ("gres=gpu[:MODEL]:COUNT", "GPUs: per agent in Slurm's commands, per task in `job submit`"),
     ("gpus-per-node=[MODEL:]COUNT", "GPUs per agent"),
     ("gpus-per-task=[MODEL:]COUNT", "GPUs per task"),
-    ("gpu-bind=RULE", "GPUs that each task of a step sees: none (all), single:TASKS, per_task:GPUS or map_gpu:0,1"),
+    (
+        "gpu-bind=RULE",
+        "Bind a step's tasks to GPUs: single:TASKS, per_task:GPUS or map_gpu:0,1. With none, each task sees all GPUs",
+    ),
     ("mincpus=COUNT", "Minimum number of CPUs per agent. Tasks get extra CPUs to reach it"),
     ("cpus-per-gpu=COUNT", "CPUs per GPU"),
     ("ntasks-per-gpu=COUNT", "Tasks per GPU"),
@@ -37,15 +40,14 @@ pub(super) const SHARED: &[(&str, &str)] = &[
     ),
     (
         "signal=[B:]SIGNAL[@SECONDS]",
-        "Send a signal to the steps this long before the time limit. B: signals the script instead. Default: 60 \
-         seconds",
+        "Signal the steps this many seconds before the time limit. The prefix B: signals the script instead. Default: 60 seconds",
     ),
     (
         "D chdir|workdir=DIRECTORY",
         "Working directory. Default: the current one in Slurm's commands, a new one in `job submit`",
     ),
     ("priority=NUMBER", "Priority. Higher priorities start first"),
-    ("nice?=NUMBER", "Lower the priority by this number. Default: 100"),
+    ("nice?=NUMBER", "Lower the priority by this number, or by 100 if you give no number"),
     ("H hold", "Hold the job until it is released"),
     ("b begin=TIME", "Earliest start: 2030-12-01T02:00:00 in the local time zone, 16:00, tomorrow, now+60 or 2h"),
     ("comment=TEXT", "Text to show with the job"),
@@ -56,9 +58,9 @@ pub(super) const SHARED: &[(&str, &str)] = &[
 pub(super) const STREAMS: &[(&str, &str)] = &[
     (
         "o output=FILE",
-        "File for standard output. %j is the job, %A the array's number, %a the index. Default: slurm-%j.out in sbatch, `job logs` in `job submit`",
+        "File for standard output. %j is the job id, %A the array id, %a the index. Default: slurm-%j.out in sbatch. In `job submit`, the output goes to `job logs` by default",
     ),
-    ("e error=FILE", "File for standard error. Default: the file of --output"),
+    ("e error=FILE", "File for standard error. Default: the same file as --output"),
     ("i input=FILE", "File for standard input"),
     ("open-mode=append|truncate", "Append to output files, or truncate them. Default: truncate"),
     (
@@ -69,11 +71,14 @@ pub(super) const STREAMS: &[(&str, &str)] = &[
 
 /// Options of `sbatch` and `proffer job submit`.
 pub(super) const BATCH: &[(&str, &str)] = &[
-    ("a array=INDICES", "Run once per index: 0-99, 1,5,7-9 or 0-100:10. %20 runs 20 at a time"),
+    ("a array=INDICES", "Run once per index: 0-99, 1,5,7-9 or 0-100:10. Add %20 to run 20 at a time"),
     ("W wait", "Wait until the job has ended, and exit with its exit code"),
     ("parsable", "Print only the job's number"),
     ("wrap=COMMAND", "Run this /bin/sh command instead of a script"),
-    ("sandbox", "Run a script with #SBATCH lines in a new directory, as the agent's user and without your variables"),
+    (
+        "sandbox",
+        "Run in a new directory, as the agent's user and without your variables, even if the script has #SBATCH lines",
+    ),
     ("test-only", "Check the job without submitting it"),
     ("requeue", "Run the job again if its agent is lost. This is the default"),
     ("no-requeue", "Don't run the job again if its agent is lost"),
@@ -92,12 +97,14 @@ pub(super) const BATCH: &[(&str, &str)] = &[
 ];
 
 /// Options of `srun` and `salloc`.
-pub(super) const INTERACTIVE: &[(&str, &str)] =
-    &[("I immediate?=SECONDS", "Fail if the job does not start within this time. Default: 1")];
+pub(super) const INTERACTIVE: &[(&str, &str)] = &[(
+    "I immediate?=SECONDS",
+    "Fail if the job does not start within this time, or within 1 second if you give no time",
+)];
 
 /// Options of `salloc`.
 pub(super) const ALLOCATION: &[(&str, &str)] =
-    &[("no-shell", "Exit at once and keep the job, for `srun --jobid`. End it with scancel")];
+    &[("no-shell", "Exit at once but keep the job. Use it with `srun --jobid`, and end it with scancel")];
 
 /// Options of `srun`.
 pub(super) const STEP: &[(&str, &str)] = &[
@@ -105,10 +112,10 @@ pub(super) const STEP: &[(&str, &str)] = &[
     ("u unbuffered", "Print output at once, without waiting for complete lines"),
     ("pty", "Run task 0 in a terminal"),
     ("K kill-on-bad-exit?=0|1", "Stop all tasks if one fails"),
-    ("W wait=SECONDS", "Stop all tasks this long after the first one exits. Default: 0, never"),
+    ("W wait=SECONDS", "Stop all tasks this long after the first one exits. Default: 0 (no limit)"),
     ("overlap", "Share CPUs and GPUs with other steps"),
     ("exact", "Use only the CPUs that the tasks need"),
-    ("cpu-bind|cpu_bind=TYPE", "none: don't bind tasks to cores. cores: always bind them"),
+    ("cpu-bind|cpu_bind=TYPE", "When to bind tasks to cores: none (never) or cores (always)"),
     ("mpi=TYPE", "MPI interface: none, pmi2 or pmix. Default: detected from the program's libraries"),
     ("r relative=NUMBER", "Start at this agent of the job, counted from 0"),
     ("jobid=JOB", "Run the step in this job"),

@@ -103,7 +103,7 @@ impl FromStr for Gpus {
         let is_model = text.starts_with(char::is_alphabetic);
         let (model, count) = text.rsplit_once(':').unwrap_or(if is_model { (text, "1") } else { ("", text) });
         let count = count.trim_end_matches(".0").parse().ok().filter(|_| !model.contains([',', ':', '|']));
-        let count = count.ok_or("it must be a whole number, optionally after one model: a100:2")?;
+        let count = count.ok_or("it must be a whole number, or one model and a number, such as a100:2")?;
         Ok(Self { count, model: Some(model.to_owned()).filter(|model| !model.is_empty()) })
     }
 }
@@ -133,7 +133,7 @@ impl FromStr for NodeCount {
     fn from_str(text: &str) -> Result<Self, &'static str> {
         let (least, most) = text.split_once('-').unwrap_or((text, text));
         let range = least.parse().ok().zip(most.parse().ok()).filter(|(least, most)| (1..=*most).contains(least));
-        range.map(|(least, most)| Self(least, most)).ok_or("write a number from 1, or a range such as 2-4")
+        range.map(|(least, most)| Self(least, most)).ok_or("write a number of at least 1, or a range such as 2-4")
     }
 }
 

@@ -31,7 +31,7 @@ struct Options {
     /// Only these jobs: 12, 12_3, 12.batch or 12.0
     #[arg(short, long)]
     jobs: Vec<String>,
-    /// Only jobs of these users. Default: yours, unless you are root or name jobs
+    /// Only jobs of these users. Default: yours, unless you are root or use --jobs
     #[arg(short, long, alias = "uid")]
     users: Vec<String>,
     /// Jobs of all users
@@ -43,10 +43,10 @@ struct Options {
     /// Only jobs that were in these states between the start and end time
     #[arg(short, long)]
     states: Vec<String>,
-    /// Start of the period. Default: midnight, unlimited with --jobs, now with --state
+    /// Start of the period. Default: midnight. With --jobs: no limit. With --state: now
     #[arg(short = 'S', long)]
     starttime: Option<String>,
-    /// End of the period. Default: now, or the start time with --state
+    /// End of the period. Default: now. With --state: the start time
     #[arg(short = 'E', long)]
     endtime: Option<String>,
     /// Only jobs that were submitted to these partitions

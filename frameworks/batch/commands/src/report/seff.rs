@@ -15,7 +15,7 @@ use clap::Parser;
 /// Show how much of its cpus and memory a job has used
 #[derive(Debug, Parser)]
 struct Options {
-    /// The job: 12 or 12_3. A whole array means its last element
+    /// The job: 12 or 12_3. For an array's id, the last element is shown
     job: Target,
 }
 

@@ -26,7 +26,7 @@ struct Options {
     /// Only these agents
     #[arg(short, long)]
     nodes: Option<String>,
-    /// Only these partitions. All agents are in main
+    /// Only these partitions. All agents are in the partition `main`
     #[arg(short, long, env = "SINFO_PARTITION")]
     partitions: Vec<String>,
     /// Only agents in these states: idle, mix, alloc, drain or down
@@ -44,7 +44,7 @@ struct Options {
     /// Print a line for each agent
     #[arg(short = 'N', long = "Node")]
     each: bool,
-    /// Only group agents of the same size
+    /// Combine agents in one line only if they have the same size
     #[arg(short, long)]
     exact: bool,
     /// Show more columns

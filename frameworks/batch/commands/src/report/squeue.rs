@@ -89,7 +89,7 @@ struct Options {
     iterate: Option<NonZeroU32>,
     #[arg(short = 'M', long, hide = true)]
     clusters: Option<String>,
-    /// List running steps instead of jobs, or only these: 12.0
+    /// List running steps instead of jobs. You can name the steps: 12.0
     #[arg(short, long, num_args = 0..=1, default_missing_value = "")]
     steps: Option<String>,
     // These change nothing in one cluster with one partition.

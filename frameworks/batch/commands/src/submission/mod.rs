@@ -86,7 +86,7 @@ impl Submission {
         let mut notes = ignored(&spec, &options)?.into_iter().collect::<Vec<_>>();
         let tokens = spec.environment.extract_if(.., |name, _| is_credential(name));
         notes.extend(
-            tokens.map(|(name, _)| format!("{name} is not passed to the job, because a job's variables are stored")),
+            tokens.map(|(name, _)| format!("{name} is not passed to the job, because credentials must not be stored")),
         );
         notes.extend(
             head.foreign.iter().map(|mark| format!("{mark} lines are ignored; write their options in #SBATCH lines")),

@@ -59,7 +59,7 @@ impl Cluster {
         }
         let like = if constraints.is_empty() { String::new() } else { format!(" with {constraints:.200}") };
         if admitted.iter().all(|agent| demand.needs_upgrade(agent)) {
-            return Some(format!("Every agent{like} needs an upgrade for Slurm's jobs."));
+            return Some(format!("Every agent{like} needs an upgrade to run Slurm jobs."));
         }
         let least = job.spec.least_resources().quantities();
         let most = |name| admitted.iter().map(|agent| agent.resources.scalar(name)).max().unwrap_or_default();
@@ -76,7 +76,7 @@ impl Cluster {
             ));
         }
         Some(format!(
-            "It needs {}. Even in an empty cluster, only {} of {all} can run one of its tasks, with room for {}.",
+            "It needs {}. Even in an empty cluster, only {} of {all} can run one of its tasks, and only {} of its tasks would fit.",
             job.needs(),
             fits.len(),
             fits.iter().sum::<u64>(),
@@ -108,7 +108,9 @@ impl Cause {
                 format!("It needs {needed} at once, but the role {role} is limited to {limit}.")
             }
             Self::Endless(job) => {
-                format!("It waits for job {job} to succeed. That job has a schedule, so only its runs can succeed.")
+                format!(
+                    "It waits for job {job} to succeed. That job has a schedule, so it never succeeds itself. Only its runs do."
+                )
             }
         }
     }
@@ -129,11 +131,11 @@ impl Cause {
 }
 
 impl Job {
-    /// What one element needs: `4 times 2 cpus and 512 MiB of memory on 2 agents`.
+    /// What one element needs: `4 sets of 2 cpus and 512 MiB of memory on 2 agents`.
     #[must_use]
     pub fn needs(&self) -> String {
         let spec = &self.spec;
-        let times = if spec.pieces() > 1 { format!("{} times ", spec.pieces()) } else { String::new() };
+        let times = if spec.pieces() > 1 { format!("{} sets of ", spec.pieces()) } else { String::new() };
         let nodes =
             spec.nodes.filter(|nodes| *nodes > 1).map(|nodes| format!(" on {nodes} agents")).unwrap_or_default();
         let each = spec.tasks_per_node.map(|most| format!(", at most {most} per agent")).unwrap_or_default();

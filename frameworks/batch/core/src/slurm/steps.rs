@@ -60,7 +60,10 @@ impl Batch {
         let StepReport { key, steps } = report;
         let is_long = |step: &StepRecord| step.name.chars().count().max(step.nodes.len()) > STEP_TEXT_MAX;
         if steps.len() > STEPS_MAX || steps.iter().any(is_long) {
-            return Err(invalid("steps", format!("the limits are {STEPS_MAX} steps and {STEP_TEXT_MAX} characters")));
+            return Err(invalid(
+                "steps",
+                format!("the limits are {STEPS_MAX} steps and {STEP_TEXT_MAX} characters per name or host list"),
+            ));
         }
         let (job, index) = self.view.resolve(number).ok_or(Refused::NotFound(number))?;
         let id = ElementId { job: job.id, index: index.unwrap_or(0) };

@@ -205,7 +205,7 @@ impl Spec {
             return wrong("command", "must not contain a NUL character");
         }
         if self.dependency.any && (self.dependency.singleton || !self.dependency.counterparts().is_empty()) {
-            return wrong("dependency", "singleton and aftercorr cannot be combined with ?; use a comma");
+            return wrong("dependency", "singleton and aftercorr cannot be combined with '?'; use a comma");
         }
         let pairs = self.dependency.counterparts().len() * self.array.as_ref().map_or(1, Array::count) as usize;
         if pairs > COUNTERPARTS_MAX {
@@ -250,11 +250,13 @@ impl Spec {
             let remedy = "shorten the command and the environment, or start the tasks from a script";
             return wrong(
                 "tasks",
-                format!("{tasks} tasks need {bytes} bytes, and the limit is {ACCEPT_BYTES_MAX}; {remedy}"),
+                format!(
+                    "the request to launch {tasks} tasks has {bytes} bytes, and the limit is {ACCEPT_BYTES_MAX}; {remedy}"
+                ),
             );
         }
         if let Some(nodes) = self.nodes.filter(|nodes| *nodes > tasks) {
-            return wrong("nodes", format!("{nodes} nodes are too many for {tasks} tasks"));
+            return wrong("nodes", format!("{nodes} nodes are too many for {tasks} tasks; each node needs a task"));
         }
         if let (Some(nodes), Some(each)) = (self.nodes, self.tasks_per_node)
             && u64::from(nodes) * u64::from(each) < u64::from(tasks)

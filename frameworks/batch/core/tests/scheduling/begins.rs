@@ -27,7 +27,7 @@ fn all_tasks_of_a_gang_start_or_none() {
     let gang = world.submit("ben", r#"{"command": ["x"], "mem": 1, "tasks": 4}"#);
     assert_eq!(jobs(&world), ["1"]);
     let why = world.view().why(gang, world.now).unwrap();
-    assert_eq!(why, "waiting for 4 times 1 cpu and 1 MiB of memory, all at once");
+    assert_eq!(why, "waiting for 4 sets of 1 cpu and 1 MiB of memory, all at once");
     world.finish_all();
     assert_eq!(world.running(), ["2.1.0", "2.1.1", "2.1.2", "2.1.3"]);
     let hosts: Vec<String> = world.job(gang).elements[&0].ranks.iter().map(|rank| rank.host.clone()).collect();
@@ -69,8 +69,8 @@ fn nobody_is_delayed_by_those_who_go_before() {
     let why = world.view().why(large, world.now).unwrap();
     assert_eq!(
         why,
-        "waiting for an agent with 4 cpus and 1 MiB of memory free; the time limits of running jobs let it \
-         start in 100 s at the latest"
+        "waiting for an agent with 4 cpus and 1 MiB of memory free; it will start in 100 s at the latest, based on \
+         the time limits of running jobs"
     );
     world.pass(100);
     assert_eq!((world.outcome(JobId(1)), world.outcome(short)), ("TIMEOUT", "TIMEOUT"));

@@ -45,11 +45,11 @@ fn each_cause_is_given_with_numbers_and_a_remedy() {
         "It needs 64 cpus on one agent, but the largest agent has 4 cpus. 2 other jobs are blocked by this. | proffer job \
          cancel 1",
         "It needs an agent with rack=z. The cluster has 2 agents, and none matches. | proffer job cancel 2",
-        "It needs 2 times 3 cpus and 512 MiB of memory. Even in an empty cluster, only 1 of 2 agents can run one of its tasks, \
-         with room for 1. | proffer job cancel 3",
+        "It needs 2 sets of 3 cpus and 512 MiB of memory. Even in an empty cluster, only 1 of 2 agents can run one of its tasks, \
+         and only 1 of its tasks would fit. | proffer job cancel 3",
         "It needs 6000 MiB of memory at once, but the role hpc is limited to 5000 MiB of memory. | proffer role set hpc \
          --limit 'cpus:9;mem:6000'",
-        "It waits for job 5 to succeed. That job has a schedule, so only its runs can succeed. | scontrol update JobId=6 \
+        "It waits for job 5 to succeed. That job has a schedule, so it never succeeds itself. Only its runs do. | scontrol update JobId=6 \
          Dependency=",
         "It needs 3 agents. The cluster has 2 agents, and 2 can run one of its tasks. | proffer job cancel 11",
     ];

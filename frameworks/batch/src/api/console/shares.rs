@@ -10,8 +10,8 @@ use web_console::{Body, Cell, List, Page, Section, places::encode};
 /// How the order comes about.
 const RULES: [&str; 3] = [
     "Among jobs of the same priority, the user with the smallest share goes first.",
-    "Past usage counts half after a week. Running jobs count as if they will run for another hour.",
-    "4 GiB of memory count as one CPU, and one GPU as eight. The largest of the three amounts counts.",
+    "Past usage loses half its weight every week. Running jobs count as if they will run for another hour.",
+    "4 GiB of memory count as one CPU, and one GPU as eight CPUs. Only the largest of CPUs, memory and GPUs is charged.",
 ];
 
 pub(super) async fn list(scene: Scene) -> Response {

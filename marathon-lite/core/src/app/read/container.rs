@@ -27,7 +27,8 @@ pub(super) fn read(item: &Item<'_>) -> Option<Container> {
 fn docker(item: &Item<'_>) -> Option<Docker> {
     let fields = item.object()?;
     let image = fields.required("image").as_ref().and_then(Item::filled);
-    let why = "set registry credentials with 'pullConfig', on the agents, or in a fetched '.docker/config.json'";
+    let why = "is not supported; set registry credentials either with 'pullConfig', or on the agents, or in a \
+               fetched '.docker/config.json'";
     fields.refuse_if_present("credential", |item| item.object()?.required("principal")?.text(), why);
     let flag = |key| fields.read(key, Item::flag).unwrap_or(false);
     Some(Docker {

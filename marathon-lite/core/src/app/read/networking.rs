@@ -88,7 +88,7 @@ fn named_network(address: IpAddress, fields: &Fields<'_>, update: &mut AppUpdate
     if name.is_none() {
         fields.report().refuse(
             &fields.path_of("ipAddress/networkName"),
-            "not defined; name a Docker network of the agents, because the server has no default",
+            "not defined; name a Docker network of the agents, or start the server with --default-network-name",
         );
     }
     if !address.ports.is_empty() {
@@ -140,7 +140,8 @@ pub(crate) fn network(item: &Item<'_>, support: &Support) -> Option<Network> {
         0 => {
             let name = name.or_else(|| support.default_network_name.clone());
             if name.is_none() && fields.get("name").is_none() {
-                let why = "not defined; name a Docker network of the agents, because the server has no default";
+                let why =
+                    "not defined; name a Docker network of the agents, or start the server with --default-network-name";
                 fields.report().refuse(&fields.path_of("name"), why);
             }
             Some(Network::Container { name: name.unwrap_or_default(), labels })

@@ -217,7 +217,7 @@ fn roles_are_the_servers_or_the_top_level_groups() {
     let body = json!({"id": "/dev/x", "cmd": "x", "role": "dev", "container": {"type": "MESOS", "volumes": volumes}});
     let support = Support { persistent_volumes: true, role: "web".into(), ..Support::default() };
     let error = define(&body, &support).unwrap_err().to_string();
-    assert!(error.starts_with("/role: must be 'web' with persistent volumes"), "{error}");
+    assert!(error.starts_with("/role: must be 'web', because persistent volumes"), "{error}");
 }
 
 #[test]

@@ -237,7 +237,7 @@ fn what_is_waited_for_is_said_with_numbers() {
         decision.outcome,
         Outcome::Waiting(
             "1 of 4 new instances are healthy and ready, 1 are starting, 0 wait to be launched; 4 old ones remain, 1 of \
-             them being killed; at least 4 must be healthy (4 are), at most 6 may exist"
+             them being killed; the upgrade needs at least 4 healthy instances (now 4) and allows at most 6 in total"
                 .into()
         )
     );

@@ -45,7 +45,7 @@ pub(super) fn tasks(
     let mut tasks = Vec::with_capacity(pod.containers.len());
     for (container, ports) in pod.containers.iter().zip(&ports) {
         let id = container_task_id(&instance.id, &container.name)
-            .map_err(|why| format!("the id of the task of container '{}' {why}; use shorter names", container.name))?;
+            .map_err(|why| format!("the task id of container '{}' {why}; use shorter names", container.name))?;
         // The container that has the network of all has their ports.
         let own = match (sharing::has_own_network(pod), tasks.is_empty()) {
             (false, _) => std::slice::from_ref(ports),

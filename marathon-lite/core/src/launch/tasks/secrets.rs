@@ -37,7 +37,7 @@ pub(in crate::launch) fn blocked(spec: &RunSpec, secrets: Secrets<'_>) -> Option
                 let instance = TaskId::new(format!("{}.{SOME_UUID}", pod.id.safe_path())).ok()?;
                 pod.containers.iter().find_map(|container| {
                     let why = container_task_id(&instance, &container.name).err()?;
-                    Some(format!("the id of the task of container '{}' {why}; use shorter names", container.name))
+                    Some(format!("the task id of container '{}' {why}; use shorter names", container.name))
                 })
             })
         }

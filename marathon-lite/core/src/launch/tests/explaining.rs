@@ -81,9 +81,9 @@ fn words_name_numbers_and_agents() {
     assert_eq!(
         why(&world),
         "constraint [rack, LIKE, a.*] is not met on 3 of 4 agents (b1, b2)\n\
-         each needs 4 cpus, but the largest free amount is 3.5, on h2 (3 of 4 agents lack cpus)\n\
-         each needs 1000 MiB of memory, but the largest free amount is 10, on h2 (1 of 4 agents lack mem)\n\
-         too few ports: each needs 1, but the largest free amount is 0, on h4 (1 of 4 agents)\n\
+         each instance needs 4 cpus, but the largest free amount is 3.5, on h2 (3 of 4 agents lack cpus)\n\
+         each instance needs 1000 MiB of memory, but the largest free amount is 10, on h2 (1 of 4 agents lack mem)\n\
+         too few ports: each instance needs 1, but the largest free amount is 0, on h4 (1 of 4 agents)\n\
          4 of 4 offers did not fit"
     );
     world.queue.failed(spec.id(), spec.config_version(), spec.backoff(), Default::default(), world.now);
@@ -113,7 +113,7 @@ fn those_that_cannot_start_beside_the_others_are_explained() {
         "constraint [hostname, UNIQUE] is not met on 2 of 2 agents (h1, h2)\n\
          2 of 4 offers did not fit\nthe last offer was used 0.0 s ago"
     );
-    assert!(why(json!({"id": "/a", "cmd": "x", "cpus": 3})).starts_with("each needs 3 cpus, but the"));
+    assert!(why(json!({"id": "/a", "cmd": "x", "cpus": 3})).starts_with("each instance needs 3 cpus, but the"));
 }
 
 #[test]
@@ -145,8 +145,8 @@ fn a_port_that_agents_do_not_have_is_not_in_use() {
         assert_eq!(
             explain(world.item("/a"), world.now)[..2],
             [
-                "each needs port 80, which 1 of 2 agents do not offer",
-                "each needs port 80, which is in use on 1 of 2 agents"
+                "each instance needs port 80, which 1 of 2 agents do not offer",
+                "each instance needs port 80, which is in use on 1 of 2 agents"
             ]
         );
     }

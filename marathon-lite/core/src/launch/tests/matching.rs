@@ -123,7 +123,7 @@ fn agents_in_maintenance_are_left_alone() {
 #[test]
 fn agents_with_gpus_are_kept_for_those_who_need_them() {
     let body = |behaviour: &str| json!({"id": "/a", "cmd": "x", "labels": {"GPU_SCHEDULING_BEHAVIOR": behaviour}});
-    let kept = "DeclinedScarceResources: its agent has gpus, which are kept for apps that use them";
+    let kept = "DeclinedScarceResources: its agent has GPUs and is kept for apps that need GPUs";
     let restricting = || Settings { role: "web".into(), restrict_gpus: true, ..Settings::default() };
     assert_eq!(outcome(body("restricted"), PLENTY), kept);
     assert_eq!(outcome(body(""), PLENTY), "launched");
