@@ -140,7 +140,10 @@ impl Driver {
             }
             if let Some(done) = stop {
                 if let Err(error) = self.sync_now().await {
-                    warn!("{}; the journal would not survive a crash of the machine", kit::exit::chain(&error));
+                    warn!(
+                        "{}; the journal may lose its latest records if the machine crashes",
+                        kit::exit::chain(&error)
+                    );
                 }
                 self.tell_master();
                 let _ = done.send(());

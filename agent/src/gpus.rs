@@ -88,7 +88,7 @@ pub(crate) fn of_agent(
         return Ok(None);
     }
     if named.is_some() && gpus.len() < count {
-        return Err(format!("gpus:{count} is more than the {} that --gpu-devices lists", gpus.len()));
+        return Err(format!("--resources says gpus:{count}, but --gpu-devices lists only {}", gpus.len()));
     }
     if !gpus.is_empty() && gpus.len() < count {
         tracing::warn!(
@@ -155,7 +155,7 @@ mod tests {
         assert_eq!(of("gpus:0", None, &["GPU-a"]), list(&[]), "tasks must not see it");
         assert_eq!(of("gpus:2", None, &["GPU-a"]), list(&["GPU-a", "1"]));
         assert_eq!(of("gpus:1", Some("1"), &["GPU-a", "GPU-b"]), list(&["1"]));
-        assert!(of("gpus:2", Some("1"), &["GPU-a", "GPU-b"]).unwrap_err().contains("more than the 1"));
+        assert!(of("gpus:2", Some("1"), &["GPU-a", "GPU-b"]).unwrap_err().contains("lists only 1"));
         assert!(of("gpus:0.5", None, &[]).unwrap_err().contains("whole number"));
     }
 }

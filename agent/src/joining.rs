@@ -75,7 +75,7 @@ impl Joining {
 /// Asks again until the agent has joined. Before that it trusts no authority, so its link would be in plain text.
 async fn insist(member: &Member, mut refusal: Error) {
     loop {
-        error!("the agent does not register, and its tasks keep running: {}", kit::exit::chain(&refusal));
+        error!("the agent cannot join the cluster, but its tasks keep running: {}", kit::exit::chain(&refusal));
         tokio::time::sleep(REFUSED_PAUSE).await;
         match Box::pin(member.join()).await {
             Ok(()) => return,

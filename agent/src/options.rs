@@ -44,7 +44,7 @@ pub struct Options {
     /// Work directory, with the agent's id, its journal and the sandboxes. Each agent needs its own.
     #[arg(long, value_name = "DIR", env = "PROFFER_AGENT_DIR", default_value = "/var/lib/proffer/agent")]
     pub dir: PathBuf,
-    /// Resources to offer, such as `cpus:4;mem:8192;ports:[31000-32000];gpus(ml):2`. The agent detects the rest.
+    /// Resources to offer, such as `cpus:4;mem:8192;ports:[31000-32000];gpus(ml):2`. The agent detects omitted ones.
     #[arg(long, value_name = "RESOURCES", env = "PROFFER_AGENT_RESOURCES")]
     pub resources: Option<String>,
     /// GPUs to offer, by index or UUID, such as `0,1` or `GPU-5f1a…`; `none` offers no GPUs. Default: all GPUs of

@@ -92,7 +92,7 @@ impl Terms {
                 Err(error) => Err(error),
             };
             let Err(error) = ended else { return };
-            let way_out = if error.is_full() { " (make room there)" } else { "" };
+            let way_out = if error.is_full() { " (free some space on that disk)" } else { "" };
             error!("{}{way_out}; the agent pauses until it can write the journal again", kit::exit::chain(&error));
             match self.begin_again(&mut events).await {
                 Some(begun) => next = Ok(begun),

@@ -15,7 +15,7 @@ use std::{
 #[derive(Debug, thiserror::Error)]
 pub enum WorkDirectoryError {
     /// It cannot be made.
-    #[error("cannot make the work directory {}; name another with --dir", .0.display())]
+    #[error("cannot create the work directory {}; name another with --dir", .0.display())]
     Make(PathBuf, #[source] io::Error),
     /// It cannot be written.
     #[error("cannot write in the work directory {}; name another with --dir", .0.display())]

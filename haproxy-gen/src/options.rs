@@ -82,7 +82,7 @@ pub struct Options {
     services: ServiceOptions,
     #[command(flatten)]
     traffic: TrafficOptions,
-    /// TOML file with these settings, by their names here. Flags and variables take precedence.
+    /// TOML file that sets these options by name. Flags and environment variables take precedence.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
 }
@@ -105,7 +105,7 @@ struct ServiceOptions {
     /// Directories from which labels may load certificates.
     #[arg(long, default_value = "/etc/ssl", value_name = "DIRECTORY", value_delimiter = ',')]
     certificate_root: Vec<String>,
-    /// Ports for services without a service port.
+    /// Range of ports to assign to services that have no service port.
     #[arg(long, default_value = "10050-10999", value_name = "FIRST-LAST", value_parser = ports)]
     service_ports: RangeInclusive<u16>,
 }
@@ -138,10 +138,10 @@ struct TrafficOptions {
     /// Maximum number of connections. Default: derived from the limit of open files.
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     maxconn: Option<u32>,
-    /// Time that requests get to finish on a server that is being removed.
+    /// Time limit for open requests on a server that is being removed.
     #[arg(long, default_value = "1m", value_name = "TIME", value_parser = humantime::parse_duration)]
     drain_timeout: Duration,
-    /// Time that requests get to finish in the previous worker after a reload.
+    /// Time limit for open requests in the old HAProxy process after a reload.
     #[arg(long, default_value = "10m", value_name = "TIME", value_parser = humantime::parse_duration)]
     hard_stop_after: Duration,
     /// Minimum time between reloads. Adding and removing servers needs no reload.

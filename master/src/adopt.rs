@@ -24,7 +24,7 @@ pub struct Adopt {
     /// Directory for the new registry. Not used with --zk.
     #[arg(long, env = "PROFFER_MASTER_DIR", default_value = "proffer-master", value_name = "DIRECTORY")]
     dir: PathBuf,
-    /// Highest epoch that the lost registry may have reached. Agents reject leaders with a lower one. Default: the
+    /// Highest epoch that the lost registry may have reached. Agents reject leaders with a lower epoch. Default: the
     /// number of hours since 1970.
     #[arg(long, value_name = "EPOCH")]
     above: Option<u64>,

@@ -262,7 +262,7 @@ impl Driver {
             tracing::warn!(
                 missing,
                 agents,
-                "many agents are missing at once, so the master marks them unreachable one by one"
+                "many agents are missing at once, so the master limits the rate at which it marks them unreachable"
             );
         }
         self.absence = absence;

@@ -77,8 +77,7 @@ pub enum Error {
     Adoption(#[source] coordination::Error),
     /// Others stand for election.
     #[error(
-        "nothing was adopted, because the registry was not free for writing within {0} s; first stop the masters \
-         that use it"
+        "nothing was adopted, because the registry was still in use after {0} s; first stop the masters that use it"
     )]
     NoTurn(u64),
     /// Its services cannot be described, which is a fault of the build.

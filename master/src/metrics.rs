@@ -65,7 +65,11 @@ impl Metrics {
         master.register("terms", "Times this process became the leader", self.terms.clone());
         master.register("inputs", "Inputs processed", self.inputs.clone());
         master.register("events", "Events sent to schedulers", self.events.clone());
-        master.register("effects_held", "Effects waiting for a write to the registry", self.effects_held.clone());
+        master.register(
+            "effects_held",
+            "Messages and other actions that wait for a write to the registry",
+            self.effects_held.clone(),
+        );
         master.register("registry_writes", "Batches written to the registry", self.writes.clone());
         let help = "Time to write a batch to the registry";
         master.register_with_unit("registry_write", help, Unit::Seconds, self.write_seconds.clone());
@@ -134,7 +138,7 @@ fn show(encoder: &mut DescriptorEncoder<'_>, counts: &Counts) -> fmt::Result {
     let agents = AgentStanding::ALL.map(|standing| (standing.name(), counts.agents.get(&standing)));
     family(encoder, "agents", "Agents by state", agents)?;
     let duties = Duty::NAMES.map(|name| (name, counts.duties.get(name)));
-    family(encoder, "agent_duties", "Agents that are not gone, by the state that operators have set", duties)?;
+    family(encoder, "agent_duties", "Agents by the state that operators have set, excluding gone agents", duties)?;
     gauge(encoder, "agents_disk_full", "Connected agents whose disk is full", counts.full_disks)?;
     let tasks = TaskState::ALL.map(|state| (state.name(), counts.tasks.get(&state)));
     family(encoder, "tasks", "Tasks by state, including ended tasks that the master still keeps", tasks)?;

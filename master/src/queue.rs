@@ -34,7 +34,7 @@ pub(crate) trait Item: Sized {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Stuck {
     /// Too much waits in it. The reader is cut off.
-    #[error("more than {} MiB were waiting for it to read them", BYTES_MAX >> 20)]
+    #[error("it reads too slowly: more than {} MiB of messages were waiting", BYTES_MAX >> 20)]
     Full,
     /// Its reader is gone.
     #[error("it has disconnected")]

@@ -109,7 +109,7 @@ impl Agent {
             Some(present) if present.info != *executor => Err(Refusal {
                 state: TaskState::Error,
                 reason: Reason::TaskInvalid,
-                message: format!("executor {} already runs here with another description", executor.id),
+                message: format!("executor {} already runs here with a different definition", executor.id),
             }),
             Some(present) if !present.is_built_in() && matches!(present.phase, Phase::Ending(_) | Phase::Dying) => {
                 dropped(Reason::ExecutorTerminated, "the executor is ending")
@@ -145,8 +145,8 @@ impl Agent {
                 Some(conflict) => Err(conflict),
                 None => free.subtract(&needed).map_err(|insufficient| {
                     format!(
-                        "the agent has too few free resources: {insufficient} (needed in total: {needed}; the agent \
-                         has {}; in use: {})",
+                        "the agent has too few free resources: {insufficient} (the launch needs {needed} in total; \
+                         the agent has {}; in use: {})",
                         self.info.resources, self.frameworks.used
                     )
                 }),

@@ -111,7 +111,7 @@ impl Agent {
                 self.put_down(framework, id, Some((Reason::ExecutorRegistrationTimeout, message)));
             }
             Phase::Away => {
-                let message = format!("the executor did not come back within {:?}", self.config.reconnect_timeout);
+                let message = format!("the executor did not reconnect within {:?}", self.config.reconnect_timeout);
                 self.put_down(framework, id, Some((Reason::ExecutorReregistrationTimeout, message)));
             }
             Phase::Resting => self.restart(framework, id),

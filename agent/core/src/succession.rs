@@ -136,7 +136,8 @@ impl Agent {
     /// Drops the successors of a line that have waited for too long.
     pub(crate) fn on_line_expired(&mut self, first: &TaskKey) {
         let Some(line) = self.lines.all.get_mut(first) else { return };
-        let message = format!("task {} still ran after its successors had waited for {WAIT_MAX:?}", line.current);
+        let message =
+            format!("this task waited {WAIT_MAX:?} for task {} to end, but that task was still running", line.current);
         for task in std::mem::take(&mut line.queue) {
             let key = TaskKey { framework: first.framework.clone(), task };
             self.end_successor(&key, TaskState::Dropped, Reason::ResourcesUnknown, &message);

@@ -29,14 +29,19 @@ fn launches(launch: ExecutorLaunch) -> Vec<Event> {
         let id = wire.task.as_ref().map(|task| task.id.clone()).unwrap_or_default();
         match (TaskLaunch::try_from(wire), TaskId::new(id)) {
             (Ok(launch), _) => tasks.push(launch),
-            (Err(invalid), Ok(task)) => unreadable.push((task, format!("its executor cannot read it: {invalid}"))),
+            (Err(invalid), Ok(task)) => {
+                unreadable.push((task, format!("the executor cannot read the task's definition: {invalid}")))
+            }
             (Err(error), Err(_)) => tracing::error!(%error, "the agent sent a task without an id"),
         }
     }
     if group && !unreadable.is_empty() {
         // A group lives whole or not at all.
         let others = tasks.drain(..).map(|launch| launch.task.id.clone());
-        unreadable.extend(others.map(|task| (task, "its executor cannot read all tasks of its group".to_owned())));
+        unreadable.extend(
+            others
+                .map(|task| (task, "the executor cannot read the definition of another task in the group".to_owned())),
+        );
     }
     let unreadable = unreadable.into_iter().map(|(task, message)| Event::Input(Input::Unreadable { task, message }));
     let readable = (!tasks.is_empty()).then(|| Event::Agent(ToExecutor::Launch { tasks, group }));

@@ -64,8 +64,9 @@ pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entr
         }
         if !Path::new(path).exists() {
             return Err(format!(
-                "cannot mount anything at {path}, which does not exist on this agent. A process sees the agent's own \
-                 directories: create it there, use a path in the sandbox, or run the task in an image"
+                "cannot mount anything at {path}, which does not exist on this agent. A task without an image sees \
+                 the agent's own directories. Create the path on the agent, use a path in the sandbox, or run the \
+                 task in an image"
             ));
         }
         let source = crate::directories::source(&launch.sandbox, directory).display().to_string();

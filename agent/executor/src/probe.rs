@@ -186,7 +186,7 @@ async fn in_container(
         while output.next().await.is_some() {}
     }
     let ended = docker.inspect_exec(&exec).await.map_err(|error| refused(&error))?;
-    let code = ended.exit_code.ok_or("it still runs")?;
+    let code = ended.exit_code.ok_or("the command is still running")?;
     running.exec = None;
     if code == 0 { Ok(()) } else { Err(format!("exited with code {code}")) }
 }

@@ -54,7 +54,7 @@ pub fn resolve(limit: &Rlimit) -> Result<Limit, String> {
         "RTTIME" => Resource::RLIMIT_RTTIME,
         "SIGPENDING" => Resource::RLIMIT_SIGPENDING,
         "STACK" => Resource::RLIMIT_STACK,
-        other => return Err(format!("there is no limit {other:?}")),
+        other => return Err(format!("{other:?} is not a known rlimit")),
     };
     let unlimited = |value: Option<u64>| value.unwrap_or(u64::MAX);
     Ok(Limit { resource, soft: unlimited(limit.soft), hard: unlimited(limit.hard) })

@@ -37,7 +37,7 @@ pub(super) fn tasks(model: &Model, current: &Current, places: &Places, visit: &V
     };
     let columns = ["Task", "Name", "State", "Framework", "CPUs", "Memory", "Disk", "Threads"];
     Section::new("Tasks", List::new(visit, &columns, "No tasks run here.").of(tasks, passes, row))
-        .note("used of requested")
+        .note("CPUs and memory show the amount used and the amount requested")
 }
 
 /// The filter of the tasks also applies here.

@@ -30,8 +30,8 @@ pub(super) fn page(agent: Option<&AgentView>, current: &Current, places: &Places
         ];
         page = page.section(Section::new("No master", Body::sentences(why)));
     }
-    let resources =
-        Section::new("Resources", figures(agent, current)).note("requested by tasks, used by the whole machine");
+    let resources = Section::new("Resources", figures(agent, current))
+        .note("the amounts that tasks requested, and the usage of the whole machine");
     page.section(resources)
 }
 

@@ -45,9 +45,9 @@ impl Escape {
                 }
                 Err(error) => warn!(
                     group = %tree.mount().join(tree.own()).display(), %error,
-                    "executors stay in the agent's control group, because the agent may not create others. If a \
-                     supervisor stops this group, the tasks stop too. With systemd, set KillMode=process in the \
-                     agent's unit"
+                    "executors stay in the agent's control group, because the agent may not create control \
+                     groups. If a supervisor stops this group, the tasks stop too. With systemd, set \
+                     KillMode=process in the agent's unit"
                 ),
             }
         }

@@ -132,7 +132,7 @@ async fn carry_out(order: Order, launcher: Launcher, known: Known, events: mpsc:
                 None => {}
             }
             end_left(None, &executor, &token, &launcher.escape).await;
-            (framework, executor, token, "its process is not known".to_owned())
+            (framework, executor, token, "the agent does not know its process".to_owned())
         }
         Order::Wipe(volume) => {
             let gone = wipe(launcher.layout, volume.clone()).await;

@@ -11,8 +11,8 @@ pub(super) fn warn_of(layout: &Layout, framework: &FrameworkId, executor: &Execu
     if is_unprotected {
         warn!(
             %framework,
-            "an executor of an earlier version still takes new tasks, and does not keep their users apart. To replace \
-             it, run `proffer agent drain HOST --wait` once, and then `proffer agent reactivate HOST`"
+            "an executor of an earlier version still accepts new tasks, and does not isolate users from each other. \
+             To replace it, run `proffer agent drain HOST --wait` once, and then `proffer agent reactivate HOST`"
         );
     }
     is_unprotected

@@ -47,7 +47,7 @@ impl Scope {
                 Err(_) => break,
             }
         }
-        warn!(%error, "systemd did not provide {SCOPE}, so tasks get control groups that systemd does not know");
+        warn!(%error, "systemd did not provide {SCOPE}, so tasks get control groups that systemd does not manage");
         None
     }
 }

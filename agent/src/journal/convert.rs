@@ -27,7 +27,7 @@ pub enum Unreadable {
         problem: String,
     },
     /// A value in it is wrong.
-    #[error("a value is wrong")]
+    #[error("the record contains an invalid value")]
     Value(#[from] Invalid),
 }
 

@@ -21,7 +21,8 @@ pub(super) const PREVIOUS_FORMAT: u32 = 1;
 /// The options of `proffer agent downgrade`.
 #[derive(Debug, Args)]
 pub struct Downgrade {
-    /// Work directory of the stopped agent. Afterwards its journal holds the secrets of running tasks unencrypted.
+    /// Work directory of the stopped agent. The downgrade leaves the secrets of running tasks unencrypted in the
+    /// journal.
     #[arg(long, value_name = "DIR")]
     pub dir: PathBuf,
 }

@@ -168,7 +168,7 @@ impl Journal {
         if let Some(torn) = bytes.get(usize::try_from(whole).unwrap_or(usize::MAX)..).filter(|torn| !torn.is_empty()) {
             opened.incomplete = true;
             opened.reports.push(format!(
-                "{}: the last record was not written to its end; its {} bytes are cut off{}",
+                "{}: the last record is incomplete; its {} bytes are cut off{}",
                 path.display(),
                 torn.len(),
                 keep_aside(&path.with_extension("torn"), torn)
@@ -390,7 +390,7 @@ fn read(path: &Path, bytes: &[u8], seal: &Seal, opened: &mut Opened) -> Result<u
             Frame::Torn if bytes.len() - at <= TORN_BYTES_MAX => return Ok(at as u64),
             Frame::Torn | Frame::Damaged => {
                 opened.reports.push(format!(
-                    "{DAMAGED}{} at byte {at} of {}; the records before it are used",
+                    "{DAMAGED}{} at byte {at} of {}; only the records before that byte are used",
                     path.display(),
                     bytes.len()
                 ));

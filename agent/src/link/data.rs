@@ -51,13 +51,13 @@ impl Files {
     /// Opens a stream to the master and serves what it asked for.
     pub(crate) fn open(&self, address: &str, open: OpenData, purpose: Purpose) {
         let Ok(permit) = Arc::clone(&self.streams).try_acquire_owned() else {
-            warn!("{STREAMS_MAX} streams of files are open already; another one is refused");
+            warn!("refused a file transfer, because {STREAMS_MAX} transfers are already open");
             return;
         };
         let (this, address) = (self.clone(), address.to_owned());
         tokio::spawn(async move {
             if let Err(why) = Box::pin(this.serve(&address, open, purpose)).await {
-                debug!(%address, "a stream of files broke: {why}");
+                debug!(%address, "a file transfer failed: {why}");
             }
             drop(permit);
         });

@@ -180,7 +180,7 @@ impl Connector {
             }
             Ended::Broken(why) => debug!(%address, "no link to the master: {why}"),
             Ended::Unauthenticated(why) => {
-                warn!(%address, "the agent cannot register, and its tasks keep running: {why}");
+                warn!(%address, "the agent cannot register, but its tasks keep running: {why}");
                 self.member.refused();
                 return attempts.pace.wait_for_certificate();
             }
@@ -210,7 +210,7 @@ impl Connector {
         let (close, mut closed) = oneshot::channel();
         let speaker = messages.downgrade();
         if self.events.send(Event::LinkOpened(link, LinkHandle { messages, close })).await.is_err() {
-            return Ended::Broken("the agent stops".to_owned());
+            return Ended::Broken("the agent is stopping".to_owned());
         }
         let mut client = AgentServiceClient::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
         let (answer, parts_accepted) = oneshot::channel();
@@ -290,7 +290,7 @@ impl Connector {
                     _ => None,
                 };
                 let input = Input::FromMaster { link, epoch, message };
-                let gone = |_| Ended::Broken("the agent stops".to_owned());
+                let gone = |_| Ended::Broken("the agent is stopping".to_owned());
                 self.events.send(Event::Input(input)).await.map_err(gone)?;
                 if past_wanted > 0 {
                     tokio::spawn(tell(self.past.clone(), past_wanted, speaker.clone()));

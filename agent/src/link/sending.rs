@@ -41,8 +41,8 @@ fn in_one_message(mut registration: Box<Registration>) -> AgentMessage {
     let updates: usize = registration.tasks.iter().flat_map(|task| &task.unacknowledged).map(Weigh::weight).sum();
     if updates > UPDATES_WEIGHT_MAX {
         warn!(
-            "{updates} bytes of updates are unacknowledged, but this master's release takes only {UPDATES_WEIGHT_MAX}; \
-             it gets the newest update of each task. Update the masters"
+            "the agent sends only the newest status update of each task, because it has {updates} bytes of \
+             unacknowledged updates and this master's version accepts only {UPDATES_WEIGHT_MAX}. Upgrade the masters"
         );
         for task in &mut registration.tasks {
             task.unacknowledged = task.unacknowledged.pop().into_iter().collect();
@@ -52,8 +52,8 @@ fn in_one_message(mut registration: Box<Registration>) -> AgentMessage {
     let bytes = message.encoded_len();
     if bytes > AGENT_MESSAGE_BYTES_MAX {
         error!(
-            "cannot register: the agent's tasks take {bytes} bytes, but this master's release reads at most \
-             {AGENT_MESSAGE_BYTES_MAX}. The tasks keep running. Update the masters"
+            "cannot register: the list of the agent's tasks is {bytes} bytes long, but this master's version accepts \
+             at most {AGENT_MESSAGE_BYTES_MAX}. The tasks keep running. Upgrade the masters"
         );
     }
     message

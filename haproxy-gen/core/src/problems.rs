@@ -134,8 +134,8 @@ impl Reporter {
             severity: Severity::Critical,
             title: format!("{} cannot update HAProxy", self.name()),
             reason: format!(
-                "{}. App changes may not reach HAProxy. To check the configuration, do a dry run with haproxy-gen's \
-                 flags.",
+                "{}. App changes may not reach HAProxy. To check the configuration, do a dry run with the same flags \
+                 as the running haproxy-gen.",
                 sentence(trouble)
             ),
             remedy: format!(
@@ -190,7 +190,7 @@ fn misrouted(reports: &[&Report]) -> Option<Draft> {
     };
     let more = match reports.len() - 1 {
         0 => String::new(),
-        others => format!(" The app has {} on haproxy-gen's page.", count(others as u64, "more report")),
+        others => format!(" haproxy-gen's page lists {} for this app.", count(others as u64, "more report")),
     };
     Some(Draft {
         cause: Cause::App(app.clone()),
@@ -260,7 +260,7 @@ mod tests {
         assert_eq!(
             web.reason,
             "HAPROXY_0_PORT: is no port. The port is left out. Write a number. \
-             The app has 1 more report on haproxy-gen's page."
+             haproxy-gen's page lists 1 more report for this app."
         );
         assert_eq!(web.remedy, "proffer app update /web labels.HAPROXY_0_PORT=VALUE");
     }

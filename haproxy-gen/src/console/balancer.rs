@@ -114,7 +114,7 @@ fn reports(reports: &[Report], places: &Places) -> Section {
     };
     let table = Body::table(&["App", "Setting", "Effect", "Reason"], reports.iter().take(REPORTS_MAX).map(row), "");
     let all = (reports.len() > REPORTS_MAX).then(|| "/status".to_owned());
-    Section::new("Reports", table).note("settings that HAProxy does not follow").more("All as JSON", all)
+    Section::new("Reports", table).note("app settings that are not applied to HAProxy").more("All as JSON", all)
 }
 
 fn app(id: &str, places: &Places) -> Cell {

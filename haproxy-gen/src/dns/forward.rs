@@ -101,7 +101,7 @@ impl Forwarder {
         let forwarder = Self { own, is_system: servers.is_none(), asked: ArcSwap::default(), places };
         forwarder.turn_to(servers.unwrap_or_else(|| forwarder.system()));
         if *forward != Forward::Nobody && !forwarder.asks_others() {
-            tracing::warn!(%forward, "no name server is left for external names; set some with --forward");
+            tracing::warn!(%forward, "there is no other name server to ask for external names; set one with --forward");
         }
         forwarder
     }

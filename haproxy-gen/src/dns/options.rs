@@ -14,7 +14,7 @@ pub struct Options {
     #[command(flatten)]
     pub(crate) source: SourceOptions,
     /// Master addresses, separated by commas, or a zk:// address. Used for the names of agents, masters and
-    /// schedulers. App names only need a master in a secured cluster.
+    /// schedulers. The names of apps work without a master, unless the cluster is secured.
     #[arg(
         long,
         env = "PROFFER_MASTER",
@@ -56,7 +56,7 @@ pub struct Options {
     /// Include instances that fail their health checks.
     #[arg(long)]
     pub(crate) ignore_health: bool,
-    /// TOML file with these settings, by their names here. Flags and variables take precedence.
+    /// TOML file that sets these options by name. Flags and environment variables take precedence.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
 }

@@ -36,7 +36,7 @@ async fn page(State(parts): State<Parts>, visit: Visit) -> Response {
         ("Marathon", console::source(source.away, source.apps)),
         ("DNS", Cell::code(parts.dns.to_string()).note("UDP and TCP")),
     ]);
-    let note = if names.are_complete() { "" } else { "without apps, until Marathon answers" };
+    let note = if names.are_complete() { "" } else { "apps are missing until Marathon answers" };
     console::page("Name server", &names.problems, names.are_complete(), &frame.places)
         .section(Section::new("State", facts))
         .section(Section::new("Names", list(&names, &visit)).note(note))

@@ -27,7 +27,7 @@ impl SourceMetrics {
         source.register("events", "Events received", metrics.events.clone());
         source.register("answers", "Successful requests to Marathon", metrics.answers.clone());
         source.register("failures", "Failed requests to Marathon", metrics.failures.clone());
-        let help = "App changes that no event reported and a full update found";
+        let help = "App changes that the event stream missed and a full update found";
         source.register("missed_changes", help, metrics.missed.clone());
         metrics
     }

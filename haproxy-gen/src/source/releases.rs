@@ -32,7 +32,7 @@ const AGAIN: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, Args)]
 pub struct Speaker {
     /// Number of load balancers for the same apps. A draining instance stops when every load balancer reports that
-    /// it is idle.
+    /// the instance is idle.
     #[arg(long, env = "PROFFER_HAPROXY_BALANCERS", default_value_t = 1, value_name = "COUNT",
           value_parser = clap::value_parser!(u32).range(1..=100))]
     pub balancers: u32,

@@ -376,7 +376,7 @@ fn over_limit(step: &Step, need: &Resources) -> Option<String> {
     let (name, over) =
         step.barred.iter().find(|(name, over)| need.scalar(name) > Scalar::ZERO && rest.scalar(name) < *over)?;
     Some(format!(
-        "needs {name}:{}, but role {} is over its limit by {name}:{over} since the offer was made",
+        "needs {name}:{}, but role {} has gone over its limit by {name}:{over} since the offer was made",
         need.scalar(name),
         step.role
     ))

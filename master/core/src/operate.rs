@@ -123,8 +123,10 @@ impl Master {
         unavailability: Unavailability,
     ) {
         if let Some(end) = unavailability.end.filter(|end| *end <= self.now.wall) {
-            let message =
-                format!("is in the past: it is {} ms since 1970, and the current time is {}", end, self.now.wall);
+            let message = format!(
+                "is in the past: the value is {} and the current time is {}, both in ms since 1970",
+                end, self.now.wall
+            );
             let refusal = Refusal::Invalid { field: "unavailability.end_ms".to_owned(), message };
             return self.out.operator_reply(None, call, Err(refusal));
         }
@@ -166,7 +168,7 @@ impl Master {
         if guarantee.is_some() && !force && !together.fits_in(&total) {
             let message = format!(
                 "all guarantees together would be {together}, but the cluster has only {total}; add agents first, or \
-                 force it"
+                 use --force"
             );
             return invalid("guarantee", message);
         }

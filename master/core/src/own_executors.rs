@@ -56,7 +56,8 @@ impl Master {
             Some(other) if other == executor => Ok(false),
             Some(_) => {
                 let message = format!(
-                    "an executor {} with another description runs on agent {agent}; use another id or the same description",
+                    "an executor {} with a different definition runs on agent {agent}; use another id or the same \
+                     definition",
                     executor.id
                 );
                 Err(reject(RejectionKind::Invalid, field, message))

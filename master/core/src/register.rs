@@ -90,7 +90,8 @@ impl Master {
     fn may_register(&self, registration: &Registration) -> Result<(), (RefusedReason, String)> {
         if let Some(theirs) = registration.cluster.as_ref().filter(|theirs| **theirs != self.cluster) {
             let message = format!(
-                "this is cluster {}, the agent is of cluster {theirs}; check the master's address, or the storage of the masters if it was moved or wiped",
+                "the master belongs to cluster {}, but the agent belongs to cluster {theirs}; check the master's \
+                 address, and whether the masters' registry was moved or wiped",
                 self.cluster
             );
             return Err((RefusedReason::WrongCluster, message));
@@ -112,7 +113,8 @@ impl Master {
         }
         if self.is_outranked(registration) {
             let message = format!(
-                "the agent has seen epoch {}, this master has {}; a master above that epoch takes the agent in",
+                "the agent knows a newer state of the cluster than this master (the agent has seen epoch {}, the \
+                 master is in epoch {}); the agent can register when a leader starts a later epoch",
                 registration.epoch, self.epoch
             );
             return Err((RefusedReason::NotLeader, message));
@@ -125,12 +127,13 @@ impl Master {
         if let Some(id) = registration.id.as_ref().filter(|id| gone(id)) {
             return Err((
                 RefusedReason::Gone,
-                format!("agent {id} is gone: an operator said so, or it was away for too long"),
+                format!("agent {id} is gone: an operator marked it as gone, or it was unreachable for too long"),
             ));
         }
         if registration.info.resources.as_registered() != registration.info.resources {
-            let message =
-                "agent.resources: only masters reserve at run time; reserve with the agent's flags".to_owned();
+            let message = "agent.resources: must not contain dynamic reservations, which only masters make; use the \
+                 agent's --resources for static reservations"
+                .to_owned();
             return Err((RefusedReason::Invalid, message));
         }
         if registration.info.hostname.is_empty() {
@@ -330,7 +333,8 @@ impl Master {
         }
         let never_reported = task.received == 0;
         let (state, reason, message) = if never_reported {
-            let message = "the agent did not take the task: its link broke before, or it could not write to its disk";
+            let message = "the agent did not accept the task: it lost its connection before the task arrived, \
+                or it could not write to its disk";
             (TaskState::Dropped, Reason::AgentDisconnected, message)
         } else {
             (TaskState::Gone, Reason::AgentRestarted, "the agent came back without the task")

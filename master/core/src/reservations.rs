@@ -261,5 +261,5 @@ fn check_room(id: &AgentId, agent: &Agent, info: &ReservationInfo, before: &Reso
     if available.contains(&needed) {
         return Ok(());
     }
-    Err(Refusal::Conflict(format!("needs {needed} of agent {id}, which has {available} unreserved")))
+    Err(Refusal::Conflict(format!("needs {needed} on agent {id}, which has only {available} unreserved")))
 }

@@ -38,7 +38,7 @@ impl Firsts {
             return Err(reject(RejectionKind::GangAborted, label(), message.to_owned()));
         };
         if first.resources != successor.resources {
-            let message = format!("must equal those of task {}, which are {}", first.id, first.resources);
+            let message = format!("must equal the resources of task {}, which are {}", first.id, first.resources);
             return Err(reject(RejectionKind::Invalid, format!("{at}.resources"), message));
         }
         Ok(())

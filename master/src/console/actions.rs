@@ -38,13 +38,14 @@ pub(super) fn of_agent(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Ac
         actions.push(Action::link("Drain…", format!("{}/drain", agent_page(id.as_str()))));
     }
     if agent.duty != Duty::Active {
-        let explanation = format!("New tasks start on {name} again. Tasks that were already asked to stop still stop.");
+        let explanation = format!("New tasks start on {name} again. Tasks that are already stopping will still stop.");
         actions.push(button("Reactivate", REACTIVATE, "reactivate", explanation).confirm(format!("Reactivate {name}")));
     }
     if agent.standing != AgentStanding::Connected {
         let tasks = count(agent.tasks.into(), "task");
         let explanation = format!(
-            "Removes {name} permanently and reports {tasks} as gone. Its volumes are given up. This cannot be undone."
+            "Removes {name} permanently and reports {tasks} as gone. Its volumes can no longer be used. This cannot \
+             be undone."
         );
         actions.push(button("Mark as gone", GONE, "gone", explanation).confirm(format!("Remove {name} permanently")));
     }

@@ -21,7 +21,7 @@ pub(super) async fn page(scene: Scene, Path(id): Path<String>) -> Result<Respons
     };
     let list = List::new(&scene.visit, &["Task", "Could move to", "Reason"], "No task runs here.");
     let caveat = format!(
-        "by resources alone; proffer agent drain --dry-run {} also checks constraints",
+        "this estimate only checks resources; proffer agent drain --dry-run {} also checks constraints",
         shell_word(&agent.info.hostname)
     );
     let page = Page::new(format!("Drain {}", agent.info.hostname))

@@ -25,7 +25,7 @@ pub(super) async fn list_page(scene: Scene) -> Response {
     let mut frameworks: Vec<_> = scene.snapshot.frameworks.iter().collect();
     frameworks.retain(|(id, framework)| scene.sees_framework(id, framework));
     frameworks.sort_by_key(|(_, framework)| (state(framework).0, framework.info.name.as_str()));
-    let columns = ["Framework", "State", "Roles", "Tasks", "CPUs", "Memory", "Its own pages"];
+    let columns = ["Framework", "State", "Roles", "Tasks", "CPUs", "Memory", "Web UI"];
     let list = List::new(&scene.visit, &columns, "No framework has subscribed.").of(
         frameworks,
         |filter, (id, framework)| passes(filter, id, framework),
@@ -105,7 +105,7 @@ fn facts(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Body {
     };
     Body::listed_facts([
         ("Id", vec![Cell::code(id.as_str())]),
-        ("Its own pages", (!info.webui_url.is_empty()).then(|| own_pages(framework)).into_iter().collect()),
+        ("Web UI", (!info.webui_url.is_empty()).then(|| own_pages(framework)).into_iter().collect()),
         ("Roles", info.roles.iter().map(role).collect()),
         ("Requested", unless_empty(&framework.used, Cell::code)),
         ("Offered", unless_empty(&framework.offered, Cell::code)),
@@ -114,6 +114,6 @@ fn facts(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Body {
             vec![Cell::text(clock::minute(framework.registered.0)).note(format!("by {}", framework.principal))],
         ),
         ("Failover timeout", vec![Cell::text(wording::span(info.failover_timeout))]),
-        ("Removed if away until", framework.deadline.iter().map(|deadline| Cell::time(deadline.0)).collect()),
+        ("Scheduler must return by", framework.deadline.iter().map(|deadline| Cell::time(deadline.0)).collect()),
     ])
 }

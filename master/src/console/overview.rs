@@ -19,7 +19,7 @@ pub(super) async fn page(scene: Scene) -> Response {
         1 => "1 thing needs attention".to_owned(),
         count => format!("{count} things need attention"),
     };
-    let shares = Section::new("Who uses it", roles::largest(&scene, ROWS_MAX as usize));
+    let shares = Section::new("Largest roles", roles::largest(&scene, ROWS_MAX as usize));
     let page = Page::new(title)
         .section(Section::new("", Body::problems(scene.problems(), &scene.places)))
         .section(Section::new("Cluster", Body::figures(figures(&scene))))
@@ -33,7 +33,7 @@ pub(super) async fn page(scene: Scene) -> Response {
 fn own_tasks(scene: &Scene) -> Page {
     let why = scene.visit.caller.lacks(&access::Permission::View).0;
     Page::new("Your tasks")
-        .section(Section::new("", tasks::list(scene, scene.snapshot.tasks.iter(), "No task runs for you.")))
+        .section(Section::new("", tasks::list(scene, scene.snapshot.tasks.iter(), "You have no tasks.")))
         .section(Section::new("Cluster", Body::down(why)))
 }
 

@@ -36,7 +36,7 @@ pub(super) async fn list_page(scene: Scene) -> Response {
     let list = List::new(&scene.visit, &columns, "No framework uses a role, and none is configured.");
     let list = list.of(roles, |filter, (role, _)| filter.admits(&[role.as_str()]), row);
     let page = Page::new("Roles")
-        .summary("A role's share is the largest fraction that it holds of any resource, including its child roles.");
+        .summary("A role's share is the largest fraction of any resource that the role and its child roles hold.");
     scene.render(&page.section(Section::new("", list)), Area::Roles)
 }
 

@@ -128,7 +128,8 @@ impl Speaker {
             let message = match self.stream.next().await {
                 Some(Ok(message)) => message,
                 Some(Err(status)) if status.code() == Code::OutOfRange => {
-                    let remedy = "update the agent, so that it registers in parts";
+                    let remedy =
+                        "upgrade the agent, because newer versions split a large registration into several messages";
                     return Err(self.refuse(format_args!("{}; {remedy}", status.message())));
                 }
                 Some(Err(_)) | None => {
@@ -192,7 +193,7 @@ impl AgentService for Agents {
             return Err(Status::unauthenticated(why));
         }
         let mut data = request.into_inner();
-        let late = |_| Status::deadline_exceeded("data: no header came");
+        let late = |_| Status::deadline_exceeded("data: no header arrived in time");
         let header = tokio::time::timeout(HEADER_TIMEOUT, data.message()).await.map_err(late)??;
         let header = header.and_then(|first| first.data);
         let Some(v1::agent_data::Data::Header(header)) = header else {

@@ -190,7 +190,7 @@ pub(super) async fn locate(
     };
     let located = handle.operate(principal, OperatorCall::LocateTask { framework, task: task.clone(), agent }).await?;
     let OperatorReply::Located { framework, agent, link } = located else {
-        return Err(Status::internal("the task was not located"));
+        return Err(Status::internal("internal error: unexpected answer to a task lookup"));
     };
     Ok(Place { key: TaskKey { framework, task }, agent, link })
 }

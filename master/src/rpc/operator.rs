@@ -96,7 +96,7 @@ impl Operators {
         let call = OperatorCall::LocateTask { framework, task: task.clone(), agent: None };
         match self.handle.operate(principal.clone(), call).await? {
             OperatorReply::Located { framework, .. } => Ok(TaskKey { framework, task }),
-            _ => Err(Status::internal("the task was not located")),
+            _ => Err(Status::internal("internal error: unexpected answer to a task lookup")),
         }
     }
 

@@ -134,8 +134,7 @@ impl Watcher {
             }
             Ok(Err(RecvError::Lagged(_))) if !live => self.catch_up(),
             Ok(Err(RecvError::Lagged(missed))) => {
-                let message =
-                    format!("{missed} batches of changes were missed because they were read too slowly; watch again");
+                let message = format!("the client read too slowly and missed {missed} batches of changes; watch again");
                 Piece::End(Status::resource_exhausted(message))
             }
             Ok(Err(RecvError::Closed)) => over(),

@@ -90,13 +90,16 @@ impl Keeper {
         certified: Option<&Certified>,
     ) -> Result<String, Status> {
         let (directory, now_ms, machine) = (self.directory(), moment::now(), &mut admission.machine);
-        let settings =
-            directory.settings.as_ref().ok_or_else(|| Status::unavailable("the cluster is being secured"))?;
+        let settings = directory
+            .settings
+            .as_ref()
+            .ok_or_else(|| Status::unavailable("the cluster is being secured; try again shortly"))?;
         machine.issued_ms = now_ms;
         if request.signing_request.is_empty() {
             let kept = certified
                 .filter(|kept| kept.name == admission.name && settings.operator_fingerprints.contains(&kept.authority));
-            let why = "--certificate names a role, so leave --join out, and give the masters the same --ca";
+            let why = "a --certificate that names a role replaces the token; leave out --join, and give the \
+                masters the same --ca";
             let kept = kept.ok_or_else(|| Status::invalid_argument(why))?;
             (machine.authority, machine.expires_ms) = (kept.authority.clone(), kept.expires_ms);
             return Ok(String::new());

@@ -305,7 +305,8 @@ impl Keeper {
             return Ok(());
         }
         Err(format!(
-            "agent {id} belongs to the certificate of {owner}; if that was lost, run `proffer token withdraw {owner}`"
+            "agent {id} belongs to the certificate of {owner}; if that certificate was lost, run `proffer token \
+             withdraw {owner}`"
         ))
     }
 

@@ -38,8 +38,8 @@ pub enum Error {
     NotJoined(String),
     /// The registry is encrypted with another key.
     #[error(
-        "the key in {} does not open the registry, because it belongs to another cluster. Check --zk and --dir, or \
-         start with --join and a token from `proffer token create master`", .0.display()
+        "the key in {} does not open the registry, because the key belongs to another cluster. Check --zk and \
+         --dir, or start with --join and a token from `proffer token create master`", .0.display()
     )]
     WrongKey(PathBuf),
     /// The registry is empty, and there is no copy.

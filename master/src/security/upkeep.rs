@@ -52,7 +52,7 @@ impl Keeper {
         let login = Login { token, addresses: Addresses { master: master.clone(), ..Addresses::default() } };
         let here = match login.save() {
             Ok(_) => "You are logged in as its administrator on this machine.".to_owned(),
-            Err(error) => format!("The administrator's login is not stored ({error})."),
+            Err(error) => format!("The administrator's login could not be saved ({error})."),
         };
         println!(
             "The cluster is secured with a new certificate authority. {here}\n\
@@ -105,7 +105,9 @@ impl Keeper {
         }
         let written = tokio::task::spawn_blocking(move || copy::write(&directory, &state.records)).await;
         let written = written.unwrap_or_else(|error| Err(error.into()));
-        written.map_err(|error| Status::internal(format!("cannot write the copy of the records: {error}")))
+        written.map_err(|error| {
+            Status::internal(format!("cannot write this master's copy of the users and certificates: {error}"))
+        })
     }
 
     /// Brings the settings in line with this master's flags, and renews its certificate if that is due.

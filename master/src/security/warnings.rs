@@ -60,7 +60,7 @@ const OPERATOR_CERTIFICATE: Topic = Topic {
     kind: ProblemKind::CertificateExpiring,
     severity: Severity::Warning,
     title: "Your own certificates expire soon",
-    what: "--certificate expires",
+    what: "the --certificate of these machines expires soon",
     advice: "replace the file; no restart is needed",
     command: "proffer token list --machines",
 };
@@ -70,14 +70,14 @@ const EXPIRED: Topic = Topic {
     severity: Severity::Critical,
     title: "Certificates of machines have expired",
     what: "certificates have expired",
-    advice: "proffer ca recover; for a machine that is gone: proffer token withdraw NAME",
+    advice: "run proffer ca recover; if a machine is gone, run proffer token withdraw NAME",
     command: "proffer ca recover",
 };
 
 const NOT_RENEWED: Topic = Topic {
     title: "Certificates of machines expire soon",
-    what: "certificates were not renewed and expire",
-    advice: "start these machines, or read their logs; for a machine that is gone: proffer token withdraw NAME",
+    what: "these certificates were not renewed and expire soon",
+    advice: "start these machines, or read their logs; if a machine is gone, run proffer token withdraw NAME",
     ..OPERATOR_CERTIFICATE
 };
 
@@ -99,7 +99,7 @@ const PREVIOUS_AUTHORITY: Topic = Topic {
 
 const TOKENS: Topic = Topic {
     title: "Tokens of users expire within a week",
-    what: "tokens expire",
+    what: "these tokens expire soon",
     advice: "",
     command: "proffer token create user NAME",
     ..OPERATOR_CERTIFICATE
@@ -204,7 +204,9 @@ fn of_expiry(directory: &Directory, now_ms: u64) -> [Option<Finding>; 5] {
         EXPIRED.about(expired.map(|(name, machine)| dated(name, machine.expires_ms))),
         NOT_RENEWED.about(overdue.map(|(name, machine)| dated(name, machine.expires_ms))),
         AUTHORITY.about(signer.into_iter().map(|one| dated(&one.fingerprint, one.expires_ms))),
-        PREVIOUS_AUTHORITY.about(earlier.map(|one| format!("{}, with {} machines left", one.fingerprint, waiting()))),
+        PREVIOUS_AUTHORITY.about(
+            earlier.map(|one| format!("{} ({} machines still need a new certificate)", one.fingerprint, waiting())),
+        ),
         TOKENS.about(tokens),
     ]
 }

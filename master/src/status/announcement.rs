@@ -53,7 +53,7 @@ fn authorise(caller: &Caller, announcement: &v1::Announcement) -> Result<(), Sta
         Kind::Master => return Ok(()),
         Kind::Service if announcement.role == MASTER => "only masters may announce a master",
         Kind::Service if !announcement.framework_id.is_empty() && !caller.permissions.include_a_framework() => {
-            "only services that may run a framework may name one"
+            "only services with permission to run a framework may announce a framework id"
         }
         Kind::Service => return Ok(()),
         _ => "only masters and services may announce themselves",

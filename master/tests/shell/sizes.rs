@@ -40,6 +40,6 @@ async fn an_agent_is_told_that_its_message_is_too_large() {
     let register = v1::Register { version: "x".repeat(64 << 20), ..Default::default() };
     let heard = Agent::link(&master.channel, register).await.hear().await;
     let Ok(Some(ToAgent::Refused(refused))) = heard else { panic!("{heard:?}") };
-    assert!(refused.message.contains("67108864") && refused.message.contains("update the agent"), "{refused:?}");
+    assert!(refused.message.contains("67108864") && refused.message.contains("upgrade the agent"), "{refused:?}");
     master.stop().await;
 }

@@ -36,7 +36,7 @@ pub(super) async fn search(
     of_agent: Option<PathBuf>,
 ) -> Result<DockerCredentials, String> {
     let permit = searches.clone().try_acquire_owned();
-    let permit = permit.map_err(|_| "too many credential helpers do not answer".to_owned())?;
+    let permit = permit.map_err(|_| "too many earlier lookups are still waiting for a credential helper".to_owned())?;
     let (answer, found) = oneshot::channel();
     let spec = spec.clone();
     let search = move || {
@@ -88,7 +88,7 @@ fn of_the_agent(file: Option<&Path>, servers: &[&str]) -> Result<DockerCredentia
         .map_err(|error| format!("the agent's {} cannot be read: {error}", file.display()))?;
     look_up(&text, servers).map_err(|error| match error {
         CredentialRetrievalError::NoCredentialConfigured => format!("the agent's {} has none", file.display()),
-        other => format!("{} of the agent: {}", file.display(), other.to_string().trim_end()),
+        other => format!("the agent's {} cannot be used: {}", file.display(), other.to_string().trim_end()),
     })
 }
 

@@ -114,7 +114,7 @@ pub(super) async fn exit(docker: &Docker, id: &str) -> Result<Exit, Error> {
             // Podman describes containers that it has not cleaned up yet in its own words, so the earlier answer
             // counts.
             Err(error) if told.is_some() && !error.is_passing() => return told.ok_or(error),
-            Err(error) => tracing::warn!(container = id, %error, "waiting for the engine"),
+            Err(error) => tracing::warn!(container = id, %error, "waiting for the Docker engine"),
         }
         sleep(pause).await;
         pause = (pause * 2).min(LAST_PAUSE);

@@ -265,7 +265,7 @@ impl Engine {
         loop {
             match self.ready().await {
                 Ok(docker) => return docker,
-                Err(error) => tracing::warn!(%error, "waiting for the engine"),
+                Err(error) => tracing::warn!(%error, "waiting for the Docker engine"),
             }
             sleep(Duration::from_secs(1)).await;
         }
@@ -411,7 +411,7 @@ async fn try_to_start(docker: &Docker, name: &str, body: ContainerCreateBody) ->
 /// Removes a container that nobody wants: now, or else when the engine can. What it was asked for it may still do later.
 async fn discard(docker: &Docker, id: &str) {
     if let Err(error) = remove(docker, id).await {
-        tracing::warn!(container = id, %error, "cannot remove an unneeded container for now");
+        tracing::warn!(container = id, %error, "cannot remove an unneeded container; retrying later");
         let (docker, id) = (docker.clone(), id.to_owned());
         tokio::spawn(async move { remove_at_last(&docker, &id).await });
     }

@@ -16,7 +16,7 @@ pub(super) async fn wait(docker: &Docker, spec: &Spec) -> Result<(), Error> {
             match ending::state(docker, name).await {
                 Ok(state) if state.running => break,
                 Ok(state) if !state.created => {
-                    let reason = format!("container {name}, whose network or memory it shares, has ended");
+                    let reason = format!("it shares the network or memory of container {name}, which has ended");
                     return Err(Error::Refused { what: "start the container", reason });
                 }
                 Ok(_) | Err(Error::Gone(_)) => sleep(PAUSE).await,

@@ -187,7 +187,7 @@ fn lock(mut file: File) -> io::Result<Flock<File>> {
         }
         thread::sleep(Duration::from_millis(20));
     }
-    Err(io::Error::new(ErrorKind::WouldBlock, "another process writes the output"))
+    Err(io::Error::new(ErrorKind::WouldBlock, "another process is writing the output files"))
 }
 
 #[cfg(test)]

@@ -50,10 +50,10 @@ pub struct Error {
 #[derive(Debug, thiserror::Error)]
 pub enum Fault {
     /// It is nothing that can be fetched.
-    #[error("must be http://, https://, file:// or an absolute path on the agent")]
+    #[error("the URI must be http://, https://, file:// or an absolute path on the agent")]
     Scheme,
     /// A `file://` of another machine.
-    #[error("names a file on the host {0:?}; only files on the agent itself can be fetched")]
+    #[error("the URI names a file on the host {0:?}; only files on the agent itself can be fetched")]
     Host(String),
     /// There is no place for it.
     #[error("{0:?} is not a valid file name in the sandbox; set output_file")]
@@ -90,10 +90,10 @@ pub enum Fault {
     #[error("cannot unpack it: {0}")]
     Unpack(String),
     /// It cannot be handed over.
-    #[error("cannot make the task's user its owner: {0}")]
+    #[error("cannot change its owner to the task's user: {0}")]
     Own(String),
     /// The process is ending.
-    #[error("was interrupted")]
+    #[error("the operation was interrupted")]
     BrokenOff,
 }
 

@@ -96,7 +96,7 @@ impl Nursery {
             Ok(Some(Record::Failed(failed))) => Err(failed.message),
             Ok(_) | Err(_) => {
                 self.alive = false;
-                Err("the process that should start it in its cgroup ended".to_owned())
+                Err("the helper process ended before it started the task in its cgroup".to_owned())
             }
         }
     }

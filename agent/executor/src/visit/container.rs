@@ -62,8 +62,8 @@ pub async fn visit_container(engine: &Engine, sandbox: &Path, start: ExecStart) 
     match container.reach(found.state.and_then(|state| state.pid)) {
         Some(plan) => supervised(&Plan { start: Some(start), is_container: true, directory, ..plan }, None).await,
         None if layout.is_secured() => {
-            Err("the agent cannot copy with the rights of the container's user, because it \
-            does not run as root on the engine's machine; use `proffer exec` with cat or tar"
+            Err("the agent cannot copy files as the container's user, because the agent does not run as root on \
+                the container engine's machine; use `proffer exec` with cat or tar"
                 .to_owned())
         }
         None => engine_copy::begin(container, Path::new(&directory), start, layout.root()).await,

@@ -54,7 +54,7 @@ pub(super) fn enter(plan: &Plan) -> io::Result<Environment> {
     }
     // If the memory runs out, the kernel kills the visitor and spares the task.
     let _ = fs::write("/proc/self/oom_score_adj", "1000");
-    step("take the task's limits", task.take_limits(entrance.account.is_some()))?;
+    step("apply the task's limits", task.take_limits(entrance.account.is_some()))?;
     step("enter the task", entrance.pass())?;
     // Changing the user has reset this.
     prctl::set_pdeathsig(Signal::SIGKILL)?;

@@ -16,7 +16,7 @@ pub(super) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, 
     let hand_over = move |launch: &TaskLaunch| {
         let given = sandbox::hand_over(&launch.sandbox, access);
         given.map_err(|error| {
-            format!("cannot make the task's user the owner of the sandbox {}: {error}", launch.sandbox.display())
+            format!("cannot change the owner of the sandbox {} to the task's user: {error}", launch.sandbox.display())
         })
     };
     aside(launch, hand_over).await

@@ -55,7 +55,7 @@ impl Left {
         sleep(naming).await;
         for container in found {
             if !self.is_known(&container) {
-                tracing::warn!(container = container.id, "removing a container that an earlier executor left");
+                tracing::warn!(container = container.id, "removing a container that an earlier executor left behind");
                 self.engine.remove_at_last(&container.id).await;
             }
         }
@@ -66,7 +66,10 @@ impl Left {
             match self.engine.in_directory(&self.sandboxes).await {
                 Ok(found) => return found,
                 Err(error) => {
-                    tracing::debug!(error = %kit::exit::chain(&error), "cannot look for containers without an engine")
+                    tracing::debug!(
+                        error = %kit::exit::chain(&error),
+                        "cannot look for leftover containers, because the Docker engine is not available"
+                    )
                 }
             }
             sleep(RETRY_PAUSE).await;

@@ -113,7 +113,10 @@ fn parse_indexed(
     let number = index.parse::<u32>().ok().filter(|number| usize::try_from(*number).is_ok_and(|at| at < ports));
     let fault = |bad: Bad, effect| Fault { label: shown(key), port: number, why: bad.why, remedy: bad.remedy, effect };
     let Some(index) = number else {
-        let bad = Bad::new(format!("the app has no port {}; it has {ports}", shown(index)), "port indices start at 0");
+        let bad = Bad::new(
+            format!("the app has no port with index {}; its number of ports is {ports}", shown(index)),
+            "port indices start at 0",
+        );
         return parsed.faults.push(fault(bad, Effect::Ignored));
     };
     if value.is_empty() {

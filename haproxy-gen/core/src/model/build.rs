@@ -56,7 +56,7 @@ pub fn build(apps: &Apps, options: &Options) -> Built {
             built.reports.push(choice.report(
                 "servicePort",
                 none_left(options),
-                "widen the range, or set a service port",
+                "widen --service-ports, or set a service port",
             ));
             continue;
         };
@@ -206,7 +206,11 @@ fn refusal<'a>(
         rivals.filter(|other| other.address.meets(address) || other.name == name).min_by_key(|other| &other.name);
     if let Some(holder) = holder {
         let why = format!("port {port} already belongs to {}", holder.app);
-        return Some((port_label, why, "choose another service port; the app whose id sorts first keeps this one"));
+        return Some((
+            port_label,
+            why,
+            "choose another service port; when two apps want the same port, the app whose id sorts first gets it",
+        ));
     }
     if let Some(complaint) = options.refused.get(&name) {
         let why = format!("HAProxy rejects the configuration from these labels: {}", shown(complaint));

@@ -50,7 +50,8 @@ pub(super) fn join(apps: Vec<Labelled>, reports: &mut Vec<Report>) -> Vec<Candid
                 port: None,
                 label: "HAPROXY_DEPLOYMENT_GROUP".to_owned(),
                 why: format!("the group has {} other apps: {}", names.len(), names.join(", ")),
-                remedy: "finish one deployment before starting the next; all these apps count as old versions"
+                remedy: "finish one deployment before starting the next; until then, the other apps all count \
+                    as old versions"
                     .to_owned(),
                 effect: Effect::Ignored,
             });

@@ -108,7 +108,10 @@ fn lost(host: &Host, claim: Claim<'_>, winner: Claim<'_>) -> Report {
         app: claim.service.app.clone(),
         port: Some(claim.service.index),
         label: format!("HAPROXY_{}_VHOST", claim.service.index),
-        why: format!("{host}{} is already routed to {} by {host}{}", claim.path, winner.service.app, winner.path),
+        why: format!(
+            "{host}{} is already routed to {}, which has the route {host}{}",
+            claim.path, winner.service.app, winner.path
+        ),
         remedy: format!("choose another name or path, or set HAPROXY_{}_BACKEND_WEIGHT", claim.service.index),
         effect: Effect::RouteLeftOut,
     }

@@ -75,7 +75,7 @@ impl Master {
             let name = self.frameworks.get(id).map_or("", |framework| &framework.info.name);
             let mut parts = Vec::new();
             if share.tasks > 0 {
-                parts.push(format!("has {} there with {}", count_of_tasks(share.tasks), share.used));
+                parts.push(format!("uses {} there for {}", share.used, count_of_tasks(share.tasks)));
             }
             if !share.offered.is_empty() {
                 parts.push(format!("is offered {}", share.offered));

@@ -126,12 +126,16 @@ impl Master {
         );
         push(census.withheld, "guaranteed", withheld);
         let full = format!(
-            "{} with a full disk and therefore no disk to offer: {}",
+            "{} with no disk space to offer because the disk is full: {}",
             count_of(count(census.full.iter())),
             names(&census.full)
         );
         push(count(census.full.iter()), "disk_full", full);
-        push(census.excluded, "constraint", format!("{} excluded by its constraints", count_of(census.excluded)));
+        push(
+            census.excluded,
+            "constraint",
+            format!("{} excluded by the framework's constraints", count_of(census.excluded)),
+        );
         push(census.away, "away", format!("{} not connected", count_of(census.away)));
     }
 
@@ -158,7 +162,9 @@ impl Master {
         if missing.is_empty() {
             return String::new();
         }
-        format!(", and may have up to {missing} more on agents that have not returned since the leader changed")
+        format!(
+            "; the role might also be using up to {missing} on agents that have not returned since the leader changed"
+        )
     }
 
     fn explain_minimum(&self, framework: &Framework, role: &Role, census: &Census) -> String {
@@ -223,8 +229,10 @@ impl Master {
         if !node.limit.is_empty() {
             let left = self.roles.headroom(role);
             let missing = self.explain_missing();
-            let message =
-                format!("its limit is {}; this limit and those of its parent roles leave {left}{missing}", node.limit);
+            let message = format!(
+                "its limit is {}; under this limit and those of its parent roles, it can still get {left}{missing}",
+                node.limit
+            );
             reasons.push(line("limit", message, 0));
         }
         if !node.guarantee.is_empty() {
@@ -239,7 +247,7 @@ impl Master {
             let standing = match (framework.is_connected(), framework.suppressed.contains(role)) {
                 (false, _) => "not connected",
                 (true, true) => "suppressed",
-                (true, false) => "served",
+                (true, false) => "eligible for offers",
             };
             let message =
                 format!("framework {id} ({}) is {standing} and has {}", framework.info.name, some(&framework.used));

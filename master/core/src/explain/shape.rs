@@ -23,7 +23,7 @@ impl Need<'_> {
     /// The amounts of the largest agent, for people.
     fn compare(&self, largest: &Quantities, free: &str) -> String {
         if self.amounts.is_empty() {
-            return format!("no agent has them all {free}");
+            return format!("no agent has all of these ports {free}");
         }
         format!("the largest has {} {free}", each(&self.amounts, largest))
     }
@@ -85,7 +85,7 @@ impl Master {
         let away = count(absent.filter(large_enough));
         if away > 0 {
             let message = format!(
-                "needs {wanted} on one agent; {} would have room, but cannot be offered now: not connected, drained or deactivated",
+                "needs {wanted} on one agent; {} would have room if not disconnected, drained or deactivated",
                 count_of(away)
             );
             return line("away", message, away);

@@ -153,7 +153,7 @@ fn unreachable(case: &Case<'_>, agent: &str) -> Problem {
             ("It has not returned since the leader changed", "Its tasks are unknown".to_owned())
         }
         (_, 0) => ("It does not answer", "No task is known to run there".to_owned()),
-        _ => ("It does not answer", format!("{} ran there and may still run", case.tasks())),
+        _ => ("It does not answer", format!("{} ran there and may still be running", case.tasks())),
     };
     let reason = format!("{cause}. {tasks}. Start the agent again, or mark it as gone if its machine will not return.");
     case.problem(ProblemKind::AgentUnreachable, "is unreachable", reason, format!("proffer agent gone {agent}"))
@@ -161,8 +161,8 @@ fn unreachable(case: &Case<'_>, agent: &str) -> Problem {
 
 fn disk_full(case: &Case<'_>, agent: &str) -> Problem {
     let reason = format!(
-        "The disk of its work directory has less than 200 MiB free, or no room for more files. It has {}, and offers \
-         no disk until there is room. Remove files there, or stop the task that fills it.",
+        "The disk of its work directory has less than 200 MiB free, or no room for more files. The agent has {}, and \
+         offers no disk until there is room. Remove files there, or stop the task that fills the disk.",
         case.tasks()
     );
     case.problem(ProblemKind::DiskFull, "has a full disk", reason, format!("proffer top --agent {agent} --sort disk"))
@@ -178,8 +178,8 @@ fn drain_overdue(case: &Case<'_>, agent: &str) -> Problem {
     } else {
         let patience = span(drain_patience(case.view));
         let reason = format!(
-            "It still has {tasks} after more than {patience}, and the drain has no deadline. At a deadline, remaining \
-             tasks are killed."
+            "It still has {tasks} after more than {patience}, and the drain has no deadline. Set a deadline to kill \
+             the remaining tasks."
         );
         let mark_gone = if drain.mark_gone { " --mark-gone" } else { "" };
         (reason, format!("proffer agent drain {agent} --deadline 1m{mark_gone}"))
@@ -198,7 +198,7 @@ struct Many {
 const MANY_UNREACHABLE: Many = Many {
     kind: ProblemKind::AgentUnreachable,
     state: "are unreachable",
-    advice: "Check the network and the power that they share.",
+    advice: "Check whether a shared network or power supply has failed.",
     remedy: "proffer agents",
 };
 
@@ -226,7 +226,7 @@ impl Many {
             since: cases.iter().map(|case| case.since).min().unwrap_or_default(),
             subjects: cases.iter().take(SUBJECTS_MAX).map(Case::subject).collect(),
             title: format!("{} agents {}", cases.len(), self.state),
-            reason: format!("{hostnames} have {} together. {}", count(tasks, "task"), self.advice),
+            reason: format!("{hostnames} have {} in total. {}", count(tasks, "task"), self.advice),
             remedy: self.remedy.to_owned(),
         }
     }

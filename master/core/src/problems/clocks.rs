@@ -53,7 +53,8 @@ fn of_many(clocks: &[Clock]) -> Problem {
         subjects: clocks.iter().take(SUBJECTS_MAX).map(|clock| clock.subject.clone()).collect(),
         title: format!("{} clocks differ from the leader's", clocks.len()),
         reason: format!(
-            "{machines} differ by up to {largest}. {CONSEQUENCE} Run the command on the leader's machine first."
+            "The clocks of {machines} differ by up to {largest}. {CONSEQUENCE} Run the command on the leader's \
+             machine first."
         ),
         remedy: SYNCHRONISE.to_owned(),
     }

@@ -49,8 +49,8 @@ pub(super) fn leader_changes(elections: &[Election], now: Wall) -> Option<Proble
         subjects: leaders.into_iter().map(|leader| Subject::new(SubjectKind::Server, leader)).collect(),
         title: "The leader changes often".to_owned(),
         reason: format!(
-            "A master took over {} times in the last {}. No task starts during a change. Unless you restarted the \
-             masters, read their logs for crashes, pauses or a slow ZooKeeper.",
+            "A master took over {} times in the last {}. No task starts while the leader changes. Unless you \
+             restarted the masters, read their logs for crashes, pauses or a slow ZooKeeper.",
             changes.len(),
             span(ELECTION_WINDOW)
         ),

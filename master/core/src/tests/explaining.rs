@@ -82,9 +82,9 @@ fn ports_are_looked_at_too() {
     assert!(answer.starts_with(expected), "{answer}");
     world.run(&scheduler, "t", "cpus:1;ports:[80-80]");
     let answer = world.explain(&scheduler, shape("ports:[80-80]"));
-    assert!(
-        answer.starts_with("insufficient: needs ports:[80-80] on one agent, but no agent has them all free; 1 agent")
-    );
+    assert!(answer.starts_with(
+        "insufficient: needs ports:[80-80] on one agent, but no agent has all of these ports free; 1 agent"
+    ));
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn nothing_is_called_impossible_while_agents_are_away() {
     let (small, large) = (world.agent("cpus:4"), world.agent("cpus:8"));
     world.give(crate::Input::AgentLinkClosed { link: large.link });
     let answer = world.explain(&scheduler, shape());
-    assert!(answer.starts_with("away: needs cpus:8 on one agent; 1 agent would have room, but cannot be"), "{answer}");
+    assert!(answer.starts_with("away: needs cpus:8 on one agent; 1 agent would have room if not"), "{answer}");
     world.fail_over();
     let info = proto_types::FrameworkInfo { id: Some(scheduler.id), ..framework("f", &["*"]) };
     let scheduler = world.subscribe(info, 1, Wants::default(), None);
@@ -124,6 +124,6 @@ fn an_agent_says_where_it_stands_and_who_has_what() {
         explain(OperatorCall::ExplainAgent(agent.id)),
         "state: agent A1-1 (host2) has been connected for 0 s\n\
          resources: it has cpus:4, of which nothing is free\n\
-         framework: framework f (F1-1) has 1 task there with cpus:1 and is offered cpus:3\n"
+         framework: framework f (F1-1) uses cpus:1 there for 1 task and is offered cpus:3\n"
     );
 }

@@ -154,7 +154,8 @@ fn there_is_room_under_a_limit_once_an_agent_is_back_with_nothing_or_given_up() 
         world.allocate();
         assert_eq!(world.offered(&again), [""; 0]);
         let answer = world.explain(&again, Subject::Framework);
-        let expected = "role a is at its limit: it may have cpus:3 and has nothing, and may have up to cpus:4 more";
+        let expected =
+            "role a is at its limit: it may have cpus:3 and has nothing; the role might also be using up to cpus:4";
         assert!(answer.contains(expected), "{answer}");
         if comes_back {
             world.register(Some(&first.id), "mem:64", Vec::new());

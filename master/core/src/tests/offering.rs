@@ -191,7 +191,7 @@ fn disk_is_not_offered_while_it_is_full() {
     assert_eq!(world.offered(&scheduler), ["cpus:3"]);
     let why = world.explain(&scheduler, Subject::Framework);
     assert!(
-        why.contains("disk_full: role *: 1 agent with a full disk and therefore no disk to offer: A1-1 (host2)"),
+        why.contains("disk_full: role *: 1 agent with no disk space to offer because the disk is full: A1-1 (host2)"),
         "{why}"
     );
     disk(&mut world, false);

@@ -99,7 +99,7 @@ fn what_is_used_stays_reserved_and_what_is_not_there_cannot_be() {
     let agent = world.agent("cpus:4;disk:1000");
     let info = |cpus: &str, volumes: &[(&str, u64)]| reservation("r", "a", cpus, volumes);
     let refused = why(reserve(&mut world, &agent, info("cpus:5", &[])));
-    assert_eq!(refused, format!("needs cpus:5 of agent {}, which has cpus:4;disk:1000 unreserved", agent.id));
+    assert_eq!(refused, format!("needs cpus:5 on agent {}, which has only cpus:4;disk:1000 unreserved", agent.id));
     reserve(&mut world, &agent, info("cpus:2", &[("v", 100)])).unwrap();
     world.allocate();
     let offers = world.offers(&scheduler);

@@ -31,7 +31,7 @@ async fn machines_need_no_token_and_their_files_are_read_again() -> Result<()> {
     site.connected(2).await?;
     assert!(site.run("token list --machines").await?.contains("agent:a1"));
 
-    assert!(site.run_as("", "status").await?.output.contains("--certificate expires: master:m1"));
+    assert!(site.run_as("", "status").await?.output.contains("of these machines expires soon: master:m1"));
     std::fs::write(site.home().join("m1.pem"), "-----BEGIN CERTIFICATE-----\nMII")?;
     says(&master, "the previous certificate stays in use").await?;
     issue(&site, "ca", "m1", "master", 20)?;

@@ -53,7 +53,7 @@ async fn the_successor_of_a_long_task_is_dropped() -> Result<()> {
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
     launch_line(&mut scheduler, vec![shell("long", "sleep 600"), shell("next", "true")]).await?;
     let status = scheduler.reaches("next", TaskState::TaskDropped).await?;
-    assert_eq!(status.message, "task long still ran after its successors had waited for 1s");
+    assert_eq!(status.message, "this task waited 1s for task long to end, but that task was still running");
     scheduler.kill("long").await?;
     scheduler.reaches("long", TaskState::TaskKilled).await?;
     scheduler.offer().await?;

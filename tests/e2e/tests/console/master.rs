@@ -62,7 +62,7 @@ async fn pages_show_each_viewer_what_they_may_see_and_do() -> Result<()> {
     operator.sees(&page, "42-private").await?;
     assert!(!viewer.sees(&page, "lacks the permission operate").await?.contains("42-private"));
     assert_eq!(other.get(&page).await?.0, StatusCode::NOT_FOUND);
-    assert!(!other.sees("/", "No task runs for you.").await?.contains("n1"));
+    assert!(!other.sees("/", "You have no tasks.").await?.contains("n1"));
 
     let (agent_page, form) = (format!("/ui/agents/{agent}"), format!("agent={agent}"));
     assert!(!viewer.sees(&agent_page, "active").await?.contains("/ui/actions/"));

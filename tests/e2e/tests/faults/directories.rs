@@ -55,8 +55,7 @@ async fn a_journal_with_flipped_bytes_in_its_middle_is_set_aside() -> Result<()>
 
 #[tokio::test]
 async fn a_journal_whose_end_is_missing_is_cut_to_what_is_whole() -> Result<()> {
-    a_harmed_journal(|bytes| bytes.truncate(bytes.len() - 5), "torn", "the last record was not written to its end")
-        .await
+    a_harmed_journal(|bytes| bytes.truncate(bytes.len() - 5), "torn", "the last record is incomplete").await
 }
 
 #[tokio::test]

@@ -237,7 +237,7 @@ impl Server {
             // All of the task has ended; or somebody killed the guardian, and its children are the launcher's now.
             process.guardian = None;
             if process.pid.is_none() {
-                self.on_unborn(task, "the process that should start it ended".to_owned());
+                self.on_unborn(task, "the helper process ended before it started the task".to_owned());
             }
         }
         for record in said {
@@ -281,7 +281,7 @@ impl Server {
             } else if self.guardians.remove(&pid) {
                 tracing::trace!(%pid, "a guardian ended");
             } else if self.was_nursery(pid) {
-                tracing::warn!(%pid, "a process that starts others in its cgroup was killed");
+                tracing::warn!(%pid, "a helper process that starts tasks in a cgroup was killed");
             } else if self.processes.values().any(|process| process.pid.is_none()) {
                 self.unnamed.insert(pid, ended);
             }
