@@ -52,7 +52,7 @@ pub(crate) struct Drain {
     /// Maximum time per task to drain and stop. Default: the task's own setting.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     max_grace: Option<Duration>,
-    /// After the deadline, remaining tasks are killed. Default: no deadline.
+    /// Kill the remaining tasks after this time. Default: no deadline.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     deadline: Option<Duration>,
     /// Remove the agents permanently after the drain.
@@ -87,7 +87,7 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
             for agent in find_agents(&mut operator, &named.agents).await? {
                 operator.reactivate_agent(&agent.id).await?;
                 let when = if agent.state() == v1::AgentState::Connected { "" } else { " once it is connected" };
-                eprintln!("agent {} is offered again{when}", agent_name(&agent));
+                eprintln!("agent {} is back in service{when}", agent_name(&agent));
             }
         }
         Action::Reserve(reserve) => reservation::reserve(reserve).await?,

@@ -32,10 +32,11 @@ const MESSAGE_CHARACTERS_MAX: usize = 2000;
 pub(crate) struct Options {
     #[command(flatten)]
     master: MasterOption,
-    /// The file or directory to copy: a local path, or TASK:PATH. DIRECTORY/. means its contents.
+    /// The file or directory to copy: a local path, or TASK:PATH. To copy only a directory's contents, write
+    /// DIRECTORY/. as the path.
     ///
-    /// TASK is named as for `proffer exec`. A relative PATH starts in the task's working directory. Write ./ before a local
-    /// path that has a colon.
+    /// TASK is a task, app or job, as in `proffer exec`. A relative PATH starts in the task's working directory. Write
+    /// ./ before a local path that has a colon.
     source: String,
     /// The destination file or directory: a local path, or TASK:PATH.
     destination: String,
@@ -76,9 +77,11 @@ fn sides<'a>(source: &'a str, destination: &'a str) -> Result<Sides<'a>> {
         (Some(remote), Some(_)) if is_absolute(destination) && !is_absolute(source) => (remote, destination, false),
         (Some(_), Some(remote)) if is_absolute(source) && !is_absolute(destination) => (remote, source, true),
         (Some(_), Some(_)) => {
-            return Err(usage("one side must be local; write ./ before a local path that has a colon"));
+            return Err(usage(
+                "the source or the destination must be local; write ./ before a local path that has a colon",
+            ));
         }
-        (None, None) => return Err(usage("one side must be in a task, written as TASK:PATH")),
+        (None, None) => return Err(usage("the source or the destination must be in a task, written as TASK:PATH")),
     };
     if task.is_empty() || local.is_empty() {
         return Err(usage("the task and the local path must not be empty"));

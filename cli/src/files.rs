@@ -20,7 +20,7 @@ pub(crate) struct Options {
     /// Print the list as JSON.
     #[arg(long)]
     json: bool,
-    /// Print the file instead of its entry.
+    /// Print the file's content instead of listing it.
     #[arg(long)]
     cat: bool,
     /// The task, by id or name, or as framework/task.

@@ -34,7 +34,7 @@ pub(crate) struct Options {
     /// Show only events of these kinds, such as task_ended, agent_state, leader_elected or action.
     #[arg(long = "kind", value_name = "KIND", value_delimiter = ',')]
     kinds: Vec<String>,
-    /// Number of events. The latest ones are shown.
+    /// Maximum number of events. The latest ones are shown.
     #[arg(short = 'n', long, default_value_t = 100, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
     /// Print JSON, with all details and the output of every task.

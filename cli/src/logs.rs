@@ -34,7 +34,7 @@ pub(crate) struct Options {
 /// What is shown of a task's output.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct Output {
-    /// Print new output until the task has ended.
+    /// Keep printing new output until the task has ended.
     #[arg(short, long)]
     pub(crate) follow: bool,
     /// Print standard error instead of standard output.
@@ -98,7 +98,7 @@ pub(crate) async fn print(
     }
     match reader.missing() - removed {
         0 => Ok(()),
-        missing => anyhow::bail!("{missing} bytes of its {path} are missing; {KEEP_MORE}"),
+        missing => anyhow::bail!("{missing} bytes of the task's {path} are missing; {KEEP_MORE}"),
     }
 }
 

@@ -26,8 +26,8 @@ pub(crate) struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Schedule maintenance. The master drains the agents at the start and reactivates them at the end. Offers announce
-    /// both times.
+    /// Schedule maintenance. The master drains the agents at the start and reactivates them at the end. Frameworks see
+    /// both times in their offers.
     Schedule(Schedule),
     /// Show scheduled maintenance.
     Show(Show),
@@ -46,7 +46,7 @@ struct Schedule {
     /// Start after this delay.
     #[arg(long = "in", value_name = "TIME", value_parser = humantime::parse_duration)]
     within: Option<Duration>,
-    /// Duration. Default: until it is cancelled or the agent is reactivated.
+    /// Duration. Default: until you cancel the maintenance or reactivate the agent.
     #[arg(long = "for", value_name = "TIME", value_parser = humantime::parse_duration)]
     duration: Option<Duration>,
     /// The agents, by id or hostname.
@@ -133,7 +133,9 @@ fn cancelled(agent: &v1::AgentRecord, now: u64) -> String {
     let name = agent_name(agent);
     match agent.unavailability {
         None => format!("{name} had no maintenance planned; nothing changed"),
-        Some(planned) if planned.start_ms <= now => format!("the maintenance of {name} has ended; it is offered again"),
+        Some(planned) if planned.start_ms <= now => {
+            format!("the maintenance of {name} has ended; the agent is back in service")
+        }
         Some(planned) => format!("the maintenance of {name} from {} is cancelled", moment::show(planned.start_ms)),
     }
 }
@@ -161,7 +163,10 @@ fn plan(
         return Err("--for: must be at least 1ms; leave it out for maintenance without an end".to_owned());
     }
     if let Some(end) = end.filter(|end| *end <= now) {
-        return Err(format!("--start: this maintenance would have ended at {}", moment::show(milliseconds(end))));
+        return Err(format!(
+            "--start: this maintenance is in the past; it would have ended at {}",
+            moment::show(milliseconds(end))
+        ));
     }
     Ok(v1::Unavailability { start_ms: milliseconds(start), end_ms: end.map(milliseconds) })
 }
@@ -191,7 +196,10 @@ mod tests {
         assert_eq!((planned.start_ms, planned.end_ms), (1_000_001_000, Some(1_000_003_000)));
         assert_eq!(plan(now, Some(now - second), None, None).unwrap().end_ms, None, "it has begun and does not end");
         let over = plan(now, Some(now - second * 2), None, Some(second)).unwrap_err();
-        assert_eq!(over, format!("--start: this maintenance would have ended at {}", moment::show(999_999_000)));
+        assert_eq!(
+            over,
+            format!("--start: this maintenance is in the past; it would have ended at {}", moment::show(999_999_000))
+        );
         assert!(plan(now, None, None, Some(Duration::ZERO)).unwrap_err().starts_with("--for: "));
     }
 

@@ -44,7 +44,7 @@ pub(crate) struct Options {
     /// Environment variable, as NAME=VALUE.
     #[arg(short, long = "env", value_name = "NAME=VALUE")]
     environment: Vec<Variable>,
-    /// Role to run in. Default: the default role, or your own role if you may use no other.
+    /// Role to run in. Default: the first role in your permissions, otherwise the role *.
     #[arg(long)]
     role: Option<String>,
     /// Command, then ':::' and the inputs. Each input replaces {} in the command. Without {}, the input is appended.

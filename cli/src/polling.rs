@@ -40,7 +40,7 @@ pub(crate) async fn show<T: Listed, E: Trouble>(
             // Who has seen the list once waits for a server that is away.
             Err(error) if shown.is_some() && error.is_passing() => {
                 if !away {
-                    eprintln!("proffer: lost {server}; reconnecting");
+                    eprintln!("proffer: lost the connection to {server}; reconnecting");
                 }
                 away = true;
             }

@@ -29,7 +29,7 @@ struct Set {
     /// Weight relative to the other roles on its level, such as 2.5.
     #[arg(long, allow_negative_numbers = true)]
     weight: Option<Scalar>,
-    /// Maximum for the role and the roles below it, such as cpus:8;mem:4096.
+    /// Resource limit for the role and the roles below it, such as cpus:8;mem:4096.
     #[arg(long, value_name = "RESOURCES")]
     limit: Option<String>,
     /// Remove the limit.

@@ -1,5 +1,5 @@
-# The leading master counts the problems that `proffer status` lists. The first two rules pass them on, one alert per
-# kind. The other two cover what that list cannot say.
+# The leading master counts the problems that `proffer status` lists. The first two rules raise one alert per
+# kind of problem. The other two cover failures that the leader cannot report.
 groups:
   - name: proffer
     rules:
@@ -23,7 +23,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No Proffer master leads
+          summary: Proffer has no leading master
           description: Tasks keep running, but no task starts and no problem is reported. Check the masters and ZooKeeper.
 
       - alert: ProfferTargetDown

@@ -191,7 +191,7 @@ fn resources() {
     all(cpus(u64::MAX), ".scalar_milli", "too many");
     all(v1::Resource { name: "mem".to_owned(), ..ports(1, 2) }, ".scalar_milli", "mem must be a number");
     all(v1::Resource { name: "ports".to_owned(), ..cpus(1) }, ".ranges", "ports must be ranges");
-    all(ports(2, 1), ".ranges.ranges[0].end", "1 is below begin, 2");
+    all(ports(2, 1), ".ranges.ranges[0].end", "1 is less than the range's begin (2)");
     all(ports(0, 1), ".ranges", "ports are 1 to 65535");
     all(ports(1, 65_536), ".ranges", "ports are 1 to 65535");
     all(set("tags", &["a", "b,c"]), ".set.items[1]", "','");
@@ -268,7 +268,11 @@ fn containers() {
     refuses_docker(|docker| docker.image.clear(), "image", "is required");
     refuses_docker(|docker| docker.image = "--privileged".to_owned(), "image", "not a valid image");
     refuses_docker(|docker| docker.network = 99, "network", "99");
-    refuses_docker(|docker| docker.network_name = "n".to_owned(), "network_name", "needs DOCKER_NETWORK_NAMED");
+    refuses_docker(
+        |docker| docker.network_name = "n".to_owned(),
+        "network_name",
+        "is only allowed with DOCKER_NETWORK_NAMED",
+    );
     refuses_docker(|docker| docker.network = v1::DockerNetwork::Named.into(), "network_name", "is required");
     let map = |host_port, container_port| {
         move |docker: &mut v1::Docker| {
@@ -404,7 +408,11 @@ fn other_calls() {
     let shape = v1::TaskShape { resources: vec![ports(3, 2)], role: String::new() };
     let explain =
         v1::ExplainRequest { session_id: session_id(), subject: Some(v1::explain_request::Subject::Shape(shape)) };
-    refuses(<(SessionId, Call)>::try_from(explain), "shape.resources[0].ranges.ranges[0].end", "below begin");
+    refuses(
+        <(SessionId, Call)>::try_from(explain),
+        "shape.resources[0].ranges.ranges[0].end",
+        "less than the range's begin",
+    );
 }
 
 fn register() -> v1::Register {

@@ -84,7 +84,7 @@ impl Watcher {
     fn kill(&mut self, status: &TaskStatus) -> Result<()> {
         let pid = status.container.as_ref().map_or(0, |container| container.pid);
         let pid = i32::try_from(pid).ok().filter(|pid| *pid > 1).context("its process id is not known")?;
-        say(&format!("kill -9 {pid}, behind the cluster's back"));
+        say(&format!("kill -9 {pid}, without telling the cluster"));
         self.killed = Some(Part::begin("killed-task", 1));
         self.stage = Stage::Killed;
         kill(Pid::from_raw(pid), Signal::SIGKILL).context("kill")

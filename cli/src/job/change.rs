@@ -14,7 +14,7 @@ use std::process::ExitCode;
 pub(crate) struct Targets {
     #[command(flatten)]
     batch: BatchOption,
-    /// Jobs, by number or name: 12, or parts of an array: 12_3, 12_1-5.
+    /// Jobs, by name or number. For parts of an array, write 12_3 or 12_1-5.
     #[arg(required = true, value_name = "JOB")]
     jobs: Vec<String>,
 }

@@ -25,7 +25,7 @@ pub(crate) struct Options {
     /// Show only jobs in this state, such as PENDING, RUNNING, COMPLETED or FAILED.
     #[arg(short = 't', long)]
     state: Option<String>,
-    /// Print JSON: one array, or with --watch one array per line.
+    /// Print a JSON array. With --watch, print one array per line.
     #[arg(long)]
     json: bool,
     /// Show the list again whenever it changes.

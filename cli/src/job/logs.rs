@@ -26,10 +26,10 @@ pub(crate) struct Options {
     master: MasterOption,
     #[command(flatten)]
     output: logs::Output,
-    /// Rank of the task, in a job whose tasks start together.
+    /// Task to show, counted from 0, if the job has several tasks that start together.
     #[arg(short, long, default_value_t = 0)]
     rank: usize,
-    /// Job, by number or name: 12, or one array element: 12_3.
+    /// The job, by name or number. For one array element, write 12_3.
     #[arg(value_name = "JOB")]
     job: String,
 }
@@ -98,7 +98,7 @@ fn mistaken(detail: &JobDetail, job: &Target) -> Option<String> {
         None if detail.spec.tasks() > 1 => {
             Some(format!("job {id} is not an array; --rank {elements} chooses one of its tasks"))
         }
-        None => Some(format!("job {id} is not an array; name it as {id}")),
+        None => Some(format!("job {id} is not an array; use {id} without an index")),
     }
 }
 
@@ -109,7 +109,7 @@ fn find<'a>(detail: &'a JobDetail, job: &Target) -> Result<&'a ShownRun> {
     match (runs.next(), runs.next()) {
         (Some(run), None) => Ok(run),
         (Some(run), Some(_)) => {
-            Err(usage(format!("job {job} ran several times: name one, such as {}_{}", job.job, run.index)))
+            Err(usage(format!("job {job} has several array elements; name one, such as {}_{}", job.job, run.index)))
         }
         (None, _) => {
             if let Some(problem) = mistaken(detail, job) {

@@ -20,7 +20,7 @@ pub(crate) struct Options {
     /// Print JSON.
     #[arg(long)]
     json: bool,
-    /// Job, by number or name: 12, or parts of an array: 12_3, 12_1-5.
+    /// The job, by name or number. For parts of an array, write 12_3 or 12_1-5.
     #[arg(value_name = "JOB")]
     job: String,
 }

@@ -52,13 +52,14 @@ fn script(command: Option<&String>) -> Result<Option<String>> {
     /// How a program begins that is no script.
     const ELF: &[u8] = b"\x7fELF";
     let Some(path) = command.map(Path::new).filter(|path| path.is_file()) else { return Ok(None) };
-    let bytes = fs::read(path).with_context(|| format!("read {}", path.display()))?;
+    let bytes = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
     let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes);
     if !bytes.starts_with(b"#!") {
         if !bytes.starts_with(ELF) {
             let path = path.display();
             eprintln!(
-                "proffer: {path} is not sent with the job, because it does not begin with #!; the agents need a program {path}"
+                "proffer: {path} is not sent with the job, because it does not begin with #!; it must exist on the \
+                 agents"
             );
         }
         return Ok(None);

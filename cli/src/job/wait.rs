@@ -38,7 +38,7 @@ pub(super) async fn until_over(client: &BatchClient, job: JobId) -> Result<ExitC
             Ok(_) => (seen, away) = (true, false),
             Err(error) if seen && error.is_passing() => {
                 if !away {
-                    eprintln!("proffer: lost the batch framework; reconnecting");
+                    eprintln!("proffer: lost the connection to the batch framework; reconnecting");
                 }
                 away = true;
             }

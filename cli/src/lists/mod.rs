@@ -27,7 +27,7 @@ const REFRESH_MAX: Duration = Duration::from_secs(10);
 pub(crate) struct ListOptions {
     #[command(flatten)]
     pub(crate) master: MasterOption,
-    /// Print JSON: one array, or with --watch one array per line.
+    /// Print a JSON array. With --watch, print one array per line.
     #[arg(long)]
     pub(crate) json: bool,
     /// Show the list again whenever it changes.
@@ -59,7 +59,7 @@ pub(crate) async fn show<T: Listed>(
                 return Err(error);
             }
             if !away {
-                eprintln!("proffer: lost the master ({error:#}); reconnecting");
+                eprintln!("proffer: lost the connection to the master ({error:#}); reconnecting");
             }
             away = true;
             operator = options.master.operator();

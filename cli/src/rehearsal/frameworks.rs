@@ -52,9 +52,9 @@ async fn decisions(
     url: &str,
     question: &Question,
 ) -> Result<Vec<(Decision, Resources)>> {
-    const NO_DRY_RUNS: &str = "the framework has no dry runs, or runs an earlier release";
+    const NO_DRY_RUNS: &str = "the framework does not support dry runs, or runs an earlier release";
     ensure!(framework.connected, "the framework is not connected");
-    let address: ApiAddress = url.parse().ok().context("the framework has no dry runs")?;
+    let address: ApiAddress = url.parse().ok().context("the framework does not support dry runs")?;
     ensure!(
         is_trusted(&framework.principal),
         "it runs as {}, and dry runs only ask frameworks that run as a service",

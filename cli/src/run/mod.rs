@@ -60,7 +60,7 @@ pub(crate) struct Options {
     /// Maximum number of processes and threads. 0: unlimited. Default: the agent's setting.
     #[arg(long, value_name = "COUNT")]
     pub(crate) pids_max: Option<u32>,
-    /// Role to run in. Default: the default role, or your own role if you may use no other.
+    /// Role to run in. Default: the first role in your permissions, otherwise the role *.
     #[arg(long)]
     pub(crate) role: Option<String>,
     /// User to run as. Default: your Unix user on a secured cluster, otherwise the agent's user.

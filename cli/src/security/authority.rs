@@ -43,8 +43,8 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
     let (master, step, done) = match action {
         Action::Show { master } => return show(&master).await,
         Action::Replace { master } => {
-            let next = "machines are renewing their certificates; when `proffer status` shows that none are left, run \
-                 `proffer ca retire`";
+            let next = "machines are renewing their certificates; when `proffer status` shows that all have done so, \
+                 run `proffer ca retire`";
             (master, Step::Replace(true), format!("created a new authority; {next}"))
         }
         Action::Retire { force, master } => (

@@ -72,7 +72,8 @@ pub(crate) struct Create {
     master: MasterOption,
     #[command(
         flatten,
-        next_help_heading = "For services (default: run work for any user; haproxy-gen and dns need --may view)"
+        next_help_heading = "For services (by default they may run work for any user; for haproxy-gen and dns, use \
+             --may view)"
     )]
     grants: Grants,
 }
@@ -111,7 +112,7 @@ async fn create(options: &Create) -> Result<()> {
     let record = created.record.clone().unwrap_or_default();
     let uses = record.uses_left.map_or_else(|| "any number of".to_owned(), |uses| uses.to_string());
     eprintln!(
-        "Token {} admits {uses} machines; it expires: {}. Run this on a new machine:",
+        "Token {} admits {uses} machines (expires: {}). Run this on a new machine:",
         record.id,
         expiry(record.expires_ms)
     );
@@ -134,7 +135,8 @@ pub(super) fn show_for_user(created: &v1::CreatedToken, is_quiet: bool) -> Resul
         let (record, master) =
             (created.record.clone().unwrap_or_default(), created.masters.first().map_or("MASTER", String::as_str));
         eprintln!(
-            "This token for {} is shown only once; it expires: {}. `proffer login {master}` asks for it and stores it.",
+            "This token for {} is shown only once (expires: {}). To store it, run `proffer login {master}` and paste \
+             it.",
             record.name,
             expiry(record.expires_ms)
         );

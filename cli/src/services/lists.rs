@@ -17,7 +17,7 @@ use std::process::ExitCode;
 pub(super) struct ListOptions {
     #[command(flatten)]
     pub(super) marathon: MarathonOption,
-    /// Print JSON: one array, or with --watch one array per line.
+    /// Print a JSON array. With --watch, print one array per line.
     #[arg(long)]
     json: bool,
     /// Show the list again whenever it changes.

@@ -180,7 +180,7 @@ async fn before(marathon: &Marathon, kind: Kind, id: &Id) -> Result<String> {
         }
     }
     let what = "that was deployed and differs by more than the number of instances";
-    bail!("{} {id} has no earlier version {what}; `proffer {0} versions {id}` lists them", kind.name())
+    bail!("{} {id} has no earlier version {what}; `proffer {0} versions {id}` lists all versions", kind.name())
 }
 
 impl History {

@@ -165,7 +165,7 @@ pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> 
             Err(error) if error.is_passing() && heard.elapsed() < PATIENCE => {
                 match &error {
                     Refusal::Other { status: 429, message } => shown.say(message),
-                    _ => shown.say("lost marathon-lite; reconnecting"),
+                    _ => shown.say("lost the connection to marathon-lite; reconnecting"),
                 }
                 sleep(LOOK).await;
                 continue;

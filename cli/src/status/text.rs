@@ -55,7 +55,7 @@ fn server(said: &v1::Announcement, is_standby: bool, down: &str) -> String {
     let place = if said.url.is_empty() || said.role == "master" { &said.address } else { &said.url };
     let state = match (down.is_empty(), is_standby) {
         (false, _) => ", down",
-        (true, true) => ", stands by",
+        (true, true) => ", standby",
         (true, false) => "",
     };
     format!("{place}, version {}{state}", said.version)

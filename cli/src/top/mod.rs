@@ -68,7 +68,7 @@ pub(crate) struct Options {
     /// Show only this framework, by id or name.
     #[arg(long, value_name = "FRAMEWORK")]
     framework: Option<String>,
-    /// Print JSON: one array, or with --watch one array per line.
+    /// Print a JSON array. With --watch, print one array per line.
     #[arg(long)]
     json: bool,
     /// Show the list again whenever it changes. This is the default for a table on a terminal.
@@ -152,7 +152,7 @@ async fn keep_showing(
             }
             Err(error) if error.is_passing() => {
                 if !std::mem::replace(&mut is_away, true) {
-                    eprintln!("proffer: lost the master ({error}); reconnecting");
+                    eprintln!("proffer: lost the connection to the master ({error}); reconnecting");
                 }
                 (shown, operator) = (String::new(), options.master.operator());
             }

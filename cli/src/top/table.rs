@@ -88,7 +88,8 @@ impl Table {
         let kind = SubjectKind::from(self.kind).name();
         match (self.rows.len(), self.left_out) {
             (0, _) => Some(format!(
-                "No {kind} that you may see has current values. The first measurements take a few seconds."
+                "There are no current measurements for any {kind} that you may see. The first measurements take a few \
+                 seconds."
             )),
             (_, 0) => None,
             (_, left_out) => Some(format!("{left_out} more; --limit 0 shows all.")),

@@ -108,7 +108,7 @@ impl Cluster {
                     bail!("marathon-lite did not start in time; its last output: {}", self.last_words(Role::Marathon));
                 }
                 let words = self.last_words(Role::Master(0));
-                bail!("{registered} of {agents} agents registered in time; the master's last output: {words}");
+                bail!("only {registered} of {agents} agents registered in time; the master's last output: {words}");
             }
         }
     }

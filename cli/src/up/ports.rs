@@ -19,7 +19,8 @@ impl Ports {
         }
         TcpListener::bind(("127.0.0.1", port)).map_err(|error| {
             usage(format!(
-                "{option}: 127.0.0.1:{port} cannot be used ({error}); another `proffer up` may be running, choose another port"
+                "{option}: 127.0.0.1:{port} cannot be used ({error}); another `proffer up` may be running. Choose \
+                 another port"
             ))
         })?;
         Ok(port)

@@ -59,7 +59,7 @@ pub(super) fn start(
             Ok(())
         });
     }
-    let child = command.spawn().with_context(|| format!("start {name}"))?;
+    let child = command.spawn().with_context(|| format!("cannot start {name}"))?;
     Ok(Pid::from_raw(child.id().cast_signed()))
 }
 

@@ -276,7 +276,7 @@ fn a_watched_list_comes_back_with_the_master() {
     lists.next().unwrap().unwrap();
     kill(cluster.master(), Signal::SIGKILL).unwrap();
     let mut said = BufReader::new(watching.stderr.take().unwrap()).lines();
-    assert!(said.next().unwrap().unwrap().contains("lost the master"));
+    assert!(said.next().unwrap().unwrap().contains("lost the connection to the master"));
     lists.next().expect("the list is shown again").unwrap();
     watching.kill().unwrap();
     watching.wait().unwrap();

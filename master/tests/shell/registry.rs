@@ -206,6 +206,6 @@ async fn a_directory_serves_one_master() {
     let options = crate::world::options(directory.path(), &[]).unwrap();
     let error = master::run(options, CancellationToken::new(), |_| {}).await.unwrap_err();
     assert!(error.is_usage());
-    assert!(kit::exit::chain(&error).contains("one master at a time"), "{}", kit::exit::chain(&error));
+    assert!(kit::exit::chain(&error).contains("another process is using"), "{}", kit::exit::chain(&error));
     master.stop().await;
 }

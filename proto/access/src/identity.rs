@@ -166,9 +166,11 @@ impl Identity {
         };
         let remedy = match self.kind {
             Kind::User => format!("{who} can grant it: proffer user change {} --may '{permission}'", self.name()),
-            Kind::Service => format!("{who} can create a token with it: proffer token create service --may …"),
+            Kind::Service => {
+                format!("{who} can create a token with this permission: proffer token create service --may …")
+            }
             Kind::Task => format!("a task can only access its own job or app; {who} can add a user for the task"),
-            Kind::Agent | Kind::Master | Kind::Anonymous => format!("{who} can add a user who has it"),
+            Kind::Agent | Kind::Master | Kind::Anonymous => format!("{who} can add a user with this permission"),
         };
         Forbidden(format!("{} lacks the permission {permission}; {remedy}", self.principal))
     }

@@ -83,13 +83,13 @@ impl FromStr for Address {
         };
         let path = path.trim_end_matches('/');
         if path.is_empty() {
-            return Err(wrong("it names no path; each cluster has its own, such as /proffer".to_owned()));
+            return Err(wrong("it has no path; each cluster needs its own path, such as /proffer".to_owned()));
         }
         if path.split('/').skip(1).any(|part| matches!(part, "" | "." | "..")) || path.contains(char::is_control) {
-            return Err(wrong(format!("{path:?} is no path of ZooKeeper")));
+            return Err(wrong(format!("{path:?} is not a valid ZooKeeper path")));
         }
         if path == "/zookeeper" || path.starts_with("/zookeeper/") {
-            return Err(wrong("/zookeeper is ZooKeeper's own".to_owned()));
+            return Err(wrong("the path /zookeeper is reserved for ZooKeeper".to_owned()));
         }
         let servers = servers.split(',').map(server).collect::<Result<_, _>>().map_err(wrong)?;
         Ok(Self { servers, path: path.to_owned(), credentials: credentials.map(str::to_owned) })
@@ -153,11 +153,11 @@ mod tests {
     fn what_is_wrong_is_said() {
         for (text, problem) in [
             ("a:1/p", "does not begin"),
-            ("zk://a:1", "names no path"),
-            ("zk://a:1/", "names no path"),
-            ("zk://a:1//p", "no path of ZooKeeper"),
-            ("zk://a:1/../p", "no path of ZooKeeper"),
-            ("zk://a:1/zookeeper/x", "ZooKeeper's own"),
+            ("zk://a:1", "has no path"),
+            ("zk://a:1/", "has no path"),
+            ("zk://a:1//p", "not a valid ZooKeeper path"),
+            ("zk://a:1/../p", "not a valid ZooKeeper path"),
+            ("zk://a:1/zookeeper/x", "reserved for ZooKeeper"),
             ("zk://ann@a:1/p", "USER:PASSWORD"),
             ("zk://a:x/p", "port"),
             ("zk://a:0/p", "port"),

@@ -8,7 +8,7 @@ use std::{io, path::PathBuf};
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Somebody else leads here.
-    #[error("another process works in {}; a directory serves one master at a time", .0.display())]
+    #[error("another process is using {}; stop it, or choose another directory", .0.display())]
     Busy(PathBuf),
     /// The directory cannot be made or used.
     #[error("cannot use the directory {}", .path.display())]
@@ -38,7 +38,7 @@ pub enum Error {
         source: Damage,
     },
     /// The log is of another cluster than it should be. Nothing was changed.
-    #[error("the log in {} is of cluster {found}, not of {wanted}", .path.display())]
+    #[error("the log in {} belongs to cluster {found}, not to {wanted}", .path.display())]
     WrongCluster {
         /// Which file.
         path: PathBuf,
@@ -49,7 +49,7 @@ pub enum Error {
     },
     /// The log is empty, and should not be. Nothing was changed.
     #[error(
-        "there is no log in {}, but there was one, of cluster {wanted}; its storage was wiped, or the path is wrong",
+        "the log of cluster {wanted} is missing in {}; its storage was wiped, or the path is wrong",
         .path.display()
     )]
     Emptied {
@@ -60,7 +60,8 @@ pub enum Error {
     },
     /// There is a log where one was to be begun in the place of a lost one. Nothing was changed.
     #[error(
-        "there is a log in {} already, of cluster {found}; stop its masters and remove it first, if you no longer need it",
+        "{} already contains the log of cluster {found}; if you no longer need that log, stop its masters and remove \
+         it",
         .path.display()
     )]
     NotEmpty {
@@ -70,7 +71,7 @@ pub enum Error {
         found: ClusterId,
     },
     /// ZooKeeper refuses.
-    #[error("ZooKeeper refuses {path}: {why}")]
+    #[error("ZooKeeper refuses a request for {path}: {why}")]
     Refused {
         /// What was asked for.
         path: String,
@@ -107,7 +108,7 @@ pub enum Damage {
     Invalid(u64, Invalid),
     /// A newer version wrote it.
     #[error(
-        "entry {entry} is of format {format}, which needs a version that reads format {needed}; this one reads up to \
+        "entry {entry} has format {format} and needs support for format {needed}, but this version reads only up to \
          {here}. Use the newer version of Proffer that wrote it"
     )]
     TooNew {
@@ -124,7 +125,7 @@ pub enum Damage {
     #[error(transparent)]
     Jump(#[from] Jump),
     /// Entries of two clusters.
-    #[error("entry {entry} is of cluster {found:?}, the ones before are of {expected}")]
+    #[error("entry {entry} belongs to cluster {found:?}, but earlier entries belong to {expected}")]
     Mixed {
         /// Which entry.
         entry: u64,
@@ -134,7 +135,7 @@ pub enum Damage {
         expected: ClusterId,
     },
     /// An entry that does not follow from the one before.
-    #[error("entry {entry} does not follow: {why}")]
+    #[error("entry {entry} does not match the entries before it: {why}")]
     Order {
         /// Which entry.
         entry: u64,
@@ -150,7 +151,7 @@ pub enum Fate {
     #[error("the changes were not written")]
     Unwritten(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// They may have been written or not; the next term will know.
-    #[error("whether the changes were written is unknown")]
+    #[error("the changes may or may not have been written")]
     Unknown(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The leadership is lost; whether changes that were under way were written, the next leader will know.
     #[error("the leadership is lost")]
@@ -160,8 +161,8 @@ pub enum Fate {
     Deposed(Epoch),
     /// Agents or schedulers have seen this epoch, and the log has not come so far.
     #[error(
-        "others have seen epoch {0}, of which the registry knows nothing: it was probably restored from a backup. The next \
-         term begins above that epoch, and accepts the agents and tasks that the registry has lost"
+        "agents or schedulers have seen epoch {0}, but the registry has not. It was probably restored from a backup. \
+         The next term begins above that epoch, and accepts the agents and tasks that the registry has lost"
     )]
     Outranked(Epoch),
     /// The term ended before.

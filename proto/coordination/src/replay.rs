@@ -98,7 +98,7 @@ impl<R: Record> Replay<R> {
             Some(Content::EpochBegun(_)) => self.batch.clear(),
             Some(content) => {
                 let Some((changes, more)) = R::contained(content) else {
-                    return Err(Damage::Order { entry: index, why: "it is of a log of another kind" });
+                    return Err(Damage::Order { entry: index, why: "it belongs to another kind of log" });
                 };
                 self.growth.append(length);
                 self.batch.extend(changes);
@@ -147,8 +147,8 @@ impl<R: Record> Replay<R> {
         const MISSING: &str = "entries before it are missing and no snapshot replaces them";
         let Some(last) = &mut self.last else {
             self.gap = (index > 0).then_some(Gap { entry: index, why: MISSING });
-            let cluster = ClusterId::new(cluster)
-                .map_err(|_| Damage::Order { entry: index, why: "it does not say of which cluster it is" })?;
+            let cluster =
+                ClusterId::new(cluster).map_err(|_| Damage::Order { entry: index, why: "it has no cluster id" })?;
             self.last = Some(Last { index, epoch, author: Author { cluster, epoch } });
             return Ok(());
         };
@@ -176,7 +176,7 @@ impl<R: Record> Replay<R> {
             partial => {
                 let why = match partial {
                     Some(_) => "a piece of the snapshot before it is missing",
-                    None => "the snapshot that it is a piece of has no beginning",
+                    None => "it is part of a snapshot whose beginning is missing",
                 };
                 self.gap.get_or_insert(Gap { entry: index, why });
                 return Ok(());
@@ -296,7 +296,7 @@ mod tests {
         log.extend([begun(), changes(&[gone(2)])]);
         assert_eq!(read(entries(log.clone())).unwrap(), [gone(1), gone(2)]);
         log.extend(pieces(&[gone(3)], 7).into_iter().skip(1));
-        order(read(entries(log)), 6, "has no beginning");
+        order(read(entries(log)), 6, "beginning is missing");
     }
 
     #[test]
@@ -391,7 +391,7 @@ mod tests {
         let header = Header { cluster_id: "c".to_owned(), format: FORMAT, minimum_reader: FORMAT };
         let empty = seal(&LogEntry { header: Some(header), ..LogEntry::default() });
         order(read([(0, empty)]), 0, "no content");
-        order(read([(0, seal(&LogEntry::default()))]), 0, "of which cluster");
+        order(read([(0, seal(&LogEntry::default()))]), 0, "no cluster id");
     }
 
     #[test]

@@ -15,7 +15,7 @@ pub enum Mistake {
     #[error("the log cannot be read")]
     Damaged(#[source] Damage),
     /// The log is of another cluster than it should be.
-    #[error("the log is of cluster {found}, not of {wanted}")]
+    #[error("the log belongs to cluster {found}, not to {wanted}")]
     WrongCluster {
         /// The log's.
         found: ClusterId,
@@ -23,13 +23,13 @@ pub enum Mistake {
         wanted: ClusterId,
     },
     /// The log is empty, and should not be.
-    #[error("there is no log, but there was one, of cluster {wanted}")]
+    #[error("the log of cluster {wanted} is missing")]
     Emptied {
         /// Which cluster it was of.
         wanted: ClusterId,
     },
     /// There is a log, and there should be none yet.
-    #[error("there is a log already, of cluster {found}")]
+    #[error("a log of cluster {found} already exists")]
     NotEmpty {
         /// Which cluster it is of.
         found: ClusterId,

@@ -51,10 +51,10 @@ impl FromStr for ApiAddress {
             return Err(wrong("it must begin with http:// or https://"));
         }
         if url.query().is_some() || url.fragment().is_some() {
-            return Err(wrong("it has a query"));
+            return Err(wrong("it must not contain a query (?...)"));
         }
         if url.port() == Some(0) {
-            return Err(wrong("a port is a number from 1 to 65535"));
+            return Err(wrong("the port must be a number from 1 to 65535"));
         }
         // An address that says http:// and no port means 80, as everywhere.
         if is_short && url.port().is_none() && !text.trim_end_matches('/').ends_with(":80") {

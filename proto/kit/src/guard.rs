@@ -80,9 +80,9 @@ pub(crate) struct ArrivedAt(pub(crate) IpAddr);
 /// Why a request is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 enum Refusal {
-    #[error("pages of {0} may not send requests to this server{hint}", hint = hint(.0))]
+    #[error("web pages from {0} may not send requests to this server{hint}", hint = hint(.0))]
     Origin(String),
-    #[error("pages of other sites may not send requests to this server")]
+    #[error("web pages from other sites may not send requests to this server")]
     Site,
     #[error(
         "this server does not know the host name {0:?}; if the name is right, start the server with --allowed-hosts {0}"

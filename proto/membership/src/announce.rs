@@ -44,7 +44,7 @@ impl Member {
         loop {
             let announcement = announcements.borrow_and_update().clone();
             if let Err(status) = Box::pin(self.send_announcement(&announcement)).await {
-                tracing::debug!(why = status.message(), "the leading master has not taken the announcement");
+                tracing::debug!(why = status.message(), "the leading master did not accept the announcement");
                 let is_away = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Unknown);
                 retry_pause = if is_away { RETRY_PAUSE_MIN } else { (retry_pause * 2).min(RETRY_PAUSE_MAX) };
                 sleep(retry_pause).await;

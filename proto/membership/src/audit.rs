@@ -40,7 +40,7 @@ impl Member {
                     drop(timeout(if is_master { REPLICATION_INTERVAL } else { IDLE_INTERVAL }, changes.changed()).await)
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "the audit log is not exchanged with the leader");
+                    tracing::debug!(%error, "cannot exchange the audit log with the leader");
                     sleep(RETRY_PAUSE).await;
                 }
             }

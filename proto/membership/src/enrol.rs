@@ -65,7 +65,7 @@ impl Member {
         let mut retry = Retry::default();
         while self.is_due() {
             if !self.0.leader.is_named() {
-                return Err(Error::Refused("no master is named; add --master".to_owned()));
+                return Err(Error::Refused("no master address was given; add --master".to_owned()));
             }
             let is_expired = self.0.kind == Kind::Service && self.held().state.expires_ms <= moment::now();
             let is_needed = !self.has_joined() || is_expired;
@@ -213,7 +213,7 @@ impl Member {
             framework_key: hex::encode(&enrolment.framework_key),
         };
         files.write_state(&state)?;
-        info!(principal = %state.principal, expires = %moment::show(state.expires_ms), "has a certificate");
+        info!(principal = %state.principal, expires = %moment::show(state.expires_ms), "this server has a certificate");
         crate::follow::check_clock(standing.now_ms);
         self.change(|held| (held.state, held.issued, held.is_refused) = (state, issued, false));
         Ok(())

@@ -157,7 +157,7 @@ impl LeadingMaster<'_> {
     }
 
     async fn pause_after(&self, error: &history::Error) {
-        tracing::debug!(%error, "events are not exchanged with the leader");
+        tracing::debug!(%error, "cannot exchange events with the leader");
         sleep(if self.has_refused.swap(false, Ordering::Relaxed) { REFUSAL_PAUSE } else { RETRY_PAUSE }).await;
     }
 }

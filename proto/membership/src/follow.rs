@@ -39,7 +39,7 @@ impl Member {
                 () = self.0.reloaded.notified() => continue,
             };
             self.0.answers.lose_touch(status.code() == Code::Unauthenticated);
-            debug!(%status, "not following the cluster");
+            debug!(%status, "lost the stream of security updates from the master");
             if status.code() == Code::Unauthenticated {
                 self.refused();
             }
@@ -47,7 +47,7 @@ impl Member {
                 sleep(pause).await;
                 pause = (pause * 2).min(PAUSE_MAX);
             } else if tokio::time::timeout(AGENT_PAUSE, linked.changed()).await.is_err() {
-                debug!("the link is not replaced; following again");
+                debug!("no new link to a master yet; requesting security updates again");
             }
         }
     }
@@ -83,7 +83,7 @@ impl Member {
         if is_news && !standing.fingerprints.is_empty() && !state.principal.is_empty() {
             (state.fingerprints, state.is_open) = (standing.fingerprints, standing.is_open);
             if let Err(error) = self.0.files.write_state(&state) {
-                warn!("the cluster's authorities are only kept in memory: {error}");
+                warn!("cannot store the cluster's certificate authorities, so they are only kept in memory: {error}");
             }
             self.change(|held| (held.state.fingerprints, held.state.is_open) = (state.fingerprints, state.is_open));
             self.0.renewal.notify_one();

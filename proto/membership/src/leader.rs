@@ -89,7 +89,7 @@ impl Leader {
         }
         let mut addresses = self.addresses().await?;
         let (mut last, mut tries) =
-            (Status::unavailable("no master is named; add --master"), addresses.len() + REDIRECTS_MAX);
+            (Status::unavailable("no master address was given; add --master"), addresses.len() + REDIRECTS_MAX);
         while let Some(address) = addresses.pop_front().filter(|_| tries > 0) {
             tries -= 1;
             let channel = match Box::pin(kit::channel::to_master(&address, credential)).await {

@@ -119,7 +119,7 @@ impl Member {
         let (options, files) = (setup.options.clone(), Files::below(setup.directory));
         let (state, issued) = match files.state().and_then(|state| Ok((state, files.certificate()?))) {
             Err(error) if options.join.is_some() => {
-                tracing::warn!("joining anew: {error}");
+                tracing::warn!("joining again, because the stored credentials cannot be read: {error}");
                 Default::default()
             }
             read => read?,

@@ -47,7 +47,7 @@ impl Given {
                 .map_err(|flaw| wrong(format!("checked against --ca, the certificate {flaw}")))?;
             match details.unit.map(certificate::Unit::kind) {
                 Some(named) if named != kind => {
-                    return Err(wrong(format!("it needs OU=proffer-{kind}, and is for a {named}")));
+                    return Err(wrong(format!("it names the role {named}, but this server needs OU=proffer-{kind}")));
                 }
                 Some(_) => fingerprints = trusted,
                 None => {}

@@ -17,11 +17,11 @@ const EVENTS_SIZE: u64 = 512 << 20;
 #[derive(Clone, Default, Args)]
 #[group(id = "membership")]
 pub struct Options {
-    /// Token from `proffer token create` with which to join a secured cluster. It is only needed at the first start.
+    /// Token for joining a secured cluster, from `proffer token create`. It is only needed at the first start.
     #[arg(long, value_name = "TOKEN", hide_env_values = true)]
     pub join: Option<Token>,
-    /// Your own certificate for this server as PEM, followed by intermediate ones. It is read again when the file
-    /// changes. Default: one from the cluster's certificate authority.
+    /// Your own certificate for this server as PEM, followed by any intermediate certificates. It is read again when
+    /// the file changes. Default: one from the cluster's certificate authority.
     #[arg(long, value_name = "FILE", requires = "key")]
     pub certificate: Option<PathBuf>,
     /// The private key of --certificate as PEM.
@@ -41,7 +41,8 @@ pub struct Options {
     /// Time to keep the events that `proffer history` shows. Set it on the masters. Default: 30days.
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub events_keep: Option<Duration>,
-    /// Size of the file with these events, such as 100MiB or 2GiB. The oldest events are removed first. Default: 512MiB.
+    /// Maximum size of the event file for `proffer history`, such as 100MiB or 2GiB. The oldest events are removed
+    /// first. Default: 512MiB.
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub events_size: Option<u64>,
 }

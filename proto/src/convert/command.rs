@@ -85,7 +85,7 @@ fn placed_directory(wire: v1::Directory, place: Place, at: &At<'_>) -> Result<Di
     let is_absolute = path.starts_with('/');
     let path = if is_absolute { path } else { sandbox_path(path, &at.field("path"))? };
     if wire.read_only && place == Place::Process && !is_absolute {
-        return Err(at.field("read_only").invalid("needs a container or an absolute path"));
+        return Err(at.field("read_only").invalid("is only allowed with a container or an absolute path"));
     }
     Ok(Directory { source, path, read_only: wire.read_only })
 }

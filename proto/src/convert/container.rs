@@ -65,7 +65,11 @@ fn network(number: i32, name: String, at: &At<'_>) -> Result<Network, Invalid> {
         Ok(DockerNetwork::Named) => return Ok(Network::Named(filled(name, &at.field("network_name"))?)),
         Err(_) => return Err(at.field("network").invalid(format_args!("{number} is not a known network"))),
     };
-    if name.is_empty() { Ok(network) } else { Err(at.field("network_name").invalid("needs DOCKER_NETWORK_NAMED")) }
+    if name.is_empty() {
+        Ok(network)
+    } else {
+        Err(at.field("network_name").invalid("is only allowed with DOCKER_NETWORK_NAMED"))
+    }
 }
 
 fn port_mappings(wire: Vec<v1::PortMapping>, ports: &Ranges, at: &At<'_>) -> Result<Vec<PortMapping>, Invalid> {
@@ -93,7 +97,8 @@ fn mounts(wire: Vec<v1::Mount>, at: &At<'_>) -> Result<Vec<Mount>, Invalid> {
         let at = at.index(index);
         let source = filled(wire.source, &at.field("source"))?;
         if source.contains(':') || (!source.starts_with('/') && !text::stays_inside(&source)) {
-            let message = "must be an absolute path, a path in the sandbox without '..', or a volume's name; no ':'";
+            let message = "must be an absolute path, a path in the sandbox without '..', or a volume's name, and must \
+                 not contain ':'";
             return Err(at.field("source").invalid(message));
         }
         let container_path = filled(wire.container_path, &at.field("container_path"))?;

@@ -126,7 +126,7 @@ fn held_task(wire: v1::AgentTask, at: &At<'_>) -> Result<HeldTask, Invalid> {
             if status.task == key.task {
                 Ok(status)
             } else {
-                Err(at.field("task_id").invalid(format_args!("differs from the task's, {}", key.task)))
+                Err(at.field("task_id").invalid(format_args!("differs from the task's id, {}", key.task)))
             }
         })?,
         key,

@@ -147,7 +147,7 @@ pub(crate) fn ranges(wire: v1::Ranges, at: &At<'_>) -> Result<Ranges, Invalid> {
     let at = at.field("ranges");
     if let Some(index) = wire.ranges.iter().position(|range| range.begin > range.end) {
         let range = wire.ranges[index];
-        let message = format_args!("{} is below begin, {}", range.end, range.begin).to_string();
+        let message = format_args!("{} is less than the range's begin ({})", range.end, range.begin).to_string();
         return Err(at.index(index).field("end").invalid(message));
     }
     Ranges::new(wire.ranges.iter().map(|range| (range.begin, range.end))).map_err(|error| at.invalid(error))

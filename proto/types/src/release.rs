@@ -50,8 +50,8 @@ pub fn are_far_apart(one: &str, other: &str) -> bool {
 /// The stored state is more than one release away from the program.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "version {writer} wrote it, which is more than one release away from this version, {reader}. Its content is \
-     unchanged. Start version {writer} again, and then upgrade or roll back one release at a time"
+    "it was written by version {writer}, which is more than one release away from this version, {reader}. Its content \
+     is unchanged. Start version {writer} again, and then upgrade or roll back one release at a time"
 )]
 pub struct Jump {
     writer: String,

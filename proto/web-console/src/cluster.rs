@@ -173,6 +173,6 @@ impl Section {
 
     /// The section for [`Body::charts`].
     pub fn last_hour(body: Body) -> Self {
-        Self::new("Last hour", body).note("used in blue, requested dashed")
+        Self::new("Last hour", body).note("blue line: used, dashed line: requested")
     }
 }

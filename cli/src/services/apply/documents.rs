@@ -59,7 +59,10 @@ impl Documents {
                 if !fields.contains_key("id") && fields.keys().any(|key| LISTS.contains(&key.as_str())) =>
             {
                 if let Some(other) = fields.keys().find(|key| !LISTS.contains(&key.as_str())) {
-                    return Err(wrong(&source, format!("/{other} belongs to an app or a group; add its /id")));
+                    return Err(wrong(
+                        &source,
+                        format!("the document has the field /{other} of an app or a group, but no /id; add one"),
+                    ));
                 }
                 let elements = |(_, value)| if let Value::Array(elements) = value { elements } else { vec![value] };
                 fields.into_iter().flat_map(elements).collect()
@@ -219,7 +222,7 @@ mod tests {
             ("a.yaml", "id: [", "a.yaml: "),
             ("a.json", "{\"id\": }", "a.json: expected value at line 1"),
             ("a.yml", "just words", "a.yml: must be an app"),
-            ("a.yaml", "apps: []\ndependencies: []", "a.yaml: /dependencies belongs to"),
+            ("a.yaml", "apps: []\ndependencies: []", "a.yaml: the document has the field /dependencies"),
             ("a.txt", "", "no file in it ends in .json"),
         ] {
             let error = read(&[(name, text)]).unwrap_err();

@@ -50,7 +50,7 @@ fn rows(placement: &Value) -> impl Iterator<Item = Vec<String>> {
     let on_agent = |agent: &Value| format!("{} on {}", agent["instances"], text(&agent["host"]));
     let mut places: Vec<String> = agents.iter().take(AGENTS_MAX).map(on_agent).collect();
     if agents.len() > AGENTS_MAX {
-        places.push(format!("others on {} more", agents.len() - AGENTS_MAX));
+        places.push(format!("others on {} more agents", agents.len() - AGENTS_MAX));
     }
     let placed = agents.iter().filter_map(|agent| agent["instances"].as_u64()).sum();
     let unplaced = placement["unplaced"].as_u64().unwrap_or_default();

@@ -71,8 +71,8 @@ impl Directory {
         let outdated: Vec<_> = self.outdated_machines().collect();
         if let Some((first, _)) = outdated.first().filter(|_| !force) {
             return Err(Refusal::Invalid(format!(
-                "machines that have not renewed their certificates yet: {}, such as {first}; wait for them, or add \
-                 --force and let them join again",
+                "some machines have not renewed their certificates yet ({} in all, such as {first}); wait for them, \
+                 or add --force and let them join again",
                 outdated.len()
             )));
         }

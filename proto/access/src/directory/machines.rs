@@ -123,7 +123,8 @@ impl Directory {
             (None, Some(certified)) => self.renew(certified, now_ms)?,
             (None, None) => {
                 return Err(Refusal::Unauthenticated(format!(
-                    "no certificate of this cluster was shown; start with --join and a token from `proffer token create {}`",
+                    "the caller has no certificate of this cluster; start with --join and a token from `proffer token \
+                     create {}`",
                     applicant.kind
                 )));
             }
@@ -135,7 +136,9 @@ impl Directory {
     fn join(&self, new: &Applicant<'_>, token: &StoredToken, old: Option<&Certified>) -> Result<Admission, Refusal> {
         if token.kind != new.kind {
             let (given, needed) = (token.kind, new.kind);
-            let why = format!("this token's kind is {given}; create one with `proffer token create {needed}`");
+            let why = format!(
+                "this token's kind is {given}, not {needed}; create the right one with `proffer token create {needed}`"
+            );
             return Err(Refusal::Unauthenticated(why));
         }
         let earlier = old.and_then(|old| self.machines.get(&old.principal()));

@@ -123,7 +123,7 @@ pub fn check_name(name: &str) -> Result<(), Refusal> {
     if begins_well && name.len() <= 64 && name.bytes().all(is_allowed) && name != Kind::Anonymous.name() {
         return Ok(());
     }
-    let rule = "a name has up to 64 letters, digits and the characters ._-@, begins with a letter or digit, and is not \
-         \"anonymous\"";
+    let rule = "a name must have 1 to 64 letters, digits or the characters ._-@, begin with a letter or digit, and \
+         not be \"anonymous\"";
     Err(Refusal::Invalid(rule.to_owned()))
 }

@@ -113,7 +113,7 @@ fn the_first_user_closes_the_cluster() {
     world.add("ann", "joe", "jobs").unwrap();
     assert!(!world.0.is_open());
     assert!(world.add("ann", "Joe", "jobs").unwrap_err().contains("exists already"));
-    assert!(world.add("ann", "a b", "jobs").unwrap_err().contains("a name has"));
+    assert!(world.add("ann", "a b", "jobs").unwrap_err().contains("a name must have"));
 }
 
 #[test]

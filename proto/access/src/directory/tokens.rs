@@ -60,7 +60,10 @@ impl Directory {
     fn account_for(&self, caller: &Identity, new: &NewToken, now_ms: u64) -> Result<Account, Refusal> {
         let invalid = |why: &str| Err(Refusal::Invalid(why.to_owned()));
         if new.kind != Kind::Service && new.account != AccountChange::default() {
-            return invalid("only service tokens have their own permissions; see `proffer user change`");
+            return invalid(
+                "only service tokens have their own permissions; change a user's permissions with `proffer user \
+                 change`",
+            );
         }
         if !new.name.is_empty() {
             check_name(&new.name)?;
@@ -79,7 +82,7 @@ impl Directory {
                 }
                 return require_manager(caller, &account).map(|()| account);
             }
-            Kind::User if new.uses.is_some() => return invalid("only join tokens have a number of uses"),
+            Kind::User if new.uses.is_some() => return invalid("a user token cannot have a limited number of uses"),
             Kind::User => self.check_user_token(caller, &new.name, now_ms)?,
             Kind::Anonymous | Kind::Task => return invalid("a token is for an agent, a master, a service or a user"),
         }

@@ -92,7 +92,7 @@ pub enum End {
     #[error("a leader of epoch {0} has taken over")]
     Deposed(Epoch),
     /// Another leader has written or removed entries while the log was read.
-    #[error("another leader works on the log")]
+    #[error("another leader is changing the log")]
     Overtaken,
     /// ZooKeeper did not answer for so long that another may lead.
     #[error("ZooKeeper did not answer in time")]
@@ -107,7 +107,7 @@ pub enum End {
         path: String,
     },
     /// ZooKeeper refuses.
-    #[error("ZooKeeper refuses {path}: {why}")]
+    #[error("ZooKeeper refuses a request for {path}: {why}")]
     Refused {
         /// What was asked for.
         path: String,

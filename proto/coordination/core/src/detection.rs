@@ -108,7 +108,9 @@ impl Detection {
             }
             // It came between the two questions.
             Answer::Found => return (None, self.look(now)),
-            Answer::Refused(why) => Noticed::Trouble(format!("ZooKeeper refuses {}: {why}", self.paths.leader())),
+            Answer::Refused(why) => {
+                Noticed::Trouble(format!("ZooKeeper refuses a request for {}: {why}", self.paths.leader()))
+            }
             // Still nobody, and the watch is set; or nobody knows, and it is looked again soon.
             _ => return (None, Vec::new()),
         };

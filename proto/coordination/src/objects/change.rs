@@ -57,7 +57,7 @@ impl Record for ObjectChange {
                 return Err(wrong("key", "is empty"));
             }
             if of.as_ref().is_some_and(|of| *of != (key.clone(), version)) {
-                return Err(wrong("key", "is not that of the pieces before it"));
+                return Err(wrong("key", "differs from the key of the previous pieces"));
             }
             let value = match change {
                 None => return Err(wrong("change", "is missing")),
@@ -80,7 +80,9 @@ impl Record for ObjectChange {
             changes.push(Self { key, version, value });
         }
         match of {
-            Some((key, _)) => Err(Invalid { field: "changes".to_owned(), message: format!("{key} has no end") }),
+            Some((key, _)) => {
+                Err(Invalid { field: "changes".to_owned(), message: format!("the last piece of {key} is missing") })
+            }
             None => Ok(changes),
         }
     }
@@ -129,7 +131,7 @@ mod tests {
         let other = put("b", 1, b"").store(2).remove(0);
         let refused = |stored: Vec<v1::ObjectChange>| ObjectChange::restore(stored).unwrap_err();
         assert_eq!(refused(vec![parts[0].clone(), other]).field, "changes[1].key");
-        assert!(refused(vec![parts[0].clone()]).message.contains("no end"));
+        assert!(refused(vec![parts[0].clone()]).message.contains("the last piece"));
         let gone = ObjectChange { key: "a".to_owned(), version: 1, value: None }.store(2).remove(0);
         assert_eq!(refused(vec![parts[0].clone(), gone]).field, "changes[1].change");
         let nothing = v1::ObjectChange { key: "a".to_owned(), ..v1::ObjectChange::default() };

@@ -182,7 +182,7 @@ impl Objects {
                 return invalid(format!("a value has at most {VALUE_BYTES_MAX} bytes, not {}", value.len()));
             }
             if !keys.insert(key) {
-                return invalid("a commit may change an object once".to_owned());
+                return invalid("a commit may change each object only once".to_owned());
             }
             let found = self.objects.get(key).map(|object| object.version);
             let expected = operation.expected();
@@ -328,7 +328,7 @@ mod tests {
             (put("a", Expected::Version(7), b"2"), "a is of version 1, not of version 7"),
             (delete("c", Expected::Version(1)), "c is absent, not of version 1"),
             (put("", Expected::Any, b""), "1 to 1024 bytes, not 0"),
-            (put("b", Expected::Any, b"again"), "may change an object once"),
+            (put("b", Expected::Any, b"again"), "may change each object only once"),
         ] {
             let refused = objects.commit(vec![put("b", Expected::Any, b"2"), wrong]).await.unwrap_err();
             assert!(refused.to_string().contains(words), "{refused}");

@@ -13,9 +13,10 @@ pub(super) fn from_error(error: Error) -> Answer {
     match error {
         Error::NodeExists => Answer::Taken,
         Error::NoNode => Answer::Missing,
-        Error::NoAuth | Error::InvalidAcl => {
-            refused("no permission; name the user who made the path, zk://USER:PASSWORD@..., or choose another path")
-        }
+        Error::NoAuth | Error::InvalidAcl => refused(
+            "no permission; log in as the user who created the path (zk://USER:PASSWORD@...), or choose \
+                 another path",
+        ),
         Error::AuthFailed => refused(LOGIN_REJECTED),
         Error::NoChildrenForEphemerals => refused("the node above it is temporary; choose another path"),
         Error::NotEmpty => refused("the node has children; remove them"),

@@ -54,7 +54,7 @@ impl<R: Record> Bid<R> {
     /// What was read since it began is not a log, or it never began.
     pub fn stand(self) -> Result<(Author, Read<R>), Mistake> {
         let begun = self.author.ok_or_else(|| {
-            let why = "a term stands that nobody began";
+            let why = "the first entry of the current term is missing";
             Mistake::Damaged(Damage::Order { entry: 0, why })
         });
         Ok((begun?, self.replay.finish().map_err(Mistake::Damaged)?))

@@ -36,7 +36,7 @@ pub(super) enum Event {
 /// Why there is no session, or nothing to lead there.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum NoSession {
-    #[error("no ZooKeeper server begins a session: {0}")]
+    #[error("cannot open a session with any ZooKeeper server: {0}")]
     Unreachable(String),
     #[error("ZooKeeper does not serve {path} now: {why}")]
     Delayed { path: String, why: String },

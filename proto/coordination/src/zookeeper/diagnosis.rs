@@ -19,7 +19,7 @@ const COMMAND: &[u8] = b"srvr";
 /// Says for each server why it begins no session.
 pub(super) async fn why(servers: &[String]) -> String {
     let states = examine_servers(servers).await.into_iter().zip(servers).map(|(fault, server)| {
-        format!("{server}: {}", fault.as_deref().unwrap_or("runs, but began no session in time"))
+        format!("{server}: {}", fault.as_deref().unwrap_or("runs, but did not open a session in time"))
     });
     states.collect::<Vec<_>>().join("; ")
 }
@@ -39,11 +39,13 @@ async fn examine(server: String) -> Option<String> {
         Err(_) => "no answer in time".to_owned(),
         Ok(Err(error)) => error.to_string(),
         Ok(Ok(answer)) if answer.is_empty() => {
-            "closes new connections. It allows only so many for each address (maxClientCnxns in zoo.cfg, 60 by default) \
-             or in all (maxCnxns); end programs that hold connections, or raise the limit"
+            "closes new connections. It limits the connections per address (maxClientCnxns in zoo.cfg, 60 by default) \
+             and in total (maxCnxns); stop programs that hold connections, or raise the limit"
                 .to_owned()
         }
-        Ok(Ok(answer)) if answer.contains("not currently serving") => "runs, but its ensemble has no majority".to_owned(),
+        Ok(Ok(answer)) if answer.contains("not currently serving") => {
+            "runs, but its ensemble has no majority".to_owned()
+        }
         Ok(Ok(_)) => return None,
     })
 }
@@ -95,6 +97,6 @@ mod tests {
         assert!(why.contains(&format!("{closed}: Connection refused")), "{why}");
         assert!(why.contains(&format!("{full}: closes new connections")) && why.contains("maxClientCnxns"), "{why}");
         assert!(why.contains(&format!("{alone}: runs, but its ensemble has no majority")), "{why}");
-        assert!(why.contains(&format!("{busy}: runs, but began no session")), "{why}");
+        assert!(why.contains(&format!("{busy}: runs, but did not open a session")), "{why}");
     }
 }

@@ -105,9 +105,9 @@ async fn serve(mut campaign: Campaign, mut commands: mpsc::Receiver<Command>, en
                 Effect::Written(index) => drop(writing.take().map(|answer| answer.send(Ok(index)))),
                 Effect::Ended(end) => break Some(end),
                 Effect::Unannounced { path, why } => tracing::warn!(
-                    "ZooKeeper refuses {path}: {why}. This leader works, but clients cannot find it through ZooKeeper. \
-                     Let its user create and delete nodes there, and remove {path} if another user made it; it is tried \
-                     again until it succeeds"
+                    "ZooKeeper refuses a request for {path}: {why}. This leader works, but clients cannot find it \
+                     through ZooKeeper. Let the leader's ZooKeeper user create and delete nodes there, and remove \
+                     {path} if another user created it. The leader keeps retrying"
                 ),
                 Effect::Delayed { path, why } => super::report_delay(&path, &why),
                 _ => {}

@@ -30,7 +30,8 @@ pub enum Flaw {
     Invalid(String),
     /// It is not valid yet. Times are in milliseconds since 1970.
     #[error(
-        "is only valid from {}, and the clock of the machine that checks it says {}; set the clocks, for example with NTP",
+        "is only valid from {}, but the clock of the machine that checks it says {}; set the clocks, for example with \
+         NTP",
         moment::show(*.begins_ms), moment::show(*.now_ms)
     )]
     Early {

@@ -302,9 +302,8 @@ fn security(value: &str) -> Result<Setting, &'static str> {
         Some(("seccomp", profile))
             if !ENGINE_PROFILES.contains(&profile) && !is_profile_name(profile) && !profile.starts_with('{') =>
         {
-            Err(
-                "seccomp=unconfined, or seccomp= with the profile itself, in JSON, or with the name of a file in the agent's --seccomp-config-dir",
-            )
+            Err("seccomp=unconfined, seccomp=JSON with a whole profile, or seccomp=NAME for a file in the agent's \
+                 --seccomp-config-dir")
         }
         _ => Ok(Setting::Security(value.to_owned())),
     }

@@ -39,7 +39,7 @@ async fn machines_need_no_token_and_their_files_are_read_again() -> Result<()> {
 
     let wrong = [
         (issue(&site, "other", "a2", "agent", 20)?, "belongs to another cluster or authority"),
-        (issue(&site, "ca", "a3", "master", 20)?, "it needs OU=proffer-agent"),
+        (issue(&site, "ca", "a3", "master", 20)?, "this server needs OU=proffer-agent"),
         ("--ca ca.pem --certificate a1.pem --key m1.key".to_owned(), "belongs to another certificate"),
     ];
     for (flags, expected) in wrong {

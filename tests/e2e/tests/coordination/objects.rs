@@ -58,6 +58,6 @@ async fn a_registry_is_not_taken_for_objects() -> Result<()> {
     term.log.close().await;
     let refused = timeout(PATIENCE, Objects::begin(&store(&address)?, candidate("b:1"))).await?;
     let Err(coordination::Error::Damaged { source, .. }) = refused else { anyhow::bail!("{refused:?}") };
-    assert!(source.to_string().contains("a log of another kind"), "{source}");
+    assert!(source.to_string().contains("another kind of log"), "{source}");
     Ok(())
 }

@@ -48,6 +48,6 @@ async fn the_next_scheduler_takes_over_wherever_it_runs() -> Result<()> {
     assert_ne!(other, id);
     running.abort();
     let wrong = framework("zk://nowhere").err().context("that is no address")?;
-    assert!(wrong.to_string().contains("names no path"), "{wrong}");
+    assert!(wrong.to_string().contains("has no path"), "{wrong}");
     Ok(())
 }

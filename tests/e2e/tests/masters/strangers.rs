@@ -89,7 +89,7 @@ async fn a_lost_registry_is_begun_anew_and_takes_in_what_runs() -> Result<()> {
     ensure!(adopted.status.success(), "{adopted:?}");
     let again = adopt(&world.cluster, &cluster)?;
     let complaint = String::from_utf8_lossy(&again.stderr).into_owned();
-    ensure!(!again.status.success() && complaint.contains("there is a log"), "{again:?}");
+    ensure!(!again.status.success() && complaint.contains("already contains the log"), "{again:?}");
     world.cluster.start_master(0)?;
     world.observe().await?;
     let after: BTreeSet<String> = world.cluster.list_agents().await?.into_iter().map(|agent| agent.id).collect();
