@@ -1,8 +1,11 @@
 //! Write a scheduler for Proffer.
 //!
 //! Implement [`Scheduler`] and run it. The driver subscribes, finds the leader, reconnects after failures,
-//! acknowledges updates and reconciles tasks. Your code sees each offer and each update once, in order, and makes calls
-//! through its [`Context`]. This complete framework runs three tasks and exits:
+//! acknowledges updates and reconciles tasks. Your code sees offers and updates in order, and makes calls through its
+//! [`Context`]. A running scheduler sees each offer and each update once. After a failover, the new scheduler may get
+//! an update that the old one has already seen.
+//!
+//! This complete framework runs three tasks and exits:
 //!
 //! ```no_run
 #![doc = include_str!("../examples/hello.rs")]

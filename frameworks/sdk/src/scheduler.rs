@@ -33,8 +33,9 @@ pub trait Scheduler: Send {
     /// These offers are no longer valid.
     fn rescinded(&mut self, context: &mut Context<'_>, offers: Vec<OfferId>) {}
 
-    /// A status update has arrived. No update follows a terminal state. Updates arrive at least once: after a failover,
-    /// the new scheduler gets the updates that the old one had not acknowledged.
+    /// A status update has arrived. No update follows a terminal state. A running scheduler sees each update once.
+    /// After a failover, the new scheduler gets the updates that the old one had not acknowledged, even if the old one
+    /// had seen them.
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus);
 
     /// A task was not launched, and its offer is no longer valid. This also happens if the leader changed during the

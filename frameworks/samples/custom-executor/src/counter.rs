@@ -1,4 +1,4 @@
-//! The executor: counts primes, each task on a thread of its own.
+//! The executor: counts primes, with one thread per task.
 
 use proffer_framework::{
     KillPolicy, TaskId, TaskState,
@@ -14,10 +14,10 @@ use std::{
     time::Duration,
 };
 
-/// How many numbers are looked at between two looks at whether to go on.
+/// A task tests this many numbers before it checks again whether it was cancelled.
 const STRIDE: u64 = 1000;
 
-/// What runs here.
+/// The executor. It keeps a cancellation flag for each task.
 #[derive(Default)]
 pub(crate) struct Counter {
     tasks: HashMap<TaskId, Arc<AtomicBool>>,
@@ -52,7 +52,7 @@ impl Executor for Counter {
     }
 }
 
-/// Counts, and reports what came of it.
+/// Counts the primes of one task and reports the result.
 async fn work(reporter: Reporter, id: TaskId, range: Range<u64>, cancelled: Arc<AtomicBool>) {
     let counting = tokio::task::spawn_blocking(move || count(range, &cancelled));
     let status = match counting.await {
@@ -67,7 +67,7 @@ async fn work(reporter: Reporter, id: TaskId, range: Range<u64>, cancelled: Arc<
     reporter.update(status).await;
 }
 
-/// The primes in a range; none if it was cancelled.
+/// Counts the primes in a range. Returns `None` if the task was cancelled.
 fn count(range: Range<u64>, cancelled: &AtomicBool) -> Option<u64> {
     let mut primes = 0;
     for number in range {
@@ -84,7 +84,7 @@ fn is_prime(number: u64) -> bool {
         && (2_u64..).take_while(|divisor| divisor * divisor <= number).all(|divisor| !number.is_multiple_of(divisor))
 }
 
-/// Reads a task's data: the first number and the one after the last.
+/// Parses a task's data: the start of the range and its exclusive end.
 fn read(data: &[u8]) -> Option<Range<u64>> {
     let (start, end) = std::str::from_utf8(data).ok()?.split_once(' ')?;
     Some(start.parse().ok()?..end.parse().ok()?)

@@ -1,9 +1,9 @@
-//! A framework with an executor of its own: one process on each agent counts primes for many tasks, says how far it is,
-//! and returns the result in the last update.
+//! A framework with a custom executor. One executor process on each agent counts primes for many tasks. It returns
+//! each task's result in the task's last update.
 //!
 //! ```text
-//! custom-executor [MASTER]      the scheduler, which has agents start this same program as
-//! custom-executor executor      the executor
+//! custom-executor [MASTER]      runs the scheduler
+//! custom-executor executor      runs the executor; agents start this command
 //! ```
 
 mod counter;
@@ -24,7 +24,7 @@ async fn main() -> Result<()> {
     let mut scheduler = scheduler::Primes::new(std::env::current_exe()?);
     let framework = Framework::builder("primes").master(master).failover_timeout(Duration::ZERO);
     framework.connect_timeout(Duration::from_secs(10)).run(&mut scheduler).await?;
-    anyhow::ensure!(scheduler.failed == 0, "{} ranges failed", scheduler.failed);
+    anyhow::ensure!(scheduler.failed == 0, "failed ranges: {}", scheduler.failed);
     println!("{} primes below {}", scheduler.primes, scheduler::LIMIT);
     Ok(())
 }

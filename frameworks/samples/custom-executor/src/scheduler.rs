@@ -6,12 +6,12 @@ use proffer_framework::{
 };
 use std::path::PathBuf;
 
-/// The primes below this are counted.
+/// The framework counts the primes below this number.
 pub(crate) const LIMIT: u64 = 200_000;
-/// Numbers for each task.
+/// Size of the range that each task gets.
 const RANGE: u64 = 10_000;
 
-/// Counts primes over the cluster.
+/// The scheduler. It spreads the counting over the cluster.
 pub(crate) struct Primes {
     program: PathBuf,
     next: u64,
@@ -25,7 +25,7 @@ impl Primes {
         Self { program, next: 0, open: LIMIT / RANGE, primes: 0, failed: 0 }
     }
 
-    /// The same on every agent: equal ids must mean equal executors.
+    /// Describes the executor. Executors with the same id must be identical, so all agents get this description.
     fn executor(&self) -> ExecutorInfo {
         ExecutorInfo {
             id: ExecutorId::new("primes").expect("a word is an id"),

@@ -1,30 +1,30 @@
-//! What is run over which inputs.
+//! The definition of a job, and the tasks made from it.
 
 use crate::Environment;
 use proffer_framework::{InvalidTask, TaskInfo, task};
 use std::path::PathBuf;
 
-/// Longest name of a task made from its input.
+/// Maximum length of a task's name, which is derived from its input.
 const NAME_CHARS_MAX: usize = 60;
 
-/// What is run over which inputs.
+/// A command and the inputs to run it on.
 #[derive(Debug, Clone)]
 pub struct Job {
     /// The framework's name.
     pub name: String,
-    /// The role whose offers are used; none: `*`.
+    /// The framework's role. Default: `*`.
     pub role: Option<String>,
-    /// The command. `{}` in it stands for the input; without one, the input is appended.
+    /// The command. The input replaces `{}`, or is appended if the command has no `{}`.
     pub command: Vec<String>,
     /// The inputs.
     pub inputs: Vec<Input>,
-    /// The Docker image; none: plain processes.
+    /// The Docker image. Without one, tasks run as plain processes.
     pub docker: Option<String>,
-    /// Processors for each task.
+    /// CPUs per task.
     pub cpus: f64,
-    /// MiB for each task.
+    /// Memory per task, in MiB.
     pub mem: f64,
-    /// How often a failed input is tried again.
+    /// Number of retries for a failed input.
     pub retries: u32,
     /// The environment of each task.
     pub environment: Environment,
@@ -33,18 +33,18 @@ pub struct Job {
 /// One input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Input {
-    /// What the command gets.
+    /// The argument for the command.
     pub argument: String,
-    /// What a container needs to see of the agent's files.
+    /// The agent's file or directory to mount if the task runs in a container.
     pub mount: Option<Mount>,
 }
 
-/// A file or directory of the agent that a container sees, for reading, under the same path.
+/// A file or directory of the agent that is mounted read-only at the same path in the container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mount(pub PathBuf);
 
 impl Input {
-    /// An input that is no file.
+    /// An input that is not a file.
     pub fn text(argument: impl Into<String>) -> Self {
         Self { argument: argument.into(), mount: None }
     }
@@ -80,7 +80,7 @@ impl Job {
     }
 }
 
-/// Puts the input where `{}` stands, or at the end.
+/// Replaces `{}` with the input, or appends the input.
 fn fill(command: &[String], input: &str) -> Vec<String> {
     let mut filled: Vec<String> = command.iter().map(|part| part.replace("{}", input)).collect();
     if !command.iter().any(|part| part.contains("{}")) {

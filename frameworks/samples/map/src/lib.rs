@@ -1,7 +1,7 @@
-//! `map`: one task for each input, as many at once as the cluster offers room for, outputs gathered in order.
+//! `map` runs one task per input, in parallel while the cluster has room, and collects the outputs in order.
 //!
-//! A framework like any other, to be read as an example: [`scheduler`](self) decides which input runs on which offer,
-//! `outputs` fetches what each task wrote.
+//! It is an ordinary framework that you can read as an example. The module `scheduler` decides which input runs on
+//! which offer, and the module `outputs` fetches each task's output.
 
 mod job;
 mod outputs;
@@ -13,26 +13,26 @@ use proffer_framework::{Explanation, Framework, InvalidTask, MasterAddress};
 use scheduler::MapScheduler;
 use std::{collections::BTreeMap, pin::pin, time::Duration};
 
-/// How long a master may take to answer at first.
+/// Timeout for the first connection to a master.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
 
-/// How long the tasks outlive a lost scheduler: long enough to come back after the master's restart.
+/// How long tasks keep running while the scheduler is disconnected. This leaves time for a master to restart.
 const FAILOVER: Duration = Duration::from_secs(15);
 
-/// What came of one input.
+/// The result for one input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
-    /// The input's position.
+    /// The input's position in the job's list of inputs.
     pub index: usize,
     /// The input.
     pub input: String,
     /// Whether it succeeded.
     pub ok: bool,
-    /// The exit code of the last attempt; none: it did not exit by itself.
+    /// The exit code of the last attempt, or `None` if the command did not exit by itself.
     pub exit_code: Option<i32>,
     /// Why it failed; empty if it did not.
     pub message: String,
-    /// What the last attempt wrote.
+    /// What the last attempt wrote to standard output.
     pub stdout: Vec<u8>,
     /// What the last attempt wrote to standard error.
     pub stderr: Vec<u8>,
@@ -44,44 +44,44 @@ pub struct Outcome {
     pub agent: String,
 }
 
-/// How far it is.
+/// The progress of a job.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Inputs.
+    /// Number of inputs.
     pub total: usize,
     /// Tasks that run now.
     pub running: usize,
     /// Inputs that succeeded.
     pub succeeded: usize,
-    /// Inputs that failed for good.
+    /// Inputs that failed permanently.
     pub failed: usize,
-    /// Attempts that failed and were made again.
+    /// Attempts that failed and were retried.
     pub retried: usize,
 }
 
-/// Who is told how it goes.
+/// Receives the progress and the results of a job.
 pub trait Observer: Send {
-    /// Something changed.
+    /// The progress has changed.
     fn progress(&mut self, progress: Progress) {
         let _ = progress;
     }
 
-    /// What came of the next input; they come in the order of the inputs.
+    /// Receives the result for the next input. Results arrive in the order of the inputs.
     fn outcome(&mut self, outcome: Outcome);
 
-    /// Nothing runs and no offer fits; this is why.
+    /// No task runs and no offer fits. The explanation says why.
     fn stalled(&mut self, explanation: &Explanation) {
         let _ = explanation;
     }
 }
 
-/// Why a map could not be done.
+/// Why a job could not finish.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The tasks are described wrongly.
+    /// The task definition is invalid.
     #[error("invalid task definition")]
     Task(#[from] InvalidTask),
-    /// It was stopped.
+    /// The caller stopped the job.
     #[error("stopped")]
     Stopped,
     /// The framework could not run.
@@ -89,11 +89,11 @@ pub enum Error {
     Framework(#[from] proffer_framework::Error),
 }
 
-/// Runs a command over inputs, until all are done or `stop` comes to pass, which kills what runs.
+/// Runs a command on each input until all are done. If `stop` completes first, the running tasks are killed.
 ///
 /// # Errors
-/// The tasks are described wrongly, the framework could not run, or it was stopped. An input that fails is no error: it
-/// is in the outcomes.
+/// Fails if the task definition is invalid, the framework cannot run, or `stop` completes. A failed input is not an
+/// error. The observer receives it as an [`Outcome`].
 pub async fn run(
     masters: &[MasterAddress],
     job: Job,
@@ -131,5 +131,5 @@ pub async fn run(
     if stopped { Err(Error::Stopped) } else { Ok(scheduler.progress()) }
 }
 
-/// Names with values for each task.
+/// Environment variables by name.
 pub type Environment = BTreeMap<String, String>;

@@ -1,4 +1,4 @@
-//! Fetching what tasks wrote.
+//! Fetches the output of tasks.
 
 use proffer_framework::{
     Handle, MasterAddress,
@@ -13,32 +13,32 @@ use tokio::{
     time::sleep,
 };
 
-/// Outputs fetched at once. Each is two streams through the master; more would only share the same bandwidth.
+/// Maximum number of fetches at a time. They all go through the master, so more would only share the same bandwidth.
 const FETCHES_MAX: usize = 16;
-/// The longest output that is gathered of one task, in bytes.
+/// Maximum size of a task's standard output or standard error, in bytes.
 const OUTPUT_BYTES_MAX: usize = 256 << 20;
 
-/// How long it is tried while the agent or the master is away, and how often.
+/// How long to retry while the agent or the master is unreachable.
 const PATIENCE: Duration = Duration::from_secs(60);
 const RETRY: Duration = Duration::from_millis(200);
 
-/// What a task wrote.
+/// A task's standard output and standard error.
 #[derive(Debug)]
 pub(crate) struct Output {
     pub(crate) stdout: Vec<u8>,
     pub(crate) stderr: Vec<u8>,
 }
 
-/// News for the scheduler from tasks beside it.
+/// A message to the scheduler from background work.
 #[derive(Debug)]
 pub(crate) enum News<T> {
-    /// A task's output, or why it could not be had.
+    /// A task's output, or why it could not be fetched.
     Output(T, Result<Output, String>),
     /// Why no offer fits.
     Stalled(proffer_framework::Explanation),
 }
 
-/// Fetches outputs beside the scheduler and wakes it when they are there.
+/// Fetches outputs in the background, and wakes the scheduler when they arrive.
 #[derive(Debug)]
 pub(crate) struct Outputs<T> {
     operator: Operator,
@@ -47,7 +47,7 @@ pub(crate) struct Outputs<T> {
     handle: Arc<OnceLock<Handle>>,
 }
 
-/// Where the scheduler is woken, which is known only after it is built.
+/// Holds the handle that wakes the scheduler. The handle is set later, once the framework is built.
 #[derive(Debug, Clone)]
 pub(crate) struct Waker(Arc<OnceLock<Handle>>);
 
@@ -66,7 +66,7 @@ impl<T: Send + 'static> Outputs<T> {
         (Self { operator, room, news, handle: Arc::clone(&handle) }, Waker(handle), received)
     }
 
-    /// Fetches what a task wrote.
+    /// Fetches a task's output in the background.
     pub(crate) fn fetch(&self, what: T, framework: String, task: String, agent: String) {
         let (mut operator, room) = (self.operator.clone(), Arc::clone(&self.room));
         let (news, handle) = (self.news.clone(), Arc::clone(&self.handle));
@@ -77,7 +77,7 @@ impl<T: Send + 'static> Outputs<T> {
         });
     }
 
-    /// Hands on an explanation.
+    /// Waits for an explanation in the background, and passes it to the scheduler.
     pub(crate) fn stalled(&self, asked: impl Future<Output = Option<proffer_framework::Explanation>> + Send + 'static) {
         let (news, handle) = (self.news.clone(), Arc::clone(&self.handle));
         tokio::spawn(async move {
@@ -109,14 +109,14 @@ async fn read_both(operator: &mut Operator, framework: String, task: String, age
     Ok(Output { stdout, stderr })
 }
 
-/// Reads a file, again and again while the agent or the master may come back.
+/// Reads a file, and retries while the agent or the master is unreachable.
 async fn read(operator: &mut Operator, wanted: &FileWanted) -> Result<Vec<u8>, String> {
     let deadline = Instant::now() + PATIENCE;
     loop {
         match read_once(operator, wanted).await {
             Err(error) if error.is_passing() && Instant::now() < deadline => sleep(RETRY).await,
             Ok((content, _)) if content.len() > OUTPUT_BYTES_MAX => {
-                return Err(format!("{}: more than {OUTPUT_BYTES_MAX} bytes", wanted.path));
+                return Err(format!("{}: the output exceeds the limit of {OUTPUT_BYTES_MAX} bytes", wanted.path));
             }
             Ok((content, 0)) => return Ok(content),
             Ok((_, missing)) => {
@@ -128,7 +128,7 @@ async fn read(operator: &mut Operator, wanted: &FileWanted) -> Result<Vec<u8>, S
     }
 }
 
-/// Reads an output, up to a little more than may be gathered; also says how many bytes of it are missing.
+/// Reads a file until it ends or exceeds `OUTPUT_BYTES_MAX`. Returns the content and the number of missing bytes.
 async fn read_once(operator: &mut Operator, wanted: &FileWanted) -> Result<(Vec<u8>, u64), OperatorError> {
     let mut file = operator.read_output(wanted).await?;
     let (mut content, mut end) = (Vec::new(), 0);

@@ -1,4 +1,4 @@
-//! Which input runs on which offer, and what follows.
+//! The scheduler: assigns inputs to offers, retries failures and reports the results in order.
 
 use crate::{
     Error, Job, Observer, Outcome, Progress,
@@ -14,29 +14,29 @@ use std::{
 };
 use tokio::sync::mpsc;
 
-/// How often it is looked whether anything moves.
+/// Interval between checks whether the job has stalled.
 const STALL_CHECK: Duration = Duration::from_secs(5);
 /// The token of that timer.
 const STALL_TOKEN: u64 = 1;
-/// How often an attempt that the cluster lost, rather than the command failed, is made again.
+/// Maximum number of retries for an input whose tasks the cluster loses. Failures of the command count separately.
 const LOSSES_MAX: u32 = 20;
 
-/// Tasks that are over and whose outputs are still to be fetched; with more, no further ones are started.
+/// The scheduler starts no tasks while this many outputs are waiting to be fetched.
 const FETCHING_MAX: usize = 400;
 
 /// An attempt at an input.
 #[derive(Debug, Clone)]
 struct Attempt {
     index: usize,
-    /// How many tasks were made for the input, this included; makes the task's id.
+    /// The number of this attempt, which is part of the task's id.
     number: u32,
-    /// How many of them the cluster lost.
+    /// How many of the input's attempts the cluster lost.
     losses: u32,
     agent: String,
     running_since: Option<u64>,
 }
 
-/// A task that is over, with what is known of it.
+/// A task that has ended.
 #[derive(Debug)]
 pub(crate) struct Ended {
     attempt: Attempt,
@@ -113,7 +113,7 @@ impl<'a> MapScheduler<'a> {
         self.observer.progress(self.progress);
     }
 
-    /// Puts as many tasks into an offer as fit.
+    /// Launches waiting inputs on an offer until it is full.
     fn fill(&mut self, context: &mut Context<'_>, offer: &Offer) {
         let mut packing = Packing::new(offer);
         let mut tasks = Vec::new();
@@ -137,7 +137,7 @@ impl<'a> MapScheduler<'a> {
         }
     }
 
-    /// Offers are wanted exactly while inputs wait.
+    /// Asks for offers while inputs are waiting, and suppresses offers otherwise.
     fn want_offers(&mut self, context: &mut Context<'_>) {
         match (self.queue.is_empty(), self.suppressed) {
             (true, false) => context.suppress(),
@@ -147,7 +147,7 @@ impl<'a> MapScheduler<'a> {
         self.suppressed = self.queue.is_empty();
     }
 
-    /// Makes an attempt again that the cluster lost.
+    /// Retries an attempt that the cluster lost.
     fn lost(&mut self, mut attempt: Attempt, message: &str) {
         attempt.losses += 1;
         if attempt.losses > LOSSES_MAX {
