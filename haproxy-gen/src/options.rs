@@ -31,8 +31,8 @@ const STATS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9090)
 #[command(mut_arg("certificate", |flag| flag.long("own-certificate")))]
 #[command(mut_arg("key", |flag| flag.help("Private key of --own-certificate, as PEM")))]
 #[command(mut_arg("ca", |flag| flag.help(
-    "Certificate of your own CA, as PEM. With it, an --own-certificate with OU=proffer-service replaces the token and \
-     the cluster's certificate"
+    "Certificate of your own CA, as PEM. If it is set and --own-certificate has OU=proffer-service, \
+     haproxy-gen uses --own-certificate instead of the token and the cluster's certificate"
 )))]
 pub struct Options {
     #[command(flatten)]

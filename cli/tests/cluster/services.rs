@@ -89,7 +89,7 @@ fn who_leaves_while_waiting_ends_nothing_and_why_is_known() {
     assert!(said.any(|line| line.unwrap().contains("continues")));
 
     let begun = std::time::Instant::now();
-    let needs = "1 of 1 instances are waiting: each instance needs 1000 cpus, but the largest free amount is ";
+    let needs = "its instance is waiting: each instance needs 1000 cpus, but the largest free amount is ";
     while !cluster.json(&["app", "why", "/big", "--json"])["summary"].as_str().unwrap().starts_with(needs) {
         assert!(begun.elapsed() < super::PATIENCE, "{}", cluster.json(&["app", "why", "/big", "--json"]));
     }

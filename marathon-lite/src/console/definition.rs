@@ -16,7 +16,9 @@ const VALUES_MAX: usize = 20;
 
 pub(super) fn section(spec: &RunSpec) -> Section {
     let each = spec.resources();
-    let resources = format!("{} cpus, {}", wording::cpus(each.cpus.milli()), wording::bytes(bytes(each.mem)));
+    let cpus = wording::cpus(each.cpus.milli());
+    let unit = if cpus == "1" { "cpu" } else { "cpus" };
+    let resources = format!("{cpus} {unit}, {}", wording::bytes(bytes(each.mem)));
     let mut facts = match spec {
         RunSpec::App(app) => {
             let command = app.cmd.clone().or_else(|| (!app.args.is_empty()).then(|| app.args.join(" ")));

@@ -132,7 +132,7 @@ fn ended_steps(scene: &Scene<'_>, ended: &Ended) -> Section {
     };
     let list = List::new(scene.visit, &["Step", "App", "Change", "State"], "You have no permission to see its steps.");
     let note = if outline.left_out > 0 {
-        format!("{} more changes were not recorded", outline.left_out)
+        format!("further changes that were not recorded: {}", outline.left_out)
     } else {
         String::new()
     };

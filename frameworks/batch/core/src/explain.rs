@@ -6,7 +6,7 @@ use crate::{
     problems::amounts,
     spec::{Condition, Dependency},
 };
-use proto_types::{AgentInfo, Now, ResourceName, Resources};
+use proto_types::{AgentInfo, Now, ResourceName, Resources, wording};
 
 impl View {
     /// Why a job, or what is left of it, is not running, or was cancelled; none: there is nothing to say, or no such job.
@@ -59,8 +59,10 @@ impl View {
 
     fn describe(&self, dependency: Dependency) -> String {
         let other = self.jobs.get(&dependency.job).filter(|_| dependency.index.is_none()).map(|other| other.tally);
-        let progress =
-            other.map(|tally| format!("; {} of {} have ended", tally.over(), tally.total)).unwrap_or_default();
+        let progress = other
+            .filter(|tally| tally.total > 1)
+            .map(|tally| format!("; {} of {} elements ended", tally.over(), tally.total))
+            .unwrap_or_default();
         let what = match dependency.condition {
             Condition::Begun if dependency.delay_minutes > 0 => {
                 &format!("has run for {} min", dependency.delay_minutes)
@@ -95,14 +97,16 @@ impl Job {
         }
         let most = |name| agents.clone().map(|info| info.resources.scalar(&name)).max().unwrap_or_default();
         let [cpus, mem, gpus] = [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus].map(most);
+        let cpu = if cpus.milli() == 1000 { "cpu" } else { "cpus" };
+        let gpu = if gpus.milli() == 1000 { "GPU" } else { "GPUs" };
         let suitable = fits.iter().filter(|(_, count)| *count > 0).count();
         let old = agents.clone().filter(|info| demand.needs_upgrade(info)).count();
-        let upgrade = if old > 0 { format!("{old} need an upgrade to run Slurm jobs, ") } else { String::new() };
+        let upgrade = if old > 0 { format!("{old} must be upgraded to run Slurm jobs, ") } else { String::new() };
         Some(format!(
-            "{}: {suitable} of {} agents can run one of its tasks, {upgrade}and none has more than {cpus} cpus, {mem} MiB or \
-             {gpus} GPUs, so it will never start",
+            "{}: {suitable} of {} can run one of its tasks, {upgrade}and none has more than {cpus} {cpu}, {mem} MiB or \
+             {gpus} {gpu}, so it will never start",
             needs(self),
-            fits.len()
+            wording::count(fits.len() as u64, "agent")
         ))
     }
 }
@@ -121,7 +125,8 @@ fn needs(job: &Job) -> String {
         (1, _) => format!("waiting for an agent with {} free{like}{exclusive}", words(&job.spec.least_resources())),
         (_, None) => format!("waiting for {tasks} sets of {each}, all at once{more}{like}{exclusive}"),
         (_, Some(nodes)) => {
-            format!("waiting for {tasks} sets of {each}, all at once on {nodes} agents{more}{like}{exclusive}")
+            let agents = wording::count(nodes.into(), "agent");
+            format!("waiting for {tasks} sets of {each}, all at once on {agents}{more}{like}{exclusive}")
         }
     }
 }

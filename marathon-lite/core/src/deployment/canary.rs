@@ -1,6 +1,7 @@
 //! Careful upgrades: a few new instances first, for a while, then more.
 
 use crate::app::{CanaryStep, Timestamp};
+use proto_types::wording::count;
 
 /// How far the careful steps of an upgrade are. It is stored with the deployment, so that a leader change does not begin
 /// them anew.
@@ -41,13 +42,14 @@ impl Canary {
     #[must_use]
     pub fn describe(self, steps: &[CanaryStep], instances: u32) -> Option<String> {
         let step = steps.get(self.step)?;
-        let (number, of, size) = (self.step + 1, steps.len(), step.size.of(instances));
+        let (number, of) = (self.step + 1, steps.len());
+        let size = count(step.size.of(instances).into(), "new instance");
         Some(match self.good_since {
             Some(since) => {
                 let until = since.after(step.pause);
-                format!("canary step {number} of {of}: pausing with {size} new instances until {until}")
+                format!("canary step {number} of {of}: pausing with {size} until {until}")
             }
-            None => format!("canary step {number} of {of}: waiting for {size} new instances to be healthy and ready"),
+            None => format!("canary step {number} of {of}: waiting for {size} to be healthy and ready"),
         })
     }
 }
@@ -72,7 +74,7 @@ mod tests {
         assert_eq!(canary, Canary { step: 0, good_since: Some(at(5)) });
         assert_eq!(
             canary.describe(&steps, 10).unwrap(),
-            "canary step 1 of 2: pausing with 1 new instances until 1970-01-01T00:01:05.000Z"
+            "canary step 1 of 2: pausing with 1 new instance until 1970-01-01T00:01:05.000Z"
         );
         assert_eq!(canary.observed(&steps, 10, 1, at(64)), canary);
         // It falls ill, and the pause begins anew.

@@ -6,6 +6,7 @@ use crate::{
     run_spec::RunSpec,
 };
 use imbl::OrdMap;
+use proto_types::wording::count;
 use std::time::Duration;
 
 /// How far a step is: its actions that are not finished. They finish in any order, and none becomes unfinished again.
@@ -163,7 +164,7 @@ impl Deployment {
 fn why(id: &PathId, open: &OpenAction, idle: Duration, deadline: Duration) -> String {
     let (idle, deadline) = (idle.as_secs(), deadline.as_secs());
     let left = match open.least_remaining {
-        Some(left) => format!("{left} instances are left to start or to stop"),
+        Some(left) => format!("{} must still start or stop", count(left.into(), "instance")),
         None => "nothing was started".to_owned(),
     };
     format!("{id} made no progress for {idle} s, and its progress deadline is {deadline} s; {left}")

@@ -22,7 +22,7 @@ use crate::{
     app::{KillSelection, Timestamp, UpgradeStrategy},
     instances::Condition,
 };
-use proto_types::{TaskId, TaskState};
+use proto_types::{TaskId, TaskState, wording};
 use std::cmp::Ordering;
 
 /// What a rolling replacement is decided from.
@@ -232,12 +232,12 @@ fn describe(input: &Replace<'_>, counts: &Counts, bounds: &Bounds, canary: Canar
     let Counts { old_active, old_staying, taken_over, new_staying, .. } = counts;
     let starting = (new_staying + input.ended).saturating_sub(*taken_over);
     let mut text = format!(
-        "{taken_over} of {} new instances are healthy and ready, {starting} are starting, {launch} wait to be \
-         launched; {old_active} old ones remain, {} of them being killed; the upgrade needs at least {} healthy \
-         instances (now {}) and allows at most {} in total",
-        input.instances,
+        "{taken_over} of {} healthy and ready, {starting} starting, {launch} waiting to be launched; {} left, {} being \
+         killed; the upgrade needs at least {} (now {}) and allows at most {} in total",
+        wording::count(input.instances.into(), "new instance"),
+        wording::count((*old_active).into(), "old instance"),
         old_active - old_staying,
-        bounds.minimum,
+        wording::count(bounds.minimum.into(), "healthy instance"),
         counts.healthy(),
         bounds.maximum,
     );

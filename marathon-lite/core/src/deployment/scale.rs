@@ -1,6 +1,7 @@
 //! Giving an app or pod as many instances as it wants, of whatever version they are.
 
 use super::{Canary, Decision, InstanceView, Kill, Outcome, Room};
+use proto_types::wording;
 
 /// What scaling is decided from.
 #[derive(Debug, Clone, Copy)]
@@ -34,9 +35,9 @@ pub fn scale(input: &Scale<'_>) -> Decision {
     } else {
         let going = active - staying + kill;
         Outcome::Waiting(format!(
-            "{} of {wanted} instances are healthy and ready; {launch} wait to be launched, {} are starting, {going} \
-             are being killed",
+            "{} of {} healthy and ready, {} starting, {launch} waiting to be launched, {going} being killed",
             good.min(wanted),
+            wording::count(wanted.into(), "instance"),
             staying.saturating_sub(good + kill),
         ))
     };
@@ -130,8 +131,7 @@ mod tests {
         assert_eq!(
             scale(&Scale { instances: 4, ended: 0, replaces_drained: false, views: &views }).outcome,
             Outcome::Waiting(
-                "1 of 4 instances are healthy and ready; 1 wait to be launched, 1 are starting, 1 are being killed"
-                    .into()
+                "1 of 4 instances healthy and ready, 1 starting, 1 waiting to be launched, 1 being killed".into()
             )
         );
     }

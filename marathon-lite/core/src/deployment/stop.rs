@@ -1,6 +1,7 @@
 //! Ending an app or pod.
 
 use super::{Decision, InstanceView, Kill, Outcome};
+use proto_types::wording::count;
 
 /// What is to be done so that nothing of an app is left.
 #[must_use]
@@ -11,7 +12,7 @@ pub fn stop(views: &[InstanceView]) -> Decision {
     let outcome = if remaining == 0 {
         Outcome::Finished
     } else {
-        Outcome::Waiting(format!("waiting for {remaining} instances to stop"))
+        Outcome::Waiting(format!("waiting for {} to stop", count(remaining.into(), "instance")))
     };
     Decision { kill: Kill::These(kill), outcome, remaining, ..Decision::finished() }
 }

@@ -5,7 +5,7 @@ use super::{
     shortage::{amount, constraint_text, some_ports},
 };
 use crate::app::Timestamp;
-use proto_types::Scalar;
+use proto_types::{Scalar, wording::count};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Why the instances that are wanted are not launched, the weightiest reason first.
@@ -30,7 +30,7 @@ pub fn explain(item: &QueueItem, now: Timestamp) -> Vec<String> {
         return lines;
     }
     lines.extend(agents(item));
-    lines.push(format!("{} of {} offers did not fit", item.unused, item.processed));
+    lines.push(format!("{} of {} did not fit", item.unused, count(item.processed, "offer")));
     if let Some(used) = item.last_used_at {
         lines.push(format!("the last offer was used {} ago", span(now.since(used))));
     }
@@ -84,7 +84,12 @@ impl<'a> Kind<'a> {
 
     fn words(&self, key: &str, offered: usize) -> String {
         let (shortage, host) = &self.best;
-        let agents = format!("{} of {offered} agents", self.agents);
+        let agents = format!("{} of {}", self.agents, count(offered as u64, "agent"));
+        let [has, is, does, lacks, fits] = if self.agents == 1 {
+            ["has", "is", "does", "lacks", "fits"]
+        } else {
+            ["have", "are", "do", "lack", "fit"]
+        };
         match shortage {
             Shortage::Amount { name, needed, free: Scalar::ZERO } => {
                 format!("each instance needs {}, and none is free ({agents})", amount(name, *needed))
@@ -92,7 +97,7 @@ impl<'a> Kind<'a> {
             Shortage::Amount { name, needed, free } => {
                 let needed = amount(name, *needed);
                 format!(
-                    "each instance needs {needed}, but the largest free amount is {free}, on {host} ({agents} lack {name})"
+                    "each instance needs {needed}, but the largest free amount is {free}, on {host} ({agents} {lacks} {name})"
                 )
             }
             Shortage::Ports { needed, free } => {
@@ -101,7 +106,7 @@ impl<'a> Kind<'a> {
                 )
             }
             Shortage::Constraint { .. } if self.found.is_empty() => {
-                format!("constraint {key} is not met: {agents} have no such attribute")
+                format!("constraint {key} is not met: {agents} {has} no such attribute")
             }
             Shortage::Constraint { .. } => {
                 format!("constraint {key} is not met on {agents} ({})", self.found.join(", "))
@@ -112,14 +117,14 @@ impl<'a> Kind<'a> {
                 some_ports(ports)
             ),
             Shortage::NoSuchPort { port, .. } => {
-                format!("each instance needs port {port}, which {agents} do not offer")
+                format!("each instance needs port {port}, which {agents} {does} not offer")
             }
             Shortage::Role => format!("{agents} offered nothing for the accepted resource roles"),
-            Shortage::Reservation => format!("{agents} have no volume of this app"),
-            Shortage::Maintenance { .. } => format!("{agents} are scheduled for maintenance"),
-            Shortage::Scarce => format!("{agents} have GPUs and are kept for apps that need GPUs"),
+            Shortage::Reservation => format!("{agents} {has} no volume of this app"),
+            Shortage::Maintenance { .. } => format!("{agents} {is} scheduled for maintenance"),
+            Shortage::Scarce => format!("{agents} {has} GPUs and {is} kept for apps that need GPUs"),
             Shortage::BetterElsewhere => {
-                format!("{agents} fit, but the app waits for one that matches its constraints better")
+                format!("{agents} {fits}, but the app waits for one that matches its constraints better")
             }
         }
     }

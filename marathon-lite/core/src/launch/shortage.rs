@@ -5,7 +5,7 @@ use crate::{
     app::{Constraint, Timestamp},
     run_spec::RunSpec,
 };
-use proto_types::{ResourceName, Scalar, resources::Ranges};
+use proto_types::{ResourceName, Scalar, resources::Ranges, wording::count};
 use std::fmt::Write as _;
 
 /// One thing that an offer lacks for one app.
@@ -95,8 +95,14 @@ impl Shortage {
             }
             Self::Reservation => "fits, but the app's volume is on another agent or is still being created".to_owned(),
             Self::Maintenance { from } => format!("its agent goes into maintenance at {from}"),
-            Self::Amount { name, needed, free } => format!("needs {}, {free} are free", amount(name, *needed)),
-            Self::Ports { needed, free } => format!("needs {needed} ports, {free} are free"),
+            Self::Amount { name, needed, free } => {
+                let is = if free.milli() == 1000 { "is" } else { "are" };
+                format!("needs {}, {free} {is} free", amount(name, *needed))
+            }
+            Self::Ports { needed, free } => {
+                let is = if *free == 1 { "is" } else { "are" };
+                format!("needs {}, {free} {is} free", count(*needed, "port"))
+            }
             Self::PortTaken(port) => format!("needs port {port}, which is not free"),
             Self::NoSuchPort { port, ports } => {
                 format!("needs port {port}, which the agent does not offer; it offers {}", some_ports(ports))
@@ -111,8 +117,15 @@ pub(super) fn amount(name: &ResourceName, amount: Scalar) -> String {
     match name {
         ResourceName::Mem => format!("{amount} MiB of memory"),
         ResourceName::Disk => format!("{amount} MiB of disk"),
+        ResourceName::Cpus if amount.milli() == 1000 => "1 cpu".to_owned(),
+        ResourceName::Gpus if amount.milli() == 1000 => "1 gpu".to_owned(),
         other => format!("{amount} {other}"),
     }
+}
+
+/// `2 cpus and 128 MiB of memory`.
+pub(super) fn in_words<'a>(amounts: impl Iterator<Item = &'a (ResourceName, Scalar)>) -> String {
+    amounts.map(|(name, value)| amount(name, *value)).collect::<Vec<_>>().join(" and ")
 }
 
 /// How many ranges of ports a text names.

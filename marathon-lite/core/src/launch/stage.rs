@@ -4,6 +4,7 @@ use super::{
     LaunchQueue, NewInstance, QueueItem, Secrets, Settings, Situation, UNUSED_OFFERS_MAX, explain,
     needs::{Accepted, amounts_of},
     portion,
+    shortage::in_words,
 };
 use crate::{
     app::{PathId, Timestamp},
@@ -162,8 +163,9 @@ impl Stage<'_> {
         if let Some(headroom) = self.scenario.headrooms.get_mut(role) {
             let needed = resources.unreserved().quantities();
             if !headroom.admit(&needed) {
+                let (needed, left) = (in_words(needed.iter()), in_words(headroom.iter()));
                 return Err(format!(
-                    "each instance needs {needed}, but limits and guarantees leave role {role} only {headroom}"
+                    "each instance needs {needed}, but limits and guarantees leave role {role} only {left}"
                 ));
             }
             *headroom =

@@ -7,7 +7,7 @@ use crate::{
     launch::{self, span},
     run_spec::RunSpec,
 };
-use proto_types::TaskState;
+use proto_types::{TaskState, wording::count};
 
 /// So many instances are named one by one.
 const NAMED_MAX: usize = 3;
@@ -49,7 +49,7 @@ impl View {
         reasons.extend(unreachable(&all));
         let runs = self.ended_runs(&spec);
         if let Some((_, failed @ 1..)) = runs {
-            reasons.push(format!("{failed} of {wanted} runs failed permanently"));
+            reasons.push(format!("{failed} of {} failed permanently", count(wanted.into(), "run")));
         }
         let is_over = runs.is_some() && all.is_empty() && waiting.is_none();
         let restarted = restarts.zip(failure.clone()).map(|(restarts, failure)| {
@@ -65,16 +65,19 @@ impl View {
         let headline = match waiting.map(|item| item.count) {
             _ if wanted == 0 => "it is scaled to 0 instances".to_owned(),
             Some(waiting) if serving + waiting > wanted => {
-                format!("{waiting} new instances are waiting, while {serving} old ones are in service")
+                let (new, old) = (count(waiting.into(), "new instance"), count(serving.into(), "old one"));
+                format!("{new} {} waiting, while {old} {} in service", is_or_are(waiting), is_or_are(serving))
             }
-            Some(waiting) => format!("{waiting} of {wanted} instances are waiting"),
+            Some(_) if wanted == 1 => "its instance is waiting".to_owned(),
+            Some(waiting) => format!("{waiting} of {wanted} instances {} waiting", is_or_are(waiting)),
             None if is_over && is_well => "it has completed".to_owned(),
             None if is_over => "it has ended".to_owned(),
             None if is_well && wanted == 1 => "its instance is running".to_owned(),
             None if is_well => format!("all {wanted} instances are running"),
             None if is_loop && serving >= wanted && wanted == 1 => "its instance keeps exiting".to_owned(),
             None if is_loop && serving >= wanted => "its instances keep exiting".to_owned(),
-            None => format!("{serving} of {wanted} instances are in service"),
+            None if wanted == 1 && serving == 0 => "its instance is not in service".to_owned(),
+            None => format!("{serving} of {} {} in service", count(wanted.into(), "instance"), is_or_are(serving)),
         };
         let summary = match (reasons.first(), restarted) {
             (Some(reason), _) => format!("{headline}: {reason}"),
@@ -120,11 +123,11 @@ fn unhealthy(all: &[&Instance]) -> Vec<String> {
             (check.consecutive_failures, check.last_failure_cause.as_deref().filter(|cause| !cause.is_empty()))
         });
         let why = why.map(|why| format!(", last failure: {why}")).unwrap_or_default();
-        format!("{} on {} is unhealthy: {failures} checks failed in a row{why}", one.id, one.host)
+        format!("{} on {} is unhealthy: {} failed in a row{why}", one.id, one.host, count(failures.into(), "check"))
     };
     let mut lines: Vec<String> = sick.iter().take(NAMED_MAX).map(line).collect();
     if sick.len() > NAMED_MAX {
-        lines.push(format!("{} more are unhealthy", sick.len() - NAMED_MAX));
+        lines.push(format!("and {}", count((sick.len() - NAMED_MAX) as u64, "more unhealthy instance")));
     }
     lines
 }
@@ -164,6 +167,10 @@ fn unreachable(all: &[&Instance]) -> Option<String> {
     let cut_off: Vec<&&Instance> = all.iter().filter(|one| one.is_unreachable()).collect();
     let first = cut_off.first()?;
     Some(format!("{} on unreachable agents, such as {}", cut_off.len(), first.host))
+}
+
+const fn is_or_are(number: u32) -> &'static str {
+    if number == 1 { "is" } else { "are" }
 }
 
 fn times(restarts: u32) -> String {

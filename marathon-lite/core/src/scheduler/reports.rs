@@ -7,7 +7,7 @@ use crate::{
     instances::{Instance, TaskFailure},
     run_spec::RunSpec,
 };
-use proto_types::{Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query};
+use proto_types::{Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query, wording::count};
 use std::time::Duration;
 
 impl Marathon {
@@ -57,8 +57,8 @@ impl Marathon {
                 task: id.clone(),
                 state: TaskState::Killed,
                 message: format!(
-                    "killed because its health check failed {} times in a row, last failure: {}",
-                    health.consecutive_failures,
+                    "killed because its health check failed {} in a row, last failure: {}",
+                    count(health.consecutive_failures.into(), "time"),
                     health.last_failure_cause.unwrap_or_default()
                 ),
                 host: instance.host.clone(),

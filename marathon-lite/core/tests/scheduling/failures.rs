@@ -66,7 +66,7 @@ fn it_is_said_how_an_app_does_and_why() {
     world.answer_health(|_| ProbeResult::Failed("refused".to_owned()));
     let Explanation { summary, reasons, .. } = why(&world);
     assert!(summary.starts_with("0 of 2 instances are in service: web."), "{summary}");
-    assert!(reasons[1].ends_with("is unhealthy: 1 checks failed in a row, last failure: refused"), "{reasons:?}");
+    assert!(reasons[1].ends_with("is unhealthy: 1 check failed in a row, last failure: refused"), "{reasons:?}");
     world.answer_health(|_| ProbeResult::Passed);
     world.update("/web", json!({"cpus": 16}));
     world.pass(3);
@@ -142,7 +142,7 @@ fn checks_that_fail_during_the_grace_period_are_shown_and_kill_nobody() {
     let now = Timestamp::from_millis(world.now.wall.0);
     let why = world.view().explain(&path("/web"), now).expect("it is there").summary;
     let expected =
-        "0 of 1 instances are in service: 1 started but did not pass the health checks yet, last failure: refused";
+        "its instance is not in service: 1 started but did not pass the health checks yet, last failure: refused";
     assert_eq!(why, expected);
 }
 
@@ -237,7 +237,7 @@ fn what_runs_once_is_not_started_again() {
     let explained = |id| world.view().explain(&path(id), Timestamp::default()).expect("an app");
     let (job, bad) = (explained("/job"), explained("/bad"));
     assert_eq!((job.summary.as_str(), job.reasons, job.runs), ("it has completed", Vec::new(), Some((3, 0))));
-    assert!(bad.summary.starts_with("it has ended: 1 of 1 runs failed"), "{}", bad.summary);
+    assert!(bad.summary.starts_with("it has ended: 1 of 1 run failed"), "{}", bad.summary);
     assert_eq!(bad.runs, Some((0, 1)));
 }
 

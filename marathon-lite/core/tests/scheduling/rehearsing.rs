@@ -71,9 +71,9 @@ fn a_drain_respects_constraints_and_fixed_ports_and_moves_pods_whole() {
     world.cluster.add_agent("a2", SIZE);
     world.pass(1);
     let fates = drain(&world, "a1");
-    assert_eq!(fates[0], "fixed: each instance needs port 1000, which is in use on 1 of 1 agents");
+    assert_eq!(fates[0], "fixed: each instance needs port 1000, which is in use on 1 of 1 agent");
     assert!(fates[1].starts_with("pod -> a2 with cpus:") && fates[2].starts_with("pod -> a2"), "{fates:?}");
-    assert_eq!(fates[3..], ["unique: constraint [hostname, UNIQUE] is not met on 1 of 1 agents (a2)"]);
+    assert_eq!(fates[3..], ["unique: constraint [hostname, UNIQUE] is not met on 1 of 1 agent (a2)"]);
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn two_roles_do_not_get_the_same_room() {
     world.pass(300);
     world.cluster.add_agent("a2", "cpus:3;mem:1000;ports:[1000-1009]");
     let lacking =
-        "dev_b: each instance needs 2 cpus, but the largest free amount is 1, on a2 (1 of 1 agents lack cpus)";
+        "dev_b: each instance needs 2 cpus, but the largest free amount is 1, on a2 (1 of 1 agent lacks cpus)";
     assert_eq!(drain(&world, "a1"), ["a -> a2 with cpus:2;mem:1", lacking]);
 }
 
@@ -138,8 +138,8 @@ fn a_limit_bounds_all_agents_together() {
     let mut world = World::new(&[("a1", SIZE), ("a2", SIZE)]);
     let mut scenario = world.cluster.scenario(&[]);
     scenario.headrooms.insert(Role::any(), [(ResourceName::Cpus, Scalar::from_units(3))].into_iter().collect());
-    let refused =
-        "/web 1 nowhere: each instance needs cpus:2;mem:1, but limits and guarantees leave role * only cpus:1";
+    let refused = "/web 1 nowhere: each instance needs 2 cpus and 1 MiB of memory, but limits and guarantees \
+                   leave role * only 1 cpu";
     assert_eq!(apply_in(&mut world, scenario, json!({"apps": [app("/web", 2.0, 2)]})), ["/web 1 on a1", refused]);
 }
 

@@ -155,7 +155,7 @@ async fn a_deployment_says_how_far_it_is_and_what_became_of_it() {
 async fn apps_are_explained() {
     let world = World::new();
     let why = world.get("/v2/explain/shop/web").await.json();
-    assert!(why["summary"].as_str().unwrap().starts_with("0 of 1 instances are in service: "), "{why}");
+    assert!(why["summary"].as_str().unwrap().starts_with("its instance is not in service: "), "{why}");
     assert_eq!(world.get("/v2/explain/none").await.json()["message"], "App '/none' does not exist");
 }
 

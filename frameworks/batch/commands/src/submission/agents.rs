@@ -50,9 +50,8 @@ fn features(given: &Given) -> Result<Vec<String>, Failure> {
     for part in given.value.split(['&', ',']).filter(|part| !part.is_empty()) {
         let inner = part.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
         if inner.unwrap_or(part).contains(['[', ']', '*', '(', ')']) {
-            return Err(
-                given.invalid("counts and brackets are not supported; write features such as a&b, a|b or (a|b)&c")
-            );
+            return Err(given
+                .invalid("counts and square brackets are not supported; write features such as a&b, a|b or (a|b)&c"));
         }
         if let Some(start) = part.find('|').filter(|_| inner.is_none()) {
             conditions.iter_mut().for_each(|earlier| earlier.push_str(&part[start..]));

@@ -12,7 +12,7 @@ pub use dependency::{Condition, Dependencies, Dependency, InvalidDependency};
 pub use schedule::{InvalidSchedule, Schedule};
 
 use crate::slurm::{Memory, Slurm};
-use proto_types::{Resource, ResourceName, Resources, Scalar, scheduling::ACCEPT_BYTES_MAX};
+use proto_types::{Resource, ResourceName, Resources, Scalar, scheduling::ACCEPT_BYTES_MAX, wording};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -256,14 +256,15 @@ impl Spec {
             );
         }
         if let Some(nodes) = self.nodes.filter(|nodes| *nodes > tasks) {
-            return wrong("nodes", format!("{nodes} nodes are too many for {tasks} tasks; each node needs a task"));
+            let tasks = wording::count(tasks.into(), "task");
+            return wrong("nodes", format!("{nodes} nodes are too many for {tasks}; each node needs a task"));
         }
         if let (Some(nodes), Some(each)) = (self.nodes, self.tasks_per_node)
             && u64::from(nodes) * u64::from(each) < u64::from(tasks)
         {
             return wrong(
                 "tasks_per_node",
-                format!("{each} per node on {nodes} nodes is not enough for {tasks} tasks"),
+                format!("{each} per node on {} is not enough for {tasks} tasks", wording::count(nodes.into(), "node")),
             );
         }
         if self.is_led() && self.docker.is_some() {

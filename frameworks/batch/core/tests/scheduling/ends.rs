@@ -15,7 +15,7 @@ fn jobs_follow_each_other() {
     let anyway = world.submit("ann", r#"{"command": ["x"], "dependency": "afterany:1:3"}"#);
     let begun = world.submit("ann", r#"{"command": ["x"], "dependency": "after:1"}"#);
     assert_eq!(world.running(), ["1.1.0", "5.1.0"]);
-    assert_eq!(world.view().why(well, world.now).unwrap(), "waiting until job 1 has succeeded; 0 of 1 have ended");
+    assert_eq!(world.view().why(well, world.now).unwrap(), "waiting until job 1 has succeeded");
     world.finish_all();
     assert_eq!((world.outcome(first), world.outcome(badly)), ("COMPLETED", "CANCELLED"));
     let why = "afternotok:1 can never be met, because job 1 ended as COMPLETED";
@@ -227,7 +227,7 @@ fn a_singleton_waits_for_all_earlier_namesakes_also_after_a_failover() {
     world.crash_after = Some(1);
     world.ask(Command::Cancel { job: second, elements: None }).unwrap();
     assert_eq!(world.running(), ["1.1.0"]);
-    assert_eq!(world.view().why(third, world.now).unwrap(), "waiting until job 1 has ended; 0 of 1 have ended");
+    assert_eq!(world.view().why(third, world.now).unwrap(), "waiting until job 1 has ended");
     world.finish_all();
     assert_eq!(world.running(), ["3.1.0"]);
 }

@@ -41,8 +41,9 @@ pub(super) fn offered(scene: &Scene, job: &Job) -> Vec<Action> {
 fn requeue_effect(job: &Job) -> String {
     match (job.spec.array.is_some(), job.tally.active) {
         (true, active) => {
-            let (stopped, ended) = (count(active.into(), "running element"), job.tally.over());
-            format!("Stops {stopped} and runs them again, together with the {ended} that have ended.")
+            let (stopped, ended) =
+                (count(active.into(), "running element"), count(job.tally.over().into(), "ended element"));
+            format!("Stops and reruns {stopped}, and reruns {ended}.")
         }
         (false, 0) => "Runs this job again from the start.".to_owned(),
         (false, _) => "Stops this job and runs it again from the start.".to_owned(),
@@ -54,7 +55,10 @@ fn cancel_effect(job: &Job) -> String {
         _ if job.spec.schedule.is_some() => "Ends the schedule. A run that has started continues.".to_owned(),
         (true, active) => {
             let stopped = count(active.into(), "running element");
-            format!("Stops {stopped} and removes {} from the queue.", job.tally.waiting())
+            format!(
+                "Stops {stopped} and removes {} from the queue.",
+                count(job.tally.waiting().into(), "waiting element")
+            )
         }
         (false, 0) => "Removes this job from the queue.".to_owned(),
         (false, _) => "Stops this job's tasks.".to_owned(),

@@ -89,13 +89,14 @@ impl Slots {
         let list = |count: fn(&Capacity) -> u32| batch_core::slurm::repeated(self.capacities.iter().map(count));
         let (wanted, present) = match wish.gpus_per_task.max(wish.gpus_per_node) {
             0 => (String::new(), String::new()),
-            gpus => (format!(" and {gpus} GPUs"), format!(" and {} GPUs", list(|one| one.gpus))),
+            gpus => (format!(", GPUs: {gpus}"), format!("; GPUs: {}", list(|one| one.gpus))),
         };
         format!(
-            "More processors requested than permitted: {} tasks with {} cpus{wanted} on {} nodes, but the job's nodes have {} cpus{present}",
+            "More processors requested than permitted: the step (tasks: {}, nodes: {}, cpus per task: {}{wanted}) \
+             does not fit on the job's nodes (cpus: {}{present})",
             wish.tasks,
-            wish.cpus_per_task,
             wish.nodes.1,
+            wish.cpus_per_task,
             list(|one| one.cpus)
         )
     }

@@ -24,7 +24,7 @@ fn actions_finish_in_any_order_and_steps_follow() {
 
     let (stored, decision) = decide(&mut deployment, "/gone", &instances("/gone", "R", 1, 1), 1001);
     assert_eq!(decision.kill, Kill::These(instances("/gone", "R", 1, 1).iter().map(|one| one.id.clone()).collect()));
-    assert_eq!(decision.outcome, Outcome::Waiting("waiting for 1 instances to stop".into()));
+    assert_eq!(decision.outcome, Outcome::Waiting("waiting for 1 instance to stop".into()));
     assert!(stored && deployment.decide(&path("/a"), &[], 0, at(1001)).is_none());
     assert!(decide(&mut deployment, "/gone", &[], 1002).1.is_finished());
     assert!(deployment.is_done() && deployment.advance(at(1003)));
@@ -72,8 +72,8 @@ fn without_progress_the_deadline_passes() {
     let overdue = deployment.overdue(at(seconds(100))).unwrap();
     assert_eq!(
         overdue.reason,
-        "/a made no progress for 100 s, and its progress deadline is 100 s; 8 instances are left to \
-                                start or to stop"
+        "/a made no progress for 100 s, and its progress deadline is 100 s; 8 instances must still \
+                                start or stop"
     );
     assert!(overdue.rollback && overdue.id == path("/a"));
     let rollback = Deployment { is_rollback: true, ..deployment.clone() };

@@ -236,8 +236,8 @@ fn what_is_waited_for_is_said_with_numbers() {
     assert_eq!(
         decision.outcome,
         Outcome::Waiting(
-            "1 of 4 new instances are healthy and ready, 1 are starting, 0 wait to be launched; 4 old ones remain, 1 of \
-             them being killed; the upgrade needs at least 4 healthy instances (now 4) and allows at most 6 in total"
+            "1 of 4 new instances healthy and ready, 1 starting, 0 waiting to be launched; 4 old instances left, 1 \
+             being killed; the upgrade needs at least 4 healthy instances (now 4) and allows at most 6 in total"
                 .into()
         )
     );

@@ -82,7 +82,7 @@ fn words_name_numbers_and_agents() {
         why(&world),
         "constraint [rack, LIKE, a.*] is not met on 3 of 4 agents (b1, b2)\n\
          each instance needs 4 cpus, but the largest free amount is 3.5, on h2 (3 of 4 agents lack cpus)\n\
-         each instance needs 1000 MiB of memory, but the largest free amount is 10, on h2 (1 of 4 agents lack mem)\n\
+         each instance needs 1000 MiB of memory, but the largest free amount is 10, on h2 (1 of 4 agents lacks mem)\n\
          too few ports: each instance needs 1, but the largest free amount is 0, on h4 (1 of 4 agents)\n\
          4 of 4 offers did not fit"
     );
@@ -145,7 +145,7 @@ fn a_port_that_agents_do_not_have_is_not_in_use() {
         assert_eq!(
             explain(world.item("/a"), world.now)[..2],
             [
-                "each instance needs port 80, which 1 of 2 agents do not offer",
+                "each instance needs port 80, which 1 of 2 agents does not offer",
                 "each instance needs port 80, which is in use on 1 of 2 agents"
             ]
         );

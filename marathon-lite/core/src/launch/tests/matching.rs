@@ -42,7 +42,7 @@ fn each_amount_must_be_there() {
     assert_eq!(outcome(app("gpus", json!(3)), PLENTY), "InsufficientGpus: needs 3 gpus, 2 are free");
     assert_eq!(
         outcome(app("cpus", json!(2)), "cpus:1;mem:64"),
-        "InsufficientCpus,InsufficientMemory: needs 2 cpus, 1 are free; needs 128 MiB of memory, 64 are free"
+        "InsufficientCpus,InsufficientMemory: needs 2 cpus, 1 is free; needs 128 MiB of memory, 64 are free"
     );
 }
 
@@ -73,7 +73,7 @@ fn resources_of_accepted_roles_are_used_and_reserved_ones_first() {
     let settings =
         Settings { role: "web".into(), default_accepted_roles: ["*".to_owned()].into(), ..Settings::default() };
     let refused = outcome_with(settings, app(Value::Null), "cpus:1;mem:100;cpus(web):4;mem(web):100");
-    assert_eq!(refused, "InsufficientCpus: needs 2 cpus, 1 are free");
+    assert_eq!(refused, "InsufficientCpus: needs 2 cpus, 1 is free");
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn ports_are_dynamic_fixed_or_none() {
         outcome(bridge(json!(8080)), few),
         "InsufficientPorts: needs port 8080, which the agent does not offer; it offers 80, 31000-31001"
     );
-    assert_eq!(outcome(bridge(json!(0)), "cpus:1;mem:1"), "InsufficientPorts: needs 1 ports, 0 are free");
+    assert_eq!(outcome(bridge(json!(0)), "cpus:1;mem:1"), "InsufficientPorts: needs 1 port, 0 are free");
     let own = json!({"id": "/a", "cpus": 1, "mem": 1, "networks": [{"mode": "container", "name": "n"}], "container": {
         "docker": {"image": "i"}, "portMappings": [{"containerPort": 80}]}});
     assert_eq!(outcome(own, "cpus:1;mem:1"), "launched", "reached under its own address");
