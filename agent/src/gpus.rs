@@ -92,7 +92,7 @@ pub(crate) fn of_agent(
     }
     if !gpus.is_empty() && gpus.len() < count {
         tracing::warn!(
-            "--resources says gpus:{count}, but only {} were found: {gpus:?}. Name all of them with --gpu-devices, or offer fewer",
+            "--resources says gpus:{count}, but the agent found only {}: {gpus:?}. Name all GPUs with --gpu-devices, or offer fewer",
             gpus.len()
         );
     }

@@ -24,7 +24,7 @@ pub(crate) struct Reserve {
     /// Resources to reserve, such as cpus:2;mem:1024. They replace the reservation's current resources.
     #[arg(long, value_name = "RESOURCES", default_value = "")]
     resources: String,
-    /// Persistent volume, as NAME:MIB. If you leave out an existing volume, it is removed with its data.
+    /// Persistent volume, as ID:MIB. If you leave out an existing volume, it is removed with its data.
     #[arg(long = "volume", value_name = "ID:MIB", value_parser = volume)]
     volumes: Vec<v1::PersistentVolume>,
 }

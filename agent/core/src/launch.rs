@@ -144,10 +144,12 @@ impl Agent {
             let verdict = match part.iter().find_map(|task| self.volume_conflict(task)) {
                 Some(conflict) => Err(conflict),
                 None => free.subtract(&needed).map_err(|insufficient| {
+                    let used = &self.frameworks.used;
+                    let used = if used.is_empty() { "nothing".to_owned() } else { used.to_string() };
                     format!(
                         "the agent has too few free resources: {insufficient} (the launch needs {needed} in total; \
-                         the agent has {}; in use: {})",
-                        self.info.resources, self.frameworks.used
+                         the agent has {}; in use: {used})",
+                        self.info.resources
                     )
                 }),
             };

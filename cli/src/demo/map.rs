@@ -19,7 +19,7 @@ const COMPLAINTS_MAX: usize = 5;
 /// Works on all files, in containers of an image if there is one.
 pub(super) async fn run(master: &MasterAddress, files: &[File], image: Option<&str>) -> Result<Part> {
     let (name, kind) = if image.is_some() { ("map-docker", "containers") } else { ("map-process", "processes") };
-    say(&format!("sha256sum and gzip of {} files, as {kind}", files.len()));
+    say(&format!("sha256sum and gzip of {}, as {kind}", proto_types::wording::count(files.len() as u64, "file")));
     let job = Job {
         name: format!("demo {name}"),
         role: None,

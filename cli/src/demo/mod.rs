@@ -44,7 +44,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut interrupts = Interrupts::listen()?;
     let files = files::find(options.input.as_deref()).map_err(|error| usage(format!("--input: {error:#}")))?;
     let bytes: u64 = files.iter().map(|file| file.content.len() as u64).sum();
-    say(&format!("{} input files, {} KiB in total", files.len(), bytes / 1024));
+    say(&format!("{}, {} KiB in total", proto_types::wording::count(files.len() as u64, "input file"), bytes / 1024));
     let image = Image::prepare().await;
     let mut cluster = Cluster::prepare(Plan {
         agents: AGENTS,

@@ -40,7 +40,8 @@ pub(super) async fn run(Options { batch, master, output, rank, job }: Options) -
     let detail: JobDetail = client.get(&[&job.job.to_string()], &[]).await?;
     let run = find(&detail, &job)?;
     let Some(task) = run.tasks.get(rank) else {
-        return Err(usage(format!("--rank: job {job} has {} tasks, counted from 0", run.tasks.len())));
+        let tasks = proto_types::wording::count(run.tasks.len() as u64, "task");
+        return Err(usage(format!("--rank: job {job} has {tasks}, counted from 0")));
     };
     // Without the file, the sandbox says why the job could not create it.
     if let Some(path) = run.error.as_ref().filter(|_| output.stderr).or(run.output.as_ref()).filter(|_| rank == 0) {

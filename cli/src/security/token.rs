@@ -110,9 +110,12 @@ async fn create(options: &Create) -> Result<()> {
         return show_for_user(&created, options.quiet);
     }
     let record = created.record.clone().unwrap_or_default();
-    let uses = record.uses_left.map_or_else(|| "any number of".to_owned(), |uses| uses.to_string());
+    let machines = match record.uses_left {
+        Some(uses) => proto_types::wording::count(u64::from(uses), "machine"),
+        None => "any number of machines".to_owned(),
+    };
     eprintln!(
-        "Token {} admits {uses} machines (expires: {}). Run this on a new machine:",
+        "Token {} admits {machines} (expires: {}). Run this on a new machine:",
         record.id,
         expiry(record.expires_ms)
     );

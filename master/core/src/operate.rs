@@ -166,8 +166,9 @@ impl Master {
         let together = self.roles.guaranteed_with(role, &settings.guarantee);
         let total = self.roles.capacity();
         if guarantee.is_some() && !force && !together.fits_in(&total) {
+            let has = if total.is_empty() { "no resources".to_owned() } else { format!("only {total}") };
             let message = format!(
-                "all guarantees together would be {together}, but the cluster has only {total}; add agents first, or \
+                "all guarantees together would be {together}, but the cluster has {has}; add agents first, or \
                  use --force"
             );
             return invalid("guarantee", message);

@@ -261,5 +261,6 @@ fn check_room(id: &AgentId, agent: &Agent, info: &ReservationInfo, before: &Reso
     if available.contains(&needed) {
         return Ok(());
     }
-    Err(Refusal::Conflict(format!("needs {needed} on agent {id}, which has only {available} unreserved")))
+    let left = if available.is_empty() { "nothing".to_owned() } else { format!("only {available}") };
+    Err(Refusal::Conflict(format!("needs {needed} on agent {id}, which has {left} unreserved")))
 }

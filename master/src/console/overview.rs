@@ -85,7 +85,7 @@ fn servers(scene: &Scene) -> Body {
         let said = server.announcement.as_ref()?;
         let state = match (server.down.as_str(), said.is_standby) {
             ("", false) => Cell::state(Tone::Good, "up"),
-            ("", true) => Cell::state(Tone::Good, "stands by"),
+            ("", true) => Cell::state(Tone::Good, "standby"),
             (why, _) => Cell::state(Tone::Off, "down").note(why),
         };
         let address = Cell::text(&said.address).to(server.down.is_empty().then(|| said.url.clone()));

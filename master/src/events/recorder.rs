@@ -63,7 +63,8 @@ async fn record_term(Reading { mut receiver, lost }: Reading, member: Member) {
             }
         }
         if let lost @ 1.. = lost.swap(0, Ordering::Relaxed) {
-            let summary = format!("{lost} changes were not recorded because too many were waiting");
+            let changes = if lost == 1 { "change was" } else { "changes were" };
+            let summary = format!("{lost} {changes} not recorded because too many were waiting");
             record(v1::HistoryEvent { is_failure: true, ..event("events_lost", Vec::new(), summary) });
         }
         if receiver.is_empty() {

@@ -117,8 +117,9 @@ fn may_add_framework(caller: &Identity, snapshot: &Snapshot) -> Result<(), Forbi
     if limit == 0 || (own.count() as u64) < limit {
         return Ok(());
     }
+    let frameworks = proto_types::wording::count(limit, "framework");
     Err(Forbidden(format!(
-        "{principal} is at its limit of {limit} frameworks; remove one with `proffer teardown`, or ask an operator \
+        "{principal} is at its limit of {frameworks}; remove one with `proffer teardown`, or ask an operator \
          to raise the limit with `proffer user change {} --frameworks N`",
         caller.name()
     )))

@@ -134,7 +134,9 @@ impl Watcher {
             }
             Ok(Err(RecvError::Lagged(_))) if !live => self.catch_up(),
             Ok(Err(RecvError::Lagged(missed))) => {
-                let message = format!("the client read too slowly and missed {missed} batches of changes; watch again");
+                let batches = if missed == 1 { "batch" } else { "batches" };
+                let message =
+                    format!("the client read too slowly and missed {missed} {batches} of changes; watch again");
                 Piece::End(Status::resource_exhausted(message))
             }
             Ok(Err(RecvError::Closed)) => over(),

@@ -205,7 +205,8 @@ fn of_expiry(directory: &Directory, now_ms: u64) -> [Option<Finding>; 5] {
         NOT_RENEWED.about(overdue.map(|(name, machine)| dated(name, machine.expires_ms))),
         AUTHORITY.about(signer.into_iter().map(|one| dated(&one.fingerprint, one.expires_ms))),
         PREVIOUS_AUTHORITY.about(
-            earlier.map(|one| format!("{} ({} machines still need a new certificate)", one.fingerprint, waiting())),
+            earlier
+                .map(|one| format!("{} (machines that still need a new certificate: {})", one.fingerprint, waiting())),
         ),
         TOKENS.about(tokens),
     ]

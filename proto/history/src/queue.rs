@@ -152,8 +152,9 @@ impl<R: Record> Queue<R> {
     pub(crate) fn written(&self, count: usize) {
         let mut state = lock(&self.state);
         let loss = (state.lost > 0 && count > 0).then(|| {
-            let (lost, entries) = (mem::take(&mut state.lost), R::PLURAL);
-            let message = format!("{lost} {entries} were lost because too many were waiting for the local file");
+            let lost = mem::take(&mut state.lost);
+            let (entries, were) = if lost == 1 { (R::SINGULAR, "was") } else { (R::PLURAL, "were") };
+            let message = format!("{lost} {entries} {were} lost because too many were waiting for the local file");
             tracing::warn!("{message}");
             self.complete(R::loss(state.entries.back(), message))
         });

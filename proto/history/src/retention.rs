@@ -70,7 +70,8 @@ async fn limit_spool<R: Record>(shared: &Shared<R>, file: &File<R>) -> Result<()
     if file.size().await? > limit {
         // Going below the limit makes room for a while, so the reports do not flood the log.
         let lost = in_steps(|| file.remove_excess(limit - room / 10, u64::MAX)).await?;
-        let message = format!("{lost} {} were removed because too many were waiting for PostgreSQL", R::PLURAL);
+        let (entries, were) = if lost == 1 { (R::SINGULAR, "was") } else { (R::PLURAL, "were") };
+        let message = format!("{lost} {entries} {were} removed because too many were waiting for PostgreSQL");
         tracing::warn!("{message}");
         shared.queue.record(R::loss(None, message));
     }

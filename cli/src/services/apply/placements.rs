@@ -3,6 +3,7 @@
 use super::plan::Change;
 use crate::output::{self, Listed, Output};
 use kit::printable;
+use proto_types::wording::count;
 use serde_json::Value;
 use std::{collections::BTreeMap, io};
 
@@ -50,7 +51,7 @@ fn rows(placement: &Value) -> impl Iterator<Item = Vec<String>> {
     let on_agent = |agent: &Value| format!("{} on {}", agent["instances"], text(&agent["host"]));
     let mut places: Vec<String> = agents.iter().take(AGENTS_MAX).map(on_agent).collect();
     if agents.len() > AGENTS_MAX {
-        places.push(format!("others on {} more agents", agents.len() - AGENTS_MAX));
+        places.push(format!("the rest on {}", count((agents.len() - AGENTS_MAX) as u64, "more agent")));
     }
     let placed = agents.iter().filter_map(|agent| agent["instances"].as_u64()).sum();
     let unplaced = placement["unplaced"].as_u64().unwrap_or_default();

@@ -18,7 +18,8 @@ impl Master {
         let mut texts: Vec<String> =
             holders.into_iter().take(HOLDERS_MAX).map(|(id, framework)| self.holding(id, framework)).collect();
         if others > 0 {
-            texts.push(format!("{others} more frameworks hold less"));
+            let rest = if others == 1 { "framework holds" } else { "frameworks hold" };
+            texts.push(format!("{others} more {rest} less"));
         }
         (!texts.is_empty()).then(|| texts.join("; "))
     }

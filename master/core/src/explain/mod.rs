@@ -16,6 +16,7 @@ use proto_types::{
     resources::Quantities,
     scheduling::{Explanation, ReasonLine, Refusal, Subject},
     time::Monotonic,
+    wording,
 };
 use std::time::Duration;
 
@@ -62,8 +63,8 @@ impl Master {
         reasons.extend(self.explain_neglect(framework));
         if !framework.offers.is_empty() {
             let message = format!(
-                "it holds {} offers with {} and only needs to accept them",
-                framework.offers.len(),
+                "it holds {} with {} and only needs to accept these resources",
+                wording::count(framework.offers.len() as u64, "offer"),
                 framework.offered
             );
             reasons.push(line("offered", message, 0));

@@ -103,13 +103,12 @@ impl Master {
         }
         let largest = self.largest(&need.amounts, |agent| agent.total.usable_by(role));
         let message = if need.amounts.is_empty() {
-            format!("needs {wanted} on one agent, and none of {} has them; it will never run here", count_of(all))
+            format!("needs {wanted} on one agent, but no agent has all of these ports; it will never run here")
         } else {
             let largest = each(&need.amounts, &largest);
-            format!(
-                "needs {wanted} on one agent, but the largest of {} has {largest} in total; it will never run here",
-                count_of(all)
-            )
+            let which =
+                if all == 1 { "the only active agent".to_owned() } else { format!("the largest of {all} agents") };
+            format!("needs {wanted} on one agent, but {which} has {largest} in total; it will never run here")
         };
         line("impossible", message, all)
     }

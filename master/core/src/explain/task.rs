@@ -9,6 +9,7 @@ use proto_types::{
     TaskKey, TaskState,
     agent::Duty,
     scheduling::{Explanation, Refusal},
+    wording::count,
 };
 use std::time::Duration;
 
@@ -50,7 +51,7 @@ impl Master {
             reasons.push(line("killing", "it was asked to stop".to_owned(), 0));
         }
         if !task.tail.is_empty() {
-            let message = format!("its scheduler has not yet acknowledged {} updates", task.tail.len());
+            let message = format!("its scheduler has not yet acknowledged {}", count(task.tail.len() as u64, "update"));
             reasons.push(line("unacknowledged", message, 0));
         }
         Ok(explanation(reasons))

@@ -53,8 +53,8 @@ fn of_many(clocks: &[Clock]) -> Problem {
         subjects: clocks.iter().take(SUBJECTS_MAX).map(|clock| clock.subject.clone()).collect(),
         title: format!("{} clocks differ from the leader's", clocks.len()),
         reason: format!(
-            "The clocks of {machines} differ by up to {largest}. {CONSEQUENCE} Run the command on the leader's \
-             machine first."
+            "The clocks of {machines} differ by up to {largest}. {CONSEQUENCE} Turn on NTP on each machine, \
+             starting with the leader's."
         ),
         remedy: SYNCHRONISE.to_owned(),
     }

@@ -78,7 +78,7 @@ fn ports_are_looked_at_too() {
     let answer = world.explain(&scheduler, shape("ports:[80-81]"));
     assert!(answer.starts_with("fits: ports:[80-81] fit on 1 agent now"), "{answer}");
     let answer = world.explain(&scheduler, shape("ports:[80-82]"));
-    let expected = "impossible: needs ports:[80-82] on one agent, and none of 1 agent has them";
+    let expected = "impossible: needs ports:[80-82] on one agent, but no agent has all of these ports";
     assert!(answer.starts_with(expected), "{answer}");
     world.run(&scheduler, "t", "cpus:1;ports:[80-80]");
     let answer = world.explain(&scheduler, shape("ports:[80-80]"));

@@ -31,7 +31,7 @@ pub enum Expected {
 enum Rejection {
     #[error("the server's certificate {0}")]
     Flawed(Flaw),
-    #[error("the server's certificate belongs to a {}, not to a {}; check the address", .0.name(), .1.name())]
+    #[error("the server's certificate has the role {}, not {}; check the address", .0.name(), .1.name())]
     OtherRole(Unit, Unit),
     #[error("the server's certificate names no role, such as OU=proffer-master")]
     NoRole,

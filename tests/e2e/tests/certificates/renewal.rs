@@ -50,7 +50,7 @@ async fn the_authority_is_replaced_while_a_task_runs() -> Result<()> {
     let old_certificate = std::fs::read(site.home().join("agent/security/certificate.pem"))?;
 
     site.run("ca replace").await?;
-    site.eventually("status", |status| status.contains("(0 machines still need")).await?;
+    site.eventually("status", |status| status.contains("still need a new certificate: 0)")).await?;
     site.run("ca retire").await?;
     assert!(!site.run("ca show").await?.contains(&old_authority));
     assert_eq!(site.run_as(&old_token, "agents").await?.code, Some(0));

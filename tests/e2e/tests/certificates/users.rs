@@ -56,7 +56,7 @@ async fn removing_a_user_ends_their_open_streams() -> Result<()> {
     let mut waiting = Process::start_with("run", site.home(), site.binary(), &arguments, &environment)?;
     site.eventually("frameworks", |list| list.lines().count() == 2).await?;
     let token = &environment[environment.len() - 1].1;
-    assert!(site.refusal(token, "run -- true").await?.contains("limit of 1 frameworks"));
+    assert!(site.refusal(token, "run -- true").await?.contains("limit of 1 framework;"));
     site.run("user remove joe").await?;
     assert!(!waiting.ended().await?.success());
     says(&waiting, "the token was withdrawn").await
