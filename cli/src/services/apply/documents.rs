@@ -156,7 +156,14 @@ fn values(path: &Path) -> Result<Vec<Document>> {
     let is_json = path.extension().is_some_and(|ending| ending == "json") || text.trim_start().starts_with(['{', '[']);
     let values = if is_json {
         let read = serde_json::Deserializer::from_str(&text).into_iter().collect::<Result<Vec<Value>, _>>();
-        read.map_err(|error| wrong(&name, error))?
+        match read {
+            Ok(values) => values,
+            // YAML in flow style also starts with a bracket.
+            Err(_) if path.extension().is_some_and(|ending| ending == "yaml" || ending == "yml") => {
+                yaml(&text).map_err(|error| wrong(&name, error))?
+            }
+            Err(error) => return Err(wrong(&name, error)),
+        }
     } else {
         yaml(&text).map_err(|error| wrong(&name, error))?
     };
@@ -214,6 +221,15 @@ mod tests {
         assert_eq!(located("/apps(0)/cpus"), "1.yaml, document 1: /cpus");
         assert_eq!(located("/pods(0)/containers(0)/name"), "1.yaml, document 3, element 2: /containers(0)/name");
         assert_eq!(located("/dependencies"), "/dependencies");
+    }
+
+    #[test]
+    fn a_yaml_file_may_start_with_a_bracket() {
+        let files = [("1.yaml", "{id: /a, cmd: x}"), ("2.yml", "[{id: /b}]"), ("3.yaml", r#"{"id": "/c"}"#)];
+        let apps = read(&files).unwrap().apps;
+        let ids: Vec<&str> = apps.iter().map(|app| app.value["id"].as_str().unwrap()).collect();
+        assert_eq!(ids, ["/a", "/b", "/c"]);
+        assert!(read(&[("a.json", "{id: /a}")]).is_err());
     }
 
     #[test]
