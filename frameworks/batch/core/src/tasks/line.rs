@@ -11,9 +11,16 @@ const SCRIPT: &str = "\"$PROFFER_SANDBOX/job-script\"";
 const REMOTE_SHELL: &str = r#"shell="$PROFFER_SANDBOX/remote-shell"
 printf '#!/bin/sh\nexec "%s" step-shell "$@"\n' "$PROFFER_PROGRAM" >"$shell" && chmod 700 "$shell" || exit
 export HYDRA_HOST_FILE="$PROFFER_SANDBOX/hostfile" HYDRA_LAUNCHER=ssh HYDRA_LAUNCHER_EXEC="$shell"
-export OMPI_MCA_orte_default_hostfile="$PROFFER_SANDBOX/hostfile" OMPI_MCA_plm_rsh_agent="$shell"
-export PRTE_MCA_prte_default_hostfile="$PROFFER_SANDBOX/hostfile" PRTE_MCA_plm_ssh_agent="$shell"
+export OMPI_MCA_orte_default_hostfile="$PROFFER_SANDBOX/hosts.open-mpi" OMPI_MCA_plm_rsh_agent="$shell"
+export PRTE_MCA_prte_default_hostfile="$PROFFER_SANDBOX/hosts.open-mpi" PRTE_MCA_plm_ssh_agent="$shell"
 export PRTE_MCA_plm='^slurm' PRTE_MCA_ras='^slurm' PRTE_MCA_plm_ssh_no_tree_spawn=1
+export OMPI_MCA_hwloc_base_binding_policy="${OMPI_MCA_hwloc_base_binding_policy-none}"
+export PRTE_MCA_hwloc_default_binding_policy="${PRTE_MCA_hwloc_default_binding_policy-none}"
+"#;
+
+/// Open MPI's shared memory fails if agents with different names share a machine, and TCP ignores loopback unless told.
+const ONE_MACHINE: &str = r#"export OMPI_MCA_btl="${OMPI_MCA_btl-tcp,self}"
+[ -n "$OMPI_MCA_btl_tcp_if_exclude" ] || export OMPI_MCA_btl_tcp_if_include="${OMPI_MCA_btl_tcp_if_include-lo}"
 "#;
 
 /// MPICH gives the variables of the first agent to all processes, but each agent has other GPUs. Without these variables, the
@@ -29,8 +36,8 @@ done
 export PATH="$programs:$PATH"
 "#;
 
-/// Lists the hosts in the sandbox, one line for each task: what every `mpirun` understands.
-fn hostfile(attempt: &Attempt<'_>) -> String {
+/// The job's agents, each with its number, its host and its count of tasks.
+fn agents<'a>(attempt: &'a Attempt<'_>) -> Vec<(u32, &'a str, u32)> {
     let mut agents: Vec<(u32, &str, u32)> = Vec::new();
     for seat in attempt.seats {
         match agents.last_mut() {
@@ -38,6 +45,23 @@ fn hostfile(attempt: &Attempt<'_>) -> String {
             _ => agents.push((seat.node, &seat.host, seat.slots)),
         }
     }
+    agents
+}
+
+/// Writes Open MPI's host file. Without `slots=`, Open MPI would start a rank on every core of a host with one task.
+fn open_mpi(attempt: &Attempt<'_>) -> String {
+    let agents = agents(attempt);
+    let words: Vec<String> = agents.iter().map(|(_, host, count)| quoted(&format!("{host} slots={count}"))).collect();
+    let mut line = format!("printf '%s\\n' {} >\"$PROFFER_SANDBOX/hosts.open-mpi\" || exit\n", words.join(" "));
+    if agents.len() > 1 && agents.iter().all(|(_, host, _)| host.starts_with("127.")) {
+        line.push_str(ONE_MACHINE);
+    }
+    line
+}
+
+/// Lists the hosts in the sandbox, one line for each task, as MPICH reads them.
+fn hostfile(attempt: &Attempt<'_>) -> String {
+    let agents = agents(attempt);
     let words: Vec<String> = agents.iter().map(|(_, host, count)| quoted(&format!("{host}:{count}"))).collect();
     format!(
         "export SLURM_JOB_NODELIST=\"$PROFFER_NODELIST\" SLURM_NODELIST=\"$PROFFER_NODELIST\"\n\
@@ -66,6 +90,7 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
     }
     if attempt.is_led() {
         line.push_str(REMOTE_SHELL);
+        line.push_str(&open_mpi(attempt));
         if spec.gpus > 0.0 && attempt.seats.iter().any(|seat| seat.node > 0) {
             line.push_str(MPICH_WITH_GPUS);
         }

@@ -70,3 +70,14 @@ fn a_script_finds_its_tasks_also_if_they_share_its_agent() {
     assert!(tasks[0].command.value.contains("HYDRA_HOST_FILE"), "{}", tasks[0].command.value);
     assert_eq!(shown(&tasks, &["PROFFER_STEP_HOSTS", "PROFFER_STEP_KEY"]), ["n1:9:4 k"]);
 }
+
+#[test]
+fn open_mpi_gets_the_slots_of_each_agent_and_uses_tcp_between_agents_on_loopback() {
+    let script = r##"{"script": "#!/bin/sh\nmpirun ./a", "tasks": 3}"##;
+    let apart = tasks(script, &[(0, "n1", 2), (1, "n2", 1)]);
+    let line = &apart[0].command.value;
+    assert!(line.contains("'n1 slots=2' 'n2 slots=1' >\"$PROFFER_SANDBOX/hosts.open-mpi\""), "{line}");
+    assert!(!line.contains("OMPI_MCA_btl"), "{line}");
+    let together = tasks(script, &[(0, "127.0.0.1", 2), (1, "127.0.0.2", 1)]);
+    assert!(together[0].command.value.contains("${OMPI_MCA_btl-tcp,self}"), "{}", together[0].command.value);
+}
