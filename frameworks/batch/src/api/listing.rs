@@ -1,10 +1,10 @@
 //! Lists jobs and agents for Slurm's commands.
 
-use super::{Failure, caller::Identified};
+use super::{Failure, caller::Identified, jobs::read};
 use crate::{agents::Agent, term::Term};
 use axum::{
     Extension, Json,
-    extract::rejection::JsonRejection,
+    body::Bytes,
     http::StatusCode,
     response::{IntoResponse, Response},
 };
@@ -30,10 +30,10 @@ const NODES_PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) async fn jobs(
     Extension(term): Extension<Arc<Term>>,
     Identified(caller): Identified,
-    body: Result<Json<Selection>, JsonRejection>,
+    body: Bytes,
 ) -> Result<Response, Failure> {
     caller.require_lists(&term.view())?;
-    let Json(selection) = body.map_err(|refusal| Failure::new(refusal.status(), refusal.body_text()))?;
+    let selection: Selection = read(&body, "selection")?;
     let agents =
         timeout(JOBS_PATIENCE, term.agents.list(AGENTS_AGE)).await.ok().and_then(Result::ok).unwrap_or_default();
     let view = term.view();
