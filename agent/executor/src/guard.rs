@@ -4,12 +4,9 @@
 //! command has ended, the guard kills the rest and ends as the command did. It does the same when it gets a SIGTERM, or
 //! when this process dies.
 
-use crate::descendants;
+use crate::{descendants, descriptors};
 use nix::{errno::Errno, libc};
 use std::{io, ptr};
-
-/// Descriptors that are closed one by one where the kernel cannot close a range of them.
-const DESCRIPTORS_MAX: i32 = 4096;
 
 /// Runs the command under a guard, whose process id becomes the child's. Later settings apply only to the command,
 /// which leads its own process group.
@@ -47,11 +44,7 @@ fn stand(parent: libc::pid_t) -> io::Result<()> {
             -1 => Err(io::Error::last_os_error()),
             command => {
                 // The process that starts the command waits until nobody holds a certain descriptor any more.
-                if libc::syscall(libc::SYS_close_range, 0, libc::c_uint::MAX, 0) < 0 {
-                    for descriptor in 0..DESCRIPTORS_MAX {
-                        libc::close(descriptor);
-                    }
-                }
+                descriptors::close_from(0);
                 let status = watch(command, &awaited);
                 descendants::end_all();
                 end_like(status)

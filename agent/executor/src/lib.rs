@@ -10,6 +10,7 @@ pub mod archive;
 pub mod beneath;
 mod cgroup;
 mod descendants;
+mod descriptors;
 pub mod directories;
 pub mod docker;
 mod driver;

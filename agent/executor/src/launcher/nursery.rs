@@ -8,6 +8,7 @@ use super::{
     Frames,
     spawn::{self, Parent},
 };
+use crate::descriptors;
 use nix::{
     libc,
     sched::{sched_getaffinity, sched_setaffinity},
@@ -161,7 +162,7 @@ pub(super) fn only(stream: UnixStream) -> io::Result<UnixStream> {
         if fd != KEPT && libc::dup3(fd, KEPT, libc::O_CLOEXEC) < 0 {
             return Err(io::Error::last_os_error());
         }
-        libc::syscall(libc::SYS_close_range, KEPT + 1, libc::c_uint::MAX, 0);
+        descriptors::close_from(KEPT + 1);
         let kept = UnixStream::from_raw_fd(KEPT);
         debug_assert_eq!(kept.as_raw_fd(), KEPT);
         Ok(kept)

@@ -7,7 +7,7 @@ use super::{
     terminal_type,
 };
 use crate::{
-    archive, descendants,
+    archive, descendants, descriptors,
     kernel::{Parents, kill_all_with},
     launcher::{Frames, children, is_running, receive},
     umask,
@@ -68,7 +68,7 @@ fn control() -> io::Result<UnixStream> {
     // SAFETY: nothing in this process has opened a descriptor yet, and the call before it shows that this one is open.
     #[expect(unsafe_code, reason = "inherited descriptors have no owner")]
     unsafe {
-        libc::syscall(libc::SYS_close_range, CONTROL + 1, libc::c_uint::MAX, 0);
+        descriptors::close_from(CONTROL + 1);
         Errno::result(libc::fcntl(CONTROL, libc::F_SETFD, libc::FD_CLOEXEC))?;
         Ok(UnixStream::from_raw_fd(CONTROL))
     }
