@@ -32,6 +32,12 @@ pub(crate) async fn overview(operator: &mut Operator, with_machines: bool) -> Re
     call!(operator, get_access, v1::GetAccessRequest { without_machines: !with_machines })
 }
 
+/// The caller's permissions. None if the master does not say.
+pub(crate) async fn own_permissions(operator: &mut Operator) -> Option<Permissions> {
+    let identity = call!(operator, who_am_i, v1::WhoAmIRequest {}).ok()?.identity?;
+    identity.permissions.parse().ok()
+}
+
 /// The role that a user has named for a framework, or else the first of their own. None: the default role.
 pub(crate) async fn role_or_own(named: Option<String>, master: &MasterOption) -> Option<String> {
     if named.is_some() {

@@ -4,6 +4,8 @@ mod names;
 pub(crate) mod past;
 pub(crate) mod trust;
 
+use crate::security::own_permissions;
+use access::{Permission, Permissions};
 use anyhow::{Result, bail};
 use names::{Named, matching};
 use proffer_framework::operator::{Operator, TaskFilter, v1};
@@ -129,12 +131,22 @@ pub(crate) async fn find_agents(operator: &mut Operator, names: &[String]) -> Re
     let agents = operator.agents().await?;
     let mut found: Vec<v1::AgentRecord> = Vec::new();
     for name in names {
-        let Some(agent) = find_agent(&agents, name)? else { bail!("{}", missing_agent(&agents, name)) };
+        let Some(agent) = find_agent(&agents, name)? else {
+            let permissions = if agents.is_empty() { own_permissions(operator).await } else { None };
+            let hidden = permissions.and_then(|permissions| hidden_agent(&permissions, name));
+            bail!("{}", hidden.unwrap_or_else(|| missing_agent(&agents, name)))
+        };
         if found.iter().all(|known| known.id != agent.id) {
             found.push(agent.clone());
         }
     }
     Ok(found)
+}
+
+/// The message for callers without `view`, from whom the master hides all agents.
+fn hidden_agent(permissions: &Permissions, name: &str) -> Option<String> {
+    (!permissions.include(&Permission::View))
+        .then(|| format!("cannot look up agent {name}, because you lack the permission view; see `proffer whoami`"))
 }
 
 /// Why no agent is meant by this name.
@@ -217,6 +229,14 @@ mod tests {
         assert_eq!(agent_name(&agents[0]), "one (A1)");
         assert_eq!(missing_agent(&agents, "one"), "agent one (A4) was marked as gone; there is no other agent one");
         assert_eq!(missing_agent(&agents, "three"), "there is no agent three");
+    }
+
+    #[test]
+    fn a_hidden_agent_is_not_reported_as_missing() {
+        let hidden = |permissions: &str| hidden_agent(&permissions.parse().unwrap(), "one");
+        assert!(hidden("jobs").unwrap().contains("you lack the permission view"));
+        assert_eq!(hidden("view"), None);
+        assert_eq!(hidden("operate"), None);
     }
 
     #[test]
