@@ -106,6 +106,9 @@ pub enum End {
         /// What.
         path: String,
     },
+    /// The leader's last entry is gone, although its session lives.
+    #[error("the last change is missing in ZooKeeper, which was probably restored from a backup")]
+    Restored,
     /// ZooKeeper refuses.
     #[error("ZooKeeper refuses a request for {path}: {why}")]
     Refused {
@@ -121,6 +124,8 @@ pub enum End {
 pub(crate) enum Purpose {
     /// After the connection broke: is this still the session that stands in line?
     Identity,
+    /// After that, for a leader: is its last entry still there?
+    LastEntry,
     Lease,
     Election,
     List,
@@ -241,6 +246,12 @@ impl Candidacy {
         }
     }
 
+    /// A backup of ZooKeeper contains the sessions too. A leader that continued after a restore would leave a gap in the log.
+    fn look_for_last_entry(&mut self) {
+        let path = self.paths.entry(self.log.next() - 1);
+        self.asks.ask(Purpose::LastEntry, Request::Watch { path });
+    }
+
     fn be_sure(&mut self) {
         self.link = Link::Sure;
         self.resume();
@@ -297,9 +308,16 @@ impl Candidacy {
         };
         match purpose {
             Purpose::Identity => match answer {
+                Answer::Found if self.standing => self.look_for_last_entry(),
                 Answer::Found => self.be_sure(),
                 Answer::Missing => self.end(End::SessionLost),
                 Answer::Refused(why) => self.end(End::Refused { path: self.paths.election(), why }),
+                _ => self.stalled = true,
+            },
+            Purpose::LastEntry => match answer {
+                Answer::Found => self.be_sure(),
+                Answer::Missing => self.end(End::Restored),
+                Answer::Refused(why) => self.end(End::Refused { path: self.paths.log(), why }),
                 _ => self.stalled = true,
             },
             Purpose::Lease => self.on_lease(&answer),

@@ -251,6 +251,22 @@ fn a_silent_new_session_on_the_same_client_ends_the_term() {
 }
 
 #[test]
+fn a_leader_leaves_no_gap_in_a_log_that_was_restored_from_a_backup() {
+    let (mut tree, mut leader) = (Tree::default(), Member::new(1));
+    leader.lead(&mut tree, 1);
+    // The backup has the session too, so the leader's place in the election survives.
+    let backup = tree.nodes.clone();
+    leader.give(Input::Write(sealed(1, 5)));
+    leader.settle(&mut tree);
+    tree.nodes = backup;
+    leader.reconnect();
+    leader.give(Input::Write(sealed(1, 6)));
+    leader.settle(&mut tree);
+    assert_eq!(leader.told, [Effect::Written(1), Effect::Ended(End::Restored)]);
+    assert_eq!(tree.entries().len(), 1);
+}
+
+#[test]
 fn an_entry_of_an_older_leader_is_absorbed_before_the_epoch_stands() {
     let (mut tree, mut old, mut new) = (Tree::default(), Member::new(1), Member::new(2));
     old.lead(&mut tree, 1);
