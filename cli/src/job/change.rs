@@ -33,7 +33,7 @@ pub(crate) struct Priority {
 }
 
 pub(super) async fn cancel(targets: Targets) -> Result<ExitCode> {
-    each(&targets, Method::DELETE, None, "ended", false).await
+    each(&targets, Method::DELETE, None, "cancelled", false).await
 }
 
 pub(super) async fn hold(targets: Targets) -> Result<ExitCode> {
@@ -53,7 +53,7 @@ fn whole(targets: &[Target]) -> Result<()> {
 }
 
 pub(super) async fn requeue(targets: Targets) -> Result<ExitCode> {
-    each(&targets, Method::POST, Some("requeue"), "run again", false).await
+    each(&targets, Method::POST, Some("requeue"), "requeued", false).await
 }
 
 pub(super) async fn prioritise(Priority { batch, job, priority }: Priority) -> Result<ExitCode> {

@@ -56,7 +56,9 @@ fn jobs_are_submitted_followed_and_ended() {
     assert!(why.starts_with("waiting for an agent with 100000 cpus and 512 MiB of memory free: "), "{why}");
     assert!(why.ends_with(", so it will never start"), "{why}");
     wait_until("the list says so too", || cluster.json(&["job", "list", "--json"])[1]["why"] == why);
-    cluster.proffer(&["job", "cancel", &sleeping, &large]).success();
+    let cancel = cluster.proffer(&["job", "cancel", &sleeping, &large]).success();
+    let said = String::from_utf8_lossy(&cancel.get_output().stderr);
+    assert!(said.contains(&format!("job {sleeping} is cancelled\n")), "{said}");
     cluster.proffer(&["job", "wait", &sleeping]).code(1);
     wait_until("nothing runs", || cluster.json(&["tasks", "--active", "--json"]).as_array().unwrap().is_empty());
 
