@@ -39,6 +39,10 @@ pub(crate) async fn sbatch(arguments: &[String]) -> Result<i32, Failure> {
 
 /// Reads the named file, or else standard input, up to one byte beyond the limit.
 fn read(name: Option<&String>) -> Result<Vec<u8>, Failure> {
+    if name.is_some_and(|name| name == ":") {
+        let why = "heterogeneous jobs with ':' are not supported; submit the parts as separate jobs";
+        return Err(Failure::Usage(why.to_owned()));
+    }
     let unreadable =
         |error| Failure::Other(format!("Unable to open file {}: {error}", name.map_or("/dev/stdin", String::as_str)));
     let source: Box<dyn Read> = match name.filter(|name| *name != "/dev/stdin") {
@@ -89,4 +93,15 @@ fn text_of(mut bytes: Vec<u8>) -> Result<String, &'static str> {
     is_valid
         .then(|| String::from_utf8_lossy(&bytes).into_owned())
         .ok_or("Batch script is not valid UTF-8. Convert it with iconv.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_colon_is_not_taken_for_a_script() {
+        let failure = read(Some(&":".to_owned())).unwrap_err();
+        assert!(failure.to_string().starts_with("heterogeneous jobs"), "{failure}");
+    }
 }
