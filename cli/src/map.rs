@@ -3,6 +3,7 @@
 use crate::{
     interrupts::Interrupts,
     master_option::MasterOption,
+    reading::{Screen, Sink},
     run::{environment::Variable, tasks::wrong},
     usage, why,
 };
@@ -12,7 +13,7 @@ use framework_map::{Input, Job, Observer, Outcome, Progress};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use proffer_framework::Explanation;
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, IsTerminal},
     path::PathBuf,
     process::ExitCode,
 };
@@ -155,9 +156,8 @@ impl Observer for Shown {
 
     fn outcome(&mut self, outcome: Outcome) {
         let written = self.bar.suspend(|| {
-            io::stdout().write_all(&outcome.stdout)?;
-            io::stdout().flush()?;
-            io::stderr().write_all(&outcome.stderr)
+            Screen::with_colours(Sink::Stdout).show(&outcome.stdout)?;
+            Screen::with_colours(Sink::Stderr).show(&outcome.stderr)
         });
         if let Err(error) = written {
             self.trouble.get_or_insert(error);

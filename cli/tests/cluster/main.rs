@@ -315,6 +315,14 @@ fn map_gathers_outputs_in_order_and_lists_failures() {
     let text = String::from_utf8_lossy(&assert.get_output().stderr).into_owned();
     assert!(text.contains("b: exit code 1") && text.contains("3 attempts"), "{text}");
     assert!(text.contains("1 of 3 inputs failed"), "{text}");
+
+    // A terminal gets control characters as symbols.
+    let line = format!(r"'{}' map -- printf '\033[2J%s' ::: x", env!("CARGO_BIN_EXE_proffer"));
+    let mut terminal = Command::new("script");
+    terminal.env("PROFFER_MASTER", &cluster.address).args(["-qec", line.as_str(), "/dev/null"]);
+    let assert = terminal.timeout(PATIENCE).assert().success();
+    let text = String::from_utf8_lossy(&assert.get_output().stdout).into_owned();
+    assert!(text.contains("␛[2Jx"), "{text}");
     cluster.down();
 }
 
