@@ -60,7 +60,8 @@ async fn look_for_task(operator: &mut Operator, name: &str) -> Result<Option<v1:
         task: task.to_owned(),
         ..TaskFilter::default()
     };
-    let found = operator.tasks(&of(framework, task)).await?;
+    // A framework's name may contain a slash, but its id cannot: the master would reject the filter.
+    let found = if framework.contains('/') { Vec::new() } else { operator.tasks(&of(framework, task)).await? };
     if !found.is_empty() {
         return choose(found, name);
     }

@@ -179,6 +179,8 @@ fn a_command_runs_and_its_exit_code_is_the_commands() {
     let files = cluster.json(&["files", "many.1", "--json"]);
     assert!(files.as_array().unwrap().iter().any(|file| file["path"] == "stdout"));
     cluster.proffer(&["logs", "nothing"]).code(1);
+    let said = failure(&cluster.proffer(&["logs", "/shop/nothing"]).code(1));
+    assert!(said.contains("there is no task /shop/nothing"), "{said}");
     cluster.down();
 }
 
