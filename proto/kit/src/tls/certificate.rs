@@ -94,6 +94,11 @@ pub fn details(certificate: &CertificateDer<'_>) -> Option<Details> {
     })
 }
 
+/// Whether a certificate says that it may sign others.
+pub(super) fn is_authority(certificate: &CertificateDer<'_>) -> bool {
+    x509_parser::certificate::X509Certificate::from_der(certificate).is_ok_and(|(_, parsed)| parsed.is_ca())
+}
+
 /// The fingerprint of a certificate's public key. None: the certificate is damaged.
 #[must_use]
 pub fn fingerprint(certificate: &CertificateDer<'_>) -> Option<String> {

@@ -2,7 +2,7 @@
 
 use super::{
     PROVIDER,
-    certificate::{Details, details, fingerprint},
+    certificate::{Details, details, fingerprint, is_authority},
 };
 use crate::moment;
 use rustls::{
@@ -25,6 +25,9 @@ pub enum Flaw {
     /// No trusted authority is in its chain.
     #[error("belongs to another cluster or authority: no trusted authority has signed it")]
     Foreign,
+    /// It is that of an authority, which cannot identify a server.
+    #[error("is itself a CA; create one with basicConstraints=CA:FALSE")]
+    Authority,
     /// Its chain does not hold.
     #[error("is not valid: {0}")]
     Invalid(String),
@@ -92,6 +95,7 @@ impl Signed {
             match verify_server_cert_signed_by_trust_anchor(&parsed, &roots, others, valid, algorithms) {
                 Ok(()) => return Ok(Self { details, authority }),
                 Err(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {}
+                Err(_) if is_authority(own) => flaw = Flaw::Authority,
                 Err(error) => flaw = Flaw::Invalid(error.to_string()),
             }
         }
@@ -106,5 +110,32 @@ impl Signed {
             now_ms if now_ms >= expires_ms => Err(Flaw::Expired { expires_ms, now_ms }),
             _ => Ok(()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Flaw, check, fingerprint};
+    use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+
+    fn parameters(name: &str, is_ca: IsCa) -> CertificateParams {
+        let mut parameters = CertificateParams::default();
+        parameters.distinguished_name.push(DnType::CommonName, name);
+        parameters.is_ca = is_ca;
+        parameters
+    }
+
+    #[test]
+    fn a_certificate_that_is_itself_an_authority_is_explained() {
+        let key = KeyPair::generate().unwrap();
+        let authority = parameters("authority", IsCa::Ca(BasicConstraints::Unconstrained));
+        let root = authority.self_signed(&key).unwrap().der().clone();
+        let (trusted, issuer) = ([fingerprint(&root).unwrap()], Issuer::new(authority, key));
+        let checked = |is_ca: IsCa| {
+            let own = parameters("server", is_ca).signed_by(&KeyPair::generate().unwrap(), &issuer).unwrap();
+            check(&[own.der().clone(), root.clone()], &trusted)
+        };
+        assert_eq!(checked(IsCa::ExplicitNoCa), Ok(()));
+        assert_eq!(checked(IsCa::Ca(BasicConstraints::Unconstrained)), Err(Flaw::Authority));
     }
 }
