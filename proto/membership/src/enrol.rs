@@ -80,6 +80,10 @@ impl Member {
     }
 
     pub(crate) async fn keep_renewing(&self) {
+        // A single master has nobody to ask. It signs its own certificate as soon as it leads.
+        if self.0.kind == Kind::Master && !self.0.leader.is_named() {
+            return;
+        }
         let (mut retry, mut is_token_refused) = (Retry::default(), false);
         loop {
             if !self.is_certificate_due() && (is_token_refused || self.new_token().is_none()) {

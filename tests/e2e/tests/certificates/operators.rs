@@ -30,6 +30,7 @@ async fn machines_need_no_token_and_their_files_are_read_again() -> Result<()> {
     let _joined = crate::join_agent(&site, "joined").await?;
     site.connected(2).await?;
     assert!(site.run("token list --machines").await?.contains("agent:a1"));
+    assert!(!master.printed().contains("cannot renew the certificate"), "{}", master.printed());
 
     assert!(site.run_as("", "status").await?.output.contains("of these machines expires soon: master:m1"));
     std::fs::write(site.home().join("m1.pem"), "-----BEGIN CERTIFICATE-----\nMII")?;
