@@ -106,7 +106,7 @@ pub enum End {
         /// What.
         path: String,
     },
-    /// The leader's last entry is gone, although its session lives.
+    /// The last entry that was read or written is gone, although the session lives.
     #[error("the last change is missing in ZooKeeper, which was probably restored from a backup")]
     Restored,
     /// ZooKeeper refuses.
@@ -124,7 +124,7 @@ pub enum End {
 pub(crate) enum Purpose {
     /// After the connection broke: is this still the session that stands in line?
     Identity,
-    /// After that, for a leader: is its last entry still there?
+    /// After that: is the last entry that was read or written still there?
     LastEntry,
     Lease,
     Election,
@@ -248,8 +248,10 @@ impl Candidacy {
 
     /// A backup of ZooKeeper contains the sessions too. A leader that continued after a restore would leave a gap in the log.
     fn look_for_last_entry(&mut self) {
-        let path = self.paths.entry(self.log.next() - 1);
-        self.asks.ask(Purpose::LastEntry, Request::Watch { path });
+        match self.log.next().checked_sub(1) {
+            Some(last) => self.asks.ask(Purpose::LastEntry, Request::Watch { path: self.paths.entry(last) }),
+            None => self.be_sure(),
+        }
     }
 
     fn be_sure(&mut self) {
@@ -308,8 +310,7 @@ impl Candidacy {
         };
         match purpose {
             Purpose::Identity => match answer {
-                Answer::Found if self.standing => self.look_for_last_entry(),
-                Answer::Found => self.be_sure(),
+                Answer::Found => self.look_for_last_entry(),
                 Answer::Missing => self.end(End::SessionLost),
                 Answer::Refused(why) => self.end(End::Refused { path: self.paths.election(), why }),
                 _ => self.stalled = true,

@@ -267,6 +267,19 @@ fn a_leader_leaves_no_gap_in_a_log_that_was_restored_from_a_backup() {
 }
 
 #[test]
+fn a_candidate_leaves_no_gap_if_the_log_is_restored_after_it_was_read() {
+    let (mut tree, mut member) = (Tree::default(), Member::new(1));
+    tree.nodes.extend((0..3).map(|index| (Paths::new("/p").entry(index), (sealed(1, index).bytes, None))));
+    member.give(Input::Connected);
+    member.settle(&mut tree);
+    tree.nodes.remove(&Paths::new("/p").entry(2));
+    member.reconnect();
+    member.give(Input::Begin(sealed(2, 1000), Vec::new()));
+    member.settle(&mut tree);
+    assert_eq!((member.ended(), tree.entries().len()), (Some(&End::Restored), 2));
+}
+
+#[test]
 fn an_entry_of_an_older_leader_is_absorbed_before_the_epoch_stands() {
     let (mut tree, mut old, mut new) = (Tree::default(), Member::new(1), Member::new(2));
     old.lead(&mut tree, 1);
