@@ -117,14 +117,10 @@ fn a_script_starts_an_mpi_program_of_either_family_on_several_agents() {
     let cluster = Cluster::up(2);
     let directory = tempfile::tempdir().unwrap();
     // All agents are this machine, whose own processes MPICH would start without asking anybody. Open MPI refuses to run
-    // as root unless it is told twice, and ignores the loopback interface unless it is named.
+    // as root unless it is told twice.
     let families = [
         ("mpich", MPICH, "HYDRA_LAUNCHER_AUTOFORK=0"),
-        (
-            "openmpi",
-            OPEN_MPI,
-            "OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1 OMPI_MCA_btl=tcp,self OMPI_MCA_btl_tcp_if_include=lo",
-        ),
+        ("openmpi", OPEN_MPI, "OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1"),
     ];
     for (family, library, environment) in families {
         let program = directory.path().join(family);
