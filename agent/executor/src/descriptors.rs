@@ -6,7 +6,8 @@ use std::os::fd::RawFd;
 /// Linux before 5.9 cannot close a range. There, the descriptors below this number are closed one by one.
 const DESCRIPTORS_MAX: RawFd = 4096;
 
-/// Closes `first` and all higher descriptors. Allocates no memory, so it may run between fork and exec.
+/// Closes `first` and the higher descriptors, on old kernels only those below [`DESCRIPTORS_MAX`]. Allocates no memory, so
+/// it may run between fork and exec.
 ///
 /// # Safety
 /// Nothing in the process may use or drop these descriptors afterwards.
