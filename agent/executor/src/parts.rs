@@ -76,12 +76,12 @@ pub struct Piece {
 pub fn read(path: &Path, position: u64, most: usize) -> io::Result<Option<Piece>> {
     let Note::At(place) = note(path)? else { return Ok(None) };
     let piece = if position >= place.begin() {
-        newest(path, place, position, most)?
+        Some(newest(path, place, position, most)?)
     } else {
         older(path, place, position, most)?
     };
     // If nothing was moved meanwhile, it was read in the right place.
-    Ok((note(path)? == Note::At(place)).then_some(piece))
+    Ok(if note(path)? == Note::At(place) { piece } else { None })
 }
 
 /// Where the output that is kept begins and ends. None: parts are being moved.
@@ -111,12 +111,16 @@ fn newest(path: &Path, place: Place, position: u64, most: usize) -> io::Result<P
     Ok(Piece { from: position, bytes: take(&file, position - place.before, most)? })
 }
 
-fn older(path: &Path, place: Place, position: u64, most: usize) -> io::Result<Piece> {
+/// None: the part was renamed after it had been found.
+fn older(path: &Path, place: Place, position: u64, most: usize) -> io::Result<Option<Piece>> {
     let parts = parts(path, place)?;
     let holds = parts.iter().find(|(begin, _)| *begin <= position).or(parts.last());
-    let Some((begin, part)) = holds else { return newest(path, place, place.begin(), most) };
+    let Some((begin, part)) = holds else { return newest(path, place, place.begin(), most).map(Some) };
     let from = position.max(*begin);
-    Ok(Piece { from, bytes: take(&open(part)?, from - begin, most)? })
+    match open(part) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        file => Ok(Some(Piece { from, bytes: take(&file?, from - begin, most)? })),
+    }
 }
 
 /// The older parts that hold something, the newest first, and where each begins.
