@@ -131,7 +131,7 @@ mod tests {
         assert_eq!(layout(&wish(2, 1)), [(0, 1), (1, 1)]);
         assert_eq!(layout(&wish(8, 1)), [(0, 6), (1, 2)]);
         assert_eq!(layout(&Wish { required: vec![1], ..wish(1, 1) }), [(1, 1)]);
-        assert!(slots().take(&wish(9, 1)).unwrap_err().ends_with("have 6,2 cpus"));
+        assert!(slots().take(&wish(9, 1)).unwrap_err().ends_with("(cpus: 6,2)"));
     }
 
     #[test]
