@@ -1,11 +1,11 @@
 //! Batch jobs by the commands that people use.
 
-use super::{Cluster, PATIENCE, failure};
+use super::{Cluster, failure, wait_until};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
-use std::{collections::BTreeMap, fs, os::unix::fs::PermissionsExt, path::Path, time::Instant};
+use std::{collections::BTreeMap, fs, os::unix::fs::PermissionsExt, path::Path};
 
 /// Submits a job; its number.
 fn submit(cluster: &Cluster, arguments: &[&str]) -> String {
@@ -245,12 +245,4 @@ fn process(cluster: &Cluster, role: &str) -> Pid {
         found.is_some()
     });
     Pid::from_raw(found.unwrap())
-}
-
-fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !is_so() {
-        assert!(begun.elapsed() < PATIENCE, "it was waited in vain until {what}");
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
 }

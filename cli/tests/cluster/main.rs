@@ -15,7 +15,7 @@ use std::{
     net::TcpListener,
     path::PathBuf,
     process::{Child, Stdio},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 /// How long anything may take; far more than it does.
@@ -131,6 +131,14 @@ impl Drop for Cluster {
             self.interrupt();
             let _ = self.child.wait();
         }
+    }
+}
+
+fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
+    let begun = Instant::now();
+    while !is_so() {
+        assert!(begun.elapsed() < PATIENCE, "it was waited in vain until {what}");
+        std::thread::sleep(Duration::from_millis(50));
     }
 }
 
@@ -259,10 +267,11 @@ fn tasks_that_are_over_are_known_after_another_master_leads() {
     lists.next().expect("another master answers").unwrap();
     watching.kill().unwrap();
     watching.wait().unwrap();
-    // The task is looked for until the agent is back.
     cluster.proffer(&["logs", "broken"]).success().stdout("last words\n");
-    let tasks = cluster.json(&["tasks", "--json"]);
-    let broken = tasks.as_array().unwrap().iter().find(|task| task["id"] == "broken").expect("it is listed");
+    // The history may know the task before its agent is back.
+    let listed = || cluster.json(&["tasks", "--json"]).as_array()?.iter().find(|task| task["id"] == "broken").cloned();
+    wait_until("it is listed", || listed().is_some());
+    let broken = listed().unwrap();
     assert_eq!((&broken["state"], &broken["exit_code"]), (&"FAILED".into(), &7.into()));
     let why = cluster.json(&["why", "broken", "--json"]);
     let summary = why["summary"].as_str().unwrap();
