@@ -226,7 +226,7 @@ mod tests {
         let on_day =
             |day| of_expiry(&directory, day * DAY_MS).into_iter().flatten().map(|one| one.message).collect::<String>();
         assert_eq!(on_day(16), "");
-        assert!(on_day(21).starts_with("certificates were not renewed and expire: agent:a"));
+        assert!(on_day(21).starts_with("these certificates were not renewed and expire soon: agent:a"));
         assert!(on_day(30).starts_with("certificates have expired: agent:a"));
     }
 }

@@ -116,9 +116,7 @@ fn what_is_used_stays_reserved_and_what_is_not_there_cannot_be() {
     reserve(&mut world, &agent, info("cpus:3", &[("v", 200)])).unwrap();
     let refused = why(reserve(&mut world, &agent, reservation("s", "b", "cpus:1", &[("v", 1)])));
     assert!(refused.starts_with("reservation.volumes[0].id: another reservation of the agent has a volume v"));
-    assert!(
-        why(reserve(&mut world, &agent, reservation("s", "b", "cpus:2", &[]))).contains("which has cpus:1;disk:800")
-    );
+    assert!(why(reserve(&mut world, &agent, reservation("s", "b", "cpus:2", &[]))).contains("only cpus:1;disk:800"));
 }
 
 #[test]
