@@ -24,6 +24,9 @@ const LOSSES_MAX: u32 = 20;
 /// The scheduler starts no tasks while this many outputs are waiting to be fetched.
 const FETCHING_MAX: usize = 400;
 
+/// How long offers are declined at that limit. With the default of several seconds, the cluster would stand idle.
+const FETCHING_PAUSE: Duration = Duration::from_millis(50);
+
 /// An attempt at an input.
 #[derive(Debug, Clone)]
 struct Attempt {
@@ -130,7 +133,9 @@ impl<'a> MapScheduler<'a> {
                 Err(error) => self.fail(attempt, None, error.to_string(), None),
             }
         }
-        if tasks.is_empty() {
+        if tasks.is_empty() && self.fetching >= FETCHING_MAX {
+            context.decline_for([offer.id.clone()], FETCHING_PAUSE);
+        } else if tasks.is_empty() {
             context.decline(offer);
         } else {
             context.launch(offer, tasks);
