@@ -131,7 +131,7 @@ pub(crate) enum Command {
     DemoService,
     /// Print shell completions.
     Completions(completions::Options),
-    /// Generate man pages, example configuration files or the command reference.
+    /// Generate ZooKeeper's configuration, man pages, example configuration files or the command reference.
     #[command(subcommand)]
     Generate(generate::Action),
 }

@@ -1,9 +1,10 @@
-//! `proffer generate`: documentation that is made from the definition of the command line.
+//! `proffer generate`: ZooKeeper's configuration, and documentation from the definition of the command line.
 
 mod config;
 mod man;
 mod page;
 mod reference;
+pub(crate) mod zookeeper;
 
 use crate::arguments::ROLES;
 use anyhow::{Context, Result};
@@ -35,6 +36,8 @@ pub(crate) enum Action {
     },
     /// Print all commands with their flags, defaults and variables as Markdown.
     Reference,
+    /// Configure this machine as a ZooKeeper server, and print the command that starts the first master.
+    Zookeeper(zookeeper::Options),
 }
 
 /// Removes the variables that change the command line's defaults, so that every user generates the same text. The home
@@ -61,6 +64,7 @@ pub(crate) fn run(action: Action) -> Result<ExitCode> {
             print(&config::render(pages.iter().find(|page| page.name == name).context("there is no such role")?))?;
         }
         Action::Reference => print(&reference::render(&pages))?,
+        Action::Zookeeper(options) => zookeeper::run(&options)?,
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -3,6 +3,7 @@
 mod account;
 pub(crate) mod audit;
 pub(crate) mod authority;
+pub(crate) mod join_commands;
 pub(crate) mod login;
 pub(crate) mod token;
 pub(crate) mod user;

@@ -1,9 +1,10 @@
 //! `proffer token`: creating, listing and withdrawing tokens.
 
-use super::{account::Grants, call, expiry, overview, validity};
+use super::{account::Grants, call, expiry, join_commands, overview, validity};
 use crate::{
     master_option::MasterOption,
     output::{self, Listed, Output},
+    usage,
 };
 use anyhow::Result;
 use clap::{Args, Subcommand, ValueEnum};
@@ -48,6 +49,8 @@ enum Kind {
     Service,
     /// Another token for a user.
     User,
+    /// One token for each kind of server, with all commands that complete a cluster.
+    All,
 }
 
 /// What `token create` takes.
@@ -98,37 +101,38 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
 }
 
 async fn create(options: &Create) -> Result<()> {
+    let account = options.grants.change()?;
+    let tokens = match options.kind {
+        Kind::All => create_all(options, &account).await?,
+        kind => vec![create_one(options, kind, account).await?],
+    };
+    if options.quiet || options.kind == Kind::User {
+        return tokens.iter().try_for_each(|created| show_for_user(created, options.quiet));
+    }
+    Ok(tokens.iter().try_for_each(join_commands::print)?)
+}
+
+async fn create_all(options: &Create, account: &v1::AccountChange) -> Result<Vec<v1::CreatedToken>> {
+    if options.quiet || *account != (v1::AccountChange { limits: Some(Default::default()), ..Default::default() }) {
+        return Err(usage("--quiet, permissions and limits apply to a single token; name its kind instead of `all`"));
+    }
+    let mut tokens = Vec::new();
+    for (kind, granted) in [(Kind::Master, ""), (Kind::Agent, ""), (Kind::Service, ""), (Kind::Service, "view")] {
+        let account = v1::AccountChange { granted: granted.to_owned(), ..Default::default() };
+        tokens.push(create_one(options, kind, account).await?);
+    }
+    Ok(tokens)
+}
+
+async fn create_one(options: &Create, kind: Kind, account: v1::AccountChange) -> Result<v1::CreatedToken> {
     let request = v1::CreateTokenRequest {
-        kind: options.kind.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default(),
+        kind: kind.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default(),
         name: options.name.clone().unwrap_or_default(),
         valid_ms: options.valid,
         uses: options.uses,
-        account: Some(options.grants.change()?),
+        account: Some(account),
     };
-    let created = call!(options.master.operator(), create_token, request)?;
-    if options.quiet || options.kind == Kind::User {
-        return show_for_user(&created, options.quiet);
-    }
-    let record = created.record.clone().unwrap_or_default();
-    let machines = match record.uses_left {
-        Some(uses) => proto_types::wording::count(u64::from(uses), "machine"),
-        None => "any number of machines".to_owned(),
-    };
-    eprintln!(
-        "Token {} admits {machines} (expires: {}). Run this on a new machine:",
-        record.id,
-        expiry(record.expires_ms)
-    );
-    let (token, masters) = (&created.token, created.masters.join(","));
-    Ok(output::text(&match options.kind {
-        Kind::Master => format!("proffer master --join {token} --zk \"$PROFFER_ZK\" --listen 0.0.0.0:5050"),
-        Kind::Service => {
-            let roles =
-                if record.permissions.contains("framework:") { ["marathon", "batch"] } else { ["haproxy-gen", "dns"] };
-            roles.map(|role| format!("proffer {role} --join {token} --master {masters}")).join("\n")
-        }
-        Kind::Agent | Kind::User => format!("proffer agent --join {token} --master {masters}"),
-    })?)
+    Ok(call!(options.master.operator(), create_token, request)?)
 }
 
 /// Prints a token alone on standard output, and how to use it on standard error.

@@ -1,7 +1,7 @@
 //! A real ensemble of ZooKeeper on this machine, for a cluster with several masters.
 
 use super::{ports::Ports, role::Role};
-use crate::usage;
+use crate::{generate::zookeeper::SETTINGS, usage};
 use anyhow::{Context, Result};
 use std::{
     fmt::Write as _,
@@ -59,8 +59,7 @@ impl Ensemble {
             fs::write(home.join("myid"), format!("{number}\n")).context("myid")?;
             let settings = home.join("zoo.cfg");
             let text = format!(
-                "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir={}\nclientPort={port}\nclientPortAddress=127.0.0.1\n\
-                 admin.enableServer=false\nmaxClientCnxns=0\nautopurge.purgeInterval=1\n{peers}",
+                "{SETTINGS}dataDir={}\nclientPort={port}\nclientPortAddress=127.0.0.1\n{peers}",
                 home.display()
             );
             fs::write(&settings, text).context("zoo.cfg")?;

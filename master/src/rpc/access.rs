@@ -86,7 +86,7 @@ fn trusted(keeper: &Keeper) -> Vec<String> {
 fn created(keeper: &Keeper, token: &Token, hash: &str) -> v1::CreatedToken {
     let id = token_id(hash);
     let record = keeper.directory().tokens.get(id).map(|stored| token_record(id, stored));
-    v1::CreatedToken { token: token.reveal(), record, masters: keeper.masters(), administrator_token: String::new() }
+    v1::CreatedToken { token: token.reveal(), record, masters: keeper.masters(), ..Default::default() }
 }
 
 /// The directory as it will be after some changes.
@@ -158,7 +158,12 @@ impl AccessService for Administrators {
         let (hash, new) = (new.hash.clone(), NewToken { account, expires_ms, uses: request.uses, ..new });
         keeper.change(&by, |directory| directory.create_token(&caller, new, moment::now())).await?;
         caller.concerns(format_args!("{} for {what}", token_id(&hash)));
-        Ok(Response::new(created(&keeper, &token, &hash)))
+        // ZooKeeper's password opens the whole registry.
+        let is_administrator = !caller.is_unchecked() && caller.permissions.are_all();
+        let zookeeper = self.security.policy.zookeeper.as_ref();
+        let zookeeper = zookeeper.filter(|_| is_administrator && matches!(kind, Kind::Master | Kind::Service));
+        let zookeeper = zookeeper.map(coordination::Address::reveal).unwrap_or_default();
+        Ok(Response::new(v1::CreatedToken { zookeeper, ..created(&keeper, &token, &hash) }))
     }
 
     async fn withdraw(&self, request: Request<v1::WithdrawRequest>) -> Answer<v1::WithdrawResponse> {

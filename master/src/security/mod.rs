@@ -69,6 +69,8 @@ pub(crate) struct Policy {
     pub(crate) lifetime: Duration,
     /// The directory with the master's credentials.
     pub(crate) directory: PathBuf,
+    /// Where further masters have to stand for election.
+    pub(crate) zookeeper: Option<coordination::Address>,
 }
 
 impl Policy {
@@ -80,6 +82,7 @@ impl Policy {
             is_local,
             lifetime: options.certificate_lifetime,
             directory: options.dir.join(membership::DIRECTORY),
+            zookeeper: options.zk.clone(),
         }
     }
 }

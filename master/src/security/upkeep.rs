@@ -57,7 +57,7 @@ impl Keeper {
         println!(
             "The cluster is secured with a new certificate authority. {here}\n\
              Next steps:\n  \
-               proffer token create agent              prints the command for a new agent; also: master, service\n  \
+               proffer token create all                prints the commands for the other machines\n  \
                proffer user add NAME --may developer   prints a token for a user\n  \
                proffer login {master} < {}   logs the administrator in as another Unix user\n\
              Back up {}: the registry cannot be read without the key in it.",

@@ -7,6 +7,7 @@
 //! - `<!-- needs: PAGE.md -->` writes the files of another page.
 //! - `<!-- run: COMMAND -->` runs a command that readers don't see.
 //! - `<!-- wait: COMMAND -->` repeats a command until it succeeds.
+//! - `<!-- on: ADDRESS… -->` marks a block that the `operations` suite runs on these machines.
 //!
 //! Each line must exit with 0, unless its comment says "exits with N". A line whose comment mentions Ctrl-C is
 //! interrupted after its first output. A line that ends with `&` runs in the background, and its exit code is ignored.
@@ -53,6 +54,7 @@ fn steps(page: &Page) -> Result<Vec<Step>> {
             ("wait", command) => steps.push(Step::Wait(Line::parse(command))),
             ("file", name) => steps.push(Step::Write { name: name.to_owned(), text: block()? }),
             ("needs", other) => steps.extend(files_of(&page.path.with_file_name(other))?),
+            ("on", _) => {}
             _ => bail!("{}: unknown instruction {line}", page.path.display()),
         }
     }
