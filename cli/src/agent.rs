@@ -55,6 +55,10 @@ pub(crate) struct Drain {
     /// Kill the remaining tasks after this time. Default: no deadline.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     deadline: Option<Duration>,
+    /// Let running jobs and run-once apps finish instead of stopping them. Services still move, and the deadline still
+    /// holds.
+    #[arg(long)]
+    let_jobs_finish: bool,
     /// Remove the agents permanently after the drain.
     #[arg(long)]
     mark_gone: bool,
@@ -71,8 +75,8 @@ pub(crate) struct Drain {
 
 pub(crate) async fn run(action: Action) -> Result<ExitCode> {
     match action {
-        Action::Drain(Drain { named, dry_run: true, json, .. }) => {
-            return rehearsal::without(&named.master, &named.agents, json).await;
+        Action::Drain(Drain { named, dry_run: true, json, let_jobs_finish, .. }) => {
+            return rehearsal::without(&named.master, &named.agents, let_jobs_finish, json).await;
         }
         Action::Drain(drain) => drain_all(drain).await?,
         Action::Deactivate(named) => {
@@ -107,6 +111,7 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
 async fn drain_all(drain: Drain) -> Result<()> {
     let mut operator = drain.named.master.operator();
     let agents = find_agents(&mut operator, &drain.named.agents).await?;
+    rehearsal::warn(&mut operator, &agents, drain.let_jobs_finish, "").await;
     for agent in &agents {
         let request = v1::DrainAgentRequest {
             agent_id: agent.id.clone(),
@@ -114,7 +119,10 @@ async fn drain_all(drain: Drain) -> Result<()> {
             deadline_ms: drain.deadline.map(milliseconds),
             mark_gone: drain.mark_gone,
         };
-        operator.drain_agent(request).await?;
+        match drain.let_jobs_finish {
+            true => operator.drain_agent_after_jobs(request).await?,
+            false => operator.drain_agent(request).await?,
+        }
         let when = if agent.state() == v1::AgentState::Connected { "" } else { " as soon as it is connected" };
         eprintln!("agent {} will be drained{when}", agent_name(agent));
     }

@@ -4,6 +4,7 @@ use crate::{
     lists::agents::{condition, unavailability},
     master_option::MasterOption,
     output::{Listed, Output},
+    rehearsal,
     subject::{agent_ids, agent_name, agent_names, find_agents},
     usage,
 };
@@ -26,8 +27,8 @@ pub(crate) struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Schedule maintenance. The master drains the agents at the start and reactivates them at the end. Frameworks see
-    /// both times in their offers.
+    /// Schedule maintenance. The master drains the agents at the start and reactivates them at the end. Jobs start only
+    /// where they can end before it.
     Schedule(Schedule),
     /// Show scheduled maintenance.
     Show(Show),
@@ -121,6 +122,8 @@ async fn schedule(options: Schedule) -> Result<()> {
     let planned = plan(now, options.start, options.within, options.duration).map_err(usage)?;
     let mut operator = options.master.operator();
     let agents = find_agents(&mut operator, &options.agents).await?;
+    let when = if planned.start_ms > milliseconds(now) { "if the maintenance began now, " } else { "" };
+    rehearsal::warn(&mut operator, &agents, false, when).await;
     let request = v1::ScheduleMaintenanceRequest { agent_ids: agent_ids(&agents), unavailability: Some(planned) };
     operator.schedule_maintenance(request).await?;
     let end = planned.end_ms.map_or_else(String::new, |end| format!(" until {}", moment::show(end)));

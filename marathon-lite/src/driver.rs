@@ -172,6 +172,7 @@ impl Shell for MarathonShell {
             Report::Rescinded(offers) => Some(Input::Rescinded(offers)),
             Report::Update(status) => Some(Input::Update(status)),
             Report::Rejected { task, rejection } => Some(Input::Rejected { task, rejection }),
+            Report::AgentNotices(notices) => Some(Input::AgentNotices(notices)),
             Report::Tick => Some(Input::Tick),
             Report::Message { agent, executor, data } => {
                 let data = String::from_utf8_lossy(&data);

@@ -59,6 +59,7 @@ impl Office for MarathonOffice {
             .map_err(|error| Error::Stored(error.to_string()))?;
         let mut builder =
             instance.framework(&self.options.instance, epoch).roles(core.roles().iter().map(Role::as_str));
+        builder = builder.drain_policy(proffer_framework::DrainPolicy::MoveTasks);
         if let Some(user) = &self.options.user {
             builder = builder.user(user);
         }

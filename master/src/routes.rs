@@ -37,7 +37,7 @@ const MACHINES: [Route; 7] = [
     call!("Membership", "Replicate", Master),
 ];
 
-const OPERATORS: [Route; 20] = [
+const OPERATORS: [Route; 21] = [
     call!("Operator", "GetCluster", Caller),
     call!("Operator", "ListAgents", Caller),
     call!("Operator", "ListFrameworks", Caller),
@@ -52,6 +52,7 @@ const OPERATORS: [Route; 20] = [
     call!("Operator", "UpdateRole", Operate).changes("change role"),
     call!("Operator", "DeactivateAgent", Operate).changes("deactivate agent"),
     call!("Operator", "DrainAgent", Operate).changes("drain agent"),
+    call!("Operator", "DrainAgentAfterJobs", Operate).changes("drain agent"),
     call!("Operator", "ReactivateAgent", Operate).changes("reactivate agent"),
     call!("Operator", "MarkAgentGone", Operate).changes("mark agent gone"),
     call!("Operator", "ScheduleMaintenance", Operate).changes("schedule maintenance"),

@@ -21,7 +21,7 @@ pub fn agent(record: &v1::AgentRecord) -> Value {
         "duty": name(record.duty().as_str_name(), "AGENT_DUTY_"),
         "drain": record.drain.map(|drain| json!({
             "max_grace_ms": drain.max_grace_ms, "deadline_ms": drain.deadline_ms, "mark_gone": drain.mark_gone,
-            "maintenance": drain.maintenance,
+            "maintenance": drain.maintenance, "let_jobs_finish": drain.let_jobs_finish,
         })),
         "unavailability": record.unavailability.map(|planned| unavailability(&planned)),
         "version": info.version,

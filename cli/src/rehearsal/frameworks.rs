@@ -6,44 +6,89 @@ use framework_durable::rehearsal::{Answer, Decision, PATH, Question};
 use kit::{api_address::ApiAddress, servers::Servers};
 use proffer_framework::operator::v1;
 use proffer_proto::convert::resources_to_wire;
-use proto_types::Resources;
+use proto_types::{Resources, wording::count};
 use reqwest::{Method, StatusCode};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Asks the frameworks of the affected tasks. Returns their proposals, and a note for each framework that made none.
+/// What the frameworks would do.
+#[derive(Default)]
+pub(super) struct Answers {
+    pub(super) proposals: Vec<v1::Proposal>,
+    /// The tasks that run until their replacements serve, by framework and task id.
+    pub(super) starts_first: BTreeSet<(String, String)>,
+    /// Why frameworks made no proposals.
+    pub(super) notes: Vec<String>,
+}
+
+/// Asks the frameworks of the affected tasks.
 pub(super) async fn ask(
     frameworks: &[v1::FrameworkRecord],
     without: &[String],
+    let_jobs_finish: bool,
     moves: &[v1::Move],
-) -> (Vec<v1::Proposal>, Vec<String>) {
-    let affected: BTreeSet<&str> = moves.iter().filter_map(|one| Some(&*one.task.as_ref()?.framework_id)).collect();
+) -> Answers {
+    let mut affected: BTreeMap<&str, Vec<&String>> = BTreeMap::new();
+    for task in moves.iter().filter_map(|one| one.task.as_ref()) {
+        affected.entry(&task.framework_id).or_default().push(&task.id);
+    }
     let mut taken: BTreeMap<String, Resources> = BTreeMap::new();
-    let (mut proposals, mut notes) = (Vec::new(), Vec::new());
+    let mut answers = Answers::default();
     for framework in frameworks {
-        let Some(info) = framework.info.as_ref().filter(|info| affected.contains(&*info.id)) else {
+        let Some((info, tasks)) = framework.info.as_ref().and_then(|info| Some((info, affected.get(&*info.id)?)))
+        else {
             continue;
         };
+        let keys = tasks.iter().map(|task| (info.id.clone(), String::clone(task)));
+        match framework.drain_policy() {
+            v1::DrainPolicy::FinishJobs if let_jobs_finish => {
+                let stays = |(framework_id, task_id)| v1::Proposal { framework_id, task_id, ..v1::Proposal::default() };
+                answers.proposals.extend(keys.map(stays));
+                let waits = count(tasks.len() as u64, "task");
+                answers.notes.push(format!("the drain waits for {waits} of {} to finish", info.name));
+                continue;
+            }
+            v1::DrainPolicy::MoveTasks => answers.starts_first.extend(keys),
+            v1::DrainPolicy::Unspecified if let_jobs_finish => {
+                answers
+                    .notes
+                    .push(format!("the tasks of {} stop, because it does not support --let-jobs-finish", info.name));
+            }
+            v1::DrainPolicy::FinishJobs | v1::DrainPolicy::Unspecified => {}
+        }
         let question = Question {
             without: without.to_vec(),
             taken: taken.iter().map(|(agent, resources)| (agent.clone(), resources.to_string())).collect(),
+            let_jobs_finish,
         };
         match decisions(framework, &info.webui_url, &question).await {
             Ok(decisions) => {
-                for (Decision { task, agent, reason, .. }, resources) in decisions {
+                for (Decision { task, agent, reason, stops_first, .. }, resources) in decisions {
+                    if stops_first {
+                        answers.starts_first.remove(&(info.id.clone(), task.clone()));
+                    }
                     if !agent.is_empty() {
                         taken.entry(agent.clone()).or_default().add(&resources);
                     }
                     let (framework_id, resources) = (info.id.clone(), resources_to_wire(&resources));
-                    proposals.push(v1::Proposal { framework_id, task_id: task, agent_id: agent, resources, reason });
+                    answers.proposals.push(v1::Proposal {
+                        framework_id,
+                        task_id: task,
+                        agent_id: agent,
+                        resources,
+                        reason,
+                    });
                 }
             }
-            Err(why) => notes.push(format!(
+            Err(why) => answers.notes.push(format!(
                 "the tasks of {} are estimated from resources alone, without constraints: {why:#}",
                 info.name
             )),
         }
+        if framework.drain_policy() == v1::DrainPolicy::MoveTasks && !framework.connected {
+            answers.notes.push(format!("the tasks of {} stay until it is back, or until the deadline", info.name));
+        }
     }
-    (proposals, notes)
+    answers
 }
 
 /// A framework's decisions, each with its resources.

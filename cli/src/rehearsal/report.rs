@@ -5,9 +5,9 @@ use kit::printable;
 use proffer_framework::operator::v1;
 use proto_types::wording::count;
 use serde_json::{Value, json};
-use std::io;
+use std::{collections::BTreeSet, io};
 
-/// The most agents that the summary names.
+/// The most agents that the summary names, and the most tasks that warnings name.
 const NAMED_MAX: usize = 5;
 /// The most characters of a note, which contains a framework's name.
 const NOTE_CHARACTERS_MAX: usize = 600;
@@ -17,6 +17,8 @@ pub(super) struct Report {
     pub(super) agents: Vec<v1::AgentRecord>,
     /// Tasks without a place come first.
     pub(super) moves: Vec<v1::Move>,
+    /// The tasks that run until their replacements serve, by framework and task id.
+    pub(super) starts_first: BTreeSet<(String, String)>,
     /// Where the answer is less certain, and why.
     pub(super) notes: Vec<String>,
 }
@@ -25,6 +27,32 @@ impl Report {
     /// The number of tasks without a place.
     pub(super) fn stranded(&self) -> usize {
         self.moves.iter().filter(|one| one.to.is_none()).count()
+    }
+
+    /// Whether a task stops before a replacement serves.
+    fn stops_first(&self, one: &v1::Move) -> bool {
+        let starts_first =
+            |task: &v1::Subject| self.starts_first.contains(&(task.framework_id.clone(), task.id.clone()));
+        one.to.is_none() || !one.task.as_ref().is_some_and(starts_first)
+    }
+
+    /// What an operator should know before the drain starts. `when` starts each sentence about tasks.
+    pub(super) fn warnings(&self, when: &str) -> Vec<String> {
+        let task = |one: &v1::Move| one.task.as_ref().map(|task| task.id.clone()).unwrap_or_default();
+        let stranded = self.moves.iter().filter(|one| one.to.is_none()).take(NAMED_MAX);
+        let mut lines: Vec<String> = stranded
+            .map(|one| format!("{when}task {} would stop without a replacement: {}", task(one), one.reason))
+            .collect();
+        if let more @ 1.. = self.stranded().saturating_sub(NAMED_MAX) {
+            let more = count(more as u64, "more task");
+            lines.push(format!("{when}{more} would stop without a replacement; `agent drain --dry-run` lists them"));
+        }
+        let restarted: Vec<_> = self.moves.iter().filter(|one| one.to.is_some() && self.stops_first(one)).collect();
+        if let Some(first) = restarted.first() {
+            let (tasks, first) = (count(restarted.len() as u64, "task"), task(first));
+            lines.push(format!("{when}{tasks} would stop before starting again elsewhere, such as {first}"));
+        }
+        lines.iter().chain(&self.notes).map(|line| printable::line(line, NOTE_CHARACTERS_MAX).to_string()).collect()
     }
 
     pub(super) fn print(&self, json: bool) -> io::Result<()> {
@@ -43,6 +71,7 @@ impl Report {
                 "to": one.to.as_ref().map(agent),
                 "reason": one.to.is_none().then_some(&one.reason),
                 "estimated": one.estimated,
+                "stops_first": self.stops_first(one),
             })
         };
         json!({
@@ -58,7 +87,8 @@ impl Report {
         let mut parts = vec![self.summary()];
         for (column, moves) in [("no place, because", stranded), ("to", moving)] {
             if !moves.is_empty() {
-                parts.push(output::table(&["task", "from", column], moves.into_iter().map(cells)));
+                let row = |one: &v1::Move| cells(one, one.to.is_some() && self.stops_first(one));
+                parts.push(output::table(&["task", "from", column], moves.into_iter().map(row)));
             }
         }
         if !self.notes.is_empty() {
@@ -79,7 +109,12 @@ impl Report {
             0 if self.moves.is_empty() => {
                 format!("The cluster can do without {agents}: no task would have to move.")
             }
-            0 => format!("The cluster can do without {agents}: {tasks} would move."),
+            0 => match self.moves.iter().filter(|one| self.stops_first(one)).count() {
+                0 => format!("The cluster can do without {agents}: {tasks} would move."),
+                some => {
+                    format!("The cluster can do without {agents}: {tasks} would move, and {some} would stop first.")
+                }
+            },
             stranded => {
                 format!("The cluster cannot do without {agents}: {stranded} of {tasks} would have no place to go.")
             }
@@ -87,9 +122,10 @@ impl Report {
     }
 }
 
-fn cells(one: &v1::Move) -> Vec<String> {
+fn cells(one: &v1::Move, stops_first: bool) -> Vec<String> {
     let name = |agent: &v1::Subject| if agent.name.is_empty() { agent.id.clone() } else { agent.name.clone() };
     let outcome = one.to.as_ref().map_or_else(|| one.reason.clone(), name);
+    let outcome = if stops_first { format!("{outcome}, stops first") } else { outcome };
     vec![
         one.task.as_ref().map(|task| task.id.clone()).unwrap_or_default(),
         one.from.as_ref().map(name).unwrap_or_default(),

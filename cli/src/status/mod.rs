@@ -32,7 +32,7 @@ pub(crate) struct Options {
 /// Ends with 1 if there is a problem.
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     if !options.without.is_empty() {
-        return crate::rehearsal::without(&options.master, &options.without, options.json).await;
+        return crate::rehearsal::without(&options.master, &options.without, false, options.json).await;
     }
     if options.watch {
         return watch::run(&options.master, options.json).await;

@@ -34,6 +34,7 @@ impl Shell for BatchShell {
             Report::Rescinded(offers) => Input::Rescinded(offers),
             Report::Update(status) => Input::Update(status),
             Report::Rejected { task, rejection } => Input::Rejected { task, rejection },
+            Report::AgentNotices(notices) => Input::AgentNotices(notices),
             Report::Tick => Input::Tick,
             Report::Message { .. } | Report::Failure { .. } => return None,
         })

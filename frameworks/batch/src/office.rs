@@ -27,7 +27,8 @@ impl Office for BatchOffice {
         self.metrics.terms.inc();
         let options = &self.options;
         let builder = instance.framework(&options.instance, objects.epoch().0).roles([&options.role]);
-        let framework = builder.build().map_err(Error::Framework)?;
+        let framework =
+            builder.drain_policy(proffer_framework::DrainPolicy::FinishJobs).build().map_err(Error::Framework)?;
         let stored: Vec<(String, Vec<u8>)> =
             objects.list("").map(|(key, object)| (key.to_owned(), object.value.to_vec())).collect();
         let config = options.core(instance.seat.address(), &instance.member);

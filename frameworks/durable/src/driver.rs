@@ -7,7 +7,7 @@ use crate::{Keeper, Report, Shell, Taken};
 use coordination::objects::CommitError;
 use membership::Member;
 use proffer_framework::{
-    AgentId, Context, ExecutorId, FrameworkId, Offer, OfferId, Rejection, Scheduler, TaskId, TaskStatus,
+    AgentId, AgentNotices, Context, ExecutorId, FrameworkId, Offer, OfferId, Rejection, Scheduler, TaskId, TaskStatus,
 };
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -132,6 +132,10 @@ impl<S: Shell> Scheduler for Driver<S> {
 
     fn failure(&mut self, context: &mut Context<'_>, agent: AgentId, executor: Option<ExecutorId>, message: &str) {
         self.take(context, Report::Failure { agent, executor, message: message.to_owned() });
+    }
+
+    fn agent_notices(&mut self, context: &mut Context<'_>, notices: AgentNotices) {
+        self.take(context, Report::AgentNotices(notices));
     }
 
     fn timer(&mut self, context: &mut Context<'_>, _token: u64) {

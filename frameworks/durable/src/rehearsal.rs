@@ -62,6 +62,9 @@ pub struct Question {
     /// What other frameworks take, as text, by the agent's id.
     #[serde(default)]
     pub taken: BTreeMap<String, String>,
+    /// Whether running jobs may finish.
+    #[serde(default)]
+    pub let_jobs_finish: bool,
 }
 
 /// The body of an answer.
@@ -83,6 +86,8 @@ pub struct Decision {
     pub resources: String,
     /// Why the task has no place to go. Empty if it has one.
     pub reason: String,
+    /// Whether the task stops before its replacement starts, although the framework moves tasks itself.
+    pub stops_first: bool,
 }
 
 /// Why a framework cannot do a dry run.
@@ -115,6 +120,7 @@ pub async fn scenario(operator: &mut Operator, body: &[u8]) -> Result<Scenario, 
     let question: Question = serde_json::from_slice(body).map_err(wrong)?;
     let without = question.without.iter().map(|id| id.parse().map_err(wrong)).collect::<Result<_, _>>()?;
     let mut scenario = imagine(operator, without, &BTreeSet::new()).await?;
+    scenario.let_jobs_finish = question.let_jobs_finish;
     for (agent, resources) in &question.taken {
         scenario.take(&agent.parse().map_err(wrong)?, &resources.parse().map_err(wrong)?);
     }
@@ -150,6 +156,7 @@ pub async fn imagine(
         without,
         vacancies: listed.vacancies.into_iter().map(vacancy).collect::<Result<_, Unanswered>>()?,
         headrooms: listed.headrooms.into_iter().map(headroom).collect::<Result<_, Unanswered>>()?,
+        let_jobs_finish: false,
     })
 }
 
@@ -161,7 +168,8 @@ pub fn answer(fates: &Fates) -> Value {
     let decision = |(task, fate): &(_, Fate)| {
         let mut decision = Decision { task: ToString::to_string(task), ..Decision::default() };
         match fate {
-            Fate::Moves(agent, resources) => {
+            Fate::Moves(agent, resources) | Fate::Restarts(agent, resources) => {
+                decision.stops_first = matches!(fate, Fate::Restarts(..));
                 decision.agent = agent.to_string();
                 decision.resources = resources.iter().filter(is_pooled).cloned().collect::<Resources>().to_string();
             }

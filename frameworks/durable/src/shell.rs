@@ -3,7 +3,9 @@
 use crate::{Keeper, Term, Ticket};
 use durable_core::Machine;
 use membership::Member;
-use proffer_framework::{AgentId, Context, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus};
+use proffer_framework::{
+    AgentId, AgentNotices, Context, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus,
+};
 use std::{collections::BTreeMap, ops::Deref, time::Duration};
 
 /// A framework's own part of the driver: it turns reports and messages into inputs, and carries out deeds.
@@ -79,6 +81,8 @@ pub enum Report {
         /// The reason.
         message: String,
     },
+    /// Drains or maintenance of agents have changed.
+    AgentNotices(AgentNotices),
     /// Time has passed.
     Tick,
 }

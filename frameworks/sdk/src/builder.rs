@@ -11,6 +11,7 @@ use framework_core::{Config, TASKS_MAX};
 use proto_types::{
     FrameworkInfo, Labels, Role,
     constraints::OfferConstraints,
+    drain::DrainPolicy,
     framework::FAILOVER_TIMEOUT_DEFAULT,
     scheduling::{Credit, Wants},
 };
@@ -45,6 +46,7 @@ pub struct Builder {
     suppressed: Vec<String>,
     constraints: BTreeMap<String, OfferConstraints>,
     credit: Credit,
+    drain_policy: DrainPolicy,
     id_file: Option<PathBuf>,
     #[cfg(feature = "zookeeper")]
     id_address: Option<String>,
@@ -68,6 +70,7 @@ impl Framework {
             suppressed: Vec::new(),
             constraints: BTreeMap::new(),
             credit: Credit::default(),
+            drain_policy: DrainPolicy::default(),
             id_file: None,
             #[cfg(feature = "zookeeper")]
             id_address: None,
@@ -167,6 +170,14 @@ impl Builder {
         self
     }
 
+    /// Sets what happens to the framework's tasks when their agent drains. With any other policy than the default, the
+    /// driver calls [`Scheduler::agent_notices`]. Default: the master kills the tasks, as masters before 0.3 always do.
+    #[must_use]
+    pub fn drain_policy(mut self, policy: DrainPolicy) -> Self {
+        self.drain_policy = policy;
+        self
+    }
+
     /// Stores the framework's id in this file, so that the next scheduler takes over its tasks. By default, every run
     /// registers a new framework.
     #[must_use]
@@ -253,6 +264,7 @@ impl Builder {
             // A wall clock that was set back must not make the next scheduler the older one.
             incarnation: self.incarnation.unwrap_or(now.max(last + 1)),
             wants: Wants { suppressed, constraints, credit: self.credit },
+            drain_policy: self.drain_policy,
             masters,
             request_prefix: format!("{now:x}-{:x}", rand::random::<u64>()),
             check: mistakes,

@@ -352,6 +352,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             Notice::Rejected { task, rejection } => scheduler.rejected(context, task, rejection),
             Notice::Message { agent, executor, data } => scheduler.message(context, agent, executor, data),
             Notice::Failure { agent, executor, message } => scheduler.failure(context, agent, executor, &message),
+            Notice::AgentNotices(notices) => scheduler.agent_notices(context, notices),
             Notice::Refused { call, refusal } => scheduler.refused(context, call, refusal),
         });
     }

@@ -41,8 +41,10 @@ pub use task::{InvalidTask, TaskBuilder, task};
 pub use proto_types::{
     AgentId, AgentInfo, ClusterId, DirectoryId, ExecutorId, Filters, FrameworkId, KillPolicy, Offer, OfferId,
     Rejection, RejectionKind, ResourceName, Resources, Role, Scalar, TaskId, TaskInfo, TaskState, TaskStatus,
-    agent::Unavailability,
-    constraints, container, health,
+    agent::{Drain, Unavailability},
+    constraints, container,
+    drain::{AgentNotice, AgentNotices, DrainPolicy},
+    health,
     reconcile::Query,
     resources,
     scheduling::{Acceptance, Explanation, ReasonLine, Refusal, Subject},

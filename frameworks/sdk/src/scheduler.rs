@@ -2,7 +2,8 @@
 
 use crate::Context;
 use proto_types::{
-    AgentId, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus, scheduling::Refusal,
+    AgentId, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus, drain::AgentNotices,
+    scheduling::Refusal,
 };
 
 /// The handlers of a scheduler. They react to offers and status updates.
@@ -47,6 +48,9 @@ pub trait Scheduler: Send {
 
     /// An agent or one of its executors is lost. Its tasks get separate updates.
     fn failure(&mut self, context: &mut Context<'_>, agent: AgentId, executor: Option<ExecutorId>, message: &str) {}
+
+    /// Drains or maintenance of agents have changed. The driver only calls this with [`crate::Builder::drain_policy`].
+    fn agent_notices(&mut self, context: &mut Context<'_>, notices: AgentNotices) {}
 
     /// The master refused a whole call. This indicates a bug in the scheduler.
     fn refused(&mut self, context: &mut Context<'_>, call: &'static str, refusal: Refusal) {

@@ -246,11 +246,32 @@ impl RunSpec {
         matches!(self, Self::App(app) if app.is_single_instance())
     }
 
+    /// Whether an instance must have ended before another takes its place: it has data, two at once do harm, or each is a
+    /// run that counts.
+    #[must_use]
+    pub fn is_exclusive(&self) -> bool {
+        self.is_single_instance() || self.is_resident() || self.run_once().is_some()
+    }
+
+    /// How many instances of `wanted` have to serve at any time while some move off draining agents, and how many may
+    /// exist. Unless the second number exceeds `wanted`, an instance stops before its replacement starts.
+    #[must_use]
+    pub fn drain_bounds(&self, wanted: u32) -> (u32, u32) {
+        if self.is_exclusive() {
+            return (0, wanted);
+        }
+        let (strategy, instances) = (self.upgrade_strategy(), f64::from(wanted));
+        let minimum = (instances * strategy.minimum_health_capacity).ceil() as u32;
+        let maximum = (instances * (1.0 + strategy.maximum_over_capacity)) as u32;
+        // Unlike in a deployment, any allowance is enough for one more, so that small apps move without a gap too.
+        let may_grow = strategy.maximum_over_capacity > 0.0 || minimum >= wanted;
+        (minimum, maximum.max(wanted.saturating_add(may_grow.into())))
+    }
+
     /// Whether others take the places of instances that are being killed before those have ended. One that is drained does its
     /// work no more, and may take long. But where two at once do harm, or each is a run that counts, its end is waited for.
     #[must_use]
     pub fn replaces_drained(&self) -> bool {
-        let waits = self.is_single_instance() || self.is_resident() || self.run_once().is_some();
-        self.drain().is_some_and(|drain| !drain.is_zero()) && !waits
+        self.drain().is_some_and(|drain| !drain.is_zero()) && !self.is_exclusive()
     }
 }

@@ -163,6 +163,7 @@ fn view() -> View {
     };
     let versions = [(at(1000), Arc::new(old)), (at(2000), Arc::new(web))].into_iter().collect();
     View {
+        awaited: Default::default(),
         framework: Some(FrameworkId::new("F-1").unwrap()),
         instances: [
             (path("/shop/web"), by_id(vec![healthy, unknown, staged])),

@@ -136,10 +136,8 @@ impl Master {
         incarnation: u64,
         principal: &Principal,
     ) -> LogIndex {
-        let registered = self.now.wall;
-        let fact = Fact::FrameworkRegistered { info: Arc::clone(&info), incarnation, registered };
-        let written = self.out.append(principal, fact);
-        let mut framework = Framework::new(info, incarnation, principal.clone(), registered);
+        let mut framework = Framework::new(info, incarnation, principal.clone(), self.now.wall);
+        let written = self.out.append(principal, framework.fact());
         framework.written = Some(written);
         self.frameworks.insert(id, framework);
         written

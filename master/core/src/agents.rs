@@ -37,6 +37,8 @@ pub(crate) struct Agents {
     pub(crate) touched: Touched<AgentId>,
     /// Those whose tasks have to end.
     pub(crate) draining: BTreeSet<AgentId>,
+    /// Those whose drain or maintenance has changed since schedulers were last told.
+    pub(crate) notices_due: BTreeSet<AgentId>,
     /// When maintenance begins or ends.
     pub(crate) maintenance: BTreeSet<(Wall, AgentId)>,
     /// Those that are gone, oldest first.
@@ -297,7 +299,9 @@ impl Agents {
     /// Has the agent do what operators want now.
     pub(crate) fn set_duty(&mut self, id: &AgentId, duty: Duty, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
+        let is_news = agent.duty.drain() != duty.drain();
         (agent.duty, agent.duty_by) = (duty, by.clone());
+        self.notices_due.extend(is_news.then(|| id.clone()));
         if matches!(duty, Duty::Draining(_)) {
             self.draining.insert(id.clone());
         } else {
@@ -310,6 +314,7 @@ impl Agents {
         let Some(agent) = self.change(id) else { return };
         let old = std::mem::replace(&mut agent.unavailability, planned);
         agent.unavailability_by = by.clone();
+        self.notices_due.extend((old != planned).then(|| id.clone()));
         self.set_edges(id, old, planned);
     }
 

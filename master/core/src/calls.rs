@@ -265,7 +265,8 @@ impl Master {
         for ((agent_id, framework), tasks) in by_agent {
             let Some(agent) = self.agents.get(&agent_id) else { continue };
             if let Some(link) = agent.link {
-                self.out.send_agent(agent.written, link, ToAgent::Kill { framework, tasks, policy, max_grace: None });
+                let max_grace = agent.duty.drain().and_then(|drain| drain.max_grace);
+                self.out.send_agent(agent.written, link, ToAgent::Kill { framework, tasks, policy, max_grace });
             }
         }
     }

@@ -2,8 +2,9 @@
 
 use crate::{LogIndex, Master, agents::Agent, effect::AgentStanding, timers::Timer};
 use proto_types::{
-    AgentId, FrameworkId, KillPolicy, Principal, TaskId, TaskState, TaskStatus,
+    AgentId, FrameworkId, KillPolicy, Principal, TaskId, TaskKey, TaskState, TaskStatus,
     agent::{Drain, Duty},
+    drain::DrainPolicy,
     link::ToAgent,
     registry::Fact,
     status::Reason,
@@ -18,8 +19,9 @@ impl Master {
     /// maintenance, it stays so when that ends.
     pub(crate) fn deactivate(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
-        if let Some(drain) = agent.duty.drain().filter(|drain| drain.maintenance) {
-            return Some(self.begin_drain(id, principal, Drain { maintenance: false, ..drain }));
+        if let Some(mut drain) = agent.duty.drain().filter(|drain| drain.maintenance) {
+            drain.maintenance = false;
+            return Some(self.begin_drain(id, principal, drain));
         }
         if agent.duty != Duty::Active {
             return agent.written;
@@ -112,7 +114,27 @@ impl Master {
         self.kill_for_drain(id);
     }
 
-    /// Tells a draining agent to end its tasks. It is told again whenever it comes back, until none is left.
+    /// Stores the policy of the framework's latest scheduler. A new leader needs it before that scheduler returns.
+    pub(crate) fn set_drain_policy(&mut self, id: &FrameworkId, policy: DrainPolicy) {
+        let Some(framework) = self.frameworks.change(id).filter(|one| one.drain_policy != policy) else { return };
+        let before = std::mem::replace(&mut framework.drain_policy, policy);
+        framework.written = Some(self.out.append(&framework.principal, framework.fact()));
+        if before != DrainPolicy::StopTasks {
+            // The new scheduler may not move the tasks that were left to the old one.
+            self.agents.draining.clone().iter().for_each(|agent| self.kill_for_drain(agent));
+        }
+    }
+
+    /// Whether the drain of the task's agent leaves it to its framework for now.
+    pub(crate) fn is_kept(&self, agent: &Agent, key: &TaskKey) -> bool {
+        let (Some(drain), Some(framework)) = (agent.duty.drain(), self.frameworks.get(&key.framework)) else {
+            return false;
+        };
+        framework.drain_policy.keeps_tasks(drain) && !framework.removed && !is_overdue(agent, drain)
+    }
+
+    /// Tells a draining agent to end its tasks, except those that their frameworks keep until the deadline. It is told
+    /// again whenever it comes back, until none is left.
     pub(crate) fn kill_for_drain(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         let (Duty::Draining(drain), Some(link), after) = (agent.duty, agent.link, agent.written) else { return };
@@ -123,7 +145,9 @@ impl Master {
             (KillPolicy::default(), drain.max_grace)
         };
         let mut kills: BTreeMap<FrameworkId, Vec<TaskId>> = BTreeMap::new();
-        for key in self.tasks_of_agent(id).into_iter().chain(agent.strays.keys().cloned()) {
+        // A task that its framework is stopping already gets the drain's limit too.
+        let is_due = |key: &TaskKey| !self.is_kept(agent, key) || agent.kills.contains_key(key);
+        for key in self.tasks_of_agent(id).into_iter().filter(is_due).chain(agent.strays.keys().cloned()) {
             kills.entry(key.framework).or_default().push(key.task);
         }
         for (framework, tasks) in kills {

@@ -6,6 +6,7 @@ use proto_types::{
     AgentId, AgentInfo, Epoch, ExecutorId, FrameworkId, FrameworkInfo, Offer, OfferId, Principal, ReservationInfo,
     Resources, Role, TaskInfo, TaskKey, TaskStatus,
     agent::{Duty, Unavailability},
+    drain::DrainPolicy,
     link::ToAgent,
     registry::RegistryChange,
     resources::{Limits, Quantities},
@@ -179,6 +180,8 @@ pub struct FrameworkView {
     pub connected: bool,
     /// Which scheduler.
     pub incarnation: u64,
+    /// What happens to its tasks when their agent drains.
+    pub drain_policy: DrainPolicy,
     /// When it is removed if its scheduler does not come back.
     pub deadline: Option<Wall>,
     /// Roles without offers.

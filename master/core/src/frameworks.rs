@@ -14,6 +14,8 @@ use crate::{
 use imbl::OrdSet;
 use proto_types::{
     AgentId, FrameworkId, FrameworkInfo, OfferId, Principal, Role, SessionId, TaskId, TaskKey,
+    drain::DrainPolicy,
+    registry::Fact,
     resources::Quantities,
     scheduling::Wants,
     time::{Monotonic, Wall},
@@ -56,6 +58,7 @@ pub(crate) struct Framework {
     /// Acceptances in a row of which every task was refused.
     pub(crate) rejections: u32,
     pub(crate) wants: Wants,
+    pub(crate) drain_policy: DrainPolicy,
     pub(crate) suppressed: OrdSet<Role>,
     pub(crate) tasks: BTreeMap<TaskId, Task>,
     /// Tasks that are over and acknowledged, oldest first.
@@ -132,6 +135,7 @@ impl Framework {
             neglect: Neglect::default(),
             rejections: 0,
             wants: Wants::default(),
+            drain_policy: DrainPolicy::default(),
             suppressed: OrdSet::new(),
             tasks: BTreeMap::new(),
             completed: VecDeque::new(),
@@ -151,6 +155,12 @@ impl Framework {
             active_tasks: 0,
             lost_tasks: 0,
         }
+    }
+
+    /// The fact that stores the framework as it is now.
+    pub(crate) fn fact(&self) -> Fact {
+        let Self { incarnation, registered, drain_policy, .. } = *self;
+        Fact::FrameworkRegistered { info: Arc::clone(&self.info), incarnation, registered, drain_policy }
     }
 
     pub(crate) fn is_connected(&self) -> bool {
@@ -184,6 +194,7 @@ impl Framework {
             principal: self.principal.clone(),
             registered: self.registered,
             removed: self.removed,
+            drain_policy: self.drain_policy,
         }
     }
 }

@@ -140,6 +140,8 @@ pub enum OperatorCall {
         deadline: Option<Duration>,
         /// Whether the agent is gone for good once it is drained.
         mark_gone: bool,
+        /// Whether running jobs may finish.
+        let_jobs_finish: bool,
     },
     /// Has an agent offered again.
     ReactivateAgent(AgentId),

@@ -43,6 +43,7 @@ mod liveness;
 mod maintenance;
 mod minted;
 mod neglect;
+mod notices;
 mod offers;
 mod operate;
 mod output;
@@ -136,6 +137,7 @@ impl Master {
             Input::Operate { call, principal, body } => self.on_operate(call, &principal, body),
         }
         self.conclude_drains();
+        self.send_notices();
         self.publish();
         if effects.is_empty() {
             // Effects are large, so they are not copied if that can be avoided.

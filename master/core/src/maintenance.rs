@@ -58,8 +58,13 @@ impl Master {
         if planned.end.is_some_and(|end| end <= self.now.wall) {
             self.end_maintenance(id, &principal);
         } else if duty.drain().is_none() {
+            let mut drain = Drain::default();
             // An agent that an operator deactivated is not offered again by the end of its maintenance.
-            let drain = Drain { maintenance: duty == Duty::Active, ..Drain::default() };
+            drain.maintenance = duty == Duty::Active;
+            self.drain(id, &principal, drain);
+        } else if let Duty::Draining(mut drain) = duty {
+            // Jobs had their time until the maintenance.
+            drain.let_jobs_finish = false;
             self.drain(id, &principal, drain);
         }
     }

@@ -52,9 +52,10 @@ impl Master {
             OperatorCall::DeactivateAgent(id) => {
                 return self.on_agents(call, &[id], "agent_id", |master, id| master.deactivate(id, principal));
             }
-            OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone } => {
-                let deadline = deadline.map(|left| Wall(self.now.wall.0.saturating_add(millis(left))));
-                let drain = Drain { max_grace, deadline, mark_gone, maintenance: false };
+            OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone, let_jobs_finish } => {
+                let mut drain = Drain::default();
+                drain.deadline = deadline.map(|left| Wall(self.now.wall.0.saturating_add(millis(left))));
+                (drain.max_grace, drain.mark_gone, drain.let_jobs_finish) = (max_grace, mark_gone, let_jobs_finish);
                 return self.on_agents(call, &[agent], "agent_id", |master, id| master.drain(id, principal, drain));
             }
             OperatorCall::ReactivateAgent(id) => {

@@ -58,6 +58,7 @@ impl Master {
         for change in registry {
             master.replay(change, &mut remaining);
         }
+        master.agents.notices_due.clear();
         master.arm(&remaining);
         master
     }
@@ -134,17 +135,19 @@ impl Master {
                     }
                 }
             }
-            Fact::FrameworkRegistered { info, incarnation, registered } => {
+            Fact::FrameworkRegistered { info, incarnation, registered, drain_policy } => {
                 let Some(id) = info.id.clone() else { return };
                 match self.frameworks.change(&id) {
                     Some(framework) => {
-                        (framework.info, framework.incarnation) = (info, incarnation);
+                        (framework.info, framework.incarnation, framework.drain_policy) =
+                            (info, incarnation, drain_policy);
                         if change.principal.is_verified() {
                             framework.principal = change.principal;
                         }
                     }
                     None => {
-                        let framework = Framework::new(info, incarnation, change.principal, registered);
+                        let mut framework = Framework::new(info, incarnation, change.principal, registered);
+                        framework.drain_policy = drain_policy;
                         self.frameworks.insert(id, framework);
                     }
                 }
@@ -259,9 +262,7 @@ impl Master {
             }
         }
         for (id, framework) in self.frameworks.iter().filter(|(_, framework)| !framework.removed) {
-            let (incarnation, registered) = (framework.incarnation, framework.registered);
-            let info = Arc::clone(&framework.info);
-            push(&framework.principal, Fact::FrameworkRegistered { info, incarnation, registered });
+            push(&framework.principal, framework.fact());
             if let Some(away) = &framework.away {
                 let remaining = away.deadline.since(self.now.monotonic);
                 push(&framework.principal, Fact::FrameworkDisconnected { framework: id.clone(), remaining });

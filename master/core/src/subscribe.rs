@@ -119,6 +119,7 @@ impl Master {
         let id = request.framework.id.clone().unwrap_or_else(|| self.mint.framework());
         let info = Arc::new(FrameworkInfo { id: Some(id.clone()), ..request.framework.clone() });
         self.store_framework(id.clone(), info, request.incarnation, principal);
+        self.set_drain_policy(&id, request.drain_policy);
         self.take_wants(&id, request.wants.clone());
         self.subscribe_roles(&id);
         self.seat(&id, connection, request);
@@ -126,6 +127,7 @@ impl Master {
 
     fn reregister_framework(&mut self, id: &FrameworkId, principal: &Principal, request: &Subscribe) {
         self.replace_description(id, principal, request.framework.clone(), Some(request.incarnation));
+        self.set_drain_policy(id, request.drain_policy);
         self.take_wants(id, request.wants.clone());
         let Some(framework) = self.frameworks.change(id) else { return };
         framework.subscriber = principal.clone();
@@ -158,9 +160,7 @@ impl Master {
         let info = Arc::new(info);
         let old = std::mem::replace(&mut framework.info, Arc::clone(&info));
         framework.incarnation = incarnation;
-        let registered = framework.registered;
-        let fact = Fact::FrameworkRegistered { info: Arc::clone(&info), incarnation, registered };
-        framework.written = Some(self.out.append(principal, fact));
+        framework.written = Some(self.out.append(principal, framework.fact()));
         let kept: BTreeSet<&Role> = info.roles.iter().collect();
         let dropped: BTreeSet<Role> = old.roles.iter().filter(|role| !kept.contains(role)).cloned().collect();
         let lost = |role: &Role| dropped.contains(role);
@@ -226,6 +226,7 @@ impl Master {
         self.connect(id, connection);
         let event = self.subscribed(id, session, false);
         self.tell(id, None, event);
+        self.send_notice_snapshot(id);
         self.pump(id);
     }
 

@@ -56,7 +56,8 @@ pub(super) fn of_agent(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Ac
 pub(super) fn drain(scene: &Scene, id: &AgentId, agent: &AgentView) -> Action {
     let (name, tasks) = (&agent.info.hostname, count(agent.tasks.into(), "task"));
     let explanation = format!(
-        "Stops {tasks} on {name}, and starts no new ones there. Each task's framework decides whether to replace it."
+        "Moves or stops {tasks} on {name}, and starts no new ones there. Services start their replacements first \
+         if there is room."
     );
     Action::post(format!("Drain {name}"), DRAIN, explanation)
         .hidden("agent", id)

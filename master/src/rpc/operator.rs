@@ -123,6 +123,24 @@ impl Operators {
             _ => Err(Status::internal("internal error: unexpected answer to a request for an explanation")),
         }
     }
+
+    async fn drain(
+        &self,
+        request: Request<v1::DrainAgentRequest>,
+        let_jobs_finish: bool,
+    ) -> Result<Response<v1::DrainAgentResponse>, Status> {
+        let principal = operator(&request, |request| request.agent_id.clone())?;
+        let request = request.into_inner();
+        let call = OperatorCall::DrainAgent {
+            agent: agent_id(&request.agent_id)?,
+            max_grace: request.max_grace_ms.map(Duration::from_millis),
+            deadline: request.deadline_ms.map(Duration::from_millis),
+            mark_gone: request.mark_gone,
+            let_jobs_finish,
+        };
+        self.handle.operate(principal, call).await?;
+        Ok(Response::new(v1::DrainAgentResponse {}))
+    }
 }
 
 #[tonic::async_trait]
@@ -279,16 +297,14 @@ impl OperatorService for Operators {
         &self,
         request: Request<v1::DrainAgentRequest>,
     ) -> Result<Response<v1::DrainAgentResponse>, Status> {
-        let principal = operator(&request, |request| request.agent_id.clone())?;
-        let request = request.into_inner();
-        let call = OperatorCall::DrainAgent {
-            agent: agent_id(&request.agent_id)?,
-            max_grace: request.max_grace_ms.map(Duration::from_millis),
-            deadline: request.deadline_ms.map(Duration::from_millis),
-            mark_gone: request.mark_gone,
-        };
-        self.handle.operate(principal, call).await?;
-        Ok(Response::new(v1::DrainAgentResponse {}))
+        self.drain(request, false).await
+    }
+
+    async fn drain_agent_after_jobs(
+        &self,
+        request: Request<v1::DrainAgentRequest>,
+    ) -> Result<Response<v1::DrainAgentResponse>, Status> {
+        self.drain(request, true).await
     }
 
     async fn reactivate_agent(

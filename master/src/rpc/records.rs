@@ -57,6 +57,7 @@ pub(crate) fn framework_record(id: &FrameworkId, view: &FrameworkView) -> v1::Fr
         principal: view.principal.to_string(),
         registered_ms: view.registered.0,
         removed: view.removed,
+        drain_policy: v1::DrainPolicy::from(view.drain_policy).into(),
     }
 }
 

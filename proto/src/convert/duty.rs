@@ -2,15 +2,18 @@
 
 use super::{
     Invalid,
-    at::{At, required},
+    agent::{agent_info, agent_info_to_wire},
+    at::{At, optional, required},
     readable,
-    text::{millis, to_millis},
+    text::{id, millis, to_millis},
 };
 use crate::v1;
 use proto_types::{
     agent::{Drain, Unavailability},
+    drain::{AgentNotice, DrainPolicy},
     time::Wall,
 };
+use std::sync::Arc;
 
 readable! { v1::Unavailability => Unavailability: unavailability; }
 
@@ -41,12 +44,13 @@ impl From<Unavailability> for v1::Unavailability {
 }
 
 pub(crate) fn drain(wire: v1::AgentDrain) -> Drain {
-    Drain {
-        max_grace: wire.max_grace_ms.map(millis),
-        deadline: wire.deadline_ms.map(Wall),
-        mark_gone: wire.mark_gone,
-        maintenance: wire.maintenance,
-    }
+    let mut drain = Drain::default();
+    drain.max_grace = wire.max_grace_ms.map(millis);
+    drain.deadline = wire.deadline_ms.map(Wall);
+    drain.mark_gone = wire.mark_gone;
+    drain.maintenance = wire.maintenance;
+    drain.let_jobs_finish = wire.let_jobs_finish;
+    drain
 }
 
 impl From<Drain> for v1::AgentDrain {
@@ -56,6 +60,46 @@ impl From<Drain> for v1::AgentDrain {
             deadline_ms: drain.deadline.map(|deadline| deadline.0),
             mark_gone: drain.mark_gone,
             maintenance: drain.maintenance,
+            let_jobs_finish: drain.let_jobs_finish,
+        }
+    }
+}
+
+/// A policy that only a later release knows counts as none, as it does for masters that know no policies.
+pub(crate) fn drain_policy(number: i32) -> DrainPolicy {
+    match v1::DrainPolicy::try_from(number) {
+        Ok(v1::DrainPolicy::MoveTasks) => DrainPolicy::MoveTasks,
+        Ok(v1::DrainPolicy::FinishJobs) => DrainPolicy::FinishJobs,
+        Ok(v1::DrainPolicy::Unspecified) | Err(_) => DrainPolicy::StopTasks,
+    }
+}
+
+impl From<DrainPolicy> for v1::DrainPolicy {
+    fn from(policy: DrainPolicy) -> Self {
+        match policy {
+            DrainPolicy::MoveTasks => Self::MoveTasks,
+            DrainPolicy::FinishJobs => Self::FinishJobs,
+            _ => Self::Unspecified,
+        }
+    }
+}
+
+pub(crate) fn agent_notice(wire: v1::AgentNotice, at: &At<'_>) -> Result<AgentNotice, Invalid> {
+    Ok(AgentNotice::new(
+        id(&wire.agent_id, &at.field("agent_id"))?,
+        Arc::new(agent_info(required(wire.agent, &at.field("agent"))?, &at.field("agent"))?),
+        wire.drain.map(drain),
+        optional(wire.unavailability, &at.field("unavailability"), unavailability)?,
+    ))
+}
+
+impl From<&AgentNotice> for v1::AgentNotice {
+    fn from(notice: &AgentNotice) -> Self {
+        Self {
+            agent_id: notice.agent.to_string(),
+            agent: Some(agent_info_to_wire(&notice.agent_info, &notice.agent_info.resources)),
+            drain: notice.drain.map(Into::into),
+            unavailability: notice.unavailability.map(Into::into),
         }
     }
 }

@@ -126,8 +126,8 @@ fn framework_registered(wire: v1::FrameworkRegistered, at: &At<'_>) -> Result<Fa
     if info.id.is_none() {
         return Err(at.field("info").field("id").missing());
     }
-    let registered = Wall(wire.registered_ms);
-    Ok(Fact::FrameworkRegistered { info: Arc::new(info), incarnation: wire.incarnation, registered })
+    let (registered, drain_policy) = (Wall(wire.registered_ms), duty::drain_policy(wire.drain_policy));
+    Ok(Fact::FrameworkRegistered { info: Arc::new(info), incarnation: wire.incarnation, registered, drain_policy })
 }
 
 impl From<&RegistryChange> for v1::RegistryChange {
@@ -189,11 +189,12 @@ impl From<&Fact> for Change {
                 agent_id: agent.to_string(),
                 volume_ids: texts(volumes),
             }),
-            Fact::FrameworkRegistered { info, incarnation, registered } => {
+            Fact::FrameworkRegistered { info, incarnation, registered, drain_policy } => {
                 Self::FrameworkRegistered(v1::FrameworkRegistered {
                     info: Some((&**info).into()),
                     incarnation: *incarnation,
                     registered_ms: registered.0,
+                    drain_policy: crate::v1::DrainPolicy::from(*drain_policy).into(),
                 })
             }
             Fact::FrameworkDisconnected { framework, remaining } => {

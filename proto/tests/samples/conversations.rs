@@ -8,6 +8,7 @@ use proptest::{
 use proto_types::{
     Epoch, ExecutorId, FrameworkId, GpuDevice, Rejection, RejectionKind, SessionId, TaskId, TaskInfo, TaskKey,
     agent::Drain,
+    drain::{AgentNotice, AgentNotices, DrainPolicy},
     executing::{FromExecutor, NumberedStatus, Subscription, TaskLaunch, ToExecutor},
     files::{FileAction, FileRequest, OpenData},
     link::{
@@ -43,8 +44,9 @@ fn resume() -> impl Strategy<Value = Resume> {
 pub(crate) fn subscribe() -> impl Strategy<Value = Subscribe> {
     roles().prop_flat_map(|roles| {
         let ids = (option::of(id()), option::of(id()));
-        (framework_info(roles.clone()), any::<u64>(), ids, wants(roles), option::of(resume())).prop_map(
-            |(framework, incarnation, (scheduler, cluster), wants, resume)| Subscribe {
+        (framework_info(roles.clone()), any::<u64>(), ids, wants(roles), option::of(resume()), drain_policy()).prop_map(
+            |(framework, incarnation, (scheduler, cluster), wants, resume, drain_policy)| Subscribe {
+                drain_policy,
                 framework,
                 incarnation,
                 scheduler,
@@ -135,6 +137,7 @@ pub(crate) fn event() -> impl Strategy<Value = NumberedEvent> {
             executor,
             message
         }),
+        agent_notices().prop_map(Event::AgentNotices),
         Just(Event::Heartbeat),
         (reason, text()).prop_map(|(reason, message)| Event::Closed { reason, message }),
     ];
@@ -380,17 +383,34 @@ pub(crate) fn to_executor() -> impl Strategy<Value = ToExecutor> {
 }
 
 fn drain() -> impl Strategy<Value = Drain> {
-    (option::of(duration()), option::of(wall()), any::<bool>(), any::<bool>())
-        .prop_map(|(max_grace, deadline, mark_gone, maintenance)| Drain { max_grace, deadline, mark_gone, maintenance })
+    (option::of(duration()), option::of(wall()), any::<[bool; 3]>()).prop_map(|(max_grace, deadline, flags)| {
+        let mut drain = Drain::default();
+        (drain.max_grace, drain.deadline) = (max_grace, deadline);
+        [drain.mark_gone, drain.maintenance, drain.let_jobs_finish] = flags;
+        drain
+    })
+}
+
+fn drain_policy() -> impl Strategy<Value = DrainPolicy> {
+    prop::sample::select(vec![DrainPolicy::StopTasks, DrainPolicy::MoveTasks, DrainPolicy::FinishJobs])
+}
+
+fn agent_notices() -> impl Strategy<Value = AgentNotices> {
+    let notice = (offer(), option::of(drain()))
+        .prop_map(|(offer, drain)| AgentNotice::new(offer.agent, offer.agent_info, drain, offer.unavailability));
+    (vec(notice, 0..3), any::<bool>()).prop_map(|(notices, snapshot)| AgentNotices::new(notices, snapshot))
 }
 
 /// What is stored.
 pub(crate) fn registry_change() -> impl Strategy<Value = RegistryChange> {
     let registered = roles().prop_flat_map(framework_info).prop_flat_map(|info| {
-        (id(), any::<u64>(), wall()).prop_map(move |(id, incarnation, registered)| Fact::FrameworkRegistered {
-            info: Arc::new(proto_types::FrameworkInfo { id: Some(id), ..info.clone() }),
-            incarnation,
-            registered,
+        (id(), any::<u64>(), wall(), drain_policy()).prop_map(move |(id, incarnation, registered, drain_policy)| {
+            Fact::FrameworkRegistered {
+                drain_policy,
+                info: Arc::new(proto_types::FrameworkInfo { id: Some(id), ..info.clone() }),
+                incarnation,
+                registered,
+            }
         })
     });
     let fact = prop_oneof![

@@ -65,6 +65,7 @@ impl Duty {
 
 /// How an agent is drained.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Drain {
     /// The longest that a task gets to be drained and to end; none: what each task says.
     pub max_grace: Option<Duration>,
@@ -74,6 +75,8 @@ pub struct Drain {
     pub mark_gone: bool,
     /// Whether its maintenance began it, and ends it.
     pub maintenance: bool,
+    /// Whether running jobs may finish.
+    pub let_jobs_finish: bool,
 }
 
 /// When an agent will not be there, by the operators' plans. Times of day are meant, so these are wall clock times.

@@ -7,6 +7,7 @@ pub mod agent;
 pub mod attributes;
 pub mod constraints;
 pub mod container;
+pub mod drain;
 pub mod executing;
 pub mod files;
 pub mod framework;

@@ -3,6 +3,7 @@
 use crate::{
     AgentId, AgentInfo, Epoch, FrameworkId, FrameworkInfo, Principal, ReservationId, ReservationInfo, Role, VolumeId,
     agent::{Drain, Unavailability},
+    drain::DrainPolicy,
     resources::{Limits, Quantities},
     time::Wall,
 };
@@ -127,6 +128,8 @@ pub enum Fact {
         incarnation: u64,
         /// When it was first registered.
         registered: Wall,
+        /// What happens to its tasks when their agent drains.
+        drain_policy: DrainPolicy,
     },
     /// A framework's scheduler is away.
     FrameworkDisconnected {

@@ -4,6 +4,7 @@ use crate::{
     AgentId, ClusterId, Epoch, ExecutorId, Filters, FrameworkId, FrameworkInfo, KillPolicy, Offer, OfferId, RequestId,
     ReservationId, ReservationInfo, Resources, Role, SchedulerId, SessionId, TaskId, TaskStatus,
     constraints::OfferConstraints,
+    drain::{AgentNotices, DrainPolicy},
     reconcile::{Answer, Query},
     task::Launch,
     verdict::TaskVerdict,
@@ -30,6 +31,8 @@ pub struct Subscribe {
     pub wants: Wants,
     /// Where an earlier stream broke off.
     pub resume: Option<Resume>,
+    /// What happens to its tasks when their agent drains.
+    pub drain_policy: DrainPolicy,
 }
 
 /// What offers a framework wants and how much it can take.
@@ -123,6 +126,8 @@ pub enum Event {
         /// Why.
         message: String,
     },
+    /// Drains and maintenance of agents.
+    AgentNotices(AgentNotices),
     /// Nothing; the connection is alive.
     Heartbeat,
     /// The stream ends after this.

@@ -5,6 +5,7 @@ use crate::{
     AgentInfo, Attributes, Labels, Offer, Resources, TaskInfo, TaskStatus,
     attributes::AttributeValue,
     container::{Container, Network},
+    drain::AgentNotice,
     executing::NumberedStatus,
     health::{HealthCheck, Probe},
     link::{AgentLaunch, HeldExecutor, HeldTask, Registration},
@@ -56,6 +57,7 @@ impl Weigh for NumberedEvent {
             Event::Rescinded(offers) => offers.len() * BASE,
             Event::Updates(statuses) => statuses.iter().map(Weigh::weight).sum(),
             Event::Message { data, .. } => data.len(),
+            Event::AgentNotices(all) => all.notices.iter().map(Weigh::weight).sum(),
             Event::Subscribed { .. } | Event::Failure { .. } | Event::Heartbeat | Event::Closed { .. } => BASE,
         }
     }
@@ -65,6 +67,12 @@ impl Weigh for Offer {
     fn weight(&self) -> usize {
         // Of the resources of the whole agent, an offer has only two numbers.
         4 * BASE + self.agent_info.weight() + self.resources.weight()
+    }
+}
+
+impl Weigh for AgentNotice {
+    fn weight(&self) -> usize {
+        2 * BASE + self.agent_info.weight() + self.agent_info.resources.weight()
     }
 }
 

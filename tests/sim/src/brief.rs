@@ -269,6 +269,7 @@ pub fn event(event: &Event) -> impl Display {
             Some(executor) => write!(f, "executor {executor} on {agent} is lost"),
             None => write!(f, "agent {agent} is lost"),
         },
+        Event::AgentNotices(all) => write!(f, "notices of {}", list(&all.notices, |one, f| one.agent.fmt(f))),
         Event::Heartbeat => f.write_str("heartbeat"),
         Event::Closed { reason, .. } => write!(f, "closed: {reason:?}"),
     })

@@ -198,6 +198,7 @@ fn event(event: &Event) -> &'static str {
         Event::Updates(_) => "updates",
         Event::Message { .. } => "message",
         Event::Failure { .. } => "failure",
+        Event::AgentNotices(_) => "notices",
         Event::Heartbeat => "heartbeat",
         Event::Closed { .. } => "closed",
     }

@@ -20,7 +20,13 @@ impl World {
             0..=4 => {
                 let max_grace = chance.once_in(2).then(|| seconds(chance.below(5)));
                 let deadline = chance.once_in(2).then(|| seconds(chance.below(30)));
-                OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone: chance.once_in(8) }
+                OperatorCall::DrainAgent {
+                    agent,
+                    max_grace,
+                    deadline,
+                    mark_gone: chance.once_in(8),
+                    let_jobs_finish: false,
+                }
             }
             5..=6 => OperatorCall::DeactivateAgent(agent),
             7 => OperatorCall::MarkAgentGone(agent),

@@ -1,8 +1,8 @@
 //! The state, and what goes on when something happens.
 
 use crate::{
-    Body, ElementId, Input, Job, JobId, attempts::Attempt, nodes::Nodes, queue::Queue, releases::Releases,
-    shares::Shares, waiting::Waiting,
+    Body, ElementId, Input, Job, JobId, attempts::Attempt, maintenance::Maintenance, nodes::Nodes, queue::Queue,
+    releases::Releases, shares::Shares, waiting::Waiting,
 };
 use durable_core::{Effect, Machine, Outbox};
 use imbl::{OrdMap, OrdSet};
@@ -67,6 +67,7 @@ pub struct View {
     pub(crate) unended: OrdSet<JobId>,
     /// What each user has used.
     pub(crate) shares: Shares,
+    pub(crate) maintenance: Maintenance,
 }
 
 /// Everything that the framework knows and does, as one value: what happens goes in with the time, what is to be done
@@ -148,6 +149,7 @@ impl Pace {
             | Input::Subscribed { .. }
             | Input::Disconnected
             | Input::Rescinded(_)
+            | Input::AgentNotices(_)
             | Input::Update(_)
             | Input::Rejected { .. } => false,
         }
@@ -178,6 +180,8 @@ impl Machine for Batch {
             }
             Input::Update(status) => self.on_update(status),
             Input::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
+            // Refused offers may suit a waiting job now, or the reservation has to move.
+            Input::AgentNotices(notices) => self.has_news |= self.view.maintenance.note(notices),
             Input::Tick => self.on_tick(),
         }
         self.follow();
@@ -225,6 +229,7 @@ impl Batch {
             // Together with a new agent there may be room for what did not fit on the others.
             self.has_news |= self.known.insert(offer.agent.clone(), Arc::clone(&offer.agent_info)).is_none();
             self.releases.offered(&offer.agent);
+            self.view.maintenance.offered(offer);
             self.nodes.add(offer, self.now.monotonic);
         }
     }

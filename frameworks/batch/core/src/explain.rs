@@ -41,14 +41,16 @@ impl View {
         if !self.subscribed {
             return Some("no leading master can be reached".to_owned());
         }
-        match self.expected {
-            Some((first, at)) if first == id && at > now.wall.0 => Some(format!(
+        let room = match self.expected {
+            Some((first, at)) if first == id && at > now.wall.0 => format!(
                 "{}; it will start in {} at the latest, based on the time limits of running jobs",
                 needs(job),
                 span(at - now.wall.0)
-            )),
-            _ => Some(needs(job)),
-        }
+            ),
+            _ => needs(job),
+        };
+        let maintenance = self.maintenance.explain(job, now.wall.0);
+        Some(maintenance.into_iter().chain([room]).collect::<Vec<_>>().join("; "))
     }
 
     /// The other job for which room is reserved, if this one only waits for room.
@@ -145,7 +147,7 @@ fn retried(job: &Job, now: Now) -> String {
 }
 
 /// A time for people, in the two largest units.
-fn span(milliseconds: u64) -> String {
+pub(crate) fn span(milliseconds: u64) -> String {
     let seconds = milliseconds.div_ceil(1000);
     match seconds {
         0..=119 => format!("{seconds} s"),

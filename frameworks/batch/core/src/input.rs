@@ -1,7 +1,7 @@
 //! What the framework reacts to.
 
 use crate::{Caller, JobId, Spec, Update, slurm::StepReport, spec::Array};
-use proto_types::{FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus};
+use proto_types::{FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus, drain::AgentNotices};
 
 /// Names a request until it is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,6 +39,8 @@ pub enum Input {
         /// Why.
         rejection: Rejection,
     },
+    /// Drains or maintenance of agents have changed.
+    AgentNotices(AgentNotices),
     /// Time passes; several times a second.
     Tick,
 }

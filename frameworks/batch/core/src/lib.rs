@@ -30,6 +30,7 @@ mod input;
 mod job;
 mod launching;
 pub mod listing;
+mod maintenance;
 mod nodes;
 mod numbers;
 mod permissions;

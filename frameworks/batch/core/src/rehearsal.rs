@@ -3,11 +3,12 @@
 use crate::{
     Element, ElementId, Ending, Job, Phase, RankId, View,
     launching::plain,
+    maintenance::Maintenance,
     placing::{Demand, Room, Shape, is_whole},
 };
 use durable_core::rehearsal::{Fate, Fates, Scenario};
 use framework_core::Packing;
-use proto_types::{AgentId, AgentInfo, Offer, Resources, Role, resources::Quantities, wording::count};
+use proto_types::{AgentId, AgentInfo, Offer, Resources, Role, resources::Quantities, time::Wall, wording::count};
 use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
 /// An agent that stays.
@@ -22,21 +23,25 @@ struct Place {
 struct Stage<'a> {
     places: Vec<Place>,
     unplaceable: BTreeSet<&'a Shape>,
+    maintenance: Maintenance,
+    now_ms: u64,
 }
 
 impl View {
     /// What would become of every task of the elements that have a task on the missing agents. Higher priorities choose
     /// first. Waiting jobs, which might take the room before them, are left out.
     #[must_use]
-    pub fn rehearse(&self, mut scenario: Scenario, role: &Role) -> Fates {
+    pub fn rehearse(&self, mut scenario: Scenario, role: &Role, now: Wall) -> Fates {
         let Some(framework) = &self.framework else { return Fates::new() };
         let mut hit = self.elements_on(&scenario.without);
         hit.sort_by_key(|(job, ..)| Reverse(job.spec.priority));
         for (job, _, element) in hit.iter().filter(|(_, _, element)| !element.waits_on_agent()) {
             release(&mut scenario, job, element);
         }
-        let places = scenario.offers(framework, role).iter().map(Place::of).collect();
-        let mut stage = Stage { places, unplaceable: BTreeSet::new() };
+        let (offers, mut maintenance) = (scenario.offers(framework, role), Maintenance::default());
+        offers.iter().for_each(|offer| maintenance.offered(offer));
+        let places = offers.iter().map(Place::of).collect();
+        let mut stage = Stage { places, unplaceable: BTreeSet::new(), maintenance, now_ms: now.0 };
         let mut fates = Fates::new();
         for (job, index, element) in hit {
             let ranks = (0_u32..).take(element.ranks.len());
@@ -102,7 +107,9 @@ impl<'a> Stage<'a> {
         let Some(spread) = self.place(job, &demand) else {
             let agents = count(self.places.len() as u64, "remaining agent");
             let constrained = if job.spec.constraints.is_empty() { "" } else { " within its constraints" };
-            return stranded(&format!("needs {}, and has no room on the {agents}{constrained}", job.needs()));
+            let maintenance = self.maintenance.explain(job, self.now_ms).map(|why| format!("; {why}"));
+            let (needs, maintenance) = (job.needs(), maintenance.unwrap_or_default());
+            return stranded(&format!("needs {needs}, and has no room on the {agents}{constrained}{maintenance}"));
         };
         let mut fates = Vec::new();
         for (at, pieces) in spread {
@@ -121,8 +128,9 @@ impl<'a> Stage<'a> {
             return None;
         }
         let mut fits = Vec::new();
-        for (at, Place { info, free, .. }) in self.places.iter().enumerate() {
-            let fit = demand.fits(&Room { info, free, is_whole: is_whole(info, free) });
+        for (at, Place { agent, info, free, .. }) in self.places.iter().enumerate() {
+            let is_open = self.maintenance.admits(agent, &job.spec, self.now_ms);
+            let fit = if is_open { demand.fits(&Room { info, free, is_whole: is_whole(info, free) }) } else { 0 };
             fits.push((at, fit));
             if demand.nodes.is_none() && fit >= demand.tasks {
                 break;

@@ -3,6 +3,7 @@
 use crate::{
     Batch, Body, ElementId, Job, JobId,
     launching::Gang,
+    maintenance::Maintenance,
     nodes::Node,
     placing::{Demand, Room, Shape},
     reservation::{NEVER, Reservation},
@@ -43,6 +44,8 @@ pub(crate) struct Round {
     pub(crate) nodes: Vec<Node>,
     /// What each of them has free.
     pub(crate) free: Vec<Quantities>,
+    maintenance: Maintenance,
+    now_ms: u64,
     pub(crate) gangs: Vec<Gang>,
     /// What is kept for the first job that has no place.
     pub(crate) reservation: Option<Reservation>,
@@ -76,7 +79,7 @@ impl Batch {
         if self.nodes.is_empty() || !self.view.subscribed {
             return;
         }
-        let mut round = Round::new(self.nodes.take());
+        let mut round = Round::new(self.nodes.take(), self.view.maintenance.clone(), self.now.wall.0);
         let mut level = self.queue.priority_below(None);
         while level.is_some_and(|priority| self.begin_level(&mut round, priority)) {
             level = self.queue.priority_below(level);
@@ -126,13 +129,37 @@ impl Batch {
         round.blocked.insert(Arc::clone(&job.shape));
         if round.reservation.is_none() && round.tried < RESERVATIONS_TRIED {
             round.tried += 1;
-            round.reservation = Reservation::find(&demand, &round.nodes, &self.known, self.releases());
+            round.reservation = self.reserve(job, &demand, &round.nodes);
             round.reserved_for = round.reservation.as_ref().map(|_| job.id);
             self.view.reserved_for = round.reserved_for;
             self.view.expected =
                 round.reservation.as_ref().map(|one| (job.id, one.at_ms)).filter(|(_, at)| *at != NEVER);
         }
         Turn::Blocked
+    }
+
+    /// Finds a reservation on agents where the job would end before their maintenance.
+    fn reserve(&self, job: &Job, demand: &Demand<'_>, nodes: &[Node]) -> Option<Reservation> {
+        let (maintenance, now_ms) = (&self.view.maintenance, self.now.wall.0);
+        let mut closed = maintenance.closed(&job.spec, now_ms);
+        for _ in 0..RESERVATIONS_TRIED {
+            let found = if closed.is_empty() {
+                Reservation::find(demand, nodes, &self.known, self.releases())
+            } else {
+                let nodes: Vec<Node> = nodes.iter().filter(|node| !closed.contains(&node.agent)).cloned().collect();
+                let mut known = self.known.clone();
+                known.retain(|agent, _| !closed.contains(agent));
+                Reservation::find(demand, &nodes, &known, self.releases())
+            }?;
+            // By the time that the reservation starts, it may be too late for more agents.
+            let start_ms = if found.at_ms == NEVER { now_ms } else { found.at_ms.max(now_ms) };
+            let too_late = maintenance.closed(&job.spec, start_ms);
+            if !too_late.iter().any(|agent| found.needs(agent)) {
+                return Some(found);
+            }
+            closed.extend(too_late);
+        }
+        None
     }
 
     /// Tells the master what is done with all offers of a round.
@@ -168,12 +195,14 @@ impl Batch {
 }
 
 impl Round {
-    fn new(mut nodes: Vec<Node>) -> Self {
+    fn new(mut nodes: Vec<Node>, maintenance: Maintenance, now_ms: u64) -> Self {
         nodes.sort_by_cached_key(|node| (node.packing.left().scalar(&ResourceName::Cpus), node.agent.clone()));
         let free = nodes.iter().map(|node| node.packing.left().quantities()).collect();
         Self {
             nodes,
             free,
+            maintenance,
+            now_ms,
             gangs: Vec::new(),
             reservation: None,
             reserved_for: None,
@@ -202,7 +231,7 @@ impl Round {
         }
         // All or nothing is said of whole offers, so those that others use already will not do.
         let is_free = |index: usize| self.nodes[index].launched.is_empty();
-        let fit = |index| if is_free(index) { self.fit(index, demand, ends_ms) } else { 0 };
+        let fit = |index| if is_free(index) { self.fit(index, demand, job, ends_ms) } else { 0 };
         let fits: Vec<_> = (0..self.nodes.len()).map(|index| (index, fit(index))).collect();
         let found = demand.place(&fits, self.nodes.iter().map(|node| &*node.info));
         self.is_cramped |= found.is_none() && !(0..self.nodes.len()).all(is_free);
@@ -213,7 +242,7 @@ impl Round {
     fn find_one(&mut self, demand: &Demand<'_>, job: &Job, ends_ms: u64) -> Option<usize> {
         let known = self.searches.iter().position(|(shape, _)| *shape == job.shape);
         let from = known.map_or(0, |known| self.searches.swap_remove(known).1);
-        let has_room = |index: &usize| self.nodes[*index].is_open() && self.fit(*index, demand, ends_ms) > 0;
+        let has_room = |index: &usize| self.nodes[*index].is_open() && self.fit(*index, demand, job, ends_ms) > 0;
         let found = (from..self.nodes.len()).find(has_room);
         self.searches.truncate(SEARCHES_MAX);
         self.searches.insert(0, (Arc::clone(&job.shape), found.unwrap_or(self.nodes.len())));
@@ -221,9 +250,10 @@ impl Round {
     }
 
     /// How many tasks fit at a node without being in the way of the job for which something is kept there.
-    fn fit(&self, index: usize, demand: &Demand<'_>, ends_ms: u64) -> u32 {
+    fn fit(&self, index: usize, demand: &Demand<'_>, job: &Job, ends_ms: u64) -> u32 {
         let node = &self.nodes[index];
-        if demand.needs_port && node.packing.left().ports().is_empty() {
+        let lacks_port = demand.needs_port && node.packing.left().ports().is_empty();
+        if lacks_port || !self.maintenance.admits(&node.agent, &job.spec, self.now_ms) {
             return 0;
         }
         let room = |free| demand.fits(&Room { info: &node.info, free, is_whole: node.is_whole });

@@ -17,6 +17,8 @@ pub struct Scenario {
     pub vacancies: BTreeMap<AgentId, Vacancy>,
     /// How much more each role may get. A role without an entry is unlimited.
     pub headrooms: BTreeMap<Role, Limits>,
+    /// Whether running jobs may finish on the agents that are taken away.
+    pub let_jobs_finish: bool,
 }
 
 /// What one agent has free.
@@ -35,6 +37,8 @@ pub struct Vacancy {
 pub enum Fate {
     /// A replacement starts on an agent, and takes these resources there.
     Moves(AgentId, Resources),
+    /// The same, but the task stops first, although its framework moves tasks itself.
+    Restarts(AgentId, Resources),
     /// It has no place to go. The reason is for people, with numbers.
     Stranded(String),
     /// It needs no replacement, for example because it is being stopped anyway.

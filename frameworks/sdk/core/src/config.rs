@@ -1,6 +1,6 @@
 //! What a session is told once.
 
-use proto_types::{ClusterId, FrameworkInfo, Rejection, scheduling::Wants, task::Launch};
+use proto_types::{ClusterId, FrameworkInfo, Rejection, drain::DrainPolicy, scheduling::Wants, task::Launch};
 use std::time::Duration;
 
 /// The default limit on the tasks that a session tracks. Each takes about 200 bytes.
@@ -20,6 +20,8 @@ pub struct Config {
     pub incarnation: u64,
     /// The offers that the framework wants.
     pub wants: Wants,
+    /// What happens to the framework's tasks when their agent drains.
+    pub drain_policy: DrainPolicy,
     /// Addresses of masters, `host:port`. At least one.
     pub masters: Vec<String>,
     /// The prefix of request ids. No other scheduler of the framework may ever use the same one. Masters use it to

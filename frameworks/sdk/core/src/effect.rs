@@ -3,6 +3,7 @@
 use crate::input::{CallId, StreamId, Ticket};
 use proto_types::{
     AgentId, ClusterId, ExecutorId, FrameworkId, Offer, OfferId, Rejection, SessionId, TaskId, TaskStatus,
+    drain::AgentNotices,
     scheduling::{Call, Refusal, Reply, Subscribe},
 };
 
@@ -101,6 +102,8 @@ pub enum Notice {
         /// Why.
         message: String,
     },
+    /// Drains or maintenance of agents have changed.
+    AgentNotices(AgentNotices),
     /// A call was refused as a whole.
     Refused {
         /// Its name.

@@ -128,6 +128,7 @@ impl Session {
             Event::Updates(statuses) => self.on_updates(statuses),
             Event::Message { agent, executor, data } => self.deliver(Notice::Message { agent, executor, data }),
             Event::Failure { agent, executor, message } => self.deliver(Notice::Failure { agent, executor, message }),
+            Event::AgentNotices(notices) => self.deliver(Notice::AgentNotices(notices)),
             Event::Subscribed { .. } | Event::Heartbeat | Event::Closed { .. } => {}
         }
     }

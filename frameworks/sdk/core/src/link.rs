@@ -163,6 +163,7 @@ impl Session {
             scheduler: SchedulerId::new(&self.config.request_prefix).ok(),
             cluster: self.config.cluster.clone(),
             wants: self.config.wants.clone(),
+            drain_policy: self.config.drain_policy,
             resume: resume.map(|standing| Resume { session: standing.session.clone(), after_event: standing.last }),
         };
         self.out.push(Effect::OpenStream { stream, master, subscribe: Box::new(subscribe) });

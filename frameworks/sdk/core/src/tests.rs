@@ -61,6 +61,7 @@ impl World {
             request_prefix: "r".to_owned(),
             check: |_| Vec::new(),
             explicit_acknowledgements: false,
+            drain_policy: Default::default(),
             tasks_max: 1000,
             connect_timeout: None,
         };

@@ -1,6 +1,8 @@
 //! What operators do to agents.
 
 use super::{Operator, OperatorError, v1};
+use proffer_proto::convert::status::is_unknown_call;
+use tonic::Status;
 
 impl Operator {
     /// Stops offering an agent's resources. Its tasks keep running.
@@ -16,7 +18,7 @@ impl Operator {
         .map(|_: v1::DeactivateAgentResponse| ())
     }
 
-    /// Stops offering an agent's resources, and kills its tasks.
+    /// Stops offering an agent's resources, and stops its tasks or lets their frameworks move them.
     ///
     /// # Errors
     /// The call failed.
@@ -24,6 +26,23 @@ impl Operator {
         self.ask(|mut client| {
             let request = request.clone();
             async move { client.drain_agent(request).await }
+        })
+        .await
+        .map(|_: v1::DrainAgentResponse| ())
+    }
+
+    /// Drains an agent like [`Operator::drain_agent`], but lets running jobs finish.
+    ///
+    /// # Errors
+    /// The call failed, for example because the master is older than 0.3.
+    pub async fn drain_agent_after_jobs(&mut self, request: v1::DrainAgentRequest) -> Result<(), OperatorError> {
+        let explain = |status: Status| match is_unknown_call(&status) {
+            true => Status::failed_precondition("the master is too old to let jobs finish; upgrade the master"),
+            false => status,
+        };
+        self.ask(|mut client| {
+            let request = request.clone();
+            async move { client.drain_agent_after_jobs(request).await.map_err(explain) }
         })
         .await
         .map(|_: v1::DrainAgentResponse| ())

@@ -31,7 +31,11 @@ impl Deployment {
     ) -> Option<Decision> {
         let open = self.progress.open(id)?;
         let Some(wanted) = self.spec_of(id, open) else { return Some(Decision::finished()) };
-        let views = views(instances, &wanted);
+        let mut views = views(instances, &wanted);
+        if open.kind == ActionKind::ScaleApplication {
+            // The drain stops them when their replacements serve.
+            views.retain(|view| !view.leaving);
+        }
         Some(match open.kind {
             ActionKind::StartApplication => Decision::finished(),
             ActionKind::StopApplication => stop(&views),

@@ -12,7 +12,7 @@ use proto_types::{TaskId, TaskState};
 pub struct InstanceView {
     /// Which.
     pub id: TaskId,
-    /// Whether it was launched from the wanted configuration.
+    /// Whether it was launched from the wanted configuration, and may stay where it is.
     pub is_new: bool,
     /// Whether it was launched from the very version that is wanted, its number of instances included: then it is a
     /// deployment to that version that launched it.
@@ -25,6 +25,8 @@ pub struct InstanceView {
     pub ready: bool,
     /// Whether it is being killed.
     pub goal_stopped: bool,
+    /// Whether it has to move off a draining agent.
+    pub leaving: bool,
     /// How it does.
     pub condition: Condition,
     /// When it first ran.
@@ -42,7 +44,8 @@ impl InstanceView {
         let lost = instance.goal_stopped && instance.condition == Condition::Task(TaskState::Unreachable);
         Self {
             id: instance.id.clone(),
-            is_new: instance.config_version == wanted.config_version(),
+            is_new: instance.config_version == wanted.config_version() && !instance.is_leaving(),
+            leaving: instance.is_leaving(),
             is_latest: instance.version == wanted.version(),
             active: instance.condition.is_active() && (exclusive || !lost),
             healthy: wanted.finds_healthy(instance),

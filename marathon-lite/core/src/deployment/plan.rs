@@ -131,6 +131,13 @@ impl Deployment {
         self.steps.iter().flat_map(|step| &step.actions)
     }
 
+    /// The open actions of the current step, and all actions of later steps.
+    pub fn unfinished(&self) -> impl Iterator<Item = &Action> {
+        let now = self.step().into_iter().flat_map(|step| &step.actions);
+        let ahead = self.steps.iter().skip(self.current_step + 1).flat_map(|step| &step.actions);
+        now.filter(|action| self.progress.open(&action.id).is_some()).chain(ahead)
+    }
+
     /// The apps that something is done to: those are locked while it goes on.
     #[must_use]
     pub fn affected_apps(&self) -> BTreeSet<&PathId> {

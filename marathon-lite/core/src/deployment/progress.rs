@@ -140,6 +140,13 @@ impl Deployment {
         self.progress = Progress::of(self.progress.open.iter().map(|(id, open)| (id.clone(), resumed(open))));
     }
 
+    /// An action has stopped waiting for run-once apps. The wait does not count for its progress deadline.
+    pub fn restart_deadline(&mut self, id: &PathId, now: Timestamp) {
+        if let Some(open) = self.progress.open.get_mut(id) {
+            open.progressed_at = now;
+        }
+    }
+
     /// An app or pod that made no progress for too long. Its deployment is to end, and to be set back if it says so. The
     /// pause of a careful step is no lack of progress.
     #[must_use]

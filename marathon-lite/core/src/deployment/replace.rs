@@ -214,7 +214,7 @@ fn going_first(selection: KillSelection, one: &InstanceView, other: &InstanceVie
         KillSelection::YoungestFirst => started(other).cmp(&started(one)),
         KillSelection::OldestFirst => started(one).cmp(&started(other)),
     };
-    let key = |view: &InstanceView| (view.serves(), rank(view.condition));
+    let key = |view: &InstanceView| (view.serves(), rank(view.condition), !view.leaving);
     key(one).cmp(&key(other)).then(by_age).then_with(|| one.id.cmp(&other.id))
 }
 

@@ -4,6 +4,7 @@ use super::Deployment;
 use crate::{
     app::{PathId, Timestamp},
     group::{Changed, Group, Root},
+    run_spec::RunSpec,
 };
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -44,6 +45,29 @@ pub fn revert(current: &Root, deployment: &Deployment, version: Timestamp) -> Ro
         revert_group(&mut root, change, version);
     }
     root
+}
+
+impl Deployment {
+    /// The current root with only these apps and pods as they were before the deployment.
+    #[must_use]
+    pub fn set_back(&self, current: &Root, ids: &BTreeSet<PathId>, version: Timestamp) -> Root {
+        let mut root = current.clone();
+        for id in ids {
+            let before = RunSpec::find(&self.original, id);
+            if root.app(id).is_some() && !matches!(before, Some(RunSpec::App(_))) {
+                root.remove_app(id, version);
+            }
+            if root.pod(id).is_some() && !matches!(before, Some(RunSpec::Pod(_))) {
+                root.remove_pod(id, version);
+            }
+            if let Some(RunSpec::App(app)) = before {
+                root.put_app(app, version);
+            } else if let Some(RunSpec::Pod(pod)) = before {
+                root.put_pod(pod, version);
+            }
+        }
+        root
+    }
 }
 
 fn revert_group(root: &mut Root, change: &Changed<Group>, version: Timestamp) {

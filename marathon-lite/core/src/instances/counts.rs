@@ -24,6 +24,8 @@ pub struct Counts {
     pub stopping: u32,
     /// Wanted, running, healthy as far as there are checks, and ready: a deployment may rely on them.
     pub serving: u32,
+    /// Of the wanted ones those that have to move off a draining agent.
+    pub leaving: u32,
 }
 
 impl Counts {
@@ -49,6 +51,7 @@ impl Counts {
             active: u32::from(active),
             stopping: u32::from(active && instance.is_going()),
             serving: u32::from(instance.serves()),
+            leaving: u32::from(instance.is_leaving()),
         }
     }
 
@@ -71,6 +74,7 @@ impl Counts {
         step(&mut self.active, one.active);
         step(&mut self.stopping, one.stopping);
         step(&mut self.serving, one.serving);
+        step(&mut self.leaving, one.leaving);
     }
 
     /// Puts `tasksStaged` and its like into an app.

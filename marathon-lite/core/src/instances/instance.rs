@@ -45,6 +45,8 @@ pub struct Instance {
     pub readiness: Readiness,
     /// Whether it is to be killed, whatever it does: the kill is repeated until its end is told.
     pub goal_stopped: bool,
+    /// Whether a drain of its agent asks it to go. It is not stored, because the master tells every new leader.
+    pub on_draining_agent: bool,
     /// The reservation that it lives on, if it has data.
     pub home: Option<ReservationId>,
     /// Where it finds its volumes, in the order of the app's.
@@ -138,6 +140,7 @@ impl Instance {
             health: Vec::new(),
             readiness: Readiness::default(),
             goal_stopped: false,
+            on_draining_agent: false,
             home: None,
             volumes: Vec::new(),
             containers: Vec::new(),
@@ -170,6 +173,13 @@ impl Instance {
     #[must_use]
     pub fn is_wanted(&self) -> bool {
         self.condition.is_active() && !self.is_going()
+    }
+
+    /// Whether it has to move off a draining agent, and is not being stopped yet. While it is unreachable, its
+    /// unreachable strategy decides instead.
+    #[must_use]
+    pub fn is_leaving(&self) -> bool {
+        self.on_draining_agent && self.is_wanted() && !self.is_unreachable()
     }
 
     /// Whether it is being killed, by this scheduler or by somebody else. While it is drained it still serves.

@@ -10,7 +10,7 @@ use crate::{
     kill::PendingKills,
 };
 use imbl::OrdMap;
-use proto_types::{ReservationId, TaskId};
+use proto_types::{AgentId, ReservationId, TaskId};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -28,6 +28,8 @@ pub struct Instances {
     by_app: ByApp,
     /// The app and the instance of each task: a pod's instance has several.
     tasks: BTreeMap<TaskId, (PathId, TaskId)>,
+    /// The instances on each agent that has any.
+    by_agent: BTreeMap<AgentId, BTreeSet<TaskId>>,
     counts: BTreeMap<PathId, Counts>,
     /// The number of instances in each home that has any.
     occupants: BTreeMap<ReservationId, u32>,
@@ -51,6 +53,16 @@ impl Instances {
     /// The instances of an app, by id.
     pub fn of_app(&self, app: &PathId) -> impl Iterator<Item = &Arc<Instance>> {
         self.by_app.get(app).into_iter().flat_map(OrdMap::values)
+    }
+
+    /// The instances on an agent, by id.
+    pub fn on_agent(&self, agent: &AgentId) -> impl Iterator<Item = &Arc<Instance>> {
+        self.by_agent.get(agent).into_iter().flatten().filter_map(|id| self.get(id))
+    }
+
+    /// Notes whether a drain of its agent asks an instance to go.
+    pub fn set_draining(&mut self, instance: &Instance, on_draining_agent: bool) {
+        self.put(Arc::new(Instance { on_draining_agent, ..instance.clone() }));
     }
 
     /// An instance.
@@ -95,6 +107,7 @@ impl Instances {
     /// It has no say on its health until its checks have spoken, and is ready at once if nobody asks.
     pub fn launched(&mut self, mut instance: Instance, rules: &Rules<'_>, now: Timestamp) -> Transition {
         instance.health = vec![CheckHealth::default(); rules.checks_len()];
+        instance.on_draining_agent = false;
         instance.readiness.ready |= !rules.readiness;
         let after = Arc::new(instance);
         self.put(Arc::clone(&after));
@@ -122,8 +135,9 @@ impl Instances {
             self.tasks.insert(task.clone(), (instance.app.clone(), instance.id.clone()));
         }
         let of_app = self.by_app.entry(instance.app.clone()).or_default();
-        if let Some(old) = of_app.insert(instance.id.clone(), instance) {
-            self.count(&old, false);
+        match of_app.insert(instance.id.clone(), Arc::clone(&instance)) {
+            Some(old) => self.count(&old, false),
+            None => drop(self.by_agent.entry(instance.agent.clone()).or_default().insert(instance.id.clone())),
         }
     }
 
@@ -141,6 +155,12 @@ impl Instances {
             self.tasks.remove(task);
             self.kills.told(task);
             self.seen.forget(task);
+        }
+        if let Some(on_agent) = self.by_agent.get_mut(&instance.agent) {
+            on_agent.remove(&instance.id);
+            if on_agent.is_empty() {
+                self.by_agent.remove(&instance.agent);
+            }
         }
         self.taken_out_by.remove(&instance.id);
         self.forget_unreachable(&instance.id);

@@ -35,6 +35,11 @@ const LIKELY_AFTER: Duration = Duration::from_secs(3);
 /// After this time an offer no longer says what is free. If that matters, all agents are asked for offers again.
 const VALID_FOR: Duration = Duration::from_secs(5);
 
+/// After this time without a launch there is no room, if every known agent was offered and did not fit.
+const NO_ROOM_AFTER: Duration = Duration::from_secs(5);
+/// The same if some were not offered. They may be full, or another framework holds their offers for a while.
+const NO_OFFER_AFTER: Duration = Duration::from_secs(20);
+
 /// The old instances of an app or pod that is being updated.
 #[derive(Debug, Clone, Copy)]
 pub struct Old<'a> {
@@ -52,6 +57,15 @@ impl LaunchQueue {
     pub fn is_stuck(&self, id: &PathId, now: Timestamp) -> bool {
         let Some(item) = self.items.get(id) else { return false };
         item.delayed_until.is_none() && item.blocked.is_none() && self.searched_for(id, now) >= SURE_AFTER
+    }
+
+    /// Whether the search for a place has lasted long enough to conclude that no agent has room.
+    #[must_use]
+    pub fn finds_no_room(&self, id: &PathId, now: Timestamp) -> bool {
+        let Some(item) = self.items.get(id).filter(|_| self.is_stuck(id, now)) else { return false };
+        let saw_all = || self.agents.iter().all(|(agent, _)| item.last_unused_offers.contains_key(agent));
+        let searched = self.searched_for(id, now);
+        searched >= NO_OFFER_AFTER || (searched >= NO_ROOM_AFTER && saw_all())
     }
 
     /// How long all agents with room could have been offered to this app, and none was good enough.
@@ -122,7 +136,7 @@ impl<'a> Search<'a> {
             valid_from: Timestamp::from_millis(now.millis().saturating_sub(VALID_FOR.as_millis() as u64)),
             tally,
             // The agents of the others cannot take anybody.
-            old: may_end.filter(|one| !one.is_unreachable()).collect(),
+            old: may_end.filter(|one| !one.is_unreachable() && !one.is_leaving()).collect(),
             held: old.specs.iter().map(|(version, spec)| (*version, amounts_of(spec))).collect(),
         }
     }

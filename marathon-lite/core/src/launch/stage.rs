@@ -66,6 +66,12 @@ impl Stage<'_> {
         outcomes
     }
 
+    /// Counts an instance as one that has to move off a draining agent.
+    pub(crate) fn mark_leaving(&mut self, instance: &Instance) {
+        let leaving = Arc::new(Instance { on_draining_agent: true, ..instance.clone() });
+        self.instances.entry(instance.app.clone()).or_default().insert(instance.id.clone(), leaving);
+    }
+
     /// Forgets an instance. Its resources stay in use.
     pub(crate) fn remove(&mut self, instance: &Instance) {
         if let Some(instances) = self.instances.get_mut(&instance.app) {

@@ -71,7 +71,7 @@ impl Tally {
         if !instance.condition.is_active() {
             return;
         }
-        let own = instance.config_version == self.config_version && instance.is_wanted();
+        let own = instance.config_version == self.config_version && instance.is_wanted() && !instance.is_leaving();
         let place = Place::from(instance);
         if there {
             self.placed.add(&self.rules, &place, own);

@@ -65,6 +65,9 @@ impl View {
 
     /// Why a deployment waits for an app or pod, as a sentence.
     fn cause(&self, id: &PathId, now: Timestamp) -> String {
+        if let Some(other) = self.awaited.get(id) {
+            return format!("It waits until the run-once app {other} has succeeded.");
+        }
         if RunSpec::find(&self.root, id).is_some_and(|spec| self.is_restarting(&spec, now)) {
             return "The new instances keep failing.".to_owned();
         }

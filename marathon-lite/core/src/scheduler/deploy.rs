@@ -39,9 +39,10 @@ impl Marathon {
         if !force && !in_the_way.is_empty() {
             return Err(Refused::Locked(in_the_way.into_iter().collect()));
         }
-        let restarts = self.unfinished_restarts(&in_the_way);
-        if !restarts.is_empty() {
-            deployment = plan(&self.view.root, &target, &restarts, id.clone(), version);
+        if !in_the_way.is_empty() {
+            let (original, restarts) =
+                (self.without_held_back(&in_the_way, &target), self.unfinished_restarts(&in_the_way));
+            deployment = plan(&original, &target, &restarts, id.clone(), version);
         }
         deployment.is_rollback = is_rollback;
         deployment.principal = caller.map(|caller| caller.principal.to_string());
@@ -73,13 +74,20 @@ impl Marathon {
     /// one of their apps alone: else instances of before would stay for ever.
     fn unfinished_restarts(&self, deployments: &BTreeSet<DeploymentId>) -> BTreeSet<PathId> {
         let deployments = deployments.iter().filter_map(|id| self.view.deployments.get(id));
-        let unfinished = deployments.flat_map(|deployment| {
-            let ahead = deployment.steps.iter().skip(deployment.current_step + 1).flat_map(|step| &step.actions);
-            let now = deployment.step().into_iter().flat_map(|step| &step.actions);
-            let now = now.filter(|action| deployment.progress.open(&action.id).is_some());
-            now.chain(ahead).filter(|action| action.kind == ActionKind::RestartApplication)
-        });
-        unfinished.map(|action| action.id.clone()).collect()
+        let unfinished = deployments.flat_map(|deployment| deployment.unfinished());
+        unfinished.filter(|one| one.kind == ActionKind::RestartApplication).map(|one| one.id.clone()).collect()
+    }
+
+    /// The root without the changes that these deployments hold back for run-once apps. The deployment that takes their
+    /// place starts from it, so that it holds them back too.
+    fn without_held_back(&self, deployments: &BTreeSet<DeploymentId>, target: &Root) -> Root {
+        let deployments = deployments.iter().filter_map(|id| self.view.deployments.get(id));
+        let version = self.view.root.version();
+        deployments.fold(self.view.root.clone(), |root, one| {
+            let mut ids = self.view.held_back(one);
+            ids.retain(|id| target.has(id));
+            one.set_back(&root, &ids, version)
+        })
     }
 
     /// Ends a deployment where it is. What is wanted stays what it wanted.
@@ -139,20 +147,25 @@ impl Marathon {
                 let app = deployment.target.app(id);
                 // A waiting instance may find no room while old instances are there.
                 self.queue.items().contains_key(id)
+                    || self.view.awaited.contains_key(id)
                     || app.is_some_and(|app| !app.upgrade_strategy.canary_steps.is_empty())
             };
             let careful = deployment.progress.all_open().map(|(id, _)| id).filter(|id| careful(id));
             self.dirty.extend(careful.cloned());
-            if let Some(overdue) = deployment.overdue(self.wall()) {
-                self.cancel(&deployment.id, &overdue.reason, None);
-                // What was made since may be in its way; then it stays as it is.
-                if overdue.rollback
-                    && let Ok(rollback) = self.take_back(None, &deployment)
-                {
-                    self.remember_rollback(&deployment.id, rollback);
-                }
-                self.record_end(&deployment.id);
+            let overdue = deployment.overdue(self.wall());
+            let Some(overdue) = overdue.filter(|overdue| !self.view.awaited.contains_key(&overdue.id)) else {
+                continue;
+            };
+            if !overdue.rollback {
+                self.fail(&deployment, &overdue.reason, &self.view.held_back(&deployment));
+                continue;
             }
+            self.cancel(&deployment.id, &overdue.reason, None);
+            // What was made since may be in its way; then it stays as it is.
+            if let Ok(rollback) = self.take_back(None, &deployment) {
+                self.remember_rollback(&deployment.id, rollback);
+            }
+            self.record_end(&deployment.id);
         }
     }
 
@@ -181,6 +194,7 @@ impl Marathon {
         self.outbox.remove(&Key::DeploymentStep(id.clone()));
         for action in deployment.actions() {
             self.view.locks.remove(&action.id);
+            self.view.awaited.remove(&action.id);
             self.dirty.insert(action.id.clone());
             if RunSpec::find(&self.view.root, &action.id).is_none() {
                 self.drop_versions(&action.id);

@@ -42,11 +42,14 @@ impl View {
         // What is delayed waits because of its last failure.
         let cause = failure.clone().filter(|_| waiting.is_some_and(|item| !item.delay(now).is_zero()));
         let mut reasons: Vec<String> = cause.into_iter().collect();
+        reasons
+            .extend(self.awaited.get(id).map(|other| format!("waiting until the run-once app {other} has succeeded")));
         reasons.extend(waiting.into_iter().flat_map(|item| launch::explain(item, now)));
         reasons.extend(unhealthy(&all));
         reasons.extend(unproven(&all));
         reasons.extend(starting(&all, now));
         reasons.extend(unreachable(&all));
+        reasons.extend(leaving(&all));
         let runs = self.ended_runs(&spec);
         if let Some((_, failed @ 1..)) = runs {
             reasons.push(format!("{failed} of {} failed permanently", count(wanted.into(), "run")));
@@ -167,6 +170,12 @@ fn unreachable(all: &[&Instance]) -> Option<String> {
     let cut_off: Vec<&&Instance> = all.iter().filter(|one| one.is_unreachable()).collect();
     let first = cut_off.first()?;
     Some(format!("{} on unreachable agents, such as {}", cut_off.len(), first.host))
+}
+
+fn leaving(all: &[&Instance]) -> Option<String> {
+    let leaving: Vec<&&Instance> = all.iter().filter(|one| one.is_leaving()).collect();
+    let first = leaving.first()?;
+    Some(format!("{} waiting for a replacement on draining agents, such as {}", leaving.len(), first.host))
 }
 
 const fn is_or_are(number: u32) -> &'static str {

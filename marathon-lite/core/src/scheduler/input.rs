@@ -2,7 +2,9 @@
 
 use crate::{app::PathId, deployment::DeploymentId, health::ProbeResult, homes::Word};
 use access::Identity;
-use proto_types::{AgentId, FrameworkId, Offer, OfferId, Rejection, ReservationId, TaskId, TaskStatus};
+use proto_types::{
+    AgentId, FrameworkId, Offer, OfferId, Rejection, ReservationId, TaskId, TaskStatus, drain::AgentNotices,
+};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -53,6 +55,8 @@ pub enum Input {
     },
     /// An agent is lost; its tasks get updates of their own.
     AgentLost(AgentId),
+    /// Drains of agents have started, changed or ended.
+    AgentNotices(AgentNotices),
     /// The master answered about the home of instances with data.
     Home {
         /// On which agent.

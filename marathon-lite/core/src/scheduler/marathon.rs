@@ -2,6 +2,7 @@
 
 use super::{
     Body, Config, Input, View,
+    drain::Drains,
     ids::Ids,
     unheard::{Unheard, Word},
 };
@@ -38,6 +39,7 @@ pub struct Marathon {
     pub(super) instances: Instances,
     pub(super) queue: LaunchQueue,
     pub(super) homes: Homes,
+    pub(super) drains: Drains,
     pub(super) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
     pub(super) now: Now,
@@ -78,6 +80,7 @@ impl Machine for Marathon {
             Input::Update(status) => self.on_update(status),
             Input::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
             Input::AgentLost(agent) => self.on_agent_lost(&agent),
+            Input::AgentNotices(notices) => self.on_agent_notices(notices),
             Input::Home { agent, home, word } => self.on_home(agent, home, word),
             Input::Health { instance, check, result } => self.on_health(&instance, check, &result),
             Input::Readiness { instance, response } => self.on_readiness(&instance, response),
@@ -114,6 +117,7 @@ impl Marathon {
             instances,
             queue,
             homes,
+            drains: Drains::default(),
             outbox: Outbox::default(),
             now,
             dirty: BTreeSet::new(),
@@ -152,6 +156,7 @@ impl Marathon {
         for transition in self.instances.give_up(now) {
             self.follow(transition);
         }
+        self.watch_drains();
         self.watch_deployments();
         if self.subscribed && self.now.monotonic >= self.reconciled + HEARD_WITHIN {
             self.dirty.extend(self.unheard.give_up());

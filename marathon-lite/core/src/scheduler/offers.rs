@@ -9,6 +9,8 @@ use proto_types::{AgentId, Offer};
 
 impl Marathon {
     pub(super) fn on_offers(&mut self, offers: Vec<Offer>) {
+        // A master of an earlier release sends no notice when a drain ends.
+        offers.iter().for_each(|offer| self.end_agent_drain(&offer.agent));
         let Self { queue, instances, homes, ids, config, .. } = self;
         let secrets = |source: &str| config.secrets.get(source);
         let now = crate::app::Timestamp::from_millis(self.now.wall.0);

@@ -97,6 +97,7 @@ impl Found {
                 failures: OrdMap::new(),
                 restarts: OrdMap::new(),
                 runs: OrdMap::new(),
+                awaited: OrdMap::new(),
                 app_versions: OrdMap::new(),
                 pod_versions: OrdMap::new(),
                 root_versions: OrdMap::new(),

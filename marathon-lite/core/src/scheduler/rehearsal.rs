@@ -43,32 +43,44 @@ pub struct Placement {
 }
 
 impl Rehearsal<'_> {
-    /// What would become of the tasks on the agents that the scenario takes away.
+    /// What would become of the tasks on the agents that the scenario takes away. As in a real drain, replacements first
+    /// look for room beside the old instances.
     #[must_use]
     pub fn drain(&self, scenario: Scenario) -> Fates {
-        let is_leaving = |instance: &&Arc<Instance>| scenario.without.contains(&instance.agent);
-        let leaving: Vec<&Arc<Instance>> =
-            self.view.instances.values().flat_map(|all| all.values()).filter(is_leaving).collect();
+        let all = self.view.instances.values().flat_map(|all| all.values());
+        let leaving: Vec<&Arc<Instance>> = all.filter(|one| scenario.without.contains(&one.agent)).collect();
         let secrets = |source: &str| self.config.secrets.get(source);
         let mut stage = self.stage(scenario, &secrets);
         let mut fates = Fates::new();
         let mut replaced: BTreeMap<&PathId, (RunSpec, Vec<&Instance>)> = BTreeMap::new();
         for instance in leaving {
-            stage.remove(instance);
             // One that a drain is ending already still needs a place.
             let is_needed = instance.condition.is_active() && !instance.goal_stopped;
-            match RunSpec::find(&self.view.root, &instance.app).filter(|_| is_needed) {
-                Some(spec) => replaced.entry(&instance.app).or_insert((spec, Vec::new())).1.push(instance),
-                None => fates.extend(instance.tasks().map(|task| (task.clone(), Fate::Unneeded))),
+            let finishes = |spec: &RunSpec| stage.scenario.let_jobs_finish && spec.run_once().is_some();
+            match RunSpec::find(&self.view.root, &instance.app).filter(|spec| is_needed && !finishes(spec)) {
+                Some(spec) => {
+                    stage.mark_leaving(instance);
+                    replaced.entry(&instance.app).or_insert((spec, Vec::new())).1.push(instance);
+                }
+                None => {
+                    stage.remove(instance);
+                    fates.extend(instance.tasks().map(|task| (task.clone(), Fate::Unneeded)));
+                }
             }
         }
-        let wanted: Vec<_> = replaced.values().map(|(spec, all)| (spec.clone(), count(all.len()))).collect();
-        let mut outcomes = launch(&mut stage, &wanted);
-        for (id, (_, instances)) in replaced {
-            let outcome = outcomes.remove(id).unwrap_or_default();
-            for (index, instance) in instances.into_iter().enumerate() {
-                let fate = |container| fate(instance, &outcome, index, container);
-                fates.extend(instance.tasks().enumerate().map(|(container, task)| (task.clone(), fate(container))));
+        for is_stopped in [false, true] {
+            let is_due = |spec: &RunSpec| is_stopped || spec.drain_bounds(spec.instances()).1 > spec.instances();
+            let due = replaced.values().filter(|(spec, all)| is_due(spec) && !all.is_empty());
+            let wanted: Vec<_> = due.map(|(spec, all)| (spec.clone(), count(all.len()))).collect();
+            let mut outcomes = launch(&mut stage, &wanted);
+            for (id, (_, instances)) in &mut replaced {
+                instances.iter().for_each(|instance| stage.remove(instance));
+                let outcome = outcomes.remove(*id).unwrap_or_default();
+                let decided = if is_stopped { instances.len() } else { outcome.placed.len().min(instances.len()) };
+                for (index, instance) in instances.drain(..decided).enumerate() {
+                    let fate = |container| fate(instance, &outcome, (index, container), is_stopped);
+                    fates.extend(instance.tasks().enumerate().map(|(container, task)| (task.clone(), fate(container))));
+                }
             }
         }
         fates
@@ -142,9 +154,10 @@ fn launch(stage: &mut Stage<'_>, wanted: &[(RunSpec, u32)]) -> BTreeMap<PathId, 
 }
 
 /// The fate of one task of the instance that takes the place with this index.
-fn fate(instance: &Instance, outcome: &Outcome, index: usize, container: usize) -> Fate {
+fn fate(instance: &Instance, outcome: &Outcome, (index, container): (usize, usize), is_stopped: bool) -> Fate {
+    let moves = if is_stopped { Fate::Restarts } else { Fate::Moves };
     match outcome.placed.get(index) {
-        Some((agent, tasks)) => Fate::Moves(agent.clone(), tasks.get(container).cloned().unwrap_or_default()),
+        Some((agent, tasks)) => moves(agent.clone(), tasks.get(container).cloned().unwrap_or_default()),
         None if instance.home.is_some() => Fate::Stranded(format!("its persistent volume is on {}", instance.host)),
         None => Fate::Stranded(outcome.reason.clone()),
     }

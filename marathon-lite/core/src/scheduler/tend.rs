@@ -24,14 +24,20 @@ impl Marathon {
             return self.keep(id, RunSpec::find(&self.view.root, id));
         };
         if deployment.progress.open(id).is_some() {
-            self.bring_about(id, &deployment);
+            if let Some(deployment) = self.await_dependencies(id, deployment) {
+                self.bring_about(id, &deployment);
+            }
         } else if self.view.locks.get(id).is_some_and(|lock| lock.last_step > deployment.current_step) {
-            // Its turn has not come: it stays as it was.
-            let before = RunSpec::find(&deployment.original, id);
-            if before.is_some() { self.keep(id, before) } else { self.queue.unwant(id) }
+            self.keep_as_before(id, &deployment);
         } else {
             self.keep(id, RunSpec::find(&self.view.root, id));
         }
+    }
+
+    /// The turn of an app or pod has not come: it stays as it was.
+    pub(super) fn keep_as_before(&mut self, id: &PathId, deployment: &Deployment) {
+        let before = RunSpec::find(&deployment.original, id);
+        if before.is_some() { self.keep(id, before) } else { self.queue.unwant(id) }
     }
 
     /// Does what the deployment's current step wants of an app or pod.
@@ -40,7 +46,11 @@ impl Marathon {
         let Some(open) = deployment.progress.open(id).copied() else { return };
         let spec = RunSpec::find(&deployment.target, id);
         let ended = spec.as_ref().map_or(0, |spec| self.view.runs_over(spec));
-        let Some(decision) = deployment.decide(id, self.instances.of_app(id), ended, now) else { return };
+        spec.iter().for_each(|spec| self.stop_leaving(spec));
+        let Some(mut decision) = deployment.decide(id, self.instances.of_app(id), ended, now) else { return };
+        if let Some(spec) = spec.as_ref().filter(|_| open.kind == ActionKind::ScaleApplication) {
+            decision.launch = decision.launch.min(self.launch_limit(spec));
+        }
         let decision = if self.may_have_too_few(id, spec.as_ref()) { decision.without_kills() } else { decision };
         let decision = self.make_room(id, deployment, decision);
         self.carry_out(id, spec.as_ref(), &decision);
@@ -114,16 +124,33 @@ impl Marathon {
             }
             return;
         };
-        let count = spec.instances().saturating_sub(self.view.runs_over(&spec));
-        let counts = self.instances.counts(id);
-        if counts.wanted() > count && !self.may_have_too_few(id, Some(&spec)) {
-            for instance in self.surplus(&spec, (counts.wanted() - count) as usize) {
-                self.stop(&instance);
-            }
+        self.stop_leaving(&spec);
+        let (count, counts) = (self.needed(&spec), self.instances.counts(id));
+        let missing = count.saturating_sub(self.placed(&spec) - counts.leaving).min(self.launch_limit(&spec));
+        let extra = (counts.wanted() - counts.leaving).saturating_sub(count) as usize;
+        if extra > 0 && !self.may_have_too_few(id, Some(&spec)) {
+            // After a cancelled drain, the replacement that does not serve yet is the one to go.
+            let mut going = surplus(&spec, self.staying(id).filter(|one| !one.serves()), extra);
+            going.extend(surplus(&spec, self.staying(id).filter(|one| one.serves()), extra - going.len()));
+            going.iter().for_each(|instance| self.stop(instance));
         }
-        // One that is being killed is replaced when its end is told: there are never more than wanted. Unless it is drained.
-        let placed = if spec.replaces_drained() { counts.wanted() } else { counts.active };
-        self.queue.want(&spec, count.saturating_sub(placed), self.wall());
+        self.queue.want(&spec, missing, self.wall());
+    }
+
+    /// How many instances an app or pod needs now.
+    pub(super) fn needed(&self, spec: &RunSpec) -> u32 {
+        spec.instances().saturating_sub(self.view.runs_over(spec))
+    }
+
+    /// How many instances take up a place. One that is being killed is replaced when its end is told, so that there are
+    /// never more than wanted. Unless it is drained.
+    pub(super) fn placed(&self, spec: &RunSpec) -> u32 {
+        let counts = self.instances.counts(spec.id());
+        if spec.replaces_drained() { counts.wanted() } else { counts.active }
+    }
+
+    fn staying(&self, id: &PathId) -> impl Iterator<Item = &Arc<Instance>> {
+        self.instances.of_app(id).filter(|one| one.is_wanted() && !one.is_leaving())
     }
 
     /// Whether an app or pod may have fewer instances than it seems: then none of them is killed because there are others.
@@ -133,7 +160,7 @@ impl Marathon {
 
     /// Those that go first.
     fn surplus(&self, spec: &RunSpec, count: usize) -> Vec<TaskId> {
-        surplus(spec, self.instances.of_app(spec.id()).filter(|one| one.is_wanted()), count)
+        surplus(spec, self.staying(spec.id()), count)
     }
 
     /// Nothing is left of it but what was remembered.

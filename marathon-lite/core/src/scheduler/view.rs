@@ -40,6 +40,8 @@ pub struct View {
     pub restarts: OrdMap<PathId, Restarts>,
     /// How far apps are that run to their end.
     pub runs: OrdMap<PathId, RunProgress>,
+    /// The run-once app for whose success an app or pod of a deployment waits.
+    pub awaited: OrdMap<PathId, PathId>,
     /// The versions of each app that are kept, the newest last.
     pub app_versions: OrdMap<PathId, OrdMap<Timestamp, Arc<AppDefinition>>>,
     /// Of each pod.
@@ -67,6 +69,7 @@ impl View {
             failures: scope.select(&self.failures),
             restarts: scope.select(&self.restarts),
             runs: scope.select(&self.runs),
+            awaited: scope.select(&self.awaited),
             app_versions: scope.select(&self.app_versions),
             pod_versions: scope.select(&self.pod_versions),
             root_versions: self.root_versions.clone(),

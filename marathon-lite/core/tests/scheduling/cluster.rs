@@ -5,6 +5,8 @@ use marathon_lite_core::homes::Word;
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, KillPolicy, Now, Offer, OfferId, Rejection, RejectionKind, ReservationId,
     ReservationInfo, Resource, Resources, Role, TaskId, TaskInfo, TaskState, TaskStatus,
+    agent::Drain,
+    drain::{AgentNotice, AgentNotices},
     reconcile::Query,
     resources::parse_attributes,
     scheduling::Acceptance,
@@ -40,6 +42,7 @@ pub(crate) struct Task {
 struct Agent {
     info: Arc<AgentInfo>,
     reachable: bool,
+    drain: Option<Drain>,
     reservations: BTreeMap<ReservationId, ReservationInfo>,
 }
 
@@ -48,6 +51,7 @@ struct Agent {
 pub(crate) enum Told {
     Offers(Vec<Offer>),
     Update(TaskStatus),
+    Notices(AgentNotices),
     Rejected(TaskId, Rejection),
     Home(AgentId, ReservationId, Word),
 }
@@ -90,7 +94,7 @@ impl Cluster {
         let info = AgentInfo { hostname: name.to_owned(), resources, attributes, ..AgentInfo::default() };
         self.agents.insert(
             AgentId::new(name).expect("an id"),
-            Agent { info: Arc::new(info), reachable: true, reservations: BTreeMap::new() },
+            Agent { info: Arc::new(info), reachable: true, drain: None, reservations: BTreeMap::new() },
         );
     }
 
@@ -105,7 +109,16 @@ impl Cluster {
         self.filters.clear();
         self.suppressed = false;
         self.told.clear();
+        let draining = self.agents.iter().filter(|(_, agent)| agent.drain.is_some());
+        self.told.push(Told::Notices(AgentNotices::new(draining.map(notice).collect(), true)));
         self.told.extend(self.unacknowledged.values().cloned().map(Told::Update));
+    }
+
+    /// A drain starts or ends. The scheduler has to move the tasks.
+    pub(crate) fn drain(&mut self, name: &str, drain: Option<Drain>) {
+        let (id, agent) = self.agents.iter_mut().find(|(id, _)| id.as_str() == name).expect("an agent");
+        agent.drain = drain;
+        self.told.push(Told::Notices(AgentNotices::new(vec![notice((id, agent))], false)));
     }
 
     /// Offers what is free, one offer for each agent.
@@ -115,7 +128,7 @@ impl Cluster {
         }
         let mut offers = Vec::new();
         let roles = if self.roles.is_empty() { vec![Role::any()] } else { self.roles.clone() };
-        for (id, agent) in &self.agents {
+        for (id, agent) in self.agents.iter().filter(|(_, agent)| agent.drain.is_none()) {
             let outstanding = self.outstanding.values().any(|(agent, _)| agent == id);
             let mut free = self.free(id);
             let is_filtered = |role: &&Role| {
@@ -151,7 +164,7 @@ impl Cluster {
             (id.clone(), Vacancy { info: Arc::clone(&agent.info), free: self.free(id), unavailability: None })
         };
         let vacancies = self.agents.iter().filter(|(id, _)| !without.contains(*id)).map(vacancy).collect();
-        Scenario { without, vacancies, headrooms: BTreeMap::new() }
+        Scenario { without, vacancies, ..Scenario::default() }
     }
 
     fn free(&self, agent: &AgentId) -> Resources {
@@ -339,6 +352,10 @@ impl Cluster {
     pub(crate) fn alive(&self) -> impl Iterator<Item = (&TaskId, &Task)> {
         self.tasks.iter().filter(|(_, task)| !task.state.is_terminal())
     }
+}
+
+fn notice((id, agent): (&AgentId, &Agent)) -> AgentNotice {
+    AgentNotice::new(id.clone(), Arc::clone(&agent.info), agent.drain, None)
 }
 
 fn volumes(task: &TaskInfo) -> Vec<(String, String)> {

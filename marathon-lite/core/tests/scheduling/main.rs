@@ -1,5 +1,6 @@
 //! Marathon in a small world: agents with resources, a master that accepts, a store that can lose its tail.
 
+mod agent_drains;
 mod applying;
 mod cluster;
 mod crashes;
@@ -9,6 +10,7 @@ mod failures;
 mod homes;
 mod large;
 mod limits;
+mod migrations;
 mod permissions;
 mod problems;
 mod rehearsing;

@@ -21,12 +21,13 @@ fn with(mut app: Value, field: &str, value: Value) -> Value {
 }
 
 /// The sorted fates of the tasks on an agent.
-fn drain(world: &World, agent: &str) -> Vec<String> {
+pub(crate) fn drain(world: &World, agent: &str) -> Vec<String> {
     let rehearsal = Rehearsal { view: &world.view(), config: &world.config, now: Timestamp::default() };
     let line = |(task, fate): (proto_types::TaskId, Fate)| {
         let app = task.as_str().split('.').next().unwrap();
         match fate {
             Fate::Moves(agent, resources) => format!("{app} -> {agent} with {}", resources.quantities()),
+            Fate::Restarts(agent, _) => format!("{app} stops, then -> {agent}"),
             Fate::Stranded(reason) => format!("{app}: {reason}"),
             Fate::Unneeded => format!("{app} ends"),
         }

@@ -158,6 +158,7 @@ impl World {
                 self.input(match one {
                     Told::Offers(offers) => Input::Offers(offers),
                     Told::Update(status) => Input::Update(status),
+                    Told::Notices(notices) => Input::AgentNotices(notices),
                     Told::Rejected(task, rejection) => Input::Rejected { task, rejection },
                     Told::Home(agent, home, word) => Input::Home { agent, home, word },
                 });

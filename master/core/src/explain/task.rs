@@ -38,6 +38,9 @@ impl Master {
         }
         if let Some(agent) = agent.filter(|agent| agent.duty != Duty::Active) {
             let message = match agent.duty {
+                Duty::Draining(_) if self.is_kept(agent, key) => {
+                    format!("agent {} is draining, and waits for the task to move or finish", task.agent)
+                }
                 Duty::Draining(_) => format!("agent {} is draining, so the task was asked to stop", task.agent),
                 duty => format!("agent {} is {}", task.agent, duty.name()),
             };

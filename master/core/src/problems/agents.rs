@@ -118,6 +118,10 @@ impl Watched {
 
     fn overdue_since(&self, now: Wall) -> Option<Wall> {
         let (began, drain) = (self.draining_since?, self.view.duty.drain()?);
+        // Jobs may take any time.
+        if drain.let_jobs_finish && drain.deadline.is_none() {
+            return None;
+        }
         let due = drain.deadline.unwrap_or_else(|| after(began, drain_patience(&self.view)));
         (after(due, KILL_PATIENCE) <= now).then_some(due)
     }
@@ -178,8 +182,8 @@ fn drain_overdue(case: &Case<'_>, agent: &str) -> Problem {
     } else {
         let patience = span(drain_patience(case.view));
         let reason = format!(
-            "It still has {tasks} after more than {patience}, and the drain has no deadline. Set a deadline to kill \
-             the remaining tasks."
+            "It still has {tasks} after more than {patience}, and the drain has no deadline. Their framework may be \
+             down, or their replacements may not be healthy. Set a deadline to kill the remaining tasks."
         );
         let mark_gone = if drain.mark_gone { " --mark-gone" } else { "" };
         (reason, format!("proffer agent drain {agent} --deadline 1m{mark_gone}"))

@@ -322,6 +322,7 @@ impl Actors {
                 max_grace: (what > 3).then(|| seconds(what)),
                 deadline: (what > 4).then(|| seconds(what)),
                 mark_gone: false,
+                let_jobs_finish: what == 4,
             },
             6..=8 => OperatorCall::ReactivateAgent(agent),
             9 => OperatorCall::CancelMaintenance(vec![agent]),

@@ -196,6 +196,7 @@ fn a_leader_that_is_none_any_more_calls_no_framework_removed() {
     let info = FrameworkInfo { id: Some(id), ..framework("f", &["*"]) };
     let connection = ConnectionId(world.number());
     let request = Subscribe {
+        drain_policy: Default::default(),
         framework: info,
         incarnation: 1,
         scheduler: None,

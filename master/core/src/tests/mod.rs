@@ -4,6 +4,7 @@ mod accepting;
 mod adopting;
 mod agents_away;
 mod anything;
+mod drain_policies;
 mod explaining;
 mod failing_over;
 mod growing;

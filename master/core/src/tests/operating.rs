@@ -14,7 +14,13 @@ use proto_types::{
 use std::time::Duration;
 
 fn drain(agent: &AgentId) -> OperatorCall {
-    OperatorCall::DrainAgent { agent: agent.clone(), max_grace: None, deadline: None, mark_gone: false }
+    OperatorCall::DrainAgent {
+        agent: agent.clone(),
+        max_grace: None,
+        deadline: None,
+        mark_gone: false,
+        let_jobs_finish: false,
+    }
 }
 
 fn duty(world: &World, id: &AgentId) -> &'static str {
@@ -26,7 +32,7 @@ fn standing(world: &World, id: &AgentId) -> AgentStanding {
 }
 
 /// The graces with which the agent was told to kill a task, in order: the longest, else the one named.
-fn kills(world: &World, agent: &AgentHandle, task: &str) -> Vec<Option<Duration>> {
+pub(super) fn kills(world: &World, agent: &AgentHandle, task: &str) -> Vec<Option<Duration>> {
     let told = world.to_agents.get(&agent.link).into_iter().flatten();
     told.filter_map(|message| match message {
         ToAgent::Kill { tasks, policy, max_grace, .. } if tasks.contains(&task_id(task)) => {
@@ -281,7 +287,13 @@ fn graces_are_limited_and_what_is_left_at_the_deadline_is_killed_hard() {
     let (mut world, scheduler, agent, key) = running();
     let max_grace = Some(Duration::from_secs(60));
     let deadline = Some(Duration::from_secs(20));
-    let call = OperatorCall::DrainAgent { agent: agent.id.clone(), max_grace, deadline, mark_gone: false };
+    let call = OperatorCall::DrainAgent {
+        agent: agent.id.clone(),
+        max_grace,
+        deadline,
+        mark_gone: false,
+        let_jobs_finish: false,
+    };
     world.operate(call).unwrap();
     assert_eq!(kills(&world, &agent, "t"), [max_grace]);
     world.advance_alive(Duration::from_secs(21), &[&agent]);
@@ -297,7 +309,13 @@ fn graces_are_limited_and_what_is_left_at_the_deadline_is_killed_hard() {
 #[test]
 fn a_drained_agent_is_gone_if_that_was_asked_for_once_its_frameworks_know() {
     let (mut world, scheduler, agent, key) = running();
-    let call = OperatorCall::DrainAgent { agent: agent.id.clone(), max_grace: None, deadline: None, mark_gone: true };
+    let call = OperatorCall::DrainAgent {
+        agent: agent.id.clone(),
+        max_grace: None,
+        deadline: None,
+        mark_gone: true,
+        let_jobs_finish: false,
+    };
     world.operate(call).unwrap();
     world.update(&agent, &key, TaskState::Killed, 2);
     assert_eq!(duty(&world, &agent.id), "draining", "the agent keeps the end for the framework");
@@ -424,7 +442,13 @@ fn a_snapshot_holds_what_operators_want() {
     world.run(&scheduler, "t", "cpus:1");
     let max_grace = Some(Duration::from_secs(1));
     let deadline = Some(Duration::from_secs(3600));
-    let call = OperatorCall::DrainAgent { agent: agents[3].id.clone(), max_grace, deadline, mark_gone: true };
+    let call = OperatorCall::DrainAgent {
+        agent: agents[3].id.clone(),
+        max_grace,
+        deadline,
+        mark_gone: true,
+        let_jobs_finish: false,
+    };
     world.operate(call).unwrap();
     world.give(Input::SchedulerClosed { connection: scheduler.connection, too_slow: false });
     let snapshot = world.master.snapshot();

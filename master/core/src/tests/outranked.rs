@@ -101,7 +101,15 @@ fn a_scheduler_of_a_later_epoch_ends_the_term_as_well() {
     assert_eq!(ends_above(&world), None, "it may be of another cluster");
     let cluster = ClusterId::new("c1").ok();
     let wants = Default::default();
-    world.request(Subscribe { framework, incarnation: 1, scheduler: None, cluster, wants, resume: None });
+    world.request(Subscribe {
+        framework,
+        incarnation: 1,
+        scheduler: None,
+        cluster,
+        wants,
+        resume: None,
+        drain_policy: Default::default(),
+    });
     assert_eq!(ends_above(&world), Some(Epoch(7)));
 }
 

@@ -7,7 +7,7 @@ use crate::{
     problems::{Clock, Election, Observations, ServerKey, ServerReport, Survey, TooManyServers, ZooKeeperServer},
 };
 use proto_types::{
-    AgentId, Epoch, FrameworkId, FrameworkInfo,
+    AgentId, Epoch, FrameworkId, FrameworkInfo, TaskState,
     link::FromAgent,
     problem::{Problem, Severity},
     scheduling::Wants,
@@ -130,7 +130,33 @@ fn a_command_names_an_agent_by_id_if_its_hostname_is_ambiguous() {
 }
 
 fn drain(agent: &AgentId, deadline: Option<Duration>) -> OperatorCall {
-    OperatorCall::DrainAgent { agent: agent.clone(), max_grace: None, deadline, mark_gone: false }
+    OperatorCall::DrainAgent {
+        agent: agent.clone(),
+        max_grace: None,
+        deadline,
+        mark_gone: false,
+        let_jobs_finish: false,
+    }
+}
+
+#[test]
+fn a_drain_that_waits_for_jobs_is_only_overdue_after_its_deadline() {
+    for (deadline, problems) in [(None, 0), (Some(Duration::from_secs(60)), 1)] {
+        let mut surveyed = Surveyed::new();
+        let (agent, scheduler) = (surveyed.world.agent("cpus:1;mem:64"), surveyed.world.scheduler("f", &["*"]));
+        let key = surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
+        surveyed.world.update(&agent, &key, TaskState::Running, 1);
+        let call = OperatorCall::DrainAgent {
+            agent: agent.id,
+            max_grace: None,
+            deadline,
+            mark_gone: false,
+            let_jobs_finish: true,
+        };
+        surveyed.world.operate(call).unwrap();
+        surveyed.skip(1000);
+        assert_eq!(surveyed.problems().len(), problems);
+    }
 }
 
 #[test]
@@ -138,7 +164,8 @@ fn a_drain_is_overdue_after_its_deadline_or_a_quarter_of_an_hour() {
     for (deadline, due, remedy) in [(Some(60), 60, "proffer why host1"), (None, 900, "--deadline 1m")] {
         let mut surveyed = Surveyed::new();
         let (agent, scheduler) = (surveyed.world.agent("cpus:1;mem:64"), surveyed.world.scheduler("f", &["*"]));
-        surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
+        let key = surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
+        surveyed.world.update(&agent, &key, TaskState::Running, 1);
         surveyed.world.operate(drain(&agent.id, deadline.map(Duration::from_secs))).unwrap();
         surveyed.skip(due);
         let since = surveyed.world.now.wall;

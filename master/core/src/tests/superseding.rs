@@ -18,6 +18,7 @@ fn closed(world: &World, connection: ConnectionId) -> Option<CloseReason> {
 /// A subscription to the framework of this scheduler, with its session or without.
 fn again(of: &Scheduler, resume: bool) -> Subscribe {
     Subscribe {
+        drain_policy: Default::default(),
         framework: FrameworkInfo { id: Some(of.id.clone()), ..framework("f", &["*"]) },
         incarnation: 0,
         scheduler: None,

@@ -259,7 +259,15 @@ impl World {
         wants: Wants,
         resume: Option<Resume>,
     ) -> ConnectionId {
-        self.request(Subscribe { framework, incarnation, scheduler: None, cluster: None, wants, resume })
+        self.request(Subscribe {
+            framework,
+            incarnation,
+            scheduler: None,
+            cluster: None,
+            wants,
+            resume,
+            drain_policy: Default::default(),
+        })
     }
 
     /// Opens a stream with exactly this request.

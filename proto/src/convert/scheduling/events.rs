@@ -4,6 +4,7 @@ use crate::{
     convert::{
         Invalid,
         at::{At, list, required},
+        duty::agent_notice,
         offer::offer,
         readable,
         task_status::from_master,
@@ -13,6 +14,7 @@ use crate::{
 };
 use proto_types::{
     Epoch,
+    drain::AgentNotices,
     scheduling::{CloseReason, Event, NumberedEvent},
 };
 
@@ -46,6 +48,10 @@ fn event(wire: WireEvent, at: &At<'_>) -> Result<Event, Invalid> {
                 executor: optional_id(&wire.executor_id, &at.field("executor_id"))?,
                 message: wire.message,
             }
+        }
+        WireEvent::AgentNotices(wire) => {
+            let notices = list(wire.notices, &at.field("agent_notices").field("notices"), agent_notice)?;
+            Event::AgentNotices(AgentNotices::new(notices, wire.snapshot))
         }
         WireEvent::Heartbeat(v1::Heartbeat {}) => Event::Heartbeat,
         WireEvent::Closed(wire) => Event::Closed { reason: close_reason(wire.reason), message: wire.message },
@@ -114,6 +120,10 @@ impl From<&Event> for WireEvent {
                 agent_id: agent.to_string(),
                 executor_id: or_empty(executor.as_ref()),
                 message: message.clone(),
+            }),
+            Event::AgentNotices(all) => Self::AgentNotices(v1::AgentNotices {
+                notices: all.notices.iter().map(Into::into).collect(),
+                snapshot: all.snapshot,
             }),
             Event::Heartbeat => Self::Heartbeat(v1::Heartbeat {}),
             Event::Closed { reason, message } => {

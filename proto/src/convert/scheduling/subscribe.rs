@@ -5,6 +5,7 @@ use crate::{
         Invalid,
         at::{At, required},
         constraints::by_role,
+        duty::drain_policy,
         framework::own_framework_info,
         readable,
         text::{self, id, optional_id, or_empty},
@@ -30,6 +31,7 @@ fn subscribe(wire: v1::SubscribeRequest, at: &At<'_>) -> Result<Subscribe, Inval
         scheduler: optional_id(&wire.scheduler_id, &at.field("scheduler_id"))?,
         cluster: optional_id(&wire.cluster_id, &at.field("cluster_id"))?,
         resume,
+        drain_policy: drain_policy(wire.drain_policy),
     })
 }
 
@@ -81,6 +83,7 @@ impl From<Subscribe> for v1::SubscribeRequest {
                 .resume
                 .map(|resume| v1::Resume { session_id: resume.session.to_string(), after_event: resume.after_event }),
             scheduler_id: or_empty(subscribe.scheduler),
+            drain_policy: v1::DrainPolicy::from(subscribe.drain_policy).into(),
         }
     }
 }

@@ -65,7 +65,12 @@ fn registry() -> Result<Vec<RegistryChange>> {
     let mut facts = Vec::new();
     for index in 0..FRAMEWORKS {
         let info = Arc::new(framework(index)?);
-        facts.push(Fact::FrameworkRegistered { info, incarnation: 1, registered: Wall(1) });
+        facts.push(Fact::FrameworkRegistered {
+            info,
+            incarnation: 1,
+            registered: Wall(1),
+            drain_policy: Default::default(),
+        });
     }
     for index in 0..AGENTS {
         facts.push(Fact::AgentAdmitted { agent: agent_id(index)?, info: Arc::new(agent(index)?) });
@@ -79,6 +84,7 @@ fn inputs() -> Result<Vec<Input>> {
     for index in 0..FRAMEWORKS {
         let framework = framework(index)?;
         let request = Box::new(Subscribe {
+            drain_policy: Default::default(),
             framework,
             incarnation: 1,
             scheduler: None,

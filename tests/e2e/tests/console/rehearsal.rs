@@ -123,7 +123,9 @@ async fn a_real_drain_and_a_real_apply_confirm_their_dry_runs() -> Result<()> {
     assert!(table.starts_with("The cluster cannot do without old: 2 of 3 tasks would have no place"), "{table}");
     assert_eq!(world.running().await?, before);
 
-    world.site.run("agent drain --wait old").await?;
+    let drained = world.site.run_as("", "agent drain --wait old").await?;
+    let warning = "would stop without a replacement: each instance needs 3 cpus";
+    assert!(drained.code == Some(0) && drained.errors.contains(warning), "{drained:?}");
     world.runs(&["filler on new", "small on new", "unique on new"]).await?;
     for (app, reason) in [("/large", "each instance needs 3 cpus"), ("/unique", "[hostname, UNIQUE] is not met")] {
         world.site.eventually(&format!("why {app}"), |output| output.contains(reason)).await?;
@@ -133,6 +135,38 @@ async fn a_real_drain_and_a_real_apply_confirm_their_dry_runs() -> Result<()> {
     let audit = world.site.eventually("audit --json", has_all).await?;
     assert_eq!((count(&audit, "apply"), count(&audit, "drain agent")), (2, 1), "dry runs are not recorded: {audit}");
     Ok(())
+}
+
+#[tokio::test]
+async fn a_service_serves_until_its_replacement_is_healthy_and_a_job_may_finish() -> Result<()> {
+    let mut world = World::start().await?;
+    let listen = address()?;
+    let batch = world.site.start("batch", &format!("batch --listen {listen} --join {}", world.service_token))?;
+    world.others.insert(0, batch);
+    let mut web = app("/web", 1.0, 1, &json!([]));
+    // A task is healthy on `old`, or when the test has created a file in its sandbox.
+    let command = json!({"value": "test $HOST = old -o -e go"});
+    let check = json!({"protocol": "COMMAND", "command": command, "intervalSeconds": 1, "delaySeconds": 0});
+    web["healthChecks"] = json!([check]);
+    world.site.run(&world.apply(&json!([web]))?).await?;
+    world.site.eventually(&format!("job list --json --batch {listen}"), |output| output.starts_with('[')).await?;
+    world.site.run(&format!("job submit --batch {listen} --job-name job --mem 32M -- sleep 600")).await?;
+    world.runs(&["job on old", "web on old"]).await?;
+    world.add_agent("new", 2).await?;
+
+    let plain = world.site.run("agent drain --dry-run old").await?;
+    assert!(plain.contains("2 tasks would move, and 1 would stop first"), "{plain}");
+    let patient = world.site.run("agent drain --dry-run --let-jobs-finish old").await?;
+    assert!(patient.contains("1 task would move.") && patient.contains("waits for 1 task"), "{patient}");
+
+    world.site.run("agent drain --let-jobs-finish old").await?;
+    world.runs(&["job on old", "web on new", "web on old"]).await?;
+    let (_, tasks) = world.json("tasks --json").await?;
+    let replacement = tasks.as_array().into_iter().flatten().find(|task| task["hostname"] == "new");
+    world.site.run(&format!("exec {} -- touch go", text(&replacement.context("a replacement")?["id"]))).await?;
+    world.runs(&["job on old", "web on new"]).await?;
+    world.site.run("agent drain --wait old").await?;
+    world.runs(&["job on new", "web on new"]).await
 }
 
 #[tokio::test]

@@ -133,7 +133,7 @@ impl World {
                 self.framework_mut(owner).refused(&task);
                 self.rejections.insert(task, rejection);
             }
-            Notice::Message { .. } | Notice::Failure { .. } => {}
+            Notice::Message { .. } | Notice::Failure { .. } | Notice::AgentNotices(_) => {}
             Notice::Refused { call, refusal } => self.kernel.note(format_args!("{index} {call} refused: {refusal}")),
         }
     }

@@ -263,6 +263,7 @@ impl World {
             request_prefix: format!("{index}-{}", life.0),
             check: |_| Vec::new(),
             explicit_acknowledgements: false,
+            drain_policy: Default::default(),
             tasks_max: framework_core::TASKS_MAX,
             connect_timeout: None,
         };

@@ -60,6 +60,7 @@ impl Stage {
                 max_grace: words.option_duration("grace")?,
                 deadline: words.option_duration("deadline")?,
                 mark_gone: words.flag("gone"),
+                let_jobs_finish: false,
             },
             "deactivates" => OperatorCall::DeactivateAgent(self.agent_id(words.word("an agent")?)?),
             "reactivates" => OperatorCall::ReactivateAgent(self.agent_id(words.word("an agent")?)?),

@@ -29,7 +29,7 @@ fn status(job: &Entry) -> Vec<String> {
         format!("JobId={}{} JobName={}", job.number(), array.unwrap_or_default(), row.name),
         format!("UserId={}({}) GroupId={}({}) MCS_label=N/A", request.user, owner.uid, owner.group, owner.gid),
         format!("Priority={} Nice={} Account={account} QOS={qos}", job.priority(), job.nice()),
-        format!("JobState={} Reason={} Dependency={dependency}", row.state.name(), job.reason()),
+        format!("JobState={} Reason={} Dependency={dependency}", row.state.name(), job.reason().replace(' ', "_")),
         format!("Requeue={requeue} Restarts={} BatchFlag={batch} Reboot=0 ExitCode={code}:{signal}", row.restarts),
         format!("RunTime={} TimeLimit={} TimeMin=N/A", clock(job.elapsed()), limit(request.time_limit_seconds, clock)),
         format!("SubmitTime={submit} EligibleTime={eligible}"),

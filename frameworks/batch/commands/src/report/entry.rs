@@ -115,7 +115,7 @@ impl Entry {
     }
 
     pub(crate) fn reason(&self) -> String {
-        format!("{:?}", self.row.reason)
+        self.row.reason.text()
     }
 
     /// In Slurm, priorities are positive, and 0 means held.

@@ -111,7 +111,7 @@ fn gres(job: &Entry) -> String {
 fn hosts_or_reason(job: &Entry) -> String {
     match job.row.state {
         State::Pending | State::Ended(Outcome::Failed | Outcome::Timeout | Outcome::OutOfMemory) => {
-            format!("({:?})", job.row.reason)
+            format!("({})", job.reason())
         }
         _ => job.host_list(),
     }

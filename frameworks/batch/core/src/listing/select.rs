@@ -24,7 +24,8 @@ struct Lister<'a> {
     selection: &'a Selection,
     agents: &'a [&'a AgentInfo],
     now: Now,
-    misfits: BTreeMap<&'a Shape, bool>,
+    /// Why jobs of each shape could not start even on empty agents.
+    misfits: BTreeMap<&'a Shape, Option<Reason>>,
     /// Why the current job waits. Finding that out may read all its elements, so its rows share the text.
     explanation: Option<String>,
     listing: Listing,
@@ -143,25 +144,28 @@ impl<'a> Lister<'a> {
         if state != State::Pending {
             return element.and_then(|one| one.outcome().and(one.end.as_ref())).map_or(Reason::None, Reason::of_end);
         }
-        match Reason::of_waiting(job, element, self.now.wall.0) {
+        match Reason::of_waiting(job, element, self.now.wall.0).or_else(|| self.misfit(job)) {
             Some(reason) => reason,
-            None if self.is_misfit(job) => Reason::PartitionConfig,
             None if self.view.expected.is_some_and(|(first, _)| first != job.id) => Reason::Priority,
             None => Reason::Resources,
         }
     }
 
-    fn is_misfit(&mut self, job: &'a Job) -> bool {
+    fn misfit(&mut self, job: &'a Job) -> Option<Reason> {
         let may_compare = self.misfits.len() * self.agents.len() < COMPARISONS_MAX;
-        *self
-            .misfits
-            .entry(&*job.shape)
-            .or_insert_with(|| may_compare && job.misfit(self.agents.iter().copied()).is_some())
+        *self.misfits.entry(&*job.shape).or_insert_with(|| {
+            if may_compare && job.misfit(self.agents.iter().copied()).is_some() {
+                return Some(Reason::PartitionConfig);
+            }
+            let is_blocked = may_compare && self.view.maintenance.blocks(job, self.agents, self.now.wall.0);
+            is_blocked.then_some(Reason::ReqNodeNotAvail)
+        })
     }
 
     fn explain(&mut self, job: &'a Job, element: Option<&Element>, state: State) -> String {
         if state == State::Pending && self.explanation.is_none() {
-            let misfit = self.is_misfit(job).then(|| job.misfit(self.agents.iter().copied())).flatten();
+            let is_misfit = self.misfit(job) == Some(Reason::PartitionConfig);
+            let misfit = is_misfit.then(|| job.misfit(self.agents.iter().copied())).flatten();
             self.explanation = misfit.or_else(|| self.view.why(job.id, self.now));
         }
         let text = match (state, element) {

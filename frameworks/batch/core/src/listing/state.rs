@@ -81,6 +81,8 @@ pub enum Reason {
     JobArrayTaskLimit,
     /// It would not fit even if all agents were empty.
     PartitionConfig,
+    /// It needs agents on which it would not end before their maintenance.
+    ReqNodeNotAvail,
     /// Another job has the reservation.
     Priority,
     /// It waits for free resources.
@@ -101,6 +103,15 @@ pub enum Reason {
 }
 
 impl Reason {
+    /// The text that Slurm's commands print.
+    #[must_use]
+    pub fn text(self) -> String {
+        match self {
+            Self::ReqNodeNotAvail => "ReqNodeNotAvail, Reserved for maintenance".to_owned(),
+            other => format!("{other:?}"),
+        }
+    }
+
     /// Why a waiting element may not start. None if it only lacks resources.
     pub(super) fn of_waiting(job: &Job, element: Option<&Element>, now_ms: u64) -> Option<Self> {
         let retry_ms = element.and_then(retry_ms);

@@ -6,6 +6,7 @@ mod crashes;
 mod ends;
 mod events;
 mod limits;
+mod maintenance;
 mod permissions;
 mod problems;
 mod rehearsing;

@@ -14,11 +14,13 @@ fn rehearse(world: &World, without: &str) -> Vec<String> {
     });
     let scenario = Scenario { without: [id(without)].into(), vacancies: vacancies.collect(), ..Scenario::default() };
     let line = |(task, fate)| match fate {
-        Fate::Moves(agent, resources) => format!("{task} to {agent} with {resources}"),
+        Fate::Moves(agent, resources) | Fate::Restarts(agent, resources) => {
+            format!("{task} to {agent} with {resources}")
+        }
         Fate::Stranded(reason) => format!("{task}: {reason}"),
         Fate::Unneeded => format!("{task} ends"),
     };
-    world.view().rehearse(scenario, &Role::any()).into_iter().map(line).collect()
+    world.view().rehearse(scenario, &Role::any(), world.now.wall).into_iter().map(line).collect()
 }
 
 #[test]

@@ -5,6 +5,8 @@ use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Rejection, RejectionKind, Resources, Role, TaskId, TaskInfo,
     TaskState, TaskStatus,
+    agent::{Drain, Unavailability},
+    drain::{AgentNotice, AgentNotices},
     scheduling::Acceptance,
     status::{Reason, Source},
     time::{Monotonic, Wall},
@@ -23,13 +25,22 @@ struct Agent {
     /// What was refused until when; no more than that is not offered before.
     refused: Option<(Resources, Monotonic)>,
     offers: BTreeMap<OfferId, Resources>,
+    maintenance: Option<Unavailability>,
+    drain: Option<Drain>,
 }
 
 impl Agent {
     fn new(name: &str, resources: &str) -> Self {
         let resources: Resources = resources.parse().unwrap();
         let info = AgentInfo { hostname: name.to_owned(), resources: resources.clone(), ..AgentInfo::default() };
-        Self { info: Arc::new(info), free: resources, refused: None, offers: BTreeMap::new() }
+        Self {
+            info: Arc::new(info),
+            free: resources,
+            refused: None,
+            offers: BTreeMap::new(),
+            maintenance: None,
+            drain: None,
+        }
     }
 
     /// Takes offers back; what was in them.
@@ -284,6 +295,15 @@ impl World {
         self.settle();
     }
 
+    /// Plans an agent's maintenance and its drain, or cancels them.
+    pub(crate) fn plan(&mut self, name: &str, maintenance: Option<Unavailability>, drain: Option<Drain>) {
+        let agent = self.agents.get_mut(name).unwrap();
+        (agent.maintenance, agent.drain) = (maintenance, drain);
+        let notice = AgentNotice::new(AgentId::new(name).unwrap(), Arc::clone(&agent.info), drain, maintenance);
+        self.told.push_back(Input::AgentNotices(AgentNotices::new(vec![notice], false)));
+        self.settle();
+    }
+
     /// Another framework has this.
     pub(crate) fn occupy(&mut self, agent: &str, resources: &str) {
         let resources: Resources = resources.parse().unwrap();
@@ -341,7 +361,7 @@ impl World {
             let now = self.now.monotonic;
             let is_refused =
                 agent.refused.as_ref().is_some_and(|(refused, until)| now < *until && refused.contains(&agent.free));
-            if agent.free.is_empty() || is_refused {
+            if agent.free.is_empty() || is_refused || agent.drain.is_some() {
                 continue;
             }
             self.numbers += 1;
@@ -355,7 +375,7 @@ impl World {
                 agent: AgentId::new(name).unwrap(),
                 agent_info: Arc::clone(&agent.info),
                 resources,
-                unavailability: None,
+                unavailability: agent.maintenance,
             });
         }
         let any = !offers.is_empty();

@@ -26,6 +26,7 @@ fn view(letter: char, index: usize) -> InstanceView {
         healthy: !matches!(letter, 'u' | 's' | 'n' | 'i'),
         ready: !matches!(letter, 'w' | 'n'),
         goal_stopped: matches!(letter, 'k' | 'K'),
+        leaving: false,
         condition,
         started_at: Some(Timestamp::from_millis(index as u64)),
     }

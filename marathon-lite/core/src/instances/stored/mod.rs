@@ -133,6 +133,7 @@ mod tests {
                 health,
                 readiness: Readiness { ready: readiness.0, last_response: readiness.1 },
                 goal_stopped,
+                on_draining_agent: false,
                 home: home.map(|home| home.parse().unwrap()),
                 volumes,
                 containers,

@@ -40,6 +40,7 @@ fn config() -> Config {
         request_prefix: "r".to_owned(),
         check: |_| Vec::new(),
         explicit_acknowledgements: false,
+        drain_policy: Default::default(),
         tasks_max: TASKS_MAX,
         connect_timeout: None,
     }

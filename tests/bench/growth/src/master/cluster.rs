@@ -144,6 +144,7 @@ impl Cluster {
                 labels: Labels::new(),
             };
             let request = Subscribe {
+                drain_policy: Default::default(),
                 framework,
                 incarnation: 1,
                 scheduler: None,

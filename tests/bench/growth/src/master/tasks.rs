@@ -44,7 +44,13 @@ pub(super) fn drain(tasks: usize) -> Result<Cost> {
     let agent = cluster.agents[0].clone();
     let mut early = 0;
     let cost = cluster.time(|cluster| {
-        cluster.operate(OperatorCall::DrainAgent { agent, max_grace: None, deadline: None, mark_gone: false });
+        cluster.operate(OperatorCall::DrainAgent {
+            agent,
+            max_grace: None,
+            deadline: None,
+            mark_gone: false,
+            let_jobs_finish: false,
+        });
         for key in &keys {
             early = cluster.seen.drained;
             cluster.update(0, key, TaskState::Killed, 2);

@@ -1,0 +1,142 @@
+//! Apps and pods wait for the run-once apps that they depend on.
+
+use crate::world::{World, path};
+use marathon_lite_core::{
+    app::Timestamp,
+    deployment::DeploymentId,
+    scheduler::{Command, Edit},
+};
+use proto_types::TaskState;
+use serde_json::{Value, json};
+
+fn world() -> World {
+    World::new(&[("a1", "cpus:8;mem:8000;ports:[31000-31100]")])
+}
+
+fn migration(version: u32) -> Value {
+    json!({"id": "/shop/migrate", "cmd": format!("migrate{version}"), "runOnce": true})
+}
+
+fn web(version: u32) -> Value {
+    let strategy = json!({"progressDeadlineSeconds": 10});
+    json!({"id": "/shop/web", "cmd": format!("web{version}"), "dependencies": ["/shop/migrate"], "upgradeStrategy": strategy})
+}
+
+fn release(version: u32) -> Edit {
+    Edit::Apply(json!({"apps": [migration(version), web(version)]}))
+}
+
+/// The running migration ends, and some time passes.
+fn end(world: &mut World, state: TaskState) {
+    world.pass(2);
+    let task = world.cluster.alive().find(|(_, task)| task.command.contains("migrate")).expect("a migration").0.clone();
+    world.cluster.update(&task, state, world.now.wall);
+    world.pass(5);
+}
+
+/// The commands of all tasks that were ever launched, sorted.
+fn launched(world: &World) -> Vec<&str> {
+    let mut commands: Vec<&str> = world.cluster.tasks.values().map(|task| task.command.trim()).collect();
+    commands.sort_unstable();
+    commands
+}
+
+fn failure(world: &World, id: &DeploymentId) -> String {
+    world.view().ended[id].failure.clone().unwrap_or_default()
+}
+
+/// A world in which the first release runs.
+fn released() -> World {
+    let mut world = world();
+    world.deploy(release(1));
+    end(&mut world, TaskState::Finished);
+    assert_eq!((world.running(), world.deployments()), (vec!["web1".to_owned()], 0));
+    world
+}
+
+#[test]
+fn a_dependent_waits_for_success_beyond_its_progress_deadline_and_a_leader_change() {
+    let mut world = released();
+    let id = world.deploy(release(2));
+    world.pass(30);
+    world.crash();
+    world.pass(30);
+    assert_eq!(world.running(), ["migrate2", "web1"]);
+    let why = world.view().explain(&path("/shop/web"), Timestamp::default()).unwrap().reasons;
+    assert_eq!(why, ["waiting until the run-once app /shop/migrate has succeeded"]);
+    end(&mut world, TaskState::Finished);
+    assert_eq!((world.running(), failure(&world, &id)), (vec!["web2".to_owned()], String::new()));
+}
+
+#[test]
+fn a_failure_keeps_the_old_version_until_the_migration_has_succeeded() {
+    let mut world = released();
+    let id = world.deploy(release(2));
+    end(&mut world, TaskState::Failed);
+    assert!(failure(&world, &id).starts_with("the run-once app /shop/migrate has failed"), "{}", failure(&world, &id));
+    world.crash();
+    let again = world.deploy(release(2));
+    world.pass(5);
+    assert!(failure(&world, &again).contains("proffer app restart /shop/migrate"));
+    assert_eq!((launched(&world), world.deployments()), (vec!["migrate1", "migrate2", "web1"], 0));
+    world.update("/shop/web", json!({"instances": 2}));
+    world.pass(5);
+    assert_eq!(world.running(), ["web1", "web1"], "the old version can still be scaled");
+    world.deploy(Edit::RestartApp(path("/shop/migrate")));
+    world.deploy(release(2));
+    end(&mut world, TaskState::Finished);
+    assert_eq!(world.running(), ["web2", "web2"]);
+}
+
+#[test]
+fn a_new_dependent_never_starts_after_a_failure_whenever_the_leader_dies() {
+    for effects in 0..40 {
+        let mut world = world();
+        world.cluster.ends.push(("migrate".to_owned(), TaskState::Failed));
+        world.deploy(release(1));
+        world.crash_after = Some(effects);
+        world.pass(20);
+        assert!(!launched(&world).contains(&"web1"), "after {effects} effects");
+        assert_eq!(world.deployments(), 0, "after {effects} effects");
+    }
+}
+
+#[test]
+fn a_pod_waits_through_its_group_for_a_migration_of_another_deployment() {
+    for (state, running) in [(TaskState::Finished, vec!["pod"]), (TaskState::Failed, vec![])] {
+        let mut world = world();
+        world.create(migration(1));
+        let group = json!({"id": "/front", "dependencies": ["/shop"]});
+        world.deploy(Edit::CreateGroup { id: path("/"), body: group });
+        let container =
+            json!({"name": "a", "exec": {"command": {"shell": "pod"}}, "resources": {"cpus": 1, "mem": 10}});
+        world.deploy(Edit::CreatePod(json!({"id": "/front/pod", "containers": [container]})));
+        world.pass(10);
+        assert_eq!(world.running(), ["migrate1"]);
+        end(&mut world, state);
+        assert_eq!((world.running(), world.deployments()), (running.into_iter().map(str::to_owned).collect(), 0));
+    }
+}
+
+#[test]
+fn a_forced_deployment_holds_the_dependents_back_too() {
+    let mut world = released();
+    world.deploy(release(2));
+    world.pass(5);
+    world.command(Command::Edit { edit: release(3), force: true, dry_run: false }).expect("it is forced");
+    world.pass(5);
+    world.crash();
+    end(&mut world, TaskState::Failed);
+    assert_eq!((launched(&world), world.deployments()), (vec!["migrate1", "migrate2", "migrate3", "web1"], 0));
+}
+
+#[test]
+fn a_migration_that_misses_its_own_deadline_releases_no_dependent() {
+    let mut world = released();
+    let mut huge = migration(2);
+    (huge["cpus"], huge["upgradeStrategy"]) = (json!(100), json!({"progressDeadlineSeconds": 10}));
+    let id = world.deploy(Edit::Apply(json!({"apps": [huge, web(2)]})));
+    world.pass(30);
+    assert!(failure(&world, &id).contains("made no progress"));
+    assert_eq!(world.view().root.app(&path("/shop/web")).unwrap().cmd.as_deref(), Some("web1"));
+}

@@ -1,0 +1,79 @@
+//! How frameworks take part in drains and maintenance.
+
+use crate::{
+    AgentId, AgentInfo,
+    agent::{Drain, Unavailability},
+};
+use std::sync::Arc;
+
+/// What happens to a framework's tasks when their agent drains. At the drain's deadline, the master kills the remaining
+/// tasks under every policy.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum DrainPolicy {
+    /// The master kills the tasks when the drain starts. The scheduler gets no [`AgentNotices`].
+    #[default]
+    StopTasks,
+    /// The scheduler moves the tasks itself. They keep running while it is disconnected.
+    MoveTasks,
+    /// The tasks are jobs that end by themselves. The master kills them when the drain starts, unless the drain lets
+    /// jobs finish.
+    FinishJobs,
+}
+
+impl DrainPolicy {
+    /// Whether the master leaves the tasks running until this drain's deadline.
+    #[must_use]
+    pub const fn keeps_tasks(self, drain: Drain) -> bool {
+        match self {
+            Self::StopTasks => false,
+            Self::MoveTasks => true,
+            Self::FinishJobs => drain.let_jobs_finish,
+        }
+    }
+}
+
+/// Whether an agent drains, and when it has maintenance. It replaces earlier notices about that agent.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AgentNotice {
+    /// The agent.
+    pub agent: AgentId,
+    /// Its description.
+    pub agent_info: Arc<AgentInfo>,
+    /// Its drain, also after its last task has ended. None if it does not drain, or no longer.
+    pub drain: Option<Drain>,
+    /// Its planned or current maintenance.
+    pub unavailability: Option<Unavailability>,
+}
+
+impl AgentNotice {
+    /// Creates a notice.
+    #[must_use]
+    pub const fn new(
+        agent: AgentId,
+        agent_info: Arc<AgentInfo>,
+        drain: Option<Drain>,
+        unavailability: Option<Unavailability>,
+    ) -> Self {
+        Self { agent, agent_info, drain, unavailability }
+    }
+}
+
+/// Changes of agents' drains and maintenance.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AgentNotices {
+    /// The current state of each agent that has changed.
+    pub notices: Vec<AgentNotice>,
+    /// Whether to forget all earlier notices. Every new session starts with a snapshot.
+    pub snapshot: bool,
+}
+
+impl AgentNotices {
+    /// Creates a list of notices.
+    #[must_use]
+    pub const fn new(notices: Vec<AgentNotice>, snapshot: bool) -> Self {
+        Self { notices, snapshot }
+    }
+}
