@@ -1,12 +1,15 @@
-//! Service ports for apps that leave the choice to the server.
+//! Chooses service ports for apps that name none, and refuses ports that another app has.
 
 use super::Root;
 use crate::{
-    app::{AppDefinition, Timestamp},
-    json::Refusal,
+    app::{AppDefinition, PathId, Protocol, Timestamp},
+    json::{Refusal, Report},
     support::Support,
 };
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// Gives every port 0 of changed apps a number: one that the app had, or else the lowest that is free.
 pub(super) fn assign(before: &Root, after: &mut Root, version: Timestamp, support: &Support) -> Result<(), Refusal> {
@@ -14,7 +17,7 @@ pub(super) fn assign(before: &Root, after: &mut Root, version: Timestamp, suppor
     let mut incomplete = Vec::new();
     for change in after.changed_apps(before) {
         let Some(mut app) = change.after.filter(|app| lacks_ports(app)) else { continue };
-        let had = ports_to_keep(&app, change.before.as_deref(), after, support);
+        let had = ports_to_keep(&app, change.before.as_deref(), support);
         if !had.is_empty() {
             app = Arc::new(numbered(&app, had.into_iter()));
             after.put_app(Arc::clone(&app), version);
@@ -31,6 +34,53 @@ pub(super) fn assign(before: &Root, after: &mut Root, version: Timestamp, suppor
     Ok(())
 }
 
+/// Refuses the ports that an app newly names although another app has them. Conflicts in stored state are left alone, so
+/// that those apps can still be changed.
+pub(super) fn check(before: &Root, after: &Root, report: &Report) {
+    let mut wanted: BTreeMap<Socket, Vec<Arc<AppDefinition>>> = BTreeMap::new();
+    for change in after.changed_apps(before) {
+        let Some(app) = change.after else { continue };
+        let had = change.before.as_deref().map(sockets).unwrap_or_default();
+        for socket in sockets(&app).difference(&had).filter(|(port, _)| after.service_port_uses(*port) > 1) {
+            wanted.entry(*socket).or_default().push(Arc::clone(&app));
+        }
+    }
+    if wanted.is_empty() {
+        return;
+    }
+    let mut owners: BTreeMap<Socket, &PathId> = BTreeMap::new();
+    for app in after.apps() {
+        let is_owner = |socket: &Socket| wanted.get(socket).is_some_and(|new| new.iter().all(|new| new.id != app.id));
+        owners.extend(sockets(app).into_iter().filter(is_owner).map(|socket| (socket, &app.id)));
+    }
+    let mut refused = BTreeSet::new();
+    for (socket @ (port, _), apps) in &wanted {
+        let owner = owners.get(socket).copied().unwrap_or(&apps[0].id);
+        for app in apps.iter().filter(|app| app.id != *owner && refused.insert((*port, &app.id))) {
+            let why = format!(
+                "service port {port} of {} already belongs to {owner}; choose another port, or 0 for a free one",
+                app.id
+            );
+            report.refuse(field(app), why);
+        }
+    }
+}
+
+/// A service port with either TCP or UDP.
+type Socket = (u16, Protocol);
+
+fn sockets(app: &AppDefinition) -> BTreeSet<Socket> {
+    let protocols: Vec<Protocol> = match app.uses_host_network() {
+        true => app.port_definitions.iter().map(|definition| definition.protocol).collect(),
+        false => app.port_mappings().iter().map(|mapping| mapping.protocol).collect(),
+    };
+    let split = |(port, protocol): Socket| match protocol {
+        Protocol::UdpTcp => [(port, Protocol::Tcp), (port, Protocol::Udp)],
+        protocol => [(port, protocol); 2],
+    };
+    app.service_ports().into_iter().zip(protocols).flat_map(split).collect()
+}
+
 fn lacks_ports(app: &AppDefinition) -> bool {
     app.service_ports().contains(&0)
 }
@@ -44,12 +94,12 @@ fn numbered(app: &AppDefinition, numbers: impl Iterator<Item = u16>) -> AppDefin
     numbered
 }
 
-/// The numbers that the app had from the server, unless they are used again already.
-fn ports_to_keep(app: &AppDefinition, before: Option<&AppDefinition>, root: &Root, support: &Support) -> Vec<u16> {
+/// The numbers that the app had from the server. It keeps them also if another app names them now.
+fn ports_to_keep(app: &AppDefinition, before: Option<&AppDefinition>, support: &Support) -> Vec<u16> {
     let range = support.local_port_min..=support.local_port_max;
     let named: BTreeSet<u16> = app.service_ports().into_iter().collect();
     let had = before.map(AppDefinition::service_ports).unwrap_or_default().into_iter();
-    had.filter(|port| range.contains(port) && !named.contains(port) && root.service_port_uses(*port) == 0).collect()
+    had.filter(|port| range.contains(port) && !named.contains(port)).collect()
 }
 
 fn service_ports_mut(app: &mut AppDefinition) -> Vec<&mut u16> {
@@ -62,10 +112,13 @@ fn service_ports_mut(app: &mut AppDefinition) -> Vec<&mut u16> {
 
 fn exhausted(app: &AppDefinition, support: &Support) -> Refusal {
     let (min, max) = (support.local_port_min, support.local_port_max);
-    let field = if app.uses_host_network() { "/portDefinitions" } else { "/container/portMappings" };
     let why = format!(
         "no service port from {min} to {max} is free; set one, or widen the range with --local-port-min and \
          --local-port-max"
     );
-    Refusal::invalid(field, why)
+    Refusal::invalid(field(app), why)
+}
+
+fn field(app: &AppDefinition) -> &'static str {
+    if app.uses_host_network() { "/portDefinitions" } else { "/container/portMappings" }
 }

@@ -22,6 +22,7 @@ pub fn settle(before: &Root, mut after: Root, version: Timestamp, support: &Supp
     versions::bump(before, &mut after, version);
     let report = Report::default();
     validate::root(before, &after, &report);
+    service_ports::check(before, &after, &report);
     for change in after.changed_apps(before) {
         let Some(new) = change.after else { continue };
         validate::disks(change.before.as_deref(), &new, "", &report);
@@ -45,7 +46,7 @@ pub fn settle(before: &Root, mut after: Root, version: Timestamp, support: &Supp
 mod tests {
     use super::*;
     use crate::{
-        app::{AppDefinition, PathId, PortDefinition},
+        app::{AppDefinition, PathId, PortDefinition, Protocol},
         group::restarted,
     };
     use std::sync::Arc;
@@ -93,6 +94,44 @@ mod tests {
         let root = settle(&root, after, at(2), &Support::default()).unwrap();
         assert_eq!(["/old", "/new"].map(|id| get(&root, id).service_ports()), [[10_000], [10_001]]);
         assert_eq!(get(&root, "/old").version_info.last_config_change_at, at(1));
+    }
+
+    /// Why these apps are refused; empty if they are accepted.
+    fn refusal(before: &Root, apps: impl IntoIterator<Item = AppDefinition>) -> String {
+        let mut after = before.clone();
+        for app in apps {
+            after.put_app(Arc::new(app), at(9));
+        }
+        settle(before, after, at(9), &Support::default()).err().map(|why| why.to_string()).unwrap_or_default()
+    }
+
+    #[test]
+    fn a_service_port_in_use_is_refused_with_its_owner() {
+        let root = put(&put(&Root::new(at(0)), app("/web", &[0]), 1), app("/db", &[7]), 2);
+        assert_eq!(
+            refusal(&root, [app("/blog", &[10_000])]),
+            "/portDefinitions: service port 10000 of /blog already belongs to /web; choose another port, or 0 for a \
+             free one"
+        );
+        assert!(refusal(&root, [app("/db", &[7, 10_000])]).contains("of /db already belongs to /web"));
+        assert!(refusal(&root, [app("/web", &[0]), app("/blog", &[10_000])]).contains("belongs to /web"));
+        assert!(refusal(&root, [app("/a", &[8]), app("/b", &[8])]).contains("of /b already belongs to /a"));
+        assert_eq!(refusal(&root, [app("/web", &[7]), app("/db", &[10_000])]), "", "apps may swap their ports");
+        for (protocol, is_free) in [(Protocol::Udp, true), (Protocol::UdpTcp, false)] {
+            let mut other = app("/other", &[7]);
+            other.port_definitions[0].protocol = protocol;
+            assert_eq!(refusal(&root, [other]).is_empty(), is_free);
+        }
+    }
+
+    #[test]
+    fn apps_that_were_stored_with_the_same_port_can_be_changed() {
+        let mut root = put(&Root::new(at(0)), app("/a", &[10_000]), 1);
+        root.put_app(Arc::new(app("/b", &[10_000])), at(2));
+        for ports in [&[10_000][..], &[0], &[10_000, 8], &[9]] {
+            assert_eq!(refusal(&root, [AppDefinition { instances: 3, ..app("/b", ports) }]), "");
+        }
+        assert!(refusal(&root, [app("/c", &[10_000])]).contains("already belongs to"));
     }
 
     #[test]
