@@ -6,7 +6,7 @@ use kit::shutdown::CancellationToken;
 use membership::Member;
 use proffer_framework::operator::v1::Announcement;
 use proto_types::{problem::Problem, time::Wall};
-use std::{net::SocketAddr, path::Path};
+use std::{net::SocketAddr, path::Path, time::Duration};
 use tokio::sync::watch;
 
 /// The most problems that an announcement may contain.
@@ -53,5 +53,19 @@ impl Announcer {
             is_news
         });
         problems
+    }
+
+    /// Announces that the server is stuck if the future still exists after `limit`. The next update withdraws that.
+    pub(crate) fn warn_after(&self, limit: Duration) -> impl Future<Output = ()> + use<> {
+        let (problem, announcements) =
+            (self.problems.stuck(Wall(kit::moment::now()), limit), self.announcements.clone());
+        async move {
+            tokio::time::sleep(limit).await;
+            announcements.send_modify(|announcement| {
+                announcement.problems.truncate(PROBLEMS_MAX - 1);
+                announcement.problems.push(problem.into());
+            });
+            std::future::pending().await
+        }
     }
 }

@@ -13,6 +13,9 @@ use tokio::{
 /// How long an address is taken for right.
 const FRESH: Duration = Duration::from_secs(60);
 
+/// The same for an address that cannot be reached.
+const FRESH_IN_DOUBT: Duration = Duration::from_secs(4);
+
 /// How long a new name is waited for before servers are left out that need it.
 const PATIENCE: Duration = Duration::from_secs(3);
 
@@ -73,6 +76,15 @@ impl Hosts {
             self.take(&name, &found);
         }
         self.known.iter().filter_map(|(name, host)| Some((name.clone(), host.address?))).collect()
+    }
+
+    /// Looks up the names of these addresses again soon.
+    pub(crate) fn doubt(&mut self, addresses: &BTreeSet<IpAddr>) {
+        for host in
+            self.known.values_mut().filter(|host| host.address.is_some_and(|address| addresses.contains(&address)))
+        {
+            host.asked.take_if(|asked| asked.elapsed() > FRESH_IN_DOUBT);
+        }
     }
 
     /// Waits until another name was looked up.

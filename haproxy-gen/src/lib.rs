@@ -201,11 +201,12 @@ async fn serve(
     let reporter = announcer::reporter(ROLE, own, &options.source, files.directory());
     let driver = Driver::new(Parts {
         announcer: Announcer::start(reporter, member, &stop),
-        composer: Composer::of(options, own, &files, &memory),
+        composer: Composer::of(options, own, &files, &program, &memory),
         snapshots,
         releases: source::release(&options.source, options.speaker.clone(), stop.child_token()),
         drain_timeout: options.drain_timeout(),
         reload_interval: options.reload_interval(),
+        expiry_warning: options.certificate_warning(),
         stop_haproxy: options.stop_haproxy,
         files,
         program,

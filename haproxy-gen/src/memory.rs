@@ -1,8 +1,13 @@
-//! What a haproxy-gen leaves to the next one. Without it nothing is lost but a reload.
+//! What a haproxy-gen leaves to the next one, so that a restart changes nothing for clients.
 
-use crate::apply::files::{Error, Files};
+use crate::{
+    apply::files::{Error, Files},
+    compose::Texts,
+};
 use haproxy_gen_core::{
     apply::Departures,
+    certificates::Version,
+    model::Owners,
     source::{AppId, Apps, TaskId, verdicts},
 };
 use serde::{Deserialize, Serialize};
@@ -26,6 +31,12 @@ pub(crate) struct Memory {
     pub(crate) hosts: BTreeMap<String, IpAddr>,
     /// The tasks whose health is known.
     pub(crate) healthy: BTreeMap<String, bool>,
+    /// Who has the ports and routes. Release 0.2 did not store this.
+    pub(crate) owners: Option<Owners>,
+    /// The last good version of each certificate file.
+    pub(crate) certificates: BTreeMap<String, Version>,
+    /// The last templates that HAProxy accepted.
+    pub(crate) templates: Option<Texts>,
     /// The tasks that were served and whose apps are gone.
     departed: BTreeMap<String, Departed>,
 }
@@ -55,6 +66,12 @@ impl Memory {
         self.assigned.iter().filter_map(known).collect()
     }
 
+    /// Who has the ports and routes.
+    pub(crate) fn owners(&self) -> Owners {
+        let has_served = self.loaded.is_some();
+        self.owners.clone().unwrap_or_else(|| if has_served { Owners::by_id() } else { Owners::default() })
+    }
+
     /// The health of tasks.
     pub(crate) fn verdicts(&self) -> BTreeMap<TaskId, bool> {
         self.healthy.iter().map(|(task, healthy)| (TaskId(task.clone()), *healthy)).collect()
@@ -72,19 +89,11 @@ impl Memory {
     }
 
     /// Notes what is known now.
-    pub(crate) fn note(
-        &mut self,
-        apps: &Apps,
-        assigned: &BTreeMap<(AppId, u32), u16>,
-        hosts: &BTreeMap<String, IpAddr>,
-        departures: &Departures,
-    ) {
+    pub(crate) fn note(&mut self, apps: &Apps, departures: &Departures) {
         let departed = departures
             .abandoned(apps)
             .map(|(task, app, servers)| (task.0.clone(), Departed { app: app.to_string(), servers: servers.clone() }));
         self.departed = departed.collect();
         self.healthy = verdicts(apps).into_iter().map(|(task, healthy)| (task.0, healthy)).collect();
-        self.assigned = assigned.iter().map(|((app, index), port)| (app.to_string(), *index, *port)).collect();
-        self.hosts.clone_from(hosts);
     }
 }

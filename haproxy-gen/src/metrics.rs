@@ -31,6 +31,10 @@ pub(crate) struct Metrics {
     services: Gauge,
     servers: Family<State, Gauge>,
     left_out: Gauge,
+    down: Gauge,
+    old_workers: Gauge,
+    broken_certificates: Gauge,
+    expiry: Gauge,
 }
 
 impl Metrics {
@@ -44,6 +48,10 @@ impl Metrics {
             services: Gauge::default(),
             servers: Family::default(),
             left_out: Gauge::default(),
+            down: Gauge::default(),
+            old_workers: Gauge::default(),
+            broken_certificates: Gauge::default(),
+            expiry: Gauge::default(),
         };
         let help = "Time to compare HAProxy with the desired state and update it";
         registry.register_with_unit("round", help, Unit::Seconds, metrics.rounds.clone());
@@ -53,6 +61,13 @@ impl Metrics {
         registry.register("services", "Services that get traffic", metrics.services.clone());
         registry.register("servers", "Servers of all services", metrics.servers.clone());
         registry.register("left_out", "Apps and ports that are left out; /status says why", metrics.left_out.clone());
+        registry.register("services_down", "Services that have no working server", metrics.down.clone());
+        let help = "HAProxy workers from before a reload that still have connections";
+        registry.register("old_workers", help, metrics.old_workers.clone());
+        let help = "Certificate files whose current content cannot be used";
+        registry.register("certificates_broken", help, metrics.broken_certificates.clone());
+        let help = "Unix time at which the first site certificate expires, or 0 if there is none";
+        registry.register_with_unit("certificate_expiry_timestamp", help, Unit::Seconds, metrics.expiry.clone());
         for outcome in ["done", "failed"] {
             let _ = (
                 metrics.loads.get_or_create(&Outcome { outcome }),
@@ -83,6 +98,11 @@ impl Metrics {
         self.servers.get_or_create(&State { state: "ready" }).set(sum(|service| service.ready));
         self.servers.get_or_create(&State { state: "draining" }).set(sum(|service| service.draining));
         self.left_out.set(narrow(status.reports.iter().filter(|report| report.is_left_out).count()));
+        self.down.set(narrow(status.outages.iter().filter(|outage| outage.working == 0).count()));
+        self.old_workers.set(narrow(status.old_workers.len()));
+        self.broken_certificates.set(narrow(status.certificates.iter().filter(|file| file.fault.is_some()).count()));
+        let validities = status.certificates.iter().filter_map(|file| file.served.as_ref()?.validity);
+        self.expiry.set(validities.map(|validity| (validity.expires_ms / 1000).cast_signed()).min().unwrap_or(0));
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::{
     Error, JoinError, Options,
     apply::{files::Files, program::Program},
-    compose::{Composed, Composer},
+    compose::{Composed, Composer, Copies},
     driver::settle,
     memory::Memory,
     source::{self, SourceMetrics},
@@ -16,8 +16,13 @@ use std::{io::Write, path::Path};
 /// Writes the files.
 pub(crate) async fn write(options: &Options, program: &Program, stop: CancellationToken) -> Result<(), Error> {
     let files = Files::open(&options.dir).map_err(|error| Error::Directory(error.into()))?;
-    let composed = compose(options, program, &files, &Memory::read(&files), stop).await?;
-    files.accept(&composed.rendered).map_err(|error| Error::Directory(error.into()))
+    let mut memory = Memory::read(&files);
+    let (composer, composed) = compose(options, program, &files, &memory, stop).await?;
+    composer.remember(&mut memory);
+    let written = files.accept(&composed.rendered).and_then(|()| memory.write(&files));
+    written.map_err(|error| Error::Directory(error.into()))?;
+    composer.prune(&composed.rendered);
+    Ok(())
 }
 
 /// Prints what would change in the configuration.
@@ -31,7 +36,9 @@ pub(crate) async fn compare(mut options: Options, program: &Program, stop: Cance
     let directory = options.dir.canonicalize().unwrap_or_else(|_| options.dir.clone());
     let text = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
     let memory = serde_json::from_str(&text(&directory.join("memory.json"))).unwrap_or_default();
-    let composed = compose(&options, program, &files, &memory, stop).await?;
+    // There may be none, or none that this user may read.
+    let _ = Copies::in_directory(files.directory()).import(&Copies::in_directory(&directory));
+    let (_, composed) = compose(&options, program, &files, &memory, stop).await?;
     // What HAProxy had a look at lies elsewhere, and is the same otherwise.
     let place = |path: &Path| path.display().to_string();
     let after = composed.rendered.config.replace(&place(files.directory()), &place(&directory));
@@ -51,7 +58,7 @@ async fn compose(
     files: &Files,
     memory: &Memory,
     stop: CancellationToken,
-) -> Result<Composed, Error> {
+) -> Result<(Composer, Composed), Error> {
     let metrics = SourceMetrics::default();
     let mut snapshots = source::follow(&options.source, memory.verdicts(), metrics, stop);
     let has_spoken = snapshots.wait_for(|snapshot| snapshot.apps.is_some() || snapshot.away.is_some()).await;
@@ -59,9 +66,14 @@ async fn compose(
     let Some(apps) = &snapshot.apps else {
         return Err(Error::Away(snapshot.away.clone().unwrap_or_default()));
     };
-    let mut composer = Composer::of(options, options.listen, files, memory);
+    let mut composer = Composer::of(options, options.listen, files, program, memory);
     let composed =
         settle(&mut composer, files, program, apps, None).await.map_err(|error| Error::Nothing(error.into()))?;
-    Status::default().note(&composed.built);
-    Ok(composed)
+    if let Some(fault) = composer.fault() {
+        return Err(Error::Nothing(kit::exit::chain(fault).into()));
+    }
+    let mut status = Status::default();
+    status.note(&composed.built);
+    status.note_certificates(composer.certificates());
+    Ok((composer, composed))
 }

@@ -129,6 +129,9 @@ struct TrafficOptions {
     /// certificate.
     #[arg(long = "certificate", value_name = "FILE", value_delimiter = ',')]
     host_certificates: Vec<PathBuf>,
+    /// How long before its expiry a site's certificate is reported as a problem.
+    #[arg(long, default_value = "14days", value_name = "TIME", value_parser = humantime::parse_duration)]
+    certificate_warning: Duration,
     /// Directory with templates that replace the built-in ones of the same names.
     #[arg(long, env = "PROFFER_HAPROXY_TEMPLATES", value_name = "DIRECTORY")]
     templates: Option<PathBuf>,
@@ -141,9 +144,9 @@ struct TrafficOptions {
     /// Time limit for open requests on a server that is being removed.
     #[arg(long, default_value = "1m", value_name = "TIME", value_parser = humantime::parse_duration)]
     drain_timeout: Duration,
-    /// Time limit for open requests in the old HAProxy process after a reload.
-    #[arg(long, default_value = "10m", value_name = "TIME", value_parser = humantime::parse_duration)]
-    hard_stop_after: Duration,
+    /// Time after a reload at which the old HAProxy process closes its open connections. Default: no limit.
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    hard_stop_after: Option<Duration>,
     /// Minimum time between reloads. Adding and removing servers needs no reload.
     #[arg(long, default_value = "1s", value_name = "TIME", value_parser = humantime::parse_duration)]
     reload_interval: Duration,
@@ -217,7 +220,7 @@ impl Options {
             SocketAddr::V6(own) if own.ip().is_unspecified() => (Ipv6Addr::LOCALHOST, own.port()).into(),
             own => own,
         };
-        let seconds = u32::try_from(traffic.hard_stop_after.as_secs()).unwrap_or(u32::MAX);
+        let seconds = traffic.hard_stop_after.and_then(|limit| u32::try_from(limit.as_secs()).ok()).unwrap_or(u32::MAX);
         Params {
             address: traffic.bind.to_string(),
             http_port: chosen(traffic.http_port),
@@ -234,13 +237,18 @@ impl Options {
             maxconn: traffic.maxconn,
             // Two files for each connection, and more for pipes, listeners and health checks.
             fd_hard_limit: Some(traffic.maxconn.map_or(0, |most| most.saturating_mul(3)).max(Params::OPEN_FILES_MAX)),
-            hard_stop_after_s: seconds.max(1),
+            hard_stop: traffic.hard_stop_after.is_some(),
+            hard_stop_after_s: seconds.clamp(1, Params::SECONDS_MAX),
             ..Params::default()
         }
     }
 
     pub(crate) fn templates(&self) -> Option<PathBuf> {
         self.traffic.templates.clone()
+    }
+
+    pub(crate) fn certificate_warning(&self) -> Duration {
+        self.traffic.certificate_warning
     }
 
     pub(crate) fn drain_timeout(&self) -> Duration {

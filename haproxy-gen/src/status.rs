@@ -2,6 +2,9 @@
 
 use crate::source::Snapshot;
 use haproxy_gen_core::{
+    apply::Process,
+    availability::Outage,
+    certificates::Certificate,
     labels::Effect,
     model::{self, Built, Server, ServerState},
     problems::Findings,
@@ -31,6 +34,13 @@ pub(crate) struct Status {
     /// The current problems, the worst first.
     #[serde(skip)]
     pub(crate) problems: Vec<Problem>,
+    #[serde(skip)]
+    pub(crate) outages: Vec<Outage>,
+    #[serde(skip)]
+    pub(crate) certificates: Vec<Certificate>,
+    /// Without their uptimes, which would make every status a new one.
+    #[serde(skip)]
+    pub(crate) old_workers: Vec<Process>,
     /// The reports as the core made them.
     #[serde(skip)]
     built_reports: Arc<[model::Report]>,
@@ -110,6 +120,18 @@ impl Status {
         self.services = services.collect();
     }
 
+    /// Notes the states of the certificate files.
+    pub(crate) fn note_certificates(&mut self, certificates: &[Certificate]) {
+        let logged: BTreeSet<_> =
+            self.certificates.iter().filter(|old| old.fault.is_some()).map(|old| &old.file).collect();
+        for Certificate { file, fault, .. } in certificates.iter().filter(|new| !logged.contains(&new.file)) {
+            if let Some(why) = fault {
+                tracing::warn!(file, why, "cannot use a certificate file; HAProxy keeps its last good version, if any");
+            }
+        }
+        self.certificates = certificates.to_vec();
+    }
+
     /// Notes how the source is.
     pub(crate) fn note_source(&mut self, snapshot: &Snapshot) {
         self.source = Source {
@@ -121,7 +143,14 @@ impl Status {
 
     /// The facts from which the core computes the problems.
     pub(crate) fn findings<'a>(&'a self, snapshot: &'a Snapshot) -> Findings<'a> {
-        Findings { trouble: self.trouble.as_deref(), reports: &self.built_reports, ..snapshot.findings() }
+        Findings {
+            trouble: self.trouble.as_deref(),
+            reports: &self.built_reports,
+            outages: &self.outages,
+            certificates: &self.certificates,
+            old_workers: &self.old_workers,
+            ..snapshot.findings()
+        }
     }
 
     /// Notes that HAProxy has read its configuration.

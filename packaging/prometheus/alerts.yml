@@ -1,5 +1,5 @@
 # The leading master counts the problems that `proffer status` lists. The first two rules raise one alert per
-# kind of problem. The other two cover failures that the leader cannot report.
+# kind of problem. The others also work when the leader cannot report the failure.
 groups:
   - name: proffer
     rules:
@@ -16,6 +16,24 @@ groups:
         annotations:
           summary: "Proffer needs attention: {{ $labels.kind }}"
           description: "Problems of this kind: {{ $value }}. Run `proffer status` for the reasons and the commands that fix them."
+
+      - alert: ProfferSiteCertificateExpiring
+        expr: (proffer_haproxy_gen_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A site certificate at {{ $labels.instance }} expires soon or has expired"
+          description: Run `proffer status` to see which file it is, and replace the file.
+
+      - alert: ProfferSiteCertificateBroken
+        expr: proffer_haproxy_gen_certificates_broken > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "haproxy-gen at {{ $labels.instance }} cannot use a certificate file"
+          description: HAProxy keeps the last good version until that expires. Run `proffer status` for the file and the reason.
 
       - alert: ProfferNoLeader
         expr: max without (instance) (proffer_master_leads) == 0 or absent(proffer_master_leads)

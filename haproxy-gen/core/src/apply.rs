@@ -8,6 +8,7 @@ mod departures;
 mod drain;
 mod exchange;
 mod maps;
+mod old_workers;
 mod plan;
 mod processes;
 mod servers;
@@ -18,6 +19,7 @@ pub use command::{Command, ServerKey};
 pub use departures::{Departures, busy_servers};
 pub use drain::Drains;
 pub use exchange::{Exchange, LONGEST as EXCHANGE_LONGEST};
+pub use old_workers::{OldWorker, PILED_UP, Redirect, reload_pause};
 pub use plan::{Applied, Plan, Reason, plan};
 pub use processes::{Process, Processes, parse_processes};
 pub use state::{

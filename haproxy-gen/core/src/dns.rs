@@ -9,6 +9,7 @@ mod options;
 mod records;
 mod table;
 mod tasks;
+mod upstreams;
 mod zone;
 
 pub use agents::Agent;
@@ -16,6 +17,7 @@ pub use machines::{Master, Scheduler};
 pub use name::Name;
 pub use options::{DnsOptions, Unnamed};
 pub use records::{Kind, Record};
+pub use upstreams::{Probe, UpstreamFault, Upstreams};
 pub use zone::{Answer, Zone};
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ mod whole;
 
 pub use auth::Auth;
 pub use balance::Balance;
-pub use bind::{BindAddress, BindOption};
+pub use bind::{BindAddress, BindOption, FileKind};
 pub use fault::{Effect, Fault};
 pub use list::LIST;
 pub use network::Prefix;

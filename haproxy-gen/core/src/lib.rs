@@ -16,6 +16,8 @@
 //! **Architecture invariant:** what a person wrote into a label reaches a configuration only as a value of a type that
 //! cannot hold a space, a quote or a line end.
 pub mod apply;
+pub mod availability;
+pub mod certificates;
 pub mod dns;
 pub mod labels;
 pub mod model;

@@ -1,7 +1,14 @@
 //! The problems of a load balancer or a name server: wrong labels, a rejected configuration, an unreachable source.
 
+mod certificates;
+mod forwarding;
+mod servers;
+
 use crate::{
-    dns::Unnamed,
+    apply::Process,
+    availability::Outage,
+    certificates::Certificate,
+    dns::{Unnamed, UpstreamFault},
     labels::Effect,
     model::Report,
     source::{AppId, Refused},
@@ -10,12 +17,15 @@ use proto_types::{
     problem::{Problem, ProblemKind, Severity},
     subject::{Subject, SubjectKind},
     time::Wall,
-    wording::{count, shell_word},
+    wording::{count, shell_word, span},
 };
 use std::{collections::BTreeMap, time::Duration};
 
 /// How long the source may be unreachable before that is a problem. A restart or an election takes less.
 pub const SOURCE_PATIENCE: Duration = Duration::from_secs(15);
+
+/// How long a certificate file may be broken before that is a problem. It may just be being written.
+const FILE_PATIENCE: Duration = Duration::from_secs(3);
 
 /// The server that has the problems.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,6 +55,16 @@ pub struct Findings<'a> {
     pub reports: &'a [Report],
     /// The apps and agents without a DNS name.
     pub unnamed: &'a [Unnamed],
+    /// The services with servers that do not work.
+    pub outages: &'a [Outage],
+    /// The certificates of sites.
+    pub certificates: &'a [Certificate],
+    /// How long before its expiry a certificate is a problem.
+    pub expiry_warning: Duration,
+    /// HAProxy's workers from before a reload.
+    pub old_workers: &'a [Process],
+    /// Why external names are not forwarded as configured.
+    pub upstreams: Option<&'a UpstreamFault>,
 }
 
 /// Identifies a problem for as long as it lasts, also when its reason changes.
@@ -55,6 +75,23 @@ enum Cause {
     Unread,
     App(AppId),
     AgentNames,
+    Servers(AppId),
+    OldWorkers,
+    CertificateFile(String),
+    CertificateExpiry(String),
+    Loop,
+    SilentUpstreams,
+}
+
+impl Cause {
+    /// How long it must last to be a problem.
+    fn patience(&self) -> Duration {
+        match self {
+            Self::Source | Self::SilentUpstreams => SOURCE_PATIENCE,
+            Self::CertificateFile(_) => FILE_PATIENCE,
+            _ => Duration::ZERO,
+        }
+    }
 }
 
 /// A problem without its start time.
@@ -80,26 +117,33 @@ impl Problems {
         Self { reporter, since: BTreeMap::new() }
     }
 
-    /// The current problems, the worst first. The same findings give the same problems at any later time, except that
-    /// an unreachable source only counts after [`SOURCE_PATIENCE`].
+    /// The current problems, the worst first. Some findings only count after a while, such as an unreachable source
+    /// after [`SOURCE_PATIENCE`].
     pub fn update(&mut self, findings: Findings<'_>, now: Wall) -> Vec<Problem> {
-        let drafts = self.reporter.drafts(findings);
+        let drafts = self.reporter.drafts(findings, now);
         let began = |draft: &Draft| (draft.cause.clone(), self.since.get(&draft.cause).copied().unwrap_or(now));
         self.since = drafts.iter().map(began).collect();
-        let has_lasted = |since: Wall| Duration::from_millis(now.0.saturating_sub(since.0)) >= SOURCE_PATIENCE;
+        let age = |since: Wall| Duration::from_millis(now.0.saturating_sub(since.0));
         let mut problems: Vec<Problem> = drafts
             .into_iter()
             .map(|draft| (self.since[&draft.cause], draft))
-            .filter(|(since, draft)| draft.cause != Cause::Source || has_lasted(*since))
+            .filter(|(since, draft)| age(*since) >= draft.cause.patience())
             .map(|(since, draft)| self.reporter.problem(draft, since))
             .collect();
         problems.sort_by_key(|problem| problem.severity);
         problems
     }
+
+    /// The problem of a load balancer whose update of HAProxy began at `since` and has not ended within `limit`.
+    #[must_use]
+    pub fn stuck(&self, since: Wall, limit: Duration) -> Problem {
+        let draft = self.reporter.configuration(&format!("an update has not finished within {}", span(limit)));
+        self.reporter.problem(Draft { severity: Severity::Warning, ..draft }, since)
+    }
 }
 
 impl Reporter {
-    fn drafts(&self, findings: Findings<'_>) -> Vec<Draft> {
+    fn drafts(&self, findings: Findings<'_>, now: Wall) -> Vec<Draft> {
         let mut by_app: BTreeMap<&AppId, Vec<&Report>> = BTreeMap::new();
         for report in findings.reports {
             by_app.entry(&report.app).or_default().push(report);
@@ -108,6 +152,10 @@ impl Reporter {
         drafts.extend(findings.trouble.map(|trouble| self.configuration(trouble)));
         drafts.extend(findings.away.map(|why| self.unreachable(why, findings.apps)));
         drafts.extend(self.unread(findings.unread));
+        drafts.extend(self.outages(findings.outages));
+        drafts.extend(self.certificates(findings, now));
+        drafts.extend(self.old_workers(findings.old_workers));
+        drafts.extend(findings.upstreams.map(|fault| self.forwarding(fault)));
         drafts.extend(by_app.into_values().filter_map(|reports| misrouted(&reports)));
         drafts.extend(findings.unnamed.iter().filter_map(unnamed_app));
         drafts.extend(unnamed_agents(findings.unnamed));
@@ -117,11 +165,13 @@ impl Reporter {
     fn problem(&self, draft: Draft, since: Wall) -> Problem {
         let Draft { cause, severity, title, reason, remedy } = draft;
         let server = Subject::new(SubjectKind::Server, &self.address).named(&self.name());
+        let is_expiry = matches!(cause, Cause::CertificateExpiry(_));
+        let kind = if is_expiry { ProblemKind::CertificateExpiring } else { ProblemKind::Traffic };
         let subjects = match cause {
-            Cause::App(app) => vec![Subject::new(SubjectKind::App, app), server],
+            Cause::App(app) | Cause::Servers(app) => vec![Subject::new(SubjectKind::App, app), server],
             _ => vec![server],
         };
-        Problem { kind: ProblemKind::Traffic, severity, since, subjects, title, reason, remedy }
+        Problem { kind, severity, since, subjects, title, reason, remedy }
     }
 
     fn name(&self) -> String {
@@ -275,6 +325,62 @@ mod tests {
         let found = problems.update(away, Wall(26_000));
         assert_eq!((found[0].since, found[0].severity), (Wall(11_000), Severity::Warning));
         assert!(found[0].reason.ends_with("connection refused. It serves the last known state of 3 apps."));
+    }
+
+    /// The severities and titles of the problems after the findings have lasted for a minute.
+    fn lasting(findings: Findings<'_>, now: u64) -> Vec<String> {
+        let mut problems = problems();
+        problems.update(findings, Wall(now - 60_000));
+        let line = |problem: Problem| format!("{}: {}", problem.severity.name(), problem.title);
+        problems.update(findings, Wall(now)).into_iter().map(line).collect()
+    }
+
+    #[test]
+    fn broken_expiring_and_expired_certificates_are_problems() {
+        use crate::certificates::{Validity, Version};
+        const DAY: u64 = 86_400_000;
+        let on_day = |day: u64, fault: Option<&str>| {
+            let validity = Some(Validity { begins_ms: 0, expires_ms: 90 * DAY });
+            let served = Some(Version { copy: String::new(), validity });
+            let certificates = &[Certificate { file: "a.pem".into(), served, fault: fault.map(Into::into) }];
+            let expiry_warning = Duration::from_millis(14 * DAY);
+            lasting(Findings { certificates, expiry_warning, ..Findings::default() }, day * DAY)
+        };
+        assert!(on_day(76, None).is_empty());
+        assert_eq!(on_day(77, None), ["warning: The site certificate a.pem expires in 13 days"]);
+        assert_eq!(on_day(93, None), ["critical: The site certificate a.pem expired 3 days ago"]);
+        assert_eq!(on_day(1, Some("empty")), ["warning: haproxy-gen lb1:9092 cannot use the certificate file a.pem"]);
+    }
+
+    #[test]
+    fn an_app_without_a_working_server_is_critical() {
+        let outage =
+            |app, working| Outage { app: AppId::new(app).unwrap(), port: 1, wanted: 2, working, why: "x".into() };
+        let outages = &[outage("/api", 1), outage("/web", 1), outage("/web", 0)];
+        assert_eq!(
+            lasting(Findings { outages, ..Findings::default() }, 60_000),
+            ["critical: /web has no working server in HAProxy", "warning: Some servers of /api are down in HAProxy"]
+        );
+    }
+
+    #[test]
+    fn many_old_workers_are_a_problem() {
+        let worker = |reloads| Process { pid: 100 + reloads, reloads, uptime: String::new(), version: String::new() };
+        let workers: Vec<Process> = (1..=20).map(worker).collect();
+        let found = |old_workers| problems().update(Findings { old_workers, ..Findings::default() }, Wall(1));
+        assert_eq!(found(&workers[1..]), []);
+        let problem = &found(&workers)[0];
+        assert!(problem.reason.contains("wait up to 16 s") && problem.remedy == "kill 120", "{problem:?}");
+    }
+
+    #[test]
+    fn a_forwarding_loop_is_critical_without_an_earlier_upstream() {
+        let servers = vec![([10, 0, 0, 1], 53).into()];
+        for (fallback, severity) in [(Vec::new(), "critical"), (servers.clone(), "warning")] {
+            let fault = UpstreamFault { looping: servers.clone(), silent: Vec::new(), fallback };
+            let found = lasting(Findings { upstreams: Some(&fault), ..Findings::default() }, 60_000);
+            assert_eq!(found, [format!("{severity}: haproxy-gen lb1:9092 is in a forwarding loop")]);
+        }
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub use renderer::{Rendered, Renderer};
 pub use sections::{service_of, with_distinct_names};
 pub use topology::{Change, Topology};
 
-pub(crate) use lines::{add_server, server_target};
+pub(crate) use lines::{add_server, redirect_variable, server_target};
 
 #[cfg(test)]
 mod tests;

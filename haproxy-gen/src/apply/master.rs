@@ -4,7 +4,9 @@ use super::{
     alerts,
     socket::{self, Socket},
 };
-use haproxy_gen_core::apply::{Process, Processes, ServerKey, Unreadable, parse_processes, parse_stats};
+use haproxy_gen_core::apply::{
+    Process, Processes, RunningServer, ServerKey, Unreadable, parse_processes, parse_servers, parse_stats,
+};
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -54,6 +56,20 @@ impl Master {
         // Servers only.
         let answer = self.0.ask_within(SESSIONS_TIMEOUT, &format!("@!{} show stat -1 4 -1;quit", worker.pid)).await?;
         Ok(parse_stats(&answer)?.sessions)
+    }
+
+    /// The servers of one of its workers.
+    pub(crate) async fn servers_of(&self, worker: &Process) -> Result<BTreeMap<ServerKey, RunningServer>, Error> {
+        Ok(parse_servers(
+            &self.0.ask_within(SESSIONS_TIMEOUT, &format!("@!{} show servers state;quit", worker.pid)).await?,
+        )?)
+    }
+
+    /// Gives commands to one of its workers, and returns the answers.
+    pub(crate) async fn tell(&self, worker: &Process, commands: &[String]) -> Result<String, Error> {
+        let commands: String = commands.iter().map(|command| format!("@!{} {command};", worker.pid)).collect();
+        // HAProxy 2.6 sets variables only in this mode.
+        Ok(self.0.ask_within(SESSIONS_TIMEOUT, &format!("experimental-mode on;{commands}quit")).await?)
     }
 
     /// Has it read its file anew; the worker that did.

@@ -8,7 +8,7 @@ use tokio::{
 };
 
 /// How long an answer may take. The longest, about many thousands of servers, take less than a second.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The longest answer.
 const ANSWER_BYTES_MAX: u64 = 256 << 20;

@@ -4,27 +4,30 @@
 mod certificates;
 mod templates;
 
-pub(crate) use templates::Error;
+pub(crate) use certificates::Copies;
+pub(crate) use templates::{Error, Texts};
 
 use crate::{
     Options,
-    apply::{files::Files, haproxy::RUNTIME_SOCKET},
+    apply::{files::Files, haproxy::RUNTIME_SOCKET, program::Program},
     driver::Binds,
     hosts::Hosts,
     memory::Memory,
 };
 use certificates::Certificates;
 use haproxy_gen_core::{
-    labels::BindAddress,
+    availability::Unreachable,
+    certificates::Certificate,
+    labels::{BindAddress, FileKind},
     model::{self, Built, Model, Service, build, certificates_named, hosts_named},
-    render::{Params, Rendered, Renderer},
+    render::{Params, Rendered},
     source::{App, AppId, Digest},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, Ipv4Addr, SocketAddr},
-    path::PathBuf,
+    net::{Ipv4Addr, SocketAddr},
 };
+use templates::Templates;
 
 pub(crate) use haproxy_gen_core::source::Apps;
 
@@ -51,31 +54,26 @@ struct Refusal {
 pub(crate) struct Composer {
     options: model::Options,
     params: Params,
-    templates: Option<PathBuf>,
-    /// The templates that were of use last.
-    renderer: Option<Renderer>,
+    templates: Templates,
     hosts: Hosts,
     certificates: Certificates,
     refusals: BTreeMap<String, Refusal>,
     /// Digests of the services' apps at the time when HAProxy last accepted them.
     accepted: BTreeMap<String, Digest>,
-    fault: Option<Error>,
 }
 
 impl Composer {
     /// As the operator wants it, for HAProxy's files in this place. `own` is where haproxy-gen listens; what is remembered are
     /// ports that were given to services, and addresses that agents had.
-    pub(crate) fn of(options: &Options, own: SocketAddr, files: &Files, memory: &Memory) -> Self {
+    pub(crate) fn of(options: &Options, own: SocketAddr, files: &Files, program: &Program, memory: &Memory) -> Self {
         Self {
-            options: model::Options { assigned: memory.ports(), ..options.model(own) },
+            options: model::Options { assigned: memory.ports(), owners: memory.owners(), ..options.model(own) },
             params: options.params(own, &files.directory().display().to_string(), RUNTIME_SOCKET),
-            templates: options.templates(),
-            renderer: None,
+            templates: Templates::new(options.templates(), files.clone(), program.clone(), memory.templates.clone()),
             hosts: Hosts::new(memory.hosts.clone()),
-            certificates: Certificates::default(),
+            certificates: Certificates::new(files.clone(), program.clone(), memory.certificates.clone()),
             refusals: BTreeMap::new(),
             accepted: BTreeMap::new(),
-            fault: None,
         }
     }
 
@@ -84,11 +82,11 @@ impl Composer {
     /// # Errors
     /// If the templates are of no use and never were.
     pub(crate) async fn compose(&mut self, apps: &Apps) -> Result<Composed, Error> {
+        let mut named = certificates_named(apps, &self.options);
+        named.extend(self.params.certificates.iter().map(|name| (name.clone(), FileKind::Certificate)));
+        self.certificates.update(&named, &mut self.options).await;
         // What is refused for a certificate is tried again when that is another.
-        let named = certificates_named(apps, &self.options).into_iter().map(|path| path.as_str().to_owned());
-        let own = self.params.certificates.iter().cloned();
-        self.options.unusable_certificates = self.certificates.look_at(named.chain(own));
-        let files = self.certificates.digest();
+        let files = self.files();
         let is_as_before =
             |refusal: &Refusal| apps.get(&refusal.app).is_some_and(|app| likeness(app, files) == refusal.likeness);
         self.refusals.retain(|_, refusal| is_as_before(refusal));
@@ -98,37 +96,35 @@ impl Composer {
         self.options.hosts = self.hosts.addresses(&hosts_named(apps)).await;
         let built = build(apps, &self.options);
         self.options.assigned.clone_from(&built.model.assigned);
-        let rendered = self.render(&built.model)?;
+        self.options.owners.clone_from(&built.model.owners);
+        let rendered = self.templates.render(&built.model, &self.params_with_copies()).await?;
         Ok(Composed { built, rendered })
     }
 
-    /// With the templates as they are now, or else as they were when they were of use.
-    fn render(&mut self, model: &Model) -> Result<Rendered, Error> {
-        let render = |renderer: Renderer| Ok((renderer.render(model, &self.params)?, renderer));
-        match templates::read(self.templates.as_deref()).and_then(render) {
-            Ok((rendered, renderer)) => {
-                (self.renderer, self.fault) = (Some(renderer), None);
-                Ok(rendered)
-            }
-            Err(fault) => {
-                let Some(last) = &self.renderer else { return Err(fault) };
-                self.fault = Some(fault);
-                Ok(last.render(model, &self.params)?)
-            }
-        }
+    /// A `--certificate` that never worked has no copy. HAProxy then gets the original, and keeps its previous
+    /// configuration if it rejects that.
+    fn params_with_copies(&self) -> Params {
+        let copy = |name| self.options.certificate_copies.get(name).unwrap_or(name).clone();
+        Params { certificates: self.params.certificates.iter().map(copy).collect(), ..self.params.clone() }
+    }
+
+    /// Changes whenever HAProxy gets another version of a file.
+    fn files(&self) -> Digest {
+        Digest::of(&self.options.certificate_copies)
     }
 
     /// What is wrong with the templates, while former ones are used.
     pub(crate) fn fault(&self) -> Option<&Error> {
-        self.fault.as_ref()
+        self.templates.fault()
     }
 
     /// Leaves out services that HAProxy complains about, until their apps change.
     pub(crate) fn refuse(&mut self, blamed: BTreeMap<String, String>, model: &Model, apps: &Apps) {
+        self.templates.retry();
+        let files = self.files();
         for (name, complaint) in blamed {
             if let Some(app) = model.services.get(&name).and_then(|service| apps.get(&service.app)) {
-                let refusal =
-                    Refusal { complaint, app: app.id.clone(), likeness: likeness(app, self.certificates.digest()) };
+                let refusal = Refusal { complaint, app: app.id.clone(), likeness: likeness(app, files) };
                 self.refusals.insert(name, refusal);
             }
         }
@@ -136,7 +132,8 @@ impl Composer {
 
     /// Notes that HAProxy takes all services of this model.
     pub(crate) fn accept(&mut self, model: &Model, apps: &Apps) {
-        let files = self.certificates.digest();
+        self.templates.accept();
+        let files = self.files();
         let likeness =
             |(name, service): (&String, &Service)| Some((name.clone(), likeness(apps.get(&service.app)?, files)));
         self.accepted = model.services.iter().filter_map(likeness).collect();
@@ -150,7 +147,7 @@ impl Composer {
         model: &Model,
         apps: &Apps,
     ) -> BTreeMap<String, String> {
-        let files = self.certificates.digest();
+        let files = self.files();
         blamed.retain(|name, _| {
             let app = model.services.get(name).and_then(|service| apps.get(&service.app));
             app.is_some_and(|app| self.accepted.get(name) != Some(&likeness(app, files)))
@@ -182,19 +179,36 @@ impl Composer {
         !taken.is_empty()
     }
 
-    /// What certificates and other files are now: if that changes, HAProxy has to read them anew.
+    /// What the files without a copy are now: if that changes, HAProxy has to read them anew.
     pub(crate) fn stamps(&self) -> Digest {
-        self.certificates.stamps()
+        let originals =
+            self.params.certificates.iter().filter(|name| !self.options.certificate_copies.contains_key(*name));
+        self.certificates.stamps(&originals.cloned().collect::<Vec<_>>())
     }
 
-    /// The ports that were given to services without one.
-    pub(crate) fn assigned(&self) -> &BTreeMap<(AppId, u32), u16> {
-        &self.options.assigned
+    /// The states of the certificate files.
+    pub(crate) fn certificates(&self) -> &[Certificate] {
+        self.certificates.states()
     }
 
-    /// The addresses of agents that are known by a name.
-    pub(crate) fn addresses(&self) -> &BTreeMap<String, IpAddr> {
-        &self.options.hosts
+    /// Removes the copies of certificates that are not needed once this configuration is on disk.
+    pub(crate) fn prune(&self, written: &Rendered) {
+        self.certificates.prune(written);
+    }
+
+    /// Looks up the names of unreachable agents sooner, because their addresses may have changed.
+    pub(crate) fn doubt_addresses(&mut self, unreachable: &Unreachable) {
+        self.hosts.doubt(&unreachable.keys().map(SocketAddr::ip).collect());
+    }
+
+    /// Notes what the next run needs to serve the same.
+    pub(crate) fn remember(&self, memory: &mut Memory) {
+        let assigned = self.options.assigned.iter();
+        memory.assigned = assigned.map(|((app, index), port)| (app.to_string(), *index, *port)).collect();
+        memory.hosts.clone_from(&self.options.hosts);
+        memory.owners = Some(self.options.owners.clone());
+        memory.certificates.clone_from(self.certificates.served());
+        memory.templates = self.templates.good().cloned();
     }
 }
 

@@ -1,8 +1,9 @@
 //! Questions about names elsewhere: others are asked.
 
-use super::{answer::Reply, server::DATAGRAM_BYTES_MAX};
+use super::{answer::Reply, probe, server::DATAGRAM_BYTES_MAX};
 use arc_swap::ArcSwap;
-use futures::StreamExt;
+use futures::{StreamExt, future::join_all};
+use haproxy_gen_core::dns::{Probe, UpstreamFault, Upstreams};
 use hickory_server::{
     net::{DnsError, NetError, runtime::TokioRuntimeProvider, xfer::DnsHandle},
     proto::op::{DnsRequest, DnsRequestOptions, Edns, Message, Query, ResponseCode},
@@ -13,8 +14,21 @@ use hickory_server::{
     },
     server::Request,
 };
-use std::{fmt, net::SocketAddr, str::FromStr, sync::Arc, time::Duration};
-use tokio::{sync::Semaphore, time::sleep};
+use std::{
+    fmt, fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    str::FromStr,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+use tokio::{
+    sync::{Semaphore, watch},
+    time::{sleep, timeout},
+};
 
 /// How long others have to answer. Most of those who ask here wait for five seconds, and shall hear that nobody knows
 /// before they give up.
@@ -24,8 +38,14 @@ const PATIENCE: Duration = Duration::from_secs(4);
 /// the memory.
 const WAITING_MAX: usize = 4096;
 
-/// How often the system is asked for its name servers.
-const LOOK: Duration = Duration::from_secs(30);
+/// How often the system is asked for its name servers, and how often these are probed.
+const LOOK: Duration = Duration::from_secs(10);
+
+/// The same while it is not clear whether the upstreams work.
+const LOOK_UNSETTLED: Duration = Duration::from_secs(2);
+
+/// The file in `--dir` with the last working upstreams.
+const MEMORY: &str = "upstreams.json";
 
 /// The port of name servers.
 const PORT: u16 = 53;
@@ -77,7 +97,16 @@ impl fmt::Display for Forward {
 /// Asks others.
 pub(super) struct Forwarder {
     own: SocketAddr,
+    id: String,
     is_system: bool,
+    /// Where the last working upstreams are stored, if they are.
+    memory: Option<PathBuf>,
+    upstreams: watch::Sender<Upstreams>,
+    fault: watch::Sender<Option<UpstreamFault>>,
+    /// False until a loop is possible, so that an unused server sends no probes.
+    should_probe: watch::Sender<bool>,
+    /// Whether the last forwarded query failed.
+    is_failing: AtomicBool,
     asked: ArcSwap<Asked>,
     places: Semaphore,
 }
@@ -91,34 +120,59 @@ struct Asked {
 
 impl Forwarder {
     /// Asks those, but never the server at `own`, which is this one.
-    pub(super) fn new(forward: &Forward, own: SocketAddr) -> Self {
+    pub(super) fn new(forward: &Forward, own: SocketAddr, directory: &Path) -> Self {
         let servers = match forward {
-            Forward::Nobody => Some(Vec::new()),
-            Forward::Servers(servers) => Some(without(own, servers)),
-            Forward::System => None,
+            Forward::Nobody => Vec::new(),
+            Forward::Servers(servers) => servers.clone(),
+            Forward::System => system(),
         };
-        let places = Semaphore::new(WAITING_MAX);
-        let forwarder = Self { own, is_system: servers.is_none(), asked: ArcSwap::default(), places };
-        forwarder.turn_to(servers.unwrap_or_else(|| forwarder.system()));
+        // Only a server on the standard port can be listed in resolv.conf.
+        let (is_system, is_listable) = (*forward == Forward::System, own.port() == PORT);
+        let memory = (is_system && is_listable).then(|| directory.join(MEMORY));
+        let id = probe::random_id();
+        let mut upstreams = Upstreams::new(id.clone(), memory.as_deref().map(stored).unwrap_or_default());
+        upstreams.configure(servers);
+        let forwarder = Self {
+            own,
+            id,
+            is_system,
+            memory,
+            upstreams: watch::Sender::new(upstreams),
+            fault: watch::Sender::new(None),
+            should_probe: watch::Sender::new(!is_system || is_listable),
+            is_failing: AtomicBool::new(false),
+            asked: ArcSwap::default(),
+            places: Semaphore::new(WAITING_MAX),
+        };
+        forwarder.apply();
         if *forward != Forward::Nobody && !forwarder.asks_others() {
             tracing::warn!(%forward, "there is no other name server to ask for external names; set one with --forward");
         }
         forwarder
     }
 
-    /// Keeps asking the name servers of the system, whichever they are by now.
+    /// Keeps probing the upstreams, and follows changes of the system's name servers.
     pub(super) async fn follow(&self) {
-        if !self.is_system {
-            return std::future::pending().await;
-        }
+        let mut should_probe = self.should_probe.subscribe();
         loop {
-            sleep(LOOK).await;
-            let found = self.system();
             // A file that is just being written says nothing.
-            if !found.is_empty() {
-                self.turn_to(found);
+            if let Some(found) = self.is_system.then(system).filter(|found| !found.is_empty()) {
+                self.upstreams.send_modify(|upstreams| upstreams.configure(found));
             }
+            if timeout(LOOK, should_probe.wait_for(|should| *should)).await.is_err() {
+                self.apply();
+                continue;
+            }
+            self.probe().await;
+            self.apply();
+            let is_unsettled = self.upstreams.borrow().is_unsettled();
+            sleep(if is_unsettled { LOOK_UNSETTLED } else { LOOK }).await;
         }
+    }
+
+    /// Why the configured upstreams are not used, while that is so.
+    pub(super) fn faults(&self) -> watch::Receiver<Option<UpstreamFault>> {
+        self.fault.subscribe()
     }
 
     /// Whether questions about names elsewhere are answered at all.
@@ -128,6 +182,16 @@ impl Forwarder {
 
     /// Asks the question of a request elsewhere.
     pub(super) async fn ask(&self, question: &Query, request: &Request) -> Reply {
+        self.should_probe.send_if_modified(|should| !std::mem::replace(should, true));
+        if probe::is_probe(question) {
+            return probe::answer(question, &self.upstreams.borrow().path());
+        }
+        let reply = self.forward(question, request).await;
+        self.is_failing.store(!probe::is_success(reply.code), Ordering::Relaxed);
+        reply
+    }
+
+    async fn forward(&self, question: &Query, request: &Request) -> Reply {
         let Some(pool) = self.asked.load().pool.clone() else { return Reply::bare(ResponseCode::Refused) };
         let Ok(_place) = self.places.try_acquire() else { return Reply::bare(ResponseCode::ServFail) };
         let mut edns = Edns::new();
@@ -157,11 +221,38 @@ impl Forwarder {
         }
     }
 
-    fn system(&self) -> Vec<SocketAddr> {
-        let config = read_system_conf().map(|(config, _)| config);
-        let found = config.iter().flat_map(|config| config.name_servers());
-        let found: Vec<SocketAddr> = found.map(|server| SocketAddr::new(server.ip, PORT)).collect();
-        without(self.own, &found)
+    async fn probe(&self) {
+        let probe = |server| async move {
+            let is_own = without(self.own, &[server]).is_empty();
+            (server, if is_own { Probe::Forwarder(vec![self.id.clone()]) } else { probe::probe(server).await })
+        };
+        let candidates = self.upstreams.borrow().candidates();
+        let probes = join_all(candidates.into_iter().map(probe)).await;
+        self.upstreams.send_modify(|upstreams| upstreams.note(probes));
+        let working = self.upstreams.borrow().last_working().to_vec();
+        if let Some(path) = self.memory.as_ref().filter(|path| stored(path) != working)
+            && let Err(error) = store(path, &working)
+        {
+            tracing::warn!(path = %path.display(), %error, "cannot store the working name servers");
+        }
+    }
+
+    /// Turns to the upstreams that the core has chosen.
+    fn apply(&self) {
+        let upstreams = self.upstreams.borrow().clone();
+        self.turn_to(without(self.own, &upstreams.in_use()));
+        let fault = upstreams.fault(self.is_failing.load(Ordering::Relaxed));
+        if *self.fault.borrow() != fault {
+            if let Some(UpstreamFault { looping, silent, fallback }) = &fault {
+                tracing::warn!(
+                    ?looping,
+                    ?silent,
+                    ?fallback,
+                    "no configured name server works for external names; set one with --forward"
+                );
+            }
+            self.fault.send_replace(fault);
+        }
     }
 
     fn turn_to(&self, servers: Vec<SocketAddr>) {
@@ -184,6 +275,23 @@ impl Forwarder {
         tracing::info!(?servers, "forwarding queries for external names");
         self.asked.store(Arc::new(Asked { servers, pool }));
     }
+}
+
+fn system() -> Vec<SocketAddr> {
+    let config = read_system_conf().map(|(config, _)| config);
+    let found = config.iter().flat_map(|config| config.name_servers());
+    found.map(|server| SocketAddr::new(server.ip, PORT)).collect()
+}
+
+fn stored(path: &Path) -> Vec<SocketAddr> {
+    fs::read(path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+}
+
+fn store(path: &Path, servers: &[SocketAddr]) -> std::io::Result<()> {
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    let draft = path.with_extension("new");
+    fs::write(&draft, serde_json::to_vec(servers)?)?;
+    fs::rename(draft, path)
 }
 
 /// Those that are not this server itself: what it asked itself would go round and round.

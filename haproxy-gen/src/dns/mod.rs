@@ -18,6 +18,7 @@ mod metrics;
 mod names;
 mod options;
 mod page;
+mod probe;
 mod publisher;
 mod server;
 mod web;
@@ -115,7 +116,9 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     zone.set_server(&[outward.unwrap_or(own.ip())]);
     let names_now = Names { zone, snapshot: Arc::default(), problems: Vec::new() };
     let announcer = Announcer::start(announcer::reporter(ROLE, http, &options.source, &options.dir), &member, &stop);
-    let publisher = Publisher::new(names_now, snapshots, cluster::follow(masters), metrics.clone(), announcer);
+    let forwarder = Arc::new(Forwarder::new(&options.forward, own, &options.dir));
+    let publisher =
+        Publisher::new(names_now, snapshots, cluster::follow(masters), forwarder.faults(), metrics.clone(), announcer);
     let board = publisher.board();
 
     let authority = Authority::new(&names, options.ttl_s(), board.clone());
@@ -131,7 +134,6 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     let router = web::router(asked, Arc::new(registry)).merge(page::router(page::Parts { console, board, dns: own }));
     let guard = guard.with_error_pages(web_console::error_pages);
     let web = tokio::spawn(kit::serve::serve(listener, guard, router, serving.clone()));
-    let forwarder = Arc::new(Forwarder::new(&options.forward, own));
     let mut server = Server::new(Handler { authority, forwarder: Arc::clone(&forwarder), metrics });
     server.register_socket(datagrams);
     server.register_listener(connections, SILENCE_MAX, ANSWERS_WAITING_MAX);

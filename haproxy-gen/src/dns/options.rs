@@ -30,7 +30,7 @@ pub struct Options {
     /// Allow unauthenticated access from other machines.
     #[arg(long)]
     pub(crate) insecure: bool,
-    /// Directory for credentials and the audit log. It is only created in a secured cluster.
+    /// Directory for credentials, the audit log and the last working name servers. It is only created when needed.
     #[arg(long, env = "PROFFER_DNS_DIR", default_value = "proffer-dns", value_name = "DIRECTORY")]
     pub(crate) dir: PathBuf,
     #[command(flatten)]

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{announcer::Announcer, hosts::Hosts, source::Snapshot};
 use haproxy_gen_core::{
-    dns::{Agent, Master, Scheduler, Unnamed, Zone},
+    dns::{Agent, Master, Scheduler, Unnamed, UpstreamFault, Zone},
     problems::{Findings, SOURCE_PATIENCE},
     source::{App, AppId},
 };
@@ -33,6 +33,7 @@ type Addresses = BTreeMap<String, IpAddr>;
 pub(super) struct Publisher {
     snapshots: watch::Receiver<Arc<Snapshot>>,
     clusters: watch::Receiver<Arc<Cluster>>,
+    upstreams: watch::Receiver<Option<UpstreamFault>>,
     hosts: Hosts,
     names: Names,
     /// What the names of machines follow from.
@@ -53,6 +54,7 @@ impl Publisher {
         names: Names,
         snapshots: watch::Receiver<Arc<Snapshot>>,
         clusters: watch::Receiver<Arc<Cluster>>,
+        upstreams: watch::Receiver<Option<UpstreamFault>>,
         metrics: Metrics,
         announcer: Announcer,
     ) -> Self {
@@ -60,6 +62,7 @@ impl Publisher {
         Self {
             snapshots,
             clusters,
+            upstreams,
             hosts: Hosts::default(),
             names,
             cluster: Arc::default(),
@@ -82,13 +85,15 @@ impl Publisher {
     pub(super) async fn run(mut self) {
         loop {
             self.update();
+            let is_failing = self.names.snapshot.away.is_some() || self.upstreams.borrow().is_some();
             tokio::select! {
                 changed = self.snapshots.changed() => if changed.is_err() { return },
                 changed = self.clusters.changed() => if changed.is_err() { return },
+                Ok(()) = self.upstreams.changed() => {}
                 () = self.hosts.found() => self.look_at = Instant::now(),
                 () = sleep_until(self.look_at) => {}
-                // An unreachable source becomes a problem by lasting.
-                () = sleep(SOURCE_PATIENCE / 3), if self.names.snapshot.away.is_some() => {}
+                // An unreachable source or upstream becomes a problem by lasting.
+                () = sleep(SOURCE_PATIENCE / 3), if is_failing => {}
             }
         }
     }
@@ -111,7 +116,9 @@ impl Publisher {
             tracing::debug!(serial = self.names.zone.serial(), "names changed");
         }
         let unnamed: Vec<Unnamed> = self.unnamed_apps.values().chain(&self.unnamed_agents).cloned().collect();
-        self.names.problems = self.announcer.update(Findings { unnamed: &unnamed, ..self.names.snapshot.findings() });
+        let upstreams = self.upstreams.borrow_and_update().clone();
+        let findings = Findings { unnamed: &unnamed, upstreams: upstreams.as_ref(), ..self.names.snapshot.findings() };
+        self.names.problems = self.announcer.update(findings);
         self.metrics.on_names(&self.names, unnamed.len());
         self.board.show(self.names.clone());
     }

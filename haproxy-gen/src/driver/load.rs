@@ -79,6 +79,7 @@ impl Driver {
         let before = files.texts()?;
         // Should this process end now, the next one must not believe that all is as before.
         let (loaded, fingerprint) = (self.loaded.take(), self.parts.memory.loaded.take());
+        self.parts.composer.remember(&mut self.parts.memory);
         self.parts.memory.write(&files)?;
         files.accept(&composed.rendered)?;
         self.reload_at = Instant::now() + self.parts.reload_interval;

@@ -2,6 +2,8 @@
 //! leads from the one to the other.
 
 mod load;
+mod old_workers;
+mod probes;
 mod settle;
 mod trouble;
 
@@ -9,10 +11,12 @@ pub(crate) use settle::settle;
 pub(crate) use trouble::Trouble;
 
 use load::Rejected;
+use old_workers::OldWorkers;
+use probes::Probes;
 
 use crate::{
     announcer::Announcer,
-    apply::{files::Files, haproxy::Haproxy, program::Program},
+    apply::{files::Files, haproxy::Haproxy, master, program::Program, socket},
     compose::{Apps, Composed, Composer},
     memory::Memory,
     metrics::Metrics,
@@ -20,10 +24,12 @@ use crate::{
     status::{Board, Status},
 };
 use haproxy_gen_core::{
-    apply::{Applied, Departures, Drains, Exchange, Plan, Reason, Running, busy_servers, plan},
+    apply::{Applied, Departures, Drains, Exchange, Plan, Process, Reason, Running, busy_servers, plan, reload_pause},
+    availability::{Availability, Unreachable, avoiding},
     labels::BindAddress,
     model::Model,
-    render::{Topology, service_of},
+    problems::Findings,
+    render::{Rendered, Topology, service_of},
     source::{Digest, TaskId},
 };
 use kit::shutdown::CancellationToken;
@@ -37,7 +43,16 @@ use tokio::{
 
 /// How often HAProxy is compared with what is wanted although nothing happened: so long may an operator's hand or a port
 /// that was freed go unnoticed.
-const LOOK: Duration = Duration::from_secs(5);
+const LOOK: Duration = Duration::from_secs(2);
+
+/// The same if rounds take long, because there are many services.
+const LOOK_MAX: Duration = Duration::from_secs(5);
+
+/// The same while servers fail, so that the problem is reported on time.
+const LOOK_FAILING: Duration = Duration::from_secs(1);
+
+/// How long a round may take before that is a problem. HAProxy may hang in the middle of a reload.
+const ROUND_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The same while servers wait for their last connections to end.
 const LOOK_DRAINING: Duration = Duration::from_millis(500);
@@ -81,6 +96,7 @@ pub(crate) struct Parts {
     pub(crate) releases: Releases,
     pub(crate) drain_timeout: Duration,
     pub(crate) reload_interval: Duration,
+    pub(crate) expiry_warning: Duration,
     /// Whether a HAProxy that is run here ends with this process.
     pub(crate) stop_haproxy: bool,
     pub(crate) metrics: Metrics,
@@ -101,6 +117,9 @@ pub(crate) struct Driver {
     /// Before this moment there is no reload.
     reload_at: Instant,
     rejected: Option<Rejected>,
+    old_workers: OldWorkers,
+    availability: Availability,
+    probes: Probes,
     status: Status,
 }
 
@@ -115,6 +134,9 @@ impl Driver {
             loaded: None,
             reload_at: start,
             rejected: None,
+            old_workers: OldWorkers::default(),
+            availability: Availability::default(),
+            probes: Probes::start(),
             status: Status::default(),
             parts,
         }
@@ -135,13 +157,18 @@ impl Driver {
     async fn steer(&mut self, hangup: &mut Signal) {
         loop {
             let begun = Instant::now();
-            let pause = self.round().await;
+            let alarm = self.parts.announcer.warn_after(ROUND_PATIENCE);
+            let pause = tokio::select! {
+                pause = Box::pin(self.round()) => pause,
+                () = alarm => return,
+            };
             self.parts.metrics.on_round(begun.elapsed());
             sleep(begun.elapsed().min(REST_MAX)).await;
             let Parts { snapshots, haproxy, .. } = &mut self.parts;
             tokio::select! {
                 changed = snapshots.changed() => if changed.is_err() { return },
                 () = haproxy.ended() => tracing::warn!("HAProxy exited; restarting it"),
+                Ok(()) = self.probes.unreachable.changed() => {}
                 _ = hangup.recv() => self.forget_loaded(),
                 () = sleep(pause) => {}
             }
@@ -151,7 +178,10 @@ impl Driver {
     /// Looks at everything once and does what is to be done; when to look again at the latest.
     async fn round(&mut self) -> Duration {
         let snapshot = Arc::clone(&self.parts.snapshots.borrow_and_update());
-        let approached = self.approach(&snapshot).await;
+        let begun = Instant::now();
+        let unreachable = self.probes.unreachable.borrow_and_update().clone();
+        self.parts.composer.doubt_addresses(&unreachable);
+        let approached = self.approach(&snapshot, &unreachable).await;
         let remembered = self.remember(&snapshot);
         let trouble = approached.as_ref().err().or(remembered.as_ref().err()).map(|trouble| kit::exit::chain(trouble));
         let trouble = trouble.or_else(|| self.parts.composer.fault().map(|fault| kit::exit::chain(fault)));
@@ -164,13 +194,16 @@ impl Driver {
         }
         self.status.trouble = trouble;
         self.status.note_source(&snapshot);
-        self.status.problems = self.parts.announcer.update(self.status.findings(&snapshot));
+        self.status.note_certificates(self.parts.composer.certificates());
+        let findings = Findings { expiry_warning: self.parts.expiry_warning, ..self.status.findings(&snapshot) };
+        self.status.problems = self.parts.announcer.update(findings);
         self.parts.metrics.on_status(&self.status);
         self.parts.board.show(&self.status);
-        approached.unwrap_or(LOOK)
+        let idle = if self.availability.has_faults() { LOOK_FAILING } else { LOOK };
+        approached.unwrap_or(LOOK_MAX).min((begun.elapsed() * 20).clamp(idle, LOOK_MAX))
     }
 
-    async fn approach(&mut self, snapshot: &Snapshot) -> Result<Duration, Trouble> {
+    async fn approach(&mut self, snapshot: &Snapshot, unreachable: &Unreachable) -> Result<Duration, Trouble> {
         let mut failed = None;
         if self.parts.haproxy.is_missing() && self.parts.files.config().exists() {
             // What was served last is served at once; what is different by now follows.
@@ -180,7 +213,7 @@ impl Driver {
             }
         }
         let Some(apps) = &snapshot.apps else {
-            return failed.map_or(Ok(LOOK), |error| Err(error.into()));
+            return failed.map_or(Ok(LOOK_MAX), |error| Err(error.into()));
         };
         let composed = self.parts.composer.compose(apps).await?;
         self.status.note(&composed.built);
@@ -200,11 +233,14 @@ impl Driver {
             return Ok(Duration::ZERO);
         };
         let departing = self.departing(apps, &composed.built.model);
-        let Plan { exchanges, reload } = self.plan(&running, &composed);
+        self.watch_servers(apps, &composed, &running, unreachable);
+        let model = avoiding(&composed.built.model, unreachable);
+        let Plan { exchanges, reload } = self.plan(&running, &model, &composed.rendered);
         let is_early = self.carry_out(&exchanges).await?;
+        self.redirect_old_workers(&model, &composed.rendered, &running).await?;
         let look = self.release(&departing, &running).await;
         if !reload.is_empty() {
-            let wait = self.reload_at.saturating_duration_since(Instant::now());
+            let wait = self.next_reload().saturating_duration_since(Instant::now());
             if !wait.is_zero() {
                 return Ok(look.map_or(wait, |look| look.min(wait)));
             }
@@ -213,8 +249,41 @@ impl Driver {
         }
         self.write(&composed)?;
         let is_draining = is_early || self.drains.next_deadline().is_some();
-        let rest = if is_draining { LOOK_DRAINING } else { LOOK };
+        let rest = if is_draining { LOOK_DRAINING } else { LOOK_MAX };
         Ok(look.map_or(rest, |look| look.min(rest)))
+    }
+
+    /// Finds the services whose servers do not work, and chooses the servers to probe.
+    fn watch_servers(&mut self, apps: &Apps, composed: &Composed, running: &Running, unreachable: &Unreachable) {
+        let now = Monotonic(self.start.elapsed());
+        self.status.outages = self.availability.update(apps, &composed.built, running, unreachable, now);
+        self.probes.targets.send_replace(self.availability.probes(&composed.built.model, unreachable));
+    }
+
+    /// # Errors
+    /// If HAProxy's master is frozen. Its other errors only matter for a reload, which reports them.
+    async fn redirect_old_workers(
+        &mut self,
+        model: &Model,
+        rendered: &Rendered,
+        running: &Running,
+    ) -> Result<(), Trouble> {
+        let master = self.parts.haproxy.master();
+        let workers = match master.processes().await {
+            Ok(processes) => processes.old_workers,
+            Err(error @ master::Error::Socket(socket::Error::Hung(..))) => return Err(Trouble::Haproxy(error.into())),
+            Err(_) => return Ok(()),
+        };
+        self.old_workers.redirect(master, &workers, model, rendered, running).await;
+        self.status.old_workers =
+            workers.into_iter().map(|worker| Process { uptime: String::new(), ..worker }).collect();
+        Ok(())
+    }
+
+    /// Old workers delay a reload, except after SIGHUP or a start with other settings.
+    fn next_reload(&self) -> Instant {
+        let old_workers = if self.loaded.is_some() { self.status.old_workers.len() } else { 0 };
+        self.reload_at + reload_pause(old_workers).saturating_sub(self.parts.reload_interval)
     }
 
     /// The tasks that are on their way out.
@@ -256,16 +325,16 @@ impl Driver {
     fn write(&self, composed: &Composed) -> Result<(), Trouble> {
         if self.loaded.as_ref() == Some(&self.of(composed)) {
             self.parts.files.update(&composed.rendered)?;
+            self.parts.composer.prune(&composed.rendered);
         }
         Ok(())
     }
 
-    fn plan(&mut self, running: &Running, composed: &Composed) -> Plan {
+    fn plan(&mut self, running: &Running, model: &Model, rendered: &Rendered) -> Plan {
         let directory = self.parts.files.directory().display().to_string();
         let applied = Applied { topology: self.loaded.as_ref().map(|loaded| &loaded.topology), directory: &directory };
         let now = Monotonic(self.start.elapsed());
-        let Composed { built, rendered } = composed;
-        let mut plan = plan(running, &built.model, rendered, applied, &mut self.drains, now, self.parts.drain_timeout);
+        let mut plan = plan(running, model, rendered, applied, &mut self.drains, now, self.parts.drain_timeout);
         if self.loaded.as_ref().is_some_and(|loaded| loaded.stamps != self.parts.composer.stamps()) {
             plan.reload.push(Reason::Files);
         }
@@ -309,7 +378,8 @@ impl Driver {
     fn remember(&mut self, snapshot: &Snapshot) -> Result<(), Trouble> {
         let Parts { memory, composer, files, .. } = &mut self.parts;
         if let Some(apps) = &snapshot.apps {
-            memory.note(apps, composer.assigned(), composer.addresses(), &self.departures);
+            memory.note(apps, &self.departures);
+            composer.remember(memory);
         }
         Ok(memory.write(files)?)
     }

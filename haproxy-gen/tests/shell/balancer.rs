@@ -31,8 +31,9 @@ pub(crate) fn options(haproxy: &Path, directory: &Path, source: &str, http: u16,
     let (dir, http) = (directory.display().to_string(), http.to_string());
     let haproxy = ["--haproxy", haproxy.to_str().expect("a plain path")];
     let own = ["x", "--dir", &dir, "--marathon", source, "--listen", "127.0.0.1:0", "--stats", "127.0.0.1:0"];
-    let ports = ["--bind", "127.0.0.1", "--http-port", &http, "--https-port", "0", "--appid-port", "0"];
-    Arguments::parse_from(own.iter().chain(&ports).chain(&haproxy).chain(flags)).options
+    let ports = ["--bind", "127.0.0.1", "--http-port", &http, "--appid-port", "0"];
+    let https: &[&str] = if flags.contains(&"--https-port") { &[] } else { &["--https-port", "0"] };
+    Arguments::parse_from(own.iter().chain(&ports).chain(https).chain(&haproxy).chain(flags)).options
 }
 
 /// A haproxy-gen. It has to be ended with [`Balancer::stop`].
@@ -106,6 +107,12 @@ impl Balancer {
     pub(crate) async fn ask(&self, path: &str) -> String {
         let answer = self.client.get(format!("http://{}{path}", self.own)).send().await.expect("an answer");
         answer.text().await.expect("a text")
+    }
+
+    /// Waits until one of its pages has this text.
+    pub(crate) async fn mentions(&self, path: &str, text: &str) {
+        let found = until(text, || async { self.ask(path).await.contains(text).then_some(()) }).await;
+        assert!(found.is_ok(), "{text:?} is not in {}", self.ask(path).await);
     }
 
     /// What it tells as events, until one has this text.

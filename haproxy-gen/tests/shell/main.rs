@@ -2,7 +2,10 @@
 
 mod api;
 mod balancer;
+mod certificates;
 mod name_server;
 mod names;
+mod outages;
+mod reloads;
 mod source;
 mod steering;

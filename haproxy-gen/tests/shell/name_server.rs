@@ -40,7 +40,12 @@ impl Drop for NameServer {
 impl NameServer {
     /// Starts one on free ports that follows this source. No master answers it.
     pub(crate) async fn start(source: &str, flags: &[&str]) -> Self {
-        let free = ["dns", "--listen", "127.0.0.1:0", "--http-port", "0", "--master", "127.0.0.1:1"];
+        Self::start_at("127.0.0.1:0", source, flags).await
+    }
+
+    /// The same with this address for DNS.
+    pub(crate) async fn start_at(listen: &str, source: &str, flags: &[&str]) -> Self {
+        let free = ["dns", "--listen", listen, "--http-port", "0", "--master", "127.0.0.1:1"];
         let followed = ["--marathon", source];
         let arguments = free.iter().chain(&followed).chain(flags);
         let options = Command::parse_from(arguments).options;

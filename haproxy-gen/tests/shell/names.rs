@@ -122,6 +122,25 @@ async fn names_elsewhere_are_asked_of_others() {
 }
 
 #[tokio::test]
+async fn servers_that_forward_to_each_other_find_the_loop() {
+    let api = FakeApi::start().await;
+    api.has(&[app("/web", &[task("web.1", "10.0.0.1")])]);
+    let outside = NameServer::start(&api.address, &["--domain", "other", "--forward", "none"]).await;
+    let [a, b, c] = [(); 3].map(|()| format!("127.0.0.1:{}", e2e::ports::own_port().expect("a free port")));
+    let start =
+        async |listen: &str, forward: &str| NameServer::start_at(listen, &api.address, &["--forward", forward]).await;
+    let (first, _second) = (start(&a, &b).await, start(&b, &a).await);
+    let third = start(&c, &format!("{c},{}", outside.bound.dns)).await;
+    third.tells("web.marathon.other.", RecordType::A, &["10.0.0.1"]).await;
+    let page = format!("http://{}/", first.bound.http);
+    let reported =
+        || async { reqwest::get(&page).await.ok()?.text().await.ok()?.contains("forwarding loop").then_some(()) };
+    e2e::wait::until("the loop is reported", reported).await.expect("it comes true");
+    first.says("web.marathon.other.", ResponseCode::Refused).await;
+    first.tells("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
+}
+
+#[tokio::test]
 async fn odd_questions_are_refused_and_hurt_nobody() {
     let api = FakeApi::start().await;
     api.has(&[app("/web", &[task("web.1", "10.0.0.1")])]);

@@ -44,7 +44,7 @@ with_all_versions!(
     a_haproxy_that_reads_another_file_is_told_of_and_not_reloaded_again_and_again,
 );
 
-async fn with_all_versions<F: Future<Output = ()>>(scenario: fn(PathBuf) -> F) {
+pub(crate) async fn with_all_versions<F: Future<Output = ()>>(scenario: fn(PathBuf) -> F) {
     let run = |haproxy: PathBuf| async move {
         let ended = AssertUnwindSafe(Box::pin(scenario(haproxy.clone()))).catch_unwind().await;
         ended.is_err().then_some(haproxy)
@@ -54,7 +54,7 @@ async fn with_all_versions<F: Future<Output = ()>>(scenario: fn(PathBuf) -> F) {
 }
 
 /// An app with a virtual host of its name and a task for each of these servers.
-fn app(id: &str, servers: &[u16], labels: Value) -> Value {
+pub(crate) fn app(id: &str, servers: &[u16], labels: Value) -> Value {
     let port = own_port().unwrap();
     let mut all = json!({"HAPROXY_0_VHOST": format!("{id}.org"), "HAPROXY_0_BIND_ADDR": "127.0.0.1"});
     all.as_object_mut().unwrap().extend(labels.as_object().cloned().unwrap_or_default());
@@ -62,7 +62,7 @@ fn app(id: &str, servers: &[u16], labels: Value) -> Value {
     json!({"id": format!("/{id}"), "labels": all, "portDefinitions": [{"port": port}], "tasks": servers.iter().map(task).collect::<Value>()})
 }
 
-fn update(app: &str, port: u16, state: &str) -> Value {
+pub(crate) fn update(app: &str, port: u16, state: &str) -> Value {
     json!({"eventType": "status_update_event", "appId": format!("/{app}"), "taskId": format!("{app}.{port}"),
            "taskStatus": state, "host": "127.0.0.1", "ports": [port], "timestamp": "2026-01-01T00:00:00.000Z"})
 }

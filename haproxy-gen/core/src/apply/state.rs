@@ -33,6 +33,10 @@ pub struct Running {
     pub servers: BTreeMap<ServerKey, RunningServer>,
     /// Its maps. Each key has all its values: HAProxy lets a key come twice, and takes the first.
     pub maps: BTreeMap<Map, BTreeMap<String, Vec<String>>>,
+    /// The servers that fail their health checks.
+    pub down: BTreeSet<ServerKey>,
+    /// For each backend, the number of failed or repeated attempts to connect to a server.
+    pub failures: BTreeMap<String, u64>,
 }
 
 /// A server as HAProxy has it.
@@ -77,8 +81,9 @@ impl Running {
         let mut next = || answers.next().unwrap_or_default();
         let pid = next().lines().find_map(|line| line.strip_prefix("Pid: ")?.parse().ok());
         let servers = parse_servers(next())?;
-        let Stats { frontends, backends, sessions } = parse_stats(next())?;
-        let mut running = Self { pid: pid.unwrap_or(0), frontends, backends, servers, maps: BTreeMap::new() };
+        let Stats { frontends, backends, sessions, down, failures } = parse_stats(next())?;
+        let (pid, maps) = (pid.unwrap_or(0), BTreeMap::new());
+        let mut running = Self { pid, frontends, backends, servers, maps, down, failures };
         for (key, number) in sessions {
             if let Some(server) = running.servers.get_mut(&key) {
                 server.sessions = number;
@@ -149,6 +154,12 @@ fn server_of(words: &[&str]) -> Option<(ServerKey, RunningServer)> {
 /// The columns that are read of `show stat`; their order is fixed.
 const COLUMNS: &str = "# pxname,svname,qcur,qmax,scur,";
 
+/// The positions of the columns `qcur`, `scur`, `econ`, `wretr`, `wredis` and `status`.
+const QUEUED: usize = 2;
+const CURRENT: usize = 4;
+const FAILURES: [usize; 3] = [13, 15, 16];
+const STATUS: usize = 17;
+
 /// What `show stat` says.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Stats {
@@ -158,6 +169,10 @@ pub struct Stats {
     pub backends: BTreeSet<String>,
     /// Sessions that servers have, and those that wait for them.
     pub sessions: BTreeMap<ServerKey, u64>,
+    /// The servers that fail their health checks.
+    pub down: BTreeSet<ServerKey>,
+    /// For each backend, the number of failed or repeated attempts to connect to a server.
+    pub failures: BTreeMap<String, u64>,
 }
 
 /// Reads the answer to `show stat`.
@@ -172,18 +187,24 @@ pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
     }
     let mut stats = Stats::default();
     for line in lines {
-        let mut fields = line.split(',');
-        let (Some(proxy), Some(name)) = (fields.next(), fields.next()) else {
+        let fields: Vec<&str> = line.split(',').take(STATUS + 1).collect();
+        let [proxy, name, ..] = fields[..] else {
             continue;
         };
-        let mut number = || fields.next().and_then(|field| field.parse::<u64>().ok()).unwrap_or(0);
-        let (queued, _, current) = (number(), number(), number());
+        let number =
+            |column: usize| fields.get(column).and_then(|field| field.parse::<u32>().ok()).map_or(0, u64::from);
         match name {
             "FRONTEND" => drop(stats.frontends.insert(proxy.to_owned())),
-            "BACKEND" => drop(stats.backends.insert(proxy.to_owned())),
+            "BACKEND" => {
+                stats.backends.insert(proxy.to_owned());
+                stats.failures.insert(proxy.to_owned(), FAILURES.into_iter().map(number).sum());
+            }
             server => {
                 let key = ServerKey { backend: proxy.to_owned(), server: server.to_owned() };
-                stats.sessions.insert(key, queued + current);
+                if fields.get(STATUS).is_some_and(|status| status.starts_with("DOWN")) {
+                    stats.down.insert(key.clone());
+                }
+                stats.sessions.insert(key, number(QUEUED) + number(CURRENT));
             }
         }
     }

@@ -1,8 +1,8 @@
 //! Plans against a HAProxy that does what its manual says.
 
 use super::{
-    Applied, Command, Departures, Drains, Exchange, Plan, Process, Reason, Running, RunningServer, ServerKey, answers,
-    busy_servers, parse_map_dump, parse_processes, parse_servers, plan,
+    Applied, Command, Departures, Drains, Exchange, OldWorker, Plan, Process, Reason, Running, RunningServer,
+    ServerKey, answers, busy_servers, parse_map_dump, parse_processes, parse_servers, plan, reload_pause,
 };
 use crate::{
     model::{Built, Model, Options, ServerState, build},
@@ -502,4 +502,60 @@ proptest! {
             let _ = answers(&exchange, text);
         }
     }
+}
+
+#[test]
+fn reloads_slow_down_as_old_workers_pile_up() {
+    let pauses = [0, 16, 17, 20, 27, 28, 1000].map(|workers| reload_pause(workers).as_secs());
+    assert_eq!(pauses, [0, 0, 2, 16, 2048, 3600, 3600]);
+}
+
+#[test]
+fn an_old_worker_sends_its_last_requests_to_a_current_server() {
+    for sticky in [false, true] {
+        let ready =
+            RunningServer { id: 1, address: None, port: 31000, weight: 100, state: ServerState::Ready, sessions: 0 };
+        let mut worker = OldWorker::new([(key(1), ready), (key(2), ready)].into());
+        let mut commands = |tasks: &[(u8, bool)]| {
+            let (built, rendered) =
+                wanted(tasks, json!({"HAPROXY_0_MODE": "http", "HAPROXY_0_STICKY": sticky.to_string()}));
+            let redirect = worker.plan(&built.model, &rendered, &Running::default()).pop();
+            let text = redirect.as_ref().map(|redirect| redirect.commands.join(";")).unwrap_or_default();
+            redirect.into_iter().for_each(|redirect| worker.note(redirect));
+            text
+        };
+        assert_eq!(commands(&[(1, false), (2, false), (3, false)]), "");
+        let one_left = commands(&[(1, true), (2, false), (3, false)]);
+        assert_eq!(one_left.starts_with("set var") && one_left.ends_with("str(10_0_0_2_31000)"), !sticky, "{one_left}");
+        let replaced = commands(&[(3, false)]);
+        assert!(replaced.starts_with("add server web_10000/10_0_0_3_31000 "), "{replaced}");
+        assert!(replaced.ends_with("str(10_0_0_3_31000)"), "{replaced}");
+        assert_eq!(commands(&[(3, false), (4, false)]), "");
+    }
+}
+
+#[test]
+fn servers_follow_the_address_of_their_task() {
+    let task = |host: &str| json!({"id": "web.1", "host": host, "ports": [31000], "state": "TASK_RUNNING"});
+    let answer = |host| {
+        let apps = json!({"apps": [{"id": "/web", "portDefinitions": [{"port": 10000}], "tasks": [task(host)]}]});
+        read_apps(apps.to_string().as_bytes()).expect("apps")
+    };
+    let mut zone = crate::dns::Zone::new(crate::dns::DnsOptions::new("proffer", "marathon").expect("names"));
+    let mut addresses = |known: &Known| {
+        known.apps().values().for_each(|app| assert_eq!(zone.update_app(app), None));
+        let name = crate::dns::Name::new("web.marathon.proffer").expect("a name");
+        let model = build(known.apps(), &Options::default()).model;
+        let servers: Vec<_> = model.services["web_10000"].servers.values().map(|server| server.address).collect();
+        format!("{servers:?} {:?}", zone.lookup(&name, crate::dns::Kind::A))
+    };
+    let mut known = Known::default();
+    known.merge(answer("10.0.0.1"));
+    assert_eq!(addresses(&known), "[10.0.0.1] Records([A(10.0.0.1)])");
+    known.merge(answer("10.0.0.2"));
+    assert_eq!(addresses(&known), "[10.0.0.2] Records([A(10.0.0.2)])");
+    let event = json!({"eventType": "status_update_event", "appId": "/web", "taskId": "web.1", "host": "10.0.0.3",
+                       "taskStatus": "TASK_RUNNING"});
+    known.apply(crate::source::read_event(event.to_string().as_bytes()).expect("an event"));
+    assert_eq!(addresses(&known), "[10.0.0.3] Records([A(10.0.0.3)])");
 }

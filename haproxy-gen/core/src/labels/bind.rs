@@ -64,6 +64,34 @@ impl fmt::Display for BindAddress {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct BindOption(String);
 
+/// What a file on a `bind` line contains.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum FileKind {
+    /// A site's certificate and key.
+    Certificate,
+    /// The authorities for client certificates.
+    Authorities,
+    /// A certificate revocation list.
+    Revocations,
+}
+
+impl BindOption {
+    /// The file that the option names.
+    pub(crate) fn file(&self) -> Option<(FileKind, &str)> {
+        match self.0.split_once(' ')? {
+            ("crt", path) => Some((FileKind::Certificate, path)),
+            ("ca-file", path) => Some((FileKind::Authorities, path)),
+            ("crl-file", path) => Some((FileKind::Revocations, path)),
+            _ => None,
+        }
+    }
+
+    /// The same option with another file.
+    pub(crate) fn with_file(&self, path: &str) -> Self {
+        Self(format!("{} {path}", self.0.split(' ').next().unwrap_or_default()))
+    }
+}
+
 impl fmt::Display for BindOption {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)

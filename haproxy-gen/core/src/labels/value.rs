@@ -240,6 +240,11 @@ impl CertificatePath {
         Ok(Self(text.to_owned()))
     }
 
+    /// The path of haproxy-gen's own copy of a file. It does not come from a label.
+    pub(crate) fn of_copy(path: &str) -> Self {
+        Self(path.to_owned())
+    }
+
     /// The path.
     #[must_use]
     pub fn as_str(&self) -> &str {

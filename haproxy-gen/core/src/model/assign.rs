@@ -5,8 +5,9 @@ use crate::source::Digest;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Gives each a port: the one it had, else one that follows from its name, else the next free one. None if all are taken.
-pub(super) fn assign(wanting: &[PortKey], taken: &BTreeSet<u16>, options: &Options) -> BTreeMap<PortKey, Option<u16>> {
-    let mut taken = taken | &options.reserved_ports;
+/// No service gets one of the `named` ports, unless it had that port first.
+pub(super) fn assign(wanting: &[PortKey], named: &BTreeSet<u16>, options: &Options) -> BTreeMap<PortKey, Option<u16>> {
+    let mut taken = options.reserved_ports.clone();
     taken.extend(options.taken_ports.iter().map(|(port, _)| port));
     let mut assigned = BTreeMap::new();
     for key in wanting {
@@ -18,6 +19,7 @@ pub(super) fn assign(wanting: &[PortKey], taken: &BTreeSet<u16>, options: &Optio
     if assigned.len() == wanting.len() {
         return assigned;
     }
+    taken.extend(named);
     let mut free: BTreeSet<u16> = options.service_ports.clone().filter(|port| !taken.contains(port)).collect();
     for key in wanting {
         assigned.entry(key.clone()).or_insert_with(|| take_next(&mut free, key, options));

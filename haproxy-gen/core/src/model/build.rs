@@ -1,16 +1,18 @@
 //! From what runs to what HAProxy is to do.
 
 use super::{
-    Options, PortKey, Report, Routes, Service,
+    Options, Owners, PortKey, Report, Routes, Service,
     assign::assign,
+    certificates::{certificates_of, copies_of, first_fault, with_copies},
     deployment::{Candidate, Labelled, join},
     health::{Asked, check_of, mode_of},
+    owners::Claimant,
     routes::route,
     selection::is_selected,
     servers::{Common, servers_of},
 };
 use crate::{
-    labels::{Balance, Effect, Mode, PortLabels, parse, shown},
+    labels::{Balance, BindAddress, Effect, Mode, PortLabels, parse, shown},
     source::{App, Apps},
 };
 use std::{
@@ -27,6 +29,8 @@ pub struct Model {
     pub routes: Routes,
     /// Service ports that were given to services without one; to be given back with the next [`Options`].
     pub assigned: BTreeMap<PortKey, u16>,
+    /// Who has the ports and routes; to be given back likewise.
+    pub owners: Owners,
 }
 
 /// A model, and what of the apps did not find its way into it.
@@ -49,39 +53,59 @@ pub fn build(apps: &Apps, options: &Options) -> Built {
     let named: BTreeSet<u16> = chosen.iter().filter_map(|choice| choice.port).collect();
     let wanting: Vec<PortKey> = chosen.iter().filter(|choice| choice.port.is_none()).map(Choice::key).collect();
     let assigned = assign(&wanting, &named, options);
-    let mut by_port: BTreeMap<u16, Vec<String>> = BTreeMap::new();
-    for choice in chosen {
-        let port = choice.port.or_else(|| assigned.get(&choice.key()).copied().flatten());
-        let Some(port) = port else {
-            built.reports.push(choice.report(
-                "servicePort",
-                none_left(options),
-                "widen --service-ports, or set a service port",
-            ));
+    let mut placed = Vec::new();
+    for choice in &chosen {
+        let Some(port) = choice.port.or_else(|| assigned.get(&choice.key()).copied().flatten()) else {
+            let remedy = "widen --service-ports, or set a service port";
+            built.reports.push(choice.report("servicePort", none_left(options), remedy));
             continue;
         };
         if choice.port.is_none() {
             built.model.assigned.insert(choice.key(), port);
         }
-        let on_port = by_port.entry(port).or_default();
-        let rivals = on_port.iter().filter_map(|name| built.model.services.get(name));
-        if let Some((label, why, remedy)) = refusal(&choice, port, options, rivals) {
-            built.reports.push(choice.report(&label, why, remedy));
-            continue;
-        }
-        let service = serve(&choice, port, options, &mut built.reports);
-        if !service.listens {
-            let label = choice.port_label();
-            let mut report = choice.report(&label, somebody_listens(port), END_OR_CHOOSE);
-            report.effect = Effect::ListenerLeftOut;
-            built.reports.push(report);
-        }
-        on_port.push(service.name.clone());
-        built.model.services.insert(service.name.clone(), service);
+        placed.push((choice, port));
     }
-    built.model.routes = route(&built.model.services, &mut built.reports);
+    placed.sort_by_cached_key(|(choice, port)| options.owners.rank(&choice.claim(*port), &choice.claimant));
+    let mut by_port: BTreeMap<u16, Vec<String>> = BTreeMap::new();
+    let mut claimants = BTreeMap::new();
+    for (choice, port) in placed {
+        let on_port = by_port.entry(port).or_default();
+        if let Some(name) = admit(choice, port, on_port, options, &mut built) {
+            on_port.push(name.clone());
+            claimants.insert(name, &choice.claimant);
+        }
+    }
+    let Built { model, reports } = &mut built;
+    model.routes = route(&model.services, &claimants, &options.owners, &mut model.owners, reports);
+    model.owners.inherit(&options.owners, reports);
     built.reports.sort_by(|one, other| (&one.app, one.port, &one.label).cmp(&(&other.app, other.port, &other.label)));
     built
+}
+
+/// Adds the service to the model and returns its name, unless it must be left out. `on_port` are the services that have
+/// the same port number already.
+fn admit(choice: &Choice<'_>, port: u16, on_port: &[String], options: &Options, built: &mut Built) -> Option<String> {
+    let Built { model, reports } = built;
+    let rivals: Vec<&Service> = on_port.iter().filter_map(|name| model.services.get(name)).collect();
+    let conflict = conflict(choice, port, options, &rivals);
+    // A service with host names does not need its port, but it needs a backend of its own.
+    let needs_port = choice.labels.vhosts.is_empty() || on_port.contains(&choice.name(port));
+    let fatal = conflict.clone().filter(|_| needs_port).map(|(why, remedy)| (choice.port_label(), why, remedy));
+    if let Some((label, why, remedy)) = refusal(choice, port, options).or(fatal) {
+        reports.push(choice.report(&label, why, remedy));
+        return None;
+    }
+    let service = Service { listens: conflict.is_none(), ..serve(choice, port, options, &mut model.owners, reports) };
+    match conflict {
+        None => model.owners.grant(choice.claim(port), &choice.claimant),
+        Some((why, remedy)) => {
+            reports
+                .push(Report { effect: Effect::ListenerLeftOut, ..choice.report(&choice.port_label(), why, remedy) });
+        }
+    }
+    let name = service.name.clone();
+    model.services.insert(name.clone(), service);
+    Some(name)
 }
 
 /// A port that is to be served.
@@ -91,6 +115,7 @@ struct Choice<'a> {
     labels: &'a PortLabels,
     /// The service port, if it has one.
     port: Option<u16>,
+    claimant: Claimant<'a>,
 }
 
 impl Choice<'_> {
@@ -109,6 +134,15 @@ impl Choice<'_> {
 
     fn mode(&self) -> Mode {
         mode_of(self.app(), self.index, self.labels)
+    }
+
+    fn address(&self, options: &Options) -> BindAddress {
+        self.labels.bind_address.unwrap_or(options.address)
+    }
+
+    /// The name of its port among the [`Owners`].
+    fn claim(&self, port: u16) -> String {
+        format!("port {}:{port}", self.labels.bind_address.unwrap_or_default())
     }
 
     /// What says its service port.
@@ -147,7 +181,9 @@ fn choose<'a>(candidates: &'a [Candidate], unlabelled: &'a PortLabels, options: 
             let served = app_port.protocol.has_tcp() && !current.left_out.contains(&index);
             if served && is_selected(&current.labels.app, labels, options) {
                 let port = port_of(candidate, index, labels);
-                chosen.push(Choice { candidate, index, labels, port });
+                let has_weight = labels.precedence.is_some_and(|weight| weight != 0);
+                let claimant = options.owners.claimant(candidate, has_weight);
+                chosen.push(Choice { candidate, index, labels, port, claimant });
             }
         }
     }
@@ -172,70 +208,55 @@ fn none_left(options: &Options) -> String {
     format!("the app has no service port, and all ports from {first} to {last} are taken")
 }
 
-/// What to do about a port that somebody else has.
-const END_OR_CHOOSE: &str = "stop that process, or choose another service port";
-
-fn somebody_listens(port: u16) -> String {
-    format!("another process on the load balancer's machine listens on port {port}")
+/// Why somebody else has the port, and the remedy. `rivals` have the same port number.
+fn conflict(choice: &Choice<'_>, port: u16, options: &Options, rivals: &[&Service]) -> Option<(String, &'static str)> {
+    let (address, name) = (choice.address(options), choice.name(port));
+    if options.taken_ports.contains(&(port, address)) {
+        let why = format!("another process on the load balancer's machine listens on port {port}");
+        return Some((why, "stop that process, or choose another service port"));
+    }
+    let holder = rivals.iter().find(|other| other.listens && other.address.meets(address) || other.name == name)?;
+    let why = format!("port {port} already belongs to {}", holder.app);
+    Some((why, "choose another service port; the app that had a port first keeps it"))
 }
 
-/// Why a port cannot be served as it is asked for: label, reason and remedy. `rivals` have the same port number.
-fn refusal<'a>(
-    choice: &Choice<'_>,
-    port: u16,
-    options: &Options,
-    rivals: impl Iterator<Item = &'a Service>,
-) -> Option<(String, String, &'static str)> {
+/// Why a port cannot be served as it is asked for: label, reason and remedy.
+fn refusal(choice: &Choice<'_>, port: u16, options: &Options) -> Option<(String, String, &'static str)> {
     let label = |name: &str| format!("HAPROXY_{}_{name}", choice.index);
-    let port_label = choice.port_label();
     if options.reserved_ports.contains(&port) {
         let why = format!("port {port} is used by the load balancer itself");
-        return Some((port_label, why, "choose another service port"));
-    }
-    let address = choice.labels.bind_address.unwrap_or(options.address);
-    // What has names is reached by these all the same.
-    if options.taken_ports.contains(&(port, address)) && choice.labels.vhosts.is_empty() {
-        return Some((port_label, somebody_listens(port), END_OR_CHOOSE));
+        return Some((choice.port_label(), why, "choose another service port"));
     }
     if choice.labels.auth.is_some() && choice.mode() == Mode::Tcp {
         let why = "passwords do not work in mode tcp".to_owned();
         return Some((label("AUTH"), why, "set the port's MODE to http, or give it a VHOST"));
     }
-    let name = choice.name(port);
-    let holder =
-        rivals.filter(|other| other.address.meets(address) || other.name == name).min_by_key(|other| &other.name);
-    if let Some(holder) = holder {
-        let why = format!("port {port} already belongs to {}", holder.app);
-        return Some((
-            port_label,
-            why,
-            "choose another service port; when two apps want the same port, the app whose id sorts first gets it",
-        ));
-    }
-    if let Some(complaint) = options.refused.get(&name) {
+    if let Some(complaint) = options.refused.get(&choice.name(port)) {
         let why = format!("HAProxy rejects the configuration from these labels: {}", shown(complaint));
         return Some((label("*"), why, "check the labels of this port; haproxy-gen retries when they change"));
     }
-    for (name, files) in [("SSL_CERT", &choice.labels.certificates), ("BIND_OPTIONS", &choice.labels.bind_files)] {
-        for file in files {
-            if let Some(why) = options.unusable_certificates.get(file.as_str()) {
-                return Some((label(name), format!("{file} cannot be used: {why}"), "put a readable file there"));
-            }
-        }
-    }
-    None
+    let certificate = certificates_of(&choice.app().id, choice.index, choice.labels, options).err();
+    let other = first_fault(&choice.labels.bind_files, &options.unusable_certificates);
+    let (name, why) = certificate.map(|why| ("SSL_CERT", why)).or(other.map(|why| ("BIND_OPTIONS", why)))?;
+    Some((label(name), why, "put a valid file there"))
 }
 
-fn serve(choice: &Choice<'_>, port: u16, options: &Options, reports: &mut Vec<Report>) -> Service {
+fn serve(choice: &Choice<'_>, port: u16, options: &Options, owners: &mut Owners, reports: &mut Vec<Report>) -> Service {
     let labels = choice.labels.clone();
     let app = choice.app();
+    let (files, fault) = certificates_of(&app.id, choice.index, &labels, options).unwrap_or_default();
+    let certificates = copies_of(&files, options);
+    owners.note_certificates(&app.id, choice.index, files);
+    reports.extend(fault.map(|why| {
+        let remedy = "repair the file or the label; until then the previous certificate is used";
+        Report { effect: Effect::Ignored, ..choice.report(&format!("HAPROXY_{}_SSL_CERT", choice.index), why, remedy) }
+    }));
     let mode = choice.mode();
     let (check, asked) = match check_of(app, choice.index, &choice.candidate.current.labels.ports, reports) {
         Some((check, asked)) => (Some(check), asked),
         None => (None, Asked::Same),
     };
     let weight = labels.server_weight.unwrap_or(options.server_weight);
-    let address = labels.bind_address.unwrap_or(options.address);
     // A cookie needs HTTP.
     let sticky = labels.sticky && mode == Mode::Http;
     let common = Common { index: choice.index, asked, weight, sticky, options };
@@ -245,10 +266,10 @@ fn serve(choice: &Choice<'_>, port: u16, options: &Options, reports: &mut Vec<Re
         app: app.id.clone(),
         index: choice.index,
         port,
-        listens: !options.taken_ports.contains(&(port, address)),
-        address,
-        bind_options: labels.bind_options,
-        certificates: labels.certificates,
+        listens: true,
+        address: choice.address(options),
+        bind_options: with_copies(&labels.bind_options, options),
+        certificates,
         mode,
         balance: balance(choice, mode, reports),
         sticky,

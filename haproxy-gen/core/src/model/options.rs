@@ -1,5 +1,6 @@
 //! What the operator wants, and what the driver found out about this machine.
 
+use super::Owners;
 use crate::{
     labels::{BindAddress, Policy},
     source::AppId,
@@ -28,6 +29,10 @@ pub struct Options {
     pub hosts: BTreeMap<String, IpAddr>,
     /// Certificates that labels name and that cannot be used, and why. See [`super::certificates_named`].
     pub unusable_certificates: BTreeMap<String, String>,
+    /// The paths of the copies that HAProxy gets in place of the named files.
+    pub certificate_copies: BTreeMap<String, String>,
+    /// Certificates that are expired or not valid yet, and why. A port gets one only if it has no other.
+    pub invalid_certificates: BTreeMap<String, String>,
     /// Services, by the name of their backend, that HAProxy itself refused, and what it said. See
     /// [`crate::render::blame`].
     pub refused: BTreeMap<String, String>,
@@ -41,6 +46,8 @@ pub struct Options {
     pub service_ports: RangeInclusive<u16>,
     /// The ports that such services had before.
     pub assigned: BTreeMap<PortKey, u16>,
+    /// Who had the ports and routes before: [`super::Model::owners`] of the previous model.
+    pub owners: Owners,
     /// The weight of servers, if no label says another. With 1 a server could not start slowly, with 256 none could
     /// get more than the others.
     pub server_weight: u16,
@@ -55,12 +62,15 @@ impl Default for Options {
             policy: Policy::default(),
             hosts: BTreeMap::new(),
             unusable_certificates: BTreeMap::new(),
+            certificate_copies: BTreeMap::new(),
+            invalid_certificates: BTreeMap::new(),
             refused: BTreeMap::new(),
             address: BindAddress::Any,
             reserved_ports: BTreeSet::from([80, 443, 9090, 9091]),
             taken_ports: BTreeSet::new(),
             service_ports: 10_050..=10_999,
             assigned: BTreeMap::new(),
+            owners: Owners::default(),
             server_weight: 100,
         }
     }

@@ -1,8 +1,8 @@
 //! Which names and paths lead where.
 
-use super::{Report, Service};
+use super::{Owners, Report, Service, owners::Claimant};
 use crate::labels::{Effect, Host, Mode, UrlPath};
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 /// The keys of HAProxy's maps, and the backends they lead to.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,10 +16,12 @@ pub struct Routes {
     pub any_case_paths: BTreeMap<String, String>,
     /// By the header `X-Marathon-App-Id`.
     pub apps: BTreeMap<String, String>,
+    /// For each name, the service whose certificates clients see. This is not a map of HAProxy.
+    pub certificates: BTreeMap<String, String>,
 }
 
 impl Routes {
-    fn add(&mut self, host: &Host, Claim { path, service }: Claim<'_>) {
+    fn add(&mut self, host: &Host, Claim { path, service, .. }: Claim<'_>) {
         if path == "/" {
             self.domains.insert(host.to_string(), service.name.clone());
             return;
@@ -39,6 +41,19 @@ impl Routes {
 struct Claim<'a> {
     path: &'a str,
     service: &'a Service,
+    claimant: &'a Claimant<'a>,
+}
+
+impl Claim<'_> {
+    /// A path gives precedence over services without one. The path `/` must not, or it would take their whole name.
+    fn precedence(&self) -> i32 {
+        if self.path == "/" && !self.claimant.has_weight { 0 } else { self.service.precedence }
+    }
+
+    /// The name of the route among the [`Owners`].
+    fn name(&self, host: &Host) -> String {
+        format!("route {host}{}", self.path.to_ascii_lowercase())
+    }
 }
 
 /// The claims to one name that were granted, by path.
@@ -65,28 +80,44 @@ impl<'a> Granted<'a> {
     }
 }
 
-/// Routes to services, where of several that ask for the same the one of the highest precedence wins, then the one with
-/// the longest path, then the one whose app's id comes first.
-pub(super) fn route(services: &BTreeMap<String, Service>, reports: &mut Vec<Report>) -> Routes {
+/// Routes to services. Of several that ask for the same, the one with the highest precedence wins, then the one with the
+/// longest path, then the one that had the route `before`. The winners are added to `owners`.
+pub(super) fn route<'a>(
+    services: &'a BTreeMap<String, Service>,
+    claimants: &BTreeMap<String, &'a Claimant<'a>>,
+    before: &Owners,
+    owners: &mut Owners,
+    reports: &mut Vec<Report>,
+) -> Routes {
     let mut routes = Routes::default();
     let mut claims: BTreeMap<&Host, Vec<Claim<'_>>> = BTreeMap::new();
+    let mut by_id: BTreeMap<String, Vec<Claim<'_>>> = BTreeMap::new();
     for service in services.values().filter(|service| service.mode == Mode::Http) {
+        let claimant = claimants[&service.name];
         let beginnings = service.paths.beginnings.iter().map(UrlPath::as_str);
         let paths: Vec<&str> = if service.paths.beginnings.is_empty() { vec!["/"] } else { beginnings.collect() };
         for host in &service.vhosts {
-            claims.entry(host).or_default().extend(paths.iter().map(|path| Claim { path, service }));
+            claims.entry(host).or_default().extend(paths.iter().map(|path| Claim { path, service, claimant }));
         }
+        by_id.entry(service.asked_as.to_ascii_lowercase()).or_default().push(Claim { path: "/", service, claimant });
     }
     for (host, mut claims) in claims {
-        claims.sort_by_key(|claim| {
-            let Claim { path, service } = claim;
-            (-i64::from(service.precedence), usize::MAX - path.len(), &service.app, service.index)
+        claims.sort_by_cached_key(|claim| {
+            let (service, rank) = (claim.service, before.rank(&claim.name(host), claim.claimant));
+            (
+                Reverse((claim.precedence(), claim.path.len())),
+                rank,
+                Reverse(service.precedence),
+                &service.app,
+                service.index,
+            )
         });
         let mut granted = Granted::default();
         for claim in claims {
             match granted.holder(claim.path) {
                 None => {
                     routes.add(host, claim);
+                    owners.grant(claim.name(host), claim.claimant);
                     granted.insert(claim);
                 }
                 // One that names a path twice loses nothing.
@@ -94,13 +125,28 @@ pub(super) fn route(services: &BTreeMap<String, Service>, reports: &mut Vec<Repo
                 Some(winner) => reports.push(lost(host, claim, winner)),
             }
         }
+        let encrypted = granted.exact.into_values().filter(|claim| !claim.service.certificates.is_empty());
+        let first = first_owner(format!("certificate {host}"), encrypted, before, owners);
+        routes.certificates.extend(first.map(|service| (host.to_string(), service)));
     }
-    let mut by_app: Vec<&Service> = services.values().filter(|service| service.mode == Mode::Http).collect();
-    by_app.sort_by_key(|service| (&service.app, service.index));
-    for service in by_app {
-        routes.apps.entry(service.asked_as.to_ascii_lowercase()).or_insert_with(|| service.name.clone());
+    for (id, claims) in by_id {
+        let first = first_owner(format!("id {id}"), claims.into_iter(), before, owners);
+        routes.apps.extend(first.map(|service| (id, service)));
     }
     routes
+}
+
+/// Gives something that only one service can have to the one that had it first.
+fn first_owner<'a>(
+    name: String,
+    claims: impl Iterator<Item = Claim<'a>>,
+    before: &Owners,
+    owners: &mut Owners,
+) -> Option<String> {
+    let first =
+        claims.min_by_key(|claim| (before.rank(&name, claim.claimant), &claim.service.app, claim.service.index))?;
+    owners.grant(name, first.claimant);
+    Some(first.service.name.clone())
 }
 
 fn lost(host: &Host, claim: Claim<'_>, winner: Claim<'_>) -> Report {

@@ -1,6 +1,6 @@
 //! What becomes of apps.
 
-use super::{Built, Options, ServerState, build, certificates_named, hosts_named};
+use super::{Built, Options, Owners, ServerState, build, certificates_named, hosts_named};
 use crate::{
     labels::{BindAddress, Effect, Mode},
     source::{Known, read_apps},
@@ -50,12 +50,124 @@ fn groups_choose_ports() {
 }
 
 #[test]
-fn of_two_that_want_one_port_the_first_by_id_has_it() {
+fn of_two_new_apps_that_want_one_port_the_first_by_id_has_it() {
     let built = built(&[app("/b", &[100], json!({})), app("/a", &[100], json!({}))], &Options::default());
     assert_eq!(names(&built), ["a_100"]);
     let report = &built.reports[0];
     assert_eq!((report.app.as_str(), report.port, report.effect), ("/b", Some(0), Effect::PortLeftOut));
     assert!(report.to_string().contains("port 100 already belongs to /a"));
+}
+
+/// Builds the model for one list of apps after the other, with a restart in between.
+fn in_turn(lists: &[&[Value]], mut options: Options) -> Built {
+    let mut last = Built::default();
+    for apps in lists {
+        last = built(apps, &options);
+        let stored = serde_json::to_string(&last.model.owners).expect("JSON");
+        options.owners = serde_json::from_str(&stored).expect("owners");
+        options.assigned.clone_from(&last.model.assigned);
+    }
+    last
+}
+
+/// The model after `/z` has been served, and `/a` has come.
+fn after_arrival(owner: Value, newcomer: Value) -> Built {
+    let both = [owner, newcomer];
+    in_turn(&[&both[..1], &both, &both], Options::default())
+}
+
+fn vhost(name: &str) -> Value {
+    json!({"HAPROXY_0_VHOST": name})
+}
+
+#[test]
+fn the_app_that_had_a_port_first_keeps_it() {
+    assert_eq!(names(&after_arrival(app("/z", &[100], json!({})), app("/a", &[100], json!({})))), ["z_100"]);
+    let labelled = app("/a", &[101], json!({"HAPROXY_0_PORT": "100", "HAPROXY_0_VHOST": "a.org"}));
+    let built = after_arrival(app("/z", &[100], vhost("z.org")), labelled);
+    assert!(built.model.services["z_100"].listens && !built.model.services["a_100"].listens);
+    assert_eq!(built.model.routes.domains.values().collect::<Vec<_>>(), ["a_100", "z_100"], "both keep their names");
+
+    let nameless = json!({"id": "/z", "networks": [{"mode": "container"}], "container": {"portMappings": [{"containerPort": 80}]}});
+    let port = in_turn(&[std::slice::from_ref(&nameless)], Options::default()).model.assigned.into_values().next();
+    let port = port.expect("a port");
+    assert_eq!(names(&after_arrival(nameless, app("/a", &[port], json!({})))), [format!("z_{port}")]);
+}
+
+#[test]
+fn the_app_that_had_a_name_first_keeps_its_route_and_certificate() {
+    let owner = app("/z", &[1], json!({"HAPROXY_0_VHOST": "x.org", "HAPROXY_0_SSL_CERT": "/etc/ssl/z.pem"}));
+    for path in [None, Some("/"), Some("/a")] {
+        let mut labels =
+            json!({"HAPROXY_0_VHOST": "x.org", "HAPROXY_0_SSL_CERT": "/etc/ssl/a.pem", "HAPROXY_APP_ID": "/z"});
+        if let Some(path) = path {
+            labels["HAPROXY_0_PATH"] = json!(path);
+        }
+        let routes = after_arrival(owner.clone(), app("/a", &[2], labels)).model.routes;
+        assert_eq!([&routes.domains["x.org"], &routes.certificates["x.org"], &routes.apps["/z"]], ["z_1"; 3]);
+    }
+    let weighted = app("/a", &[2], json!({"HAPROXY_0_VHOST": "x.org", "HAPROXY_0_BACKEND_WEIGHT": "5"}));
+    assert_eq!(after_arrival(owner, weighted).model.routes.domains["x.org"], "a_2", "a weight is meant to win");
+}
+
+#[test]
+fn an_owner_keeps_its_place_through_a_wrong_label_but_not_through_its_removal() {
+    let (owner, rival) = (app("/z", &[1], vhost("x.org")), app("/a", &[2], vhost("x.org")));
+    let both = [owner, rival.clone()];
+    let holder = |between: &[Value]| {
+        in_turn(&[&both[..1], &both, between, &both], Options::default()).model.routes.domains["x.org"].clone()
+    };
+    assert_eq!(holder(&[app("/z", &[1], vhost("http://x.org")), rival]), "z_1");
+    assert_eq!(holder(&both[1..]), "a_2");
+}
+
+#[test]
+fn a_deployment_group_passes_its_port_on() {
+    let of = |id: &str, started: &str| {
+        app(id, &[100], json!({"HAPROXY_DEPLOYMENT_GROUP": "web", "HAPROXY_DEPLOYMENT_STARTED_AT": started}))
+    };
+    let all = [of("/y", "2026-01-01T00:00"), of("/z", "2026-01-02T00:00"), app("/a", &[100], json!({}))];
+    assert_eq!(names(&in_turn(&[&all[..1], &all, &all[1..]], Options::default())), ["web_100"]);
+}
+
+#[test]
+fn a_new_load_balancer_prefers_the_app_that_has_run_longest() {
+    let mut apps = [app("/a", &[100], json!({})), app("/z", &[100], json!({}))];
+    apps[0]["tasks"][0]["startedAt"] = json!("2026-02-01T00:00:00.000Z");
+    apps[1]["tasks"][0]["startedAt"] = json!("2026-01-01T00:00:00.000Z");
+    assert_eq!(names(&in_turn(&[&apps], Options::default())), ["z_100"]);
+    let upgraded = Options { owners: Owners::by_id(), ..Options::default() };
+    assert_eq!(names(&in_turn(&[&apps, &apps], upgraded)), ["a_100"], "an upgrade moves no port");
+}
+
+#[test]
+fn a_label_that_names_a_broken_certificate_keeps_the_previous_one() {
+    let entry = |name: &str, text: &str| (format!("/etc/ssl/{name}"), text.to_owned());
+    let options = Options {
+        certificate_copies: ["good", "expired", "ca"].map(|name| entry(name, &format!("/copies/{name}"))).into(),
+        unusable_certificates: [entry("broken", "wrong key")].into(),
+        invalid_certificates: [entry("expired", "it expired")].into(),
+        ..Options::default()
+    };
+    let with = |name: &str| {
+        let file = format!("/etc/ssl/{name}");
+        [app("/a", &[1], json!({"HAPROXY_0_SSL_CERT": file, "HAPROXY_0_BIND_OPTIONS": "ca-file /etc/ssl/ca"}))]
+    };
+    let served = |first: &str, then: &str| {
+        let built = in_turn(&[&with(first), &with(then), &with(then)], options.clone());
+        let service = &built.model.services["a_1"];
+        (format!("{} {}", service.certificates[0], service.bind_options[0]), built.reports.len())
+    };
+    for name in ["broken", "expired"] {
+        assert_eq!(served("good", name), ("/copies/good ca-file /copies/ca".to_owned(), 1));
+    }
+    assert_eq!(served("expired", "expired"), ("/copies/expired ca-file /copies/ca".to_owned(), 0));
+
+    // The previous file stays watched, also while the port is left out for another reason.
+    let left_out = [app("/a", &[1], vhost("http://x.org"))];
+    let owners = in_turn(&[&with("good"), &left_out, &with("broken")], options.clone()).model.owners;
+    let named = certificates_named(known(&with("broken")).apps(), &Options { owners, ..options });
+    assert!(named.contains_key("/etc/ssl/good"), "{named:?}");
 }
 
 #[test]
@@ -196,7 +308,7 @@ fn hosts_and_certificates_are_asked_for_first() {
     let known = known(&[named]);
     assert_eq!(hosts_named(known.apps()).into_iter().collect::<Vec<_>>(), ["agent1"]);
     let certificates = certificates_named(known.apps(), &Options::default());
-    assert_eq!(certificates.iter().map(ToString::to_string).collect::<Vec<_>>(), ["/etc/ssl/a.pem"]);
+    assert_eq!(certificates.into_keys().collect::<Vec<_>>(), ["/etc/ssl/a.pem"]);
     let without = build(known.apps(), &Options::default());
     assert_eq!((without.model.services["a_1"].servers.len(), without.reports[0].effect), (0, Effect::TaskLeftOut));
     let hosts = BTreeMap::from([("agent1".to_owned(), [10, 0, 0, 7].into())]);
@@ -270,7 +382,7 @@ proptest! {
         prop_assert_eq!(&one, &built(&sorted, &Options::default()));
         // Each port and each route is lost by all who want it but one, and each loss is reported.
         let ports: std::collections::BTreeSet<u16> = apps.iter().map(|(_, (port, ..))| *port).collect();
-        prop_assert_eq!(one.model.services.len(), ports.len());
+        prop_assert_eq!(one.model.services.values().filter(|service| service.listens).count(), ports.len());
         let hosts: std::collections::BTreeSet<_> = one.model.services.values().flat_map(|service| &service.vhosts).collect();
         prop_assert_eq!(one.model.routes.domains.len(), hosts.len());
         let routed = one.model.services.values().filter(|service| !service.vhosts.is_empty()).count();

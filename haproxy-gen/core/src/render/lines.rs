@@ -1,6 +1,9 @@
 //! A server as a line of the file and as a command: both say the same, so that a restart agrees with what runs.
 
-use crate::model::{Server, ServerState};
+use crate::{
+    model::{Server, ServerState},
+    source::Digest,
+};
 use std::net::IpAddr;
 
 /// Address and port as HAProxy reads them: its last colon divides them, whatever the address.
@@ -32,4 +35,9 @@ pub(super) fn server_line(server: &Server, options: &str) -> String {
 pub(crate) fn add_server(backend: &str, server: &Server, options: &str) -> String {
     let target = server_target(server.address, server.port);
     format!("add server {backend}/{} {target} {}", server.name, words(server, options))
+}
+
+/// The variable that names the server for an old worker's last requests. Its name cannot contain a backend's hyphens.
+pub(crate) fn redirect_variable(backend: &str) -> String {
+    format!("proc.server_{:012x}", Digest::of(backend).number() >> 16)
 }

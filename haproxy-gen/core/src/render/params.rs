@@ -31,7 +31,9 @@ pub struct Params {
     pub maxconn: Option<u32>,
     /// The most open files. HAProxy before 3.1 reserves memory for as many as the system allows, which may be a billion.
     pub fd_hard_limit: Option<u32>,
-    /// Seconds after a reload at which an old worker ends, whatever it still does.
+    /// Whether old workers have a time limit.
+    pub hard_stop: bool,
+    /// That limit in seconds. Without one, it is the longest time that HAProxy accepts, for operators' templates.
     pub hard_stop_after_s: u32,
     /// Reloads that an old worker may live through.
     pub max_reloads: Option<u32>,
@@ -50,6 +52,9 @@ pub struct Params {
 impl Params {
     /// The limit of open files that HAProxy itself has since version 3.1: enough for half a million connections.
     pub const OPEN_FILES_MAX: u32 = 1 << 20;
+
+    /// The longest time that HAProxy accepts: 24 days.
+    pub const SECONDS_MAX: u32 = 2_147_483;
 }
 
 impl Default for Params {
@@ -68,8 +73,9 @@ impl Default for Params {
             log: None,
             maxconn: None,
             fd_hard_limit: Some(Self::OPEN_FILES_MAX),
-            hard_stop_after_s: 600,
-            max_reloads: Some(20),
+            hard_stop: false,
+            hard_stop_after_s: Self::SECONDS_MAX,
+            max_reloads: None,
             connect_timeout_ms: 3_000,
             client_timeout_ms: 50_000,
             server_timeout_ms: 50_000,

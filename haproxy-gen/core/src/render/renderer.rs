@@ -133,7 +133,8 @@ impl<'t> Draft<'t> {
         let list = certificate_list(model);
         if !list.is_empty() && self.params.https_port.is_some() {
             // Each list has a name of its own, so that the configuration before it still finds its own.
-            let digest = Digest::of(list.as_str()).number();
+            // A dry run uses another directory, and must get the same name.
+            let digest = Digest::of(&list.replace(&self.params.directory, "")).number();
             let path = format!("{}/certificates-{digest:016x}.list", self.params.directory.trim_end_matches('/'));
             self.rendered.topology.put("list of certificates".to_owned(), &list);
             self.rendered.certificates = Some((path, list));
@@ -202,14 +203,12 @@ impl<'t> Draft<'t> {
 /// The certificates of services that are reached by names, each for these names.
 fn certificate_list(model: &Model) -> String {
     let mut list = String::new();
-    for service in model.services.values().filter(|service| !service.vhosts.is_empty()) {
-        for certificate in &service.certificates {
-            list.push_str(certificate.as_str());
-            for host in &service.vhosts {
-                list.push(' ');
-                list.push_str(host.as_str());
-            }
-            list.push('\n');
+    for service in model.services.values() {
+        let hosts = service.vhosts.iter().map(|host| host.as_str());
+        let hosts: Vec<&str> =
+            hosts.filter(|host| model.routes.certificates.get(*host) == Some(&service.name)).collect();
+        for certificate in service.certificates.iter().filter(|_| !hosts.is_empty()) {
+            list.push_str(&format!("{certificate} {}\n", hosts.join(" ")));
         }
     }
     list

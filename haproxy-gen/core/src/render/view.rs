@@ -1,5 +1,6 @@
 //! A service as templates see it: texts and flags.
 
+use super::redirect_variable;
 use crate::{
     labels::Mode,
     model::{Check, Service},
@@ -23,6 +24,8 @@ pub(super) struct ServiceView {
     hash: bool,
     sticky: bool,
     cookie: String,
+    /// The variable that names the server for an old worker's last requests.
+    redirect_variable: String,
     /// All names, wildcards too.
     vhosts: Vec<String>,
     /// The names that are names of one host.
@@ -94,6 +97,7 @@ impl ServiceView {
             hash: service.balance.is_hash(),
             sticky: service.sticky,
             cookie: "proffer_server".to_owned(),
+            redirect_variable: redirect_variable(&service.name),
             vhosts: texts(&service.vhosts),
             host_pattern,
             path: service.paths.beginnings.first().map(ToString::to_string),

@@ -46,7 +46,6 @@ fn rendered(built: &Built, directory: &Path, port: u16) -> Rendered {
         stats_port: None,
         stats_socket: Some(format!("{}/socket", place(directory))),
         directory: place(directory),
-        max_reloads: None,
         ..Params::default()
     };
     Renderer::new(BTreeMap::new()).expect("our own templates").render(&built.model, &params).expect("a configuration")

@@ -33,6 +33,22 @@ tests:
           - {labels: '{alertname="ProfferWarning"}', value: 1}
           - {labels: '{alertname="ProfferTargetDown"}', value: 1}
 
+  - name: site certificates that are missing, good, expiring and broken
+    interval: 15s
+    input_series:
+      - {series: 'proffer_master_leads', values: 1x50}
+      - {series: 'proffer_haproxy_gen_certificate_expiry_timestamp_seconds{instance="none"}', values: 0x50}
+      - {series: 'proffer_haproxy_gen_certificate_expiry_timestamp_seconds{instance="good"}', values: 7776000x50}
+      - {series: 'proffer_haproxy_gen_certificate_expiry_timestamp_seconds{instance="soon"}', values: 86400x50}
+      - {series: 'proffer_haproxy_gen_certificates_broken{instance="good"}', values: 0x50}
+      - {series: 'proffer_haproxy_gen_certificates_broken{instance="broken"}', values: 1x50}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="ProfferSiteCertificateExpiring",instance="soon"}', value: 1}
+          - {labels: '{alertname="ProfferSiteCertificateBroken",instance="broken"}', value: 1}
+
   - name: all masters are down
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})

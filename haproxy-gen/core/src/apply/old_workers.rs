@@ -1,0 +1,95 @@
+//! HAProxy's old workers, which keep their connections after a reload.
+//!
+//! An old worker answers one more request on each kept-alive connection, and refuses changes to its servers. It does
+//! accept new servers and variables. So when its servers stop, it gets a current server, and a variable that makes the
+//! backend use that server.
+
+use super::{Running, RunningServer, ServerKey};
+use crate::{
+    labels::Mode,
+    model::{Model, Server, ServerState, Service},
+    render::{Rendered, add_server, redirect_variable},
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// Up to this number of old workers, reloads are not delayed.
+const FEW: usize = 16;
+
+/// From this number of old workers, the delay is a problem.
+pub const PILED_UP: usize = 20;
+
+const PAUSE_MAX: Duration = Duration::from_secs(3600);
+
+/// The time between two reloads. It doubles with each further old worker.
+#[must_use]
+pub fn reload_pause(old_workers: usize) -> Duration {
+    match old_workers.saturating_sub(FEW) {
+        0 => Duration::ZERO,
+        surplus => Duration::from_secs(1 << surplus.min(32)).min(PAUSE_MAX),
+    }
+}
+
+/// What is known of an old worker.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct OldWorker {
+    /// The states of its servers, by backend and name.
+    backends: BTreeMap<String, BTreeMap<String, ServerState>>,
+    /// The server that gets the last requests, by backend.
+    targets: BTreeMap<String, String>,
+}
+
+/// Sends an old worker's last requests for one backend to a current server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Redirect {
+    target: ServerKey,
+    /// The commands for the old worker, in order.
+    pub commands: Vec<String>,
+}
+
+impl OldWorker {
+    /// A worker that has these servers.
+    #[must_use]
+    pub fn new(servers: BTreeMap<ServerKey, RunningServer>) -> Self {
+        let mut worker = Self::default();
+        for (key, server) in servers {
+            worker.backends.entry(key.backend).or_default().insert(key.server, server.state);
+        }
+        worker
+    }
+
+    /// The redirects that the worker needs. `running` is the state of the current worker.
+    #[must_use]
+    pub fn plan(&self, model: &Model, rendered: &Rendered, running: &Running) -> Vec<Redirect> {
+        let services = model.services.values().filter(|service| service.mode == Mode::Http);
+        services.filter_map(|service| self.redirect(service, rendered, running)).collect()
+    }
+
+    /// Notes that the worker got the commands.
+    pub fn note(&mut self, redirect: Redirect) {
+        let ServerKey { backend, server } = redirect.target;
+        self.backends.entry(backend.clone()).or_default().entry(server.clone()).or_insert(ServerState::Maintenance);
+        self.targets.insert(backend, server);
+    }
+
+    fn redirect(&self, service: &Service, rendered: &Rendered, running: &Running) -> Option<Redirect> {
+        let own = self.backends.get(&service.name)?;
+        let key = |server: &Server| ServerKey { backend: service.name.clone(), server: server.name.clone() };
+        let works = |server: &&Server| server.state == ServerState::Ready && !running.down.contains(&key(server));
+        let is_current = |name: &String| service.servers.get(name).filter(works).is_some();
+        let used = || own.iter().filter(|(_, state)| **state == ServerState::Ready).map(|(name, _)| name);
+        let is_fine = match self.targets.get(&service.name) {
+            Some(target) => is_current(target),
+            // A redirect would move the clients of the remaining servers too.
+            None if service.sticky => used().any(is_current),
+            None => used().next().is_some() && used().all(is_current),
+        };
+        if is_fine {
+            return None;
+        }
+        let target = service.servers.values().find(works)?;
+        let options = rendered.server_options.get(&service.name).map_or("", String::as_str);
+        let add = (!own.contains_key(&target.name)).then(|| add_server(&service.name, target, options));
+        let set = format!("set var {} str({})", redirect_variable(&service.name), target.name);
+        Some(Redirect { target: key(target), commands: add.into_iter().chain([set]).collect() })
+    }
+}

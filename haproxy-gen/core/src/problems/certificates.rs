@@ -1,0 +1,55 @@
+//! Problems with the certificates of sites.
+
+use super::{Cause, Draft, Findings, Reporter, sentence};
+use crate::certificates::Certificate;
+use proto_types::{
+    problem::Severity,
+    time::Wall,
+    wording::{shell_word, span},
+};
+use std::time::Duration;
+
+impl Reporter {
+    pub(super) fn certificates(&self, findings: Findings<'_>, now: Wall) -> Vec<Draft> {
+        let drafts = |certificate| [self.broken(certificate), self.expiry(certificate, findings.expiry_warning, now)];
+        findings.certificates.iter().flat_map(drafts).flatten().collect()
+    }
+
+    fn broken(&self, certificate: &Certificate) -> Option<Draft> {
+        let Certificate { file, served, fault } = certificate;
+        let effect = match served {
+            Some(_) => "HAProxy keeps the last good version",
+            None => "HAProxy leaves it out",
+        };
+        Some(Draft {
+            cause: Cause::CertificateFile(file.clone()),
+            severity: Severity::Warning,
+            title: format!("{} cannot use the certificate file {file}", self.name()),
+            reason: format!("{}. {effect} until you repair the file.", sentence(fault.as_ref()?)),
+            remedy: replace(file),
+        })
+    }
+
+    fn expiry(&self, certificate: &Certificate, warning: Duration, now: Wall) -> Option<Draft> {
+        let (file, validity) = (&certificate.file, certificate.served.as_ref()?.validity?);
+        let left = Duration::from_millis(validity.expires_ms.saturating_sub(now.0));
+        let (severity, state, effect) = match validity.fault(now) {
+            Some(fault) => (Severity::Critical, fault, "Clients reject it"),
+            None if left < warning => {
+                (Severity::Warning, format!("expires in {}", span(left)), "Clients will reject it then")
+            }
+            None => return None,
+        };
+        Some(Draft {
+            cause: Cause::CertificateExpiry(file.clone()),
+            severity,
+            title: format!("The site certificate {file} {state}"),
+            reason: format!("{effect}. Replace the file on the machine of {}, which then loads it.", self.name()),
+            remedy: replace(file),
+        })
+    }
+}
+
+fn replace(file: &str) -> String {
+    format!("cat CERTIFICATE KEY > {}", shell_word(file))
+}

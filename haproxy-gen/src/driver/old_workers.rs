@@ -1,0 +1,59 @@
+//! Keeps track of HAProxy's old workers, and sends their last requests to current servers.
+
+use crate::apply::master::{Error, Master};
+use haproxy_gen_core::{
+    apply::{OldWorker, Process, Running},
+    model::Model,
+    render::Rendered,
+};
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
+
+/// How long a worker that did not answer is left alone, so that it does not slow down every round.
+const RETRY: Duration = Duration::from_secs(10);
+
+/// The old workers, by process id.
+#[derive(Debug, Default)]
+pub(super) struct OldWorkers(BTreeMap<u32, Known>);
+
+#[derive(Debug, Default)]
+struct Known {
+    /// None: it has not been asked yet.
+    state: Option<OldWorker>,
+    failed_at: Option<Instant>,
+}
+
+impl OldWorkers {
+    pub(super) async fn redirect(
+        &mut self,
+        master: &Master,
+        workers: &[Process],
+        model: &Model,
+        rendered: &Rendered,
+        running: &Running,
+    ) {
+        self.0.retain(|pid, _| workers.iter().any(|worker| worker.pid == *pid));
+        for worker in workers {
+            let known = self.0.entry(worker.pid).or_default();
+            if known.failed_at.is_some_and(|failed_at| failed_at.elapsed() < RETRY) {
+                continue;
+            }
+            let redirected = async {
+                let state = match &mut known.state {
+                    Some(state) => state,
+                    unknown => unknown.insert(OldWorker::new(master.servers_of(worker).await?)),
+                };
+                for redirect in state.plan(model, rendered, running) {
+                    let answer = master.tell(worker, &redirect.commands).await?;
+                    tracing::debug!(worker.pid, ?redirect.commands, answer, "redirected an old worker");
+                    state.note(redirect);
+                }
+                Ok::<(), Error>(())
+            };
+            if let Err(error) = redirected.await {
+                tracing::debug!(worker.pid, why = kit::exit::chain(&error), "cannot redirect an old worker");
+                known.failed_at = Some(Instant::now());
+            }
+        }
+    }
+}

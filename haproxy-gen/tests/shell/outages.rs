@@ -1,0 +1,48 @@
+//! Instances that HAProxy cannot reach.
+
+use crate::{
+    api::FakeApi,
+    balancer::{Balancer, server},
+    steering::{app, update, with_all_versions},
+};
+use e2e::ports::own_port;
+use serde_json::json;
+use std::path::PathBuf;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn servers_that_do_not_work_are_avoided_and_reported() {
+    with_all_versions(outages).await;
+}
+
+async fn outages(haproxy: PathBuf) {
+    let directory = tempfile::tempdir().unwrap();
+    let (api, one, dead) = (FakeApi::start().await, server("one").await, own_port().unwrap());
+    // Nobody uses the port of /idle, and /empty has no instance although it should.
+    let (idle, mut empty) =
+        (app("idle", &[own_port().unwrap()], json!({"HAPROXY_0_VHOST": ""})), app("empty", &[], json!({})));
+    empty["instances"] = json!(1);
+    // It accepts connections, but does not speak TLS.
+    let mut sick = app("sick", &[one], json!({}));
+    sick["healthChecks"] =
+        json!([{"protocol": "HTTPS", "portIndex": 0, "intervalSeconds": 1, "maxConsecutiveFailures": 0}]);
+    sick["tasks"][0]["healthCheckResults"] = json!([{"alive": true}]);
+    api.has(&[app("half", &[one, dead], json!({})), app("down", &[dead], json!({})), idle, empty, sick]);
+    let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &[]).await;
+    let stream = api.stream().await;
+    balancer.loads().await;
+    for _ in 0..6 {
+        assert_eq!(balancer.get("half.org").await.as_deref(), Some("one"), "a refused connection is retried");
+    }
+    let reported = async || {
+        balancer.get("empty.org").await;
+        let page = balancer.ask("/").await;
+        (page.matches("has no working server in HAProxy").count() >= 3 && page.contains("4 problems")).then_some(page)
+    };
+    let page = e2e::wait::until("all four are reported", reported).await.unwrap();
+    for reason in ["half are down", "connection refused", "s health check", "No instance is running and healthy"] {
+        assert!(page.contains(reason), "{reason}: {page}");
+    }
+    stream.tell(Some("1-1"), &update("down", one, "TASK_RUNNING"));
+    balancer.mentions("/metrics", "proffer_haproxy_gen_services_down 2\n").await;
+    balancer.stop().await;
+}
