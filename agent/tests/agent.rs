@@ -488,10 +488,7 @@ impl Drop for Disk<'_> {
 
 #[test]
 fn an_agent_whose_disk_was_full_when_its_machine_started_makes_room_and_begins() {
-    if !nix::unistd::geteuid().is_root() {
-        println!("only root mounts disks: nothing to test");
-        return;
-    }
+    requirements::require!(Mounts);
     let directory = tempfile::tempdir().unwrap();
     let disk = Disk::mount(directory.path());
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();

@@ -392,10 +392,7 @@ mod tests {
 
     #[test]
     fn a_volume_follows_its_user_and_is_only_open_for_a_group_of_several() {
-        if users::own() != 0 {
-            println!("only root gives a volume to another user: nothing to test");
-            return;
-        }
+        requirements::require!(Root);
         let place = tempfile::tempdir().unwrap();
         fs::write(Layout::new(place.path()).secured(), "").unwrap();
         let files = place.path().join("volumes/v/files");

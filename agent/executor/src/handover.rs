@@ -64,10 +64,7 @@ mod tests {
 
     #[test]
     fn only_what_the_previous_user_has_inside_is_given() {
-        if crate::users::own() != 0 {
-            println!("only root gives files to another user: nothing to test");
-            return;
-        }
+        requirements::require!(Root);
         let place = tempfile::tempdir().unwrap();
         let at = |path: &str| place.path().join(path);
         for directory in ["volume/inner", "outside"] {

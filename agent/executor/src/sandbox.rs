@@ -139,10 +139,7 @@ mod tests {
 
     #[test]
     fn a_sandbox_is_its_users() {
-        if users::own() != 0 {
-            println!("only root gives a sandbox to another user: nothing to test");
-            return;
-        }
+        requirements::require!(Root);
         let directory = tempfile::tempdir().unwrap();
         let sandbox = directory.path().join("framework/task");
         // Twice: fetching may have made it.

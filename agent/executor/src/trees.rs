@@ -214,10 +214,8 @@ mod tests {
 
     #[test]
     fn a_tree_can_be_had_where_none_is_mounted() {
-        let Ok(tree) = Tree::attach("", "/") else {
-            println!("only root mounts trees: nothing to test");
-            return;
-        };
+        requirements::require!(Mounts);
+        let tree = Tree::attach("", "/").unwrap();
         assert!(tree.mount().join("cgroup.procs").exists());
     }
 }

@@ -7,6 +7,7 @@ use proto_types::{
 };
 use std::{
     env,
+    ffi::OsString,
     io::{BufRead, BufReader},
     process::{Child, Command, Stdio},
 };
@@ -24,10 +25,8 @@ fn change() -> RegistryChange {
     RegistryChange { principal: Principal::anonymous(), fact: Fact::AgentMarkedReachable { agent } }
 }
 
-/// What the other process does: it writes until it is killed. In a usual run of the tests it does nothing.
-#[tokio::test]
-async fn the_other_process() {
-    let Some(directory) = env::var_os(DIRECTORY) else { return };
+/// What the other process does: it writes until it is killed.
+async fn the_other_process(directory: OsString) {
     let mut term = Embedded::new(directory).begin(candidate()).await.unwrap();
     let mut written = 0_u64;
     loop {
@@ -40,7 +39,7 @@ async fn the_other_process() {
 /// Starts the other process; it has written something when this returns.
 fn start(directory: &TempDir) -> (Child, impl Iterator<Item = u64>) {
     let mut child = Command::new(env::current_exe().unwrap())
-        .args(["the_other_process", "--exact", "--nocapture"])
+        .args(["one_at_a_time_and_a_killed_one_leaves_it_whole", "--exact", "--nocapture"])
         .env(DIRECTORY, directory.path())
         .stdout(Stdio::piped())
         .spawn()
@@ -53,6 +52,9 @@ fn start(directory: &TempDir) -> (Child, impl Iterator<Item = u64>) {
 
 #[tokio::test]
 async fn one_at_a_time_and_a_killed_one_leaves_it_whole() {
+    if let Some(directory) = env::var_os(DIRECTORY) {
+        return the_other_process(directory).await;
+    }
     let directory = TempDir::new().unwrap();
     let store = Embedded::new(directory.path());
     let mut changes = 0;

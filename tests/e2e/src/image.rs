@@ -9,23 +9,13 @@ use std::path::Path;
 /// The image's name.
 pub const BUSYBOX: &str = "proffer-test/busybox:latest";
 
-/// Whether tests with containers are to be left out, because the caller said that there is no engine.
-#[must_use]
-pub fn without_docker() -> bool {
-    let without = std::env::var_os("PROFFER_TEST_NO_DOCKER").is_some();
-    if without {
-        eprintln!("PROFFER_TEST_NO_DOCKER is set: no containers in this test");
-    }
-    without
-}
-
 /// The engine.
 ///
 /// # Errors
 /// If none answers.
 pub async fn engine() -> Result<Docker> {
     let docker = Docker::connect_with_unix_defaults().context("connect to the Docker engine")?;
-    docker.ping().await.context("no Docker engine answers; set PROFFER_TEST_NO_DOCKER to leave containers out")?;
+    docker.ping().await.context("no Docker engine answers")?;
     Ok(docker)
 }
 

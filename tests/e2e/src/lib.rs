@@ -35,3 +35,5 @@ pub mod wait;
 pub mod web;
 pub mod world;
 pub mod zookeeper;
+
+pub use requirements::require;

@@ -375,9 +375,7 @@ async fn what_is_no_file_is_refused() {
 
 #[tokio::test]
 async fn what_is_fetched_belongs_to_its_owner() {
-    if !nix::unistd::Uid::effective().is_root() {
-        return;
-    }
+    requirements::require!(Root);
     let place = tempfile::tempdir().unwrap();
     fs::set_permissions(place.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let (sandbox, cache) = (place.path().join("sandbox"), place.path().join("cache"));
@@ -393,9 +391,7 @@ async fn what_is_fetched_belongs_to_its_owner() {
 
 #[tokio::test]
 async fn an_owner_gets_no_file_that_only_root_may_read() {
-    if !nix::unistd::Uid::effective().is_root() {
-        return;
-    }
+    requirements::require!(Root);
     let place = tempfile::tempdir().unwrap();
     fs::set_permissions(place.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let (sandbox, cache) = (place.path().join("sandbox"), place.path().join("cache"));

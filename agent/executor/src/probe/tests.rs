@@ -224,10 +224,7 @@ async fn what_hides_from_a_command_ends_with_it() {
 
 #[tokio::test]
 async fn a_command_has_the_groups_of_its_user() {
-    if users::own() != 0 {
-        println!("only root asks as another user: nothing to test");
-        return;
-    }
+    requirements::require!(Root);
     let sandbox = tempfile::tempdir().unwrap();
     let mut target = at(&sandbox);
     let Commands::Process { user, .. } = &mut target.commands else { panic!("it is a process") };

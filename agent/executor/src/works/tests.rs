@@ -18,6 +18,7 @@ use proto_types::{
     executing::TaskLaunch,
     task::Command,
 };
+use requirements::require;
 use std::{
     path::{Path, PathBuf},
     process,
@@ -38,13 +39,8 @@ struct Bench {
 }
 
 impl Bench {
-    /// None: the tests are to run without containers.
-    async fn new() -> Option<Self> {
+    async fn new() -> Self {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
-        if std::env::var_os("PROFFER_TEST_NO_DOCKER").is_some() {
-            eprintln!("PROFFER_TEST_NO_DOCKER is set: no containers in this test");
-            return None;
-        }
         let mark = format!("{}-{}", process::id(), NUMBER.fetch_add(1, Ordering::Relaxed));
         let (engine, image) = (Engine::new(Settings::default()), format!("proffer-test/works:{mark}"));
         let framework = FrameworkId::new(format!("works-{mark}")).unwrap();
@@ -54,7 +50,7 @@ impl Bench {
         let options = CreateImageOptionsBuilder::default().from_src("-").repo(&image).build();
         let docker = engine.docker().unwrap();
         docker.create_image(Some(options), Some(empty), None).try_collect::<Vec<_>>().await.unwrap();
-        Some(Self { engine, framework, image, place: tempfile::tempdir().unwrap() })
+        Self { engine, framework, image, place: tempfile::tempdir().unwrap() }
     }
 
     fn sandboxes(&self) -> PathBuf {
@@ -139,7 +135,8 @@ impl Drop for Bench {
 
 #[tokio::test]
 async fn what_an_earlier_executor_left_and_nobody_asks_for_is_removed() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let wanted = bench.make("wanted", &bench.sandboxes().join("wanted")).await;
     bench.make("stray", &bench.sandboxes().join("stray")).await;
     let of_another_agent = bench.make("stray", Path::new("/elsewhere/stray")).await;
@@ -156,7 +153,8 @@ async fn what_an_earlier_executor_left_and_nobody_asks_for_is_removed() {
 
 #[tokio::test]
 async fn a_container_is_found_again_although_its_agent_has_another_id() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     bench.make("t", &bench.sandboxes().join("t")).await;
     let (containers, mut incoming) = bench.containers(&bench.engine);
     let never = Exit::Unknown("its container was created but never ran".to_owned());
@@ -166,7 +164,8 @@ async fn a_container_is_found_again_although_its_agent_has_another_id() {
 
 #[tokio::test]
 async fn a_container_is_removed_when_the_engine_can_again() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     bench.make("t", &bench.sandboxes().join("t")).await;
     let socket = bench.place.path().join("docker.sock");
     std::os::unix::fs::symlink("/var/run/docker.sock", &socket).unwrap();

@@ -21,6 +21,7 @@ use proto_types::{
     metering::{CORES, EXCLUSIVE_CORES},
     task::{Command, Directory, DirectorySource},
 };
+use requirements::require;
 use std::{
     collections::HashMap,
     io::Read,
@@ -46,23 +47,18 @@ struct Bench {
 }
 
 impl Bench {
-    /// None: the tests are to run without containers.
-    async fn new() -> Option<Self> {
+    async fn new() -> Self {
         Self::with_rotation(Rotation::default()).await
     }
 
-    async fn with_rotation(rotation: Rotation) -> Option<Self> {
-        if std::env::var_os("PROFFER_TEST_NO_DOCKER").is_some() {
-            eprintln!("PROFFER_TEST_NO_DOCKER is set: no containers in this test");
-            return None;
-        }
+    async fn with_rotation(rotation: Rotation) -> Self {
         let engine = Engine::new(Settings { rotation, ..Settings::default() });
         // Agrees on the version of the interface.
         engine.find(&[("proffer-test".to_owned(), "nobody".to_owned())]).await.unwrap();
         let mark = format!("{}-{}", process::id(), NUMBER.fetch_add(1, Ordering::Relaxed));
         let image = format!("proffer-test/executor:{mark}");
         make_image(&engine.docker().unwrap(), &image).await;
-        Some(Self { engine, sandbox: tempfile::tempdir().unwrap(), label: ("proffer-test".to_owned(), mark), image })
+        Self { engine, sandbox: tempfile::tempdir().unwrap(), label: ("proffer-test".to_owned(), mark), image }
     }
 
     fn spec(&self, command: &str) -> Spec {
@@ -194,7 +190,8 @@ fn free_port() -> u16 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn output_is_complete_and_the_exit_code_told() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let spec = bench.spec("seq 1 50000; echo oops >&2; printf 'a\\377b\\nno end'; exit 3");
     let started = bench.start(&spec).await.unwrap();
     assert_eq!((started.pid, &started.ip_address), (0, &None));
@@ -210,7 +207,8 @@ async fn output_is_complete_and_the_exit_code_told() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_container_runs_on_its_exclusive_cores() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let core = nix::sched::sched_getcpu().unwrap();
     let mut spec = bench.spec("grep Cpus_allowed_list /proc/self/status");
     let variables = [(EXCLUSIVE_CORES.to_owned(), "1".to_owned()), (CORES.to_owned(), core.to_string())];
@@ -221,7 +219,8 @@ async fn a_container_runs_on_its_exclusive_cores() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cpu_time_and_peak_memory_are_measured() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     // The kernel ends the loop after 3 seconds of CPU time.
     let spec =
         bench.spec("dd if=/dev/zero bs=32M count=9999999 of=/dev/null & (ulimit -t 3; while :; do :; done); true");
@@ -233,7 +232,8 @@ async fn cpu_time_and_peak_memory_are_measured() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn long_lines_stay_whole_and_files_are_rotated() {
-    let Some(bench) = Bench::with_rotation(Rotation { size: 200_000, files: 6 }).await else { return };
+    require!(Docker);
+    let bench = Bench::with_rotation(Rotation { size: 200_000, files: 6 }).await;
     let spec = bench.spec("for i in 1 2 3 4 5; do head -c 100000 /dev/zero; echo; done; echo end");
     let started = bench.start(&spec).await.unwrap();
     assert_eq!(bench.wait(&started.id).await.code, 0);
@@ -248,7 +248,8 @@ async fn long_lines_stay_whole_and_files_are_rotated() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn containers_that_end_at_once_lose_nothing() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let runs = (0..16).map(|number| {
         let sandbox = tempfile::tempdir().unwrap();
         let spec =
@@ -268,7 +269,8 @@ async fn containers_that_end_at_once_lose_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn signals_end_a_container() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let spec = bench.spec("trap 'echo bye; exit 9' TERM; echo ready; while :; do sleep 0.05; done");
     let started = bench.start(&spec).await.unwrap();
     bench.says("ready\n").await;
@@ -288,7 +290,8 @@ async fn signals_end_a_container() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn starts_that_fail_say_why_and_leave_nothing() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let heard = Mutex::new(Vec::new());
     let mut spec = bench.spec("true");
     spec.docker.image = "localhost:1/nobody/nothing:1".to_owned();
@@ -341,7 +344,8 @@ async fn an_engine_that_is_not_there_does_not_answer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ports_of_a_bridge_are_mapped_and_a_taken_one_named() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let port = free_port();
     let mut spec = bench.spec("echo ready; nc -l -p 80 -e echo hello");
     spec.docker.network = Network::Bridge;
@@ -386,7 +390,8 @@ fn mount(source: &str, container_path: &str, read_only: bool) -> Mount {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn volumes_and_the_sandbox_are_mounted() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let host = tempfile::tempdir().unwrap();
     std::fs::write(host.path().join("in"), "of the host\n").unwrap();
     let volume = format!("proffer-test-{}", bench.label.1);
@@ -410,7 +415,8 @@ async fn volumes_and_the_sandbox_are_mounted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_directories_of_the_machine_are_made() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let host = tempfile::tempdir().unwrap();
     let mut spec = bench.spec("echo 1 > /plain/file && echo 2 > /colon/file && echo 3 > /given/file");
     let [plain, colon, given] = ["new/plain dir", "new/with:colon", "new/given"].map(|name| host.path().join(name));
@@ -431,7 +437,8 @@ async fn missing_directories_of_the_machine_are_made() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn programs_that_ignore_signals_as_the_first_process_end_when_asked() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     for (init, code) in [(None, 143), (Some("false"), 137)] {
         let mut spec = bench.spec("");
         let command = Command { value: "sleep".to_owned(), arguments: vec!["1000".to_owned()], ..Command::default() };
@@ -451,7 +458,8 @@ async fn programs_that_ignore_signals_as_the_first_process_end_when_asked() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_container_waits_for_the_one_whose_network_it_joins() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let mut first = bench.spec("while :; do nc -l -p 80 -e echo hello; done");
     first.docker.network = Network::Bridge;
     let elsewhere = tempfile::tempdir().unwrap();
@@ -476,7 +484,8 @@ async fn a_container_waits_for_the_one_whose_network_it_joins() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_environment_and_names_are_as_asked() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let mut spec = bench.spec("");
     let (_, stdout, _) = bench.run(&spec).await;
     assert_eq!(stdout, "own command\n");
@@ -509,7 +518,8 @@ async fn commands_environment_and_names_are_as_asked() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn limits_are_set_and_felt() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     // Grows without end: the last process to reach into memory is the one that the kernel kills.
     let command = Command {
         value: "exec tail /dev/zero".to_owned(),
@@ -545,7 +555,8 @@ async fn limits_are_set_and_felt() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn options_of_the_engine_are_felt() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let script = "grep -c ' /scratch tmpfs ' /proc/mounts; grep ' /dev/shm ' /proc/mounts; cat /etc/hosts; \
                   trap 'echo asked to end; exit 0' USR1; echo ready; while :; do sleep 0.05; done";
     let mut spec = bench.spec(script);
@@ -570,7 +581,8 @@ async fn options_of_the_engine_are_felt() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_life_adopts_container_and_output() {
-    let Some(mut bench) = Bench::new().await else { return };
+    require!(Docker);
+    let mut bench = Bench::new().await;
     let labels = [bench.label.clone()];
     assert_eq!(bench.engine.find(&labels).await.unwrap(), None);
     let go = |number: u32| format!("while [ ! -e {SANDBOX}/{number} ]; do sleep 0.05; done");
@@ -602,7 +614,8 @@ async fn a_second_life_adopts_container_and_output() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_start_that_nobody_waits_for_leaves_nothing() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs().to_string();
     let filters = HashMap::from([("label".to_owned(), vec![format!("{}={}", bench.label.0, bench.label.1)])]);
     let options = EventsOptionsBuilder::default().since(&since).filters(&filters).build();
@@ -625,7 +638,8 @@ async fn a_start_that_nobody_waits_for_leaves_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_start_that_is_not_wanted_does_not_wait_for_its_image() {
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     // A registry that never answers.
     let registry = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut spec = bench.spec("true");
@@ -680,7 +694,8 @@ async fn start_as_tasks(bench: &Bench, many: usize) -> Duration {
 #[tokio::test(flavor = "multi_thread")]
 async fn starting_costs_little_more_than_the_engine() {
     const MANY: usize = 16;
-    let Some(bench) = Bench::new().await else { return };
+    require!(Docker);
+    let bench = Bench::new().await;
     let mut took = [Duration::ZERO; 2];
     // In turns, so that what else the machine does weighs on both.
     for _ in 0..3 {

@@ -94,7 +94,8 @@ fn engine_of_an_agent(file: &Path) -> Engine {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn private_images_are_pulled_as_who_the_task_or_the_agent_is() {
-    let Some(mut bench) = Bench::new().await else { return };
+    requirements::require!(Docker);
+    let mut bench = Bench::new().await;
     let registry = Registry::start().await;
     let image = publish(&bench, &registry).await;
     let mut spec = bench.spec("echo here");

@@ -2,7 +2,6 @@
 
 use crate::{
     harness::tests,
-    tasks::has_cgroups,
     world::{World, cgroups_of, shell, until_gone},
 };
 use agent_executor::isolation::Choice;
@@ -15,7 +14,8 @@ use proto_types::{
     metering::{CORES, CPU_SYSTEM_MS, CPU_USER_MS, EXCLUSIVE_CORES, MEMORY_PEAK_BYTES, REPORT_USAGE},
     status::Reason,
 };
-use std::{fs, path::Path, time::Duration};
+use requirements::require;
+use std::{fs, time::Duration};
 
 tests! {
     only_pinned_tasks_are_held_to_their_cores,
@@ -72,10 +72,7 @@ async fn only_pinned_tasks_are_held_to_their_cores() {
 }
 
 async fn a_pinned_task_cannot_leave_its_cpuset() {
-    let cpusets = ["/sys/fs/cgroup/cpuset/cpuset.cpus", "/sys/fs/cgroup/cpuset.cpus.effective"];
-    if !has_cgroups() || !nix::unistd::geteuid().is_root() || !cpusets.iter().any(|file| Path::new(file).exists()) {
-        return;
-    }
+    require!(Cgroups, Cpusets);
     let mut world = World::new().await;
     let last = own_cores().pop().unwrap();
     world.outcome(pinned("t", &format!("taskset -c 0-{last} nproc"), last)).await;
@@ -100,9 +97,7 @@ async fn usage_excludes_earlier_tasks() {
 }
 
 async fn usage_is_reported_however_a_task_ends() {
-    if !has_cgroups() {
-        return;
-    }
+    require!(Cgroups);
     let mut world = World::new().await;
     // The first process never waits for the busy one, so only the cgroup knows its time.
     world.launch(measured("killed", &format!("({BURN}; echo done) & exec sleep 1000"))).await;

@@ -4,11 +4,11 @@ use crate::{
     harness::tests,
     world::{World, shell},
 };
-use nix::unistd::Uid;
 use proto_types::{
     TaskInfo, TaskState,
     task::{Directory, DirectorySource, Rlimit},
 };
+use requirements::require;
 use std::{
     fs,
     os::unix::fs::{MetadataExt, PermissionsExt},
@@ -22,16 +22,11 @@ tests! {
     one_mount_does_not_change_the_source_of_the_next,
 }
 
-/// None: only root starts tasks as other users.
-async fn secured() -> Option<World> {
-    if !Uid::effective().is_root() {
-        println!("only root starts tasks as another user: nothing to test");
-        return None;
-    }
+async fn secured() -> World {
     let world = World::new().await;
     fs::set_permissions(world.place.path(), fs::Permissions::from_mode(0o711)).unwrap();
     fs::write(world.place.path().join("secured"), "").unwrap();
-    Some(world)
+    world
 }
 
 fn task_of(user: &str, line: &str, directories: &[(DirectorySource, &str)]) -> TaskInfo {
@@ -51,7 +46,8 @@ fn volume(name: &str) -> DirectorySource {
 }
 
 async fn sandboxes_and_volumes_are_closed_to_other_users() {
-    let Some(mut world) = secured().await else { return };
+    require!(Root, Mounts);
+    let mut world = secured().await;
     let with_volume = task_of("nobody", "echo kept > data/file", &[(volume("v"), "data")]);
     for task in [with_volume, task_of("daemon", "true", &[])] {
         assert_eq!(world.outcome(task).await.state, TaskState::Finished);
@@ -63,7 +59,8 @@ async fn sandboxes_and_volumes_are_closed_to_other_users() {
 }
 
 async fn users_who_share_a_directory_can_both_write_there() {
-    let Some(mut world) = secured().await else { return };
+    require!(Root, Mounts);
+    let mut world = secured().await;
     let common = [(DirectorySource::Shared("pod".parse().unwrap()), "common")];
     for user in ["nobody", "daemon"] {
         assert_eq!(world.outcome(task_of(user, "touch common/$(id -un)", &common)).await.state, TaskState::Finished);
@@ -72,7 +69,8 @@ async fn users_who_share_a_directory_can_both_write_there() {
 }
 
 async fn limits_are_not_raised_for_another_user() {
-    let Some(mut world) = secured().await else { return };
+    require!(Root, Mounts);
+    let mut world = secured().await;
     let (_, most) = nix::sys::resource::getrlimit(nix::sys::resource::Resource::RLIMIT_NOFILE).unwrap();
     let mut task = task_of("nobody", "ulimit -Hn", &[]);
     task.command.rlimits = vec![Rlimit { name: "NOFILE".to_owned(), soft: Some(64), hard: Some(most + 1) }];
@@ -82,7 +80,8 @@ async fn limits_are_not_raised_for_another_user() {
 }
 
 async fn a_process_with_mounts_gains_no_privileges() {
-    let Some(mut world) = secured().await else { return };
+    require!(Root, Mounts);
+    let mut world = secured().await;
     let target = tempfile::tempdir().unwrap();
     let mounts = [(volume("v"), target.path().to_str().unwrap())];
     let task = task_of("nobody", "grep NoNewPrivs /proc/self/status", &mounts);
@@ -92,7 +91,8 @@ async fn a_process_with_mounts_gains_no_privileges() {
 }
 
 async fn one_mount_does_not_change_the_source_of_the_next() {
-    let Some(mut world) = secured().await else { return };
+    require!(Root, Mounts);
+    let mut world = secured().await;
     let (host, target) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     fs::create_dir(host.path().join("inner")).unwrap();
     fs::write(host.path().join("inner/file"), "meant").unwrap();

@@ -5,7 +5,7 @@ use crate::{
     wait::until,
     world::{World, children, program, shell, until_gone},
 };
-use agent_executor::isolation::{Choice, Isolation};
+use agent_executor::isolation::Choice;
 use nix::{
     sys::signal::{Signal, kill},
     unistd::{Pid, Uid},
@@ -17,6 +17,7 @@ use proto_types::{
     status::Reason,
     task::{Command, Directory, DirectorySource, Rlimit},
 };
+use requirements::require;
 use std::{fs, os::unix::fs::PermissionsExt, path::Path, time::Duration};
 
 tests! {
@@ -73,9 +74,7 @@ async fn a_task_gets_its_place_and_environment() {
 }
 
 async fn a_process_finds_directories_at_absolute_paths() {
-    if !Uid::effective().is_root() {
-        return;
-    }
+    require!(Root, Mounts);
     let mut world = World::new().await;
     let [source, target, other] = [0; 3].map(|_| tempfile::tempdir().unwrap());
     fs::write(source.path().join("file"), "from elsewhere").unwrap();
@@ -106,6 +105,7 @@ async fn a_process_finds_directories_at_absolute_paths() {
 }
 
 async fn processes_share_private_ipc_only_by_name() {
+    require!(Root, Mounts);
     let private = |name: &str, request: &str, then: &str| {
         let look = "readlink /proc/self/ns/ipc > ipc; echo $(df -m --output=size /dev/shm | tail -1) $(ls /dev/shm)";
         let mut task = shell(name, &format!("{look}; {then}"));
@@ -114,10 +114,6 @@ async fn processes_share_private_ipc_only_by_name() {
     };
     let mut world = World::new().await;
     assert!(world.outcome(private("empty", "0", "true")).await.message.contains("at least 1 MiB"));
-    if !Uid::effective().is_root() {
-        assert!(world.outcome(private("t", "3", "true")).await.message.contains("The agent needs root"));
-        return world.end().await;
-    }
     world.launch(private("first", "3:pod", "touch /dev/shm/of-the-pod; echo yes > ready; exec sleep 1000")).await;
     world.said("first", "ready").await;
     for (name, request, seen) in [("second", "3:pod", "3 of-the-pod\n"), ("alone", "5", "5\n")] {
@@ -142,10 +138,7 @@ async fn processes_share_private_ipc_only_by_name() {
 }
 
 async fn another_user_owns_its_place_and_output() {
-    if !Uid::effective().is_root() {
-        println!("only root starts tasks as another user: nothing to test");
-        return;
-    }
+    require!(Root);
     let mut world = World::new().await;
     // The way to the sandbox is open, as an agent has it.
     fs::set_permissions(world.place.path(), fs::Permissions::from_mode(0o711)).unwrap();
@@ -301,9 +294,7 @@ async fn a_task_is_free_of_what_its_agent_was_started_with() {
 }
 
 async fn a_task_has_no_more_processes_than_it_may() {
-    if !has_cgroups() {
-        return;
-    }
+    require!(Cgroups);
     let mut world = World::new().await;
     let line = "cat /sys/fs/cgroup/pids$(sed -n 's/.*:pids://p' /proc/self/cgroup)/pids.max || \
         cat /sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/pids.max";
@@ -317,9 +308,7 @@ async fn a_task_has_no_more_processes_than_it_may() {
 }
 
 async fn a_task_that_takes_too_much_memory_fails() {
-    if !has_cgroups() {
-        return;
-    }
+    require!(Cgroups);
     let mut world = World::new().await;
     let mut task = shell("t", "a=x; while :; do a=$a$a; done");
     task.resources = "cpus:0.5;mem:32".parse().unwrap();
@@ -337,9 +326,7 @@ async fn a_task_that_takes_too_much_memory_fails() {
 }
 
 async fn memory_that_a_task_leaves_is_not_the_next_ones() {
-    if !has_cgroups() {
-        return;
-    }
+    require!(Cgroups);
     let mut world = World::new().await;
     let files = tempfile::tempdir_in("/dev/shm").unwrap();
     for name in ["a", "b"] {
@@ -351,9 +338,7 @@ async fn memory_that_a_task_leaves_is_not_the_next_ones() {
 }
 
 async fn what_was_killed_for_want_of_memory_is_not_the_next_ones() {
-    if !has_cgroups() {
-        return;
-    }
+    require!(Cgroups);
     let mut world = World::new().await;
     let mut task = shell("t", "tail /dev/zero; exit 0");
     task.resources = "cpus:0.5;mem:32".parse().unwrap();
@@ -364,9 +349,7 @@ async fn what_was_killed_for_want_of_memory_is_not_the_next_ones() {
 }
 
 async fn a_cgroup_whose_helper_was_killed_is_not_used() {
-    if !has_cgroups() {
-        return;
-    }
+    require!(Cgroups);
     let mut world = World::new().await;
     world.outcome(shell("t", "exit 0")).await;
     let launcher = world.launcher_pid();
@@ -466,13 +449,4 @@ async fn many_large_tasks_come_as_one_message() {
         assert_eq!(world.end_of(name).await.state, TaskState::Finished);
     }
     world.end().await;
-}
-
-pub(crate) fn has_cgroups() -> bool {
-    let isolation = Isolation::detect(Choice::Auto).unwrap();
-    let has = matches!(isolation, Isolation::Cgroups(_));
-    if !has {
-        println!("no cgroups may be made here ({isolation}): nothing to test");
-    }
-    has
 }

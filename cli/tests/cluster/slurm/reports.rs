@@ -215,9 +215,7 @@ fn the_framework_starts_without_ca_certificates() {
 
 #[test]
 fn users_of_the_frameworks_machine_cannot_act_for_others() {
-    if !nix::unistd::geteuid().is_root() {
-        return eprintln!("only root can run commands as another user");
-    }
+    e2e::require!(Root);
     check(
         r#"SECRET=private sbatch -Q --wrap 'sleep 300'
         await R squeue -h -o %t

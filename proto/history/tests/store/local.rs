@@ -14,9 +14,10 @@ use crate::support::{eventually, everything, execute, numbers, record, settings,
 struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    fn mount(path: &Path) -> Option<Self> {
-        let output = Command::new("mount").args(["-t", "tmpfs", "-o", "size=4m", "tmpfs"]).arg(path).output().ok()?;
-        output.status.success().then(|| Self(path.to_owned()))
+    fn mount(path: &Path) -> Self {
+        let output = Command::new("mount").args(["-t", "tmpfs", "-o", "size=4m", "tmpfs"]).arg(path).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        Self(path.to_owned())
     }
 }
 
@@ -41,18 +42,14 @@ async fn only_the_owner_can_read_the_files() {
 
 #[tokio::test]
 async fn entries_wait_while_the_disk_is_full() {
+    requirements::require!(Mounts);
     let directory = tempfile::tempdir().unwrap();
     let (file, filler) = (directory.path().join("history.db"), directory.path().join("filler"));
-    let disk = SmallDisk::mount(directory.path());
+    let _disk = SmallDisk::mount(directory.path());
     let history = start(&file);
     record(&history, 0..10);
     history.flush().await;
-    if disk.is_some() {
-        fs::write(&filler, vec![1; 5 << 20]).unwrap_err();
-    } else {
-        eprintln!("cannot mount a small disk, so a trigger refuses the writes");
-        execute(&file, "CREATE TRIGGER fill BEFORE INSERT ON audit BEGIN SELECT RAISE(ROLLBACK, 'full'); END").await;
-    }
+    fs::write(&filler, vec![1; 5 << 20]).unwrap_err();
 
     record(&history, 10..500);
     assert_eq!(numbers(&history).await.len(), 10);
@@ -60,11 +57,7 @@ async fn entries_wait_while_the_disk_is_full() {
     assert!(trouble.starts_with("490 audit entries") && trouble.contains("full"), "{trouble}");
     history.receive("other", vec![Entry::default()]).await.unwrap_err();
 
-    if disk.is_some() {
-        fs::remove_file(&filler).unwrap();
-    } else {
-        execute(&file, "DROP TRIGGER fill").await;
-    }
+    fs::remove_file(&filler).unwrap();
     eventually(async || history.trouble().is_none()).await;
     let stored = history.read("", "", 0).await.unwrap().entries;
     assert!(stored.iter().map(|entry| entry.object.parse::<u32>().unwrap()).eq(0..500));

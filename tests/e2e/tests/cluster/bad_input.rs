@@ -149,9 +149,7 @@ async fn a_wrong_executor_is_refused() -> Result<()> {
 
 #[tokio::test]
 async fn an_image_that_does_not_exist_fails_the_task() -> Result<()> {
-    if e2e::image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Docker);
     let (_cluster, mut scheduler) = small().await?;
     let mut task = shell("imageless", "true");
     let docker = Docker { image: "proffer-test/no-such-image:1".to_owned(), ..Docker::default() };

@@ -20,9 +20,7 @@ fn contained(id: &str, line: &str, docker: Docker) -> TaskInfo {
 
 #[tokio::test]
 async fn a_container_runs_and_its_output_stays() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Docker);
     let engine = image::engine().await?;
     image::busybox(&engine).await?;
     let cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
@@ -44,9 +42,7 @@ async fn a_container_runs_and_its_output_stays() -> Result<()> {
 
 #[tokio::test]
 async fn a_bridged_container_is_reached_through_its_port_and_killed() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Docker);
     let engine = image::engine().await?;
     image::busybox(&engine).await?;
     let port = e2e::cluster::free_port()?;
@@ -88,9 +84,7 @@ async fn a_bridged_container_is_reached_through_its_port_and_killed() -> Result<
 
 #[tokio::test]
 async fn a_container_runs_under_a_seccomp_profile_of_its_agent() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;
     let profiles = tempfile::tempdir()?;
     let rule = serde_json::json!({"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"});

@@ -106,6 +106,7 @@ fn glutton(line: &str) -> TaskInfo {
 
 #[tokio::test]
 async fn updates_that_cannot_be_written_are_not_lost() -> Result<()> {
+    e2e::require!(Mounts);
     let mut plan = Plan::agents(1, "cpus:8;mem:4096");
     plan.disk_mib = Some(32);
     let mut primes = Primes::start(plan).await?;
@@ -130,6 +131,7 @@ async fn updates_that_cannot_be_written_are_not_lost() -> Result<()> {
 
 #[tokio::test]
 async fn what_is_launched_on_a_full_disk_is_dropped_and_can_be_launched_again() -> Result<()> {
+    e2e::require!(Mounts);
     let mut world = World::start("1h").await?;
     let offer = world.scheduler.offer().await?;
     let filling = fill(&world.cluster)?;
@@ -155,6 +157,7 @@ async fn shown_as_full(cluster: &Cluster, full: bool) -> Result<()> {
 
 #[tokio::test]
 async fn a_full_disk_is_shown_and_not_offered() -> Result<()> {
+    e2e::require!(Mounts);
     let mut world = World::start("1h").await?;
     let has_disk = |offer: &Offer| offer.resources.iter().any(|resource| resource.name == "disk");
     let offer = world.scheduler.offer().await?;
@@ -193,16 +196,19 @@ async fn a_glutton_fails_alone(line: &str, file: &str) -> Result<()> {
 
 #[tokio::test]
 async fn a_task_that_fills_the_disk_with_a_file_fails_alone() -> Result<()> {
+    e2e::require!(Mounts);
     a_glutton_fails_alone("cat /dev/zero > big", "big").await
 }
 
 #[tokio::test]
 async fn a_task_that_fills_the_disk_with_its_output_fails_alone() -> Result<()> {
+    e2e::require!(Mounts);
     a_glutton_fails_alone("cat /dev/zero", "stdout").await
 }
 
 #[tokio::test]
 async fn the_agent_clears_away_what_filled_its_disk() -> Result<()> {
+    e2e::require!(Mounts);
     let mut world = World::start("200ms").await?;
     world.scheduler.run(glutton("cat /dev/zero > big")).await?;
     world.scheduler.reaches("glutton", TaskState::TaskFailed).await?;
@@ -213,6 +219,7 @@ async fn the_agent_clears_away_what_filled_its_disk() -> Result<()> {
 
 #[tokio::test]
 async fn ends_of_processes_that_cannot_be_written_are_not_lost() -> Result<()> {
+    e2e::require!(Mounts);
     let mut world = World::start("1h").await?;
     let ids = crowd();
     world.launch(ids.iter().map(|id| world.waiting(id)).collect()).await?;
@@ -226,6 +233,7 @@ async fn ends_of_processes_that_cannot_be_written_are_not_lost() -> Result<()> {
 
 #[tokio::test]
 async fn what_fills_the_disk_is_removed_once_its_task_has_ended() -> Result<()> {
+    e2e::require!(Mounts);
     let mut world = World::start("200ms").await?;
     let ids = crowd();
     world.launch(ids.iter().map(|id| world.waiting(id)).collect()).await?;

@@ -99,9 +99,7 @@ fn install_hook(directory: &Path) -> Result<()> {
 
 #[tokio::test]
 async fn containers_get_different_gpus_from_the_engine() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Root, Mounts, Cgroups, Program("dockerd"));
     let directory = tempfile::tempdir()?;
     install_hook(directory.path())?;
     let engine = Engine::start(directory.path(), false).await?;

@@ -274,9 +274,7 @@ async fn a_session_ends_with_its_agent_and_with_its_task() -> Result<()> {
 
 #[tokio::test]
 async fn a_container_without_tar_is_entered_as_its_user() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;
     let scene = Scene::start(&format!("--docker {}", image::BUSYBOX)).await?;
     streams_and_exit_codes_are_passed_on(&scene).await?;

@@ -132,9 +132,7 @@ async fn series(cluster: &Cluster, token: Option<&str>, task: &Value) -> Result<
 
 #[tokio::test]
 async fn a_container_is_measured_with_its_own_network() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;
     let (cluster, marathon) = start(Plan::agents(1, "cpus:1;mem:512")).await?;
     let container = json!({ "type": "DOCKER", "docker": { "image": BUSYBOX } });

@@ -63,9 +63,7 @@ impl Yard {
 
 #[tokio::test]
 async fn containers_that_end_with_their_engine_are_reported_failed() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Root, Mounts, Cgroups, Program("dockerd"));
     let mut yard = Yard::start(false).await?;
     let ids = yard.runs(["a", "b"]).await?;
     yard.engine.restart(Signal::SIGTERM).await?;
@@ -78,9 +76,7 @@ async fn containers_that_end_with_their_engine_are_reported_failed() -> Result<(
 
 #[tokio::test]
 async fn an_agent_works_on_while_its_engine_hangs() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Root, Mounts, Cgroups, Program("dockerd"));
     let mut yard = Yard::start(true).await?;
     let ids = yard.runs(["a", "b"]).await?;
     yard.engine.signal(Signal::SIGSTOP)?;
@@ -98,9 +94,7 @@ async fn an_agent_works_on_while_its_engine_hangs() -> Result<()> {
 
 #[tokio::test]
 async fn containers_that_outlive_their_engine_run_on() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Root, Mounts, Cgroups, Program("dockerd"));
     let mut yard = Yard::start(true).await?;
     let ids = yard.runs(["a", "b"]).await?;
     yard.engine.restart(Signal::SIGTERM).await?;

@@ -76,11 +76,9 @@ fn supervised(directory: &Path, groups: &[Group]) -> Result<PathBuf> {
 
 #[tokio::test]
 async fn no_task_is_lost_when_the_agents_control_group_is_killed() -> Result<()> {
+    e2e::require!(Cgroups);
     let groups: Vec<Group> = TREES.into_iter().filter_map(Group::make).collect();
-    if groups.is_empty() {
-        println!("this test may not make control groups: nothing to test");
-        return Ok(());
-    }
+    ensure!(!groups.is_empty(), "cannot create a cgroup in any of {TREES:?}");
     let directory = tempfile::tempdir()?;
     let binary = Some(supervised(directory.path(), &groups)?);
     let mut world = start(Plan { binary, ..Plan::agents(1, "cpus:8;mem:4096") }).await?;

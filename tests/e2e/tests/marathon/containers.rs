@@ -6,9 +6,7 @@ use serde_json::{Value, json};
 
 #[tokio::test]
 async fn a_container_is_reached_through_its_mapped_port() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;
     let services = Services::start(1, |_| ()).await?;
     let api = &services.marathon.api;
@@ -108,9 +106,7 @@ async fn the_containers_of_a_pod_live_and_die_together() -> Result<()> {
 
 #[tokio::test]
 async fn the_containers_of_a_pod_share_one_network_and_memory() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;
     let services = Services::start(1, |_| ()).await?;
     let api = &services.marathon.api;

@@ -51,9 +51,7 @@ async fn an_app_finds_its_data_again_until_it_is_removed() -> Result<()> {
 /// Marathon's way to have a volume at a path of its own in a container: it is mounted from the sandbox once more.
 #[tokio::test]
 async fn a_container_finds_its_data_where_it_wants_it() -> Result<()> {
-    if image::without_docker() {
-        return Ok(());
-    }
+    e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;
     let cluster = Plan::agents(1, "cpus:2;mem:512;disk:1000").start().await?;
     let home = cluster.directory.path();

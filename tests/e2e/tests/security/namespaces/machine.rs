@@ -3,7 +3,6 @@
 use crate::support::{entries_below, output, words};
 use anyhow::{Context, Result};
 use e2e::{process::Process, site::Site, wait::until};
-use nix::unistd::Uid;
 use serde_json::{Value, json};
 use std::{
     fs,
@@ -19,12 +18,6 @@ pub(super) struct Machine<'a> {
     site: &'a Site,
     holder: Process,
     environment: Vec<(String, String)>,
-}
-
-/// Whether this process may make machines and act as other users.
-pub(super) async fn is_possible() -> bool {
-    let arguments = words("--net ip link add one type veth peer name other");
-    Uid::effective().is_root() && output(Command::new("unshare").args(arguments)).await.is_ok()
 }
 
 impl<'a> Machine<'a> {

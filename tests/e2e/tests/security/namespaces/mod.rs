@@ -36,10 +36,7 @@ const AS_ANOTHER_USER: &str = "setpriv --reuid 4242 --regid 4242 --clear-groups"
 
 #[tokio::test]
 async fn strangers_tasks_and_other_users_get_nothing_from_any_listener() -> Result<()> {
-    if !machine::is_possible().await {
-        eprintln!("not root, or network namespaces are not allowed: this test is left out");
-        return Ok(());
-    }
+    e2e::require!(Root, NetworkNamespaces);
     let site = Site::new()?;
     let [masters, agent, stranger] = &machines(&site).await?;
     let _roles = start_roles(masters, agent).await?;
