@@ -1,9 +1,8 @@
 //! The work directory: made, locked, and checked before anything else.
 
-use crate::{journal, origin};
+use crate::origin;
 use agent_executor::layout::Layout;
 use nix::fcntl::{Flock, FlockArg};
-use proto_types::release::{self, Jump};
 use std::{
     fs::{self, File, OpenOptions},
     io,
@@ -42,9 +41,6 @@ pub enum WorkDirectoryError {
         /// What says so.
         note: PathBuf,
     },
-    /// A version wrote it that is more than one release away.
-    #[error("cannot use the work directory {}", .0.display())]
-    Jump(PathBuf, #[source] Jump),
     /// Its path cannot be told to executors.
     #[error("the path of the work directory {} is not UTF-8", .0.display())]
     NotUtf8(PathBuf),
@@ -61,7 +57,7 @@ impl WorkDirectory {
     /// Takes the directory, making it if need be.
     ///
     /// # Errors
-    /// It cannot be made or written, another agent has it, or a distant release wrote it.
+    /// It cannot be made or written, or another agent has it.
     pub fn take(path: &Path) -> Result<Self, WorkDirectoryError> {
         // Tasks of other users must get through the directories above it.
         let make = |path: &Path, mode| fs::DirBuilder::new().recursive(true).mode(mode).create(path);
@@ -73,9 +69,6 @@ impl WorkDirectory {
         }
         let layout = Layout::new(path.clone());
         let lock = lock(&layout)?;
-        if let Some(writer) = journal::writer(&layout.journal()) {
-            release::check_writer(&writer).map_err(|jump| WorkDirectoryError::Jump(path.clone(), jump))?;
-        }
         let unwritable = |error| WorkDirectoryError::Write(path.clone(), error);
         let note = layout.origin();
         if let Some(original) = origin::copied_from(&path, &note).map_err(unwritable)? {

@@ -1,4 +1,4 @@
-//! Rewrites the journal of a stopped agent, so that the previous release can read it.
+//! Rewrites the journal of a stopped agent, so that version 0.1 can read it. Later releases need no such step.
 
 use super::{Journal, JournalError, beginning::Beginning, newest};
 use crate::{
@@ -12,7 +12,7 @@ use nix::unistd::Uid;
 use proto_types::TaskInfo;
 use std::{fs, os::unix::fs::MetadataExt, path::PathBuf};
 
-/// The first version of the previous release.
+/// The only version that cannot read an encrypted journal.
 pub(super) const PREVIOUS_VERSION: &str = "0.1.0";
 
 /// The format of its journals, which are not encrypted.
@@ -39,7 +39,7 @@ pub enum DowngradeError {
     /// The agent has not been stopped.
     #[error("an agent is running in {}. Stop it first, without --stop-tasks", .0.display())]
     Running(PathBuf),
-    /// The previous release would lose a running task.
+    /// Version 0.1 would lose a running task.
     #[error(
         "version {PREVIOUS_VERSION} cannot read task {task}, because it uses {feature}. Start the agent again, and stop \
          the task or drain the agent first"
@@ -47,7 +47,7 @@ pub enum DowngradeError {
     Task {
         /// The task's id.
         task: String,
-        /// What the previous release does not know.
+        /// What version 0.1 does not know.
         feature: String,
     },
     /// The work directory cannot be used.
@@ -63,7 +63,7 @@ impl Downgrade {
     /// operator. This version encrypts the journal again when it opens it.
     ///
     /// # Errors
-    /// The agent runs, has a task that the previous release cannot read, or its journal cannot be used.
+    /// The agent runs, has a task that version 0.1 cannot read, or its journal cannot be used.
     pub fn run(&self) -> Result<String, DowngradeError> {
         let work = self.take()?;
         let directory = work.layout().journal();

@@ -7,7 +7,6 @@ mod beginning;
 mod convert;
 mod downgrade;
 pub(crate) mod frame;
-mod header;
 #[cfg(test)]
 mod release_tests;
 mod room;
@@ -17,14 +16,16 @@ mod tests;
 
 pub use convert::Unreadable;
 pub use downgrade::{Downgrade, DowngradeError};
-pub(crate) use header::writer;
 
 use agent_core::Fact;
 use beginning::Beginning;
 use frame::Frame;
 use proffer_proto::storage::v1::{JournalHeader, JournalRecord, journal_record::Record};
 use prost::Message;
-use proto_types::{release::VERSION, weight::Weigh};
+use proto_types::{
+    release::{Newer, VERSION, are_far_apart},
+    weight::Weigh,
+};
 use room::Room;
 use seal::Seal;
 use std::{
@@ -78,6 +79,9 @@ pub enum JournalError {
         /// Its format.
         format: u32,
     },
+    /// A newer release wrote a file that this version cannot read.
+    #[error("cannot use {}", .0.display())]
+    Newer(PathBuf, #[source] Newer),
 }
 
 /// What was found when the journal was opened.
@@ -154,6 +158,10 @@ impl Journal {
         }
         let damaged = opened.reports.iter().any(|report| report.starts_with(DAMAGED));
         if damaged {
+            // Only the next release takes care that this one may leave out the records that it does not know.
+            if let Some(newer) = Newer::of(&opened.version).filter(|_| are_far_apart(&opened.version, VERSION)) {
+                return Err(JournalError::Newer(path, newer));
+            }
             opened.incomplete = true;
             let next = opened.successor(generation, &seal);
             let mut journal = Self::begin(directory, &next, &seal)?;
@@ -435,7 +443,10 @@ fn read(path: &Path, bytes: &[u8], seal: &Seal, opened: &mut Opened) -> Result<u
 fn take_header(path: &Path, header: JournalHeader, opened: &mut Opened) -> Result<(), JournalError> {
     let format = header.header.unwrap_or_default();
     if format.minimum_reader > FORMAT {
-        return Err(JournalError::TooNew { path: path.to_owned(), format: format.format });
+        return Err(match Newer::of(&header.version) {
+            Some(newer) => JournalError::Newer(path.to_owned(), newer),
+            None => JournalError::TooNew { path: path.to_owned(), format: format.format },
+        });
     }
     opened.boot_id = header.boot_id;
     opened.version = header.version;

@@ -4,7 +4,7 @@ use super::{
     tests::{facts, files, holds, secret_launch},
     *,
 };
-use crate::work_directory::{WorkDirectory, WorkDirectoryError};
+use crate::work_directory::WorkDirectory;
 use proffer_proto::storage::v1::Header;
 use proto_types::{TaskId, TaskInfo, ipc::PRIVATE_IPC};
 use tempfile::TempDir;
@@ -17,13 +17,22 @@ fn work_directory(facts: &[Fact]) -> (TempDir, PathBuf) {
     (work, directory)
 }
 
-/// Replaces the journal with an empty one of this version.
-fn write_as(directory: &Path, version: &str) {
-    let header = Some(Header { cluster_id: String::new(), format: FORMAT, minimum_reader: FORMAT });
+/// Replaces the journal with one of this version, which has these records after its header.
+fn write_as(directory: &Path, version: &str, minimum_reader: u32, records: &[JournalRecord]) {
+    let header = Some(Header { cluster_id: String::new(), format: minimum_reader, minimum_reader });
     let header = JournalHeader { header, version: version.to_owned(), ..JournalHeader::default() };
     let mut bytes = Vec::new();
-    frame::write(&mut bytes, &JournalRecord { record: Some(Record::Header(header)) }).unwrap();
+    for record in [&JournalRecord { record: Some(Record::Header(header)) }].into_iter().chain(records) {
+        frame::write(&mut bytes, record).unwrap();
+    }
     fs::write(newest(directory).unwrap().unwrap().1, bytes).unwrap();
+}
+
+fn header_in(directory: &Path) -> JournalHeader {
+    let bytes = fs::read(newest(directory).unwrap().unwrap().1).unwrap();
+    let frame::Frame::Whole(body, _) = frame::read(&bytes) else { panic!("the first record is whole") };
+    let Some(Record::Header(header)) = JournalRecord::decode(body).unwrap().record else { panic!("it is a header") };
+    header
 }
 
 /// The agent's identity, a built-in executor, and its task with a secret.
@@ -42,25 +51,26 @@ fn shows_secret(directory: &Path) -> bool {
 }
 
 #[test]
-fn a_work_directory_of_a_distant_release_is_refused_unchanged() {
-    let (work, directory) = work_directory(&[]);
-    write_as(&directory, "99.7.0");
-    let before = files(&directory);
-    let error = WorkDirectory::take(work.path()).unwrap_err();
-    assert!(matches!(error, WorkDirectoryError::Jump(..)), "{error}");
-    let message = kit::exit::chain(&error);
-    assert!(message.contains("99.7.0") && message.contains(VERSION), "{message}");
-    assert_eq!(files(&directory), before);
+fn a_newer_journal_that_cannot_be_read_is_refused_unchanged() {
+    let unknown = [JournalRecord { record: Some(Record::Header(JournalHeader::default())) }];
+    for (minimum_reader, records) in [(FORMAT + 1, &unknown[..0]), (FORMAT, &unknown[..])] {
+        let (_work, directory) = work_directory(&[]);
+        write_as(&directory, "99.7.0", minimum_reader, records);
+        let before = files(&directory);
+        let message = kit::exit::chain(&Journal::open(&directory, "boot-1").unwrap_err());
+        assert!(message.contains("99.7.0") && message.contains(VERSION), "{message}");
+        assert_eq!(files(&directory), before);
+    }
 }
 
 #[test]
-fn a_journal_names_the_version_that_opened_it_last() {
-    for earlier in ["", downgrade::PREVIOUS_VERSION] {
+fn a_readable_journal_of_any_release_opens_and_then_names_this_version() {
+    for (version, format) in [("", 1), ("0.0.1", 1), ("0.1.0", 1), ("0.2.0", 2), ("99.7.0", FORMAT)] {
         let (work, directory) = work_directory(&[]);
-        write_as(&directory, earlier);
+        write_as(&directory, version, format, &[]);
         WorkDirectory::take(work.path()).unwrap();
         Journal::open(&directory, "boot-1").unwrap();
-        assert_eq!(writer(&directory).as_deref(), Some(VERSION));
+        assert_eq!(header_in(&directory).version, VERSION, "{version}");
     }
 }
 
@@ -69,7 +79,7 @@ fn a_downgraded_journal_is_plain_until_this_version_opens_it_again() {
     let image = running(|task| task.follow(&TaskId::new("first").unwrap()));
     let (work, directory) = work_directory(&image);
     downgrade(work.path()).unwrap();
-    let header = header::read(&directory).unwrap();
+    let header = header_in(&directory);
     assert_eq!((header.header.unwrap().minimum_reader, &*header.boot_id), (1, "boot-1"));
     assert!(shows_secret(&directory) && files(&directory).iter().all(|(_, mode)| *mode == 0o600));
     let (_, opened) = Journal::open(&directory, "boot-1").unwrap();

@@ -13,7 +13,7 @@ use nix::{
 use std::{
     io::{BufRead, BufReader},
     net::TcpListener,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{Child, Stdio},
     time::{Duration, Instant},
 };
@@ -34,6 +34,8 @@ struct Cluster {
     http: String,
     dns: String,
     directory: PathBuf,
+    /// Variables of the cluster that its clients get too.
+    environment: Vec<(String, String)>,
 }
 
 impl Cluster {
@@ -73,14 +75,20 @@ impl Cluster {
         };
         let (http, dns) = (port_behind("services  http://NAME.localhost:"), port_behind("dig @127.0.0.1 -p "));
         assert!(lines.any(|line| line.unwrap().starts_with("Ctrl-C")), "it says how it ends");
-        Self { child, address: format!("127.0.0.1:{port}"), marathon, batch, http, dns, directory }
+        let environment = environment.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
+        Self { child, address: format!("127.0.0.1:{port}"), marathon, batch, http, dns, directory, environment }
     }
 
     fn proffer(&self, arguments: &[&str]) -> assert_cmd::assert::Assert {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_proffer"));
+        self.command(Path::new(env!("CARGO_BIN_EXE_proffer"))).args(arguments).assert()
+    }
+
+    /// A client of this cluster.
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Command::new(program);
         command.env("PROFFER_MASTER", &self.address).env("PROFFER_MARATHON", &self.marathon);
-        command.env("PROFFER_BATCH", &self.batch);
-        command.args(arguments).timeout(PATIENCE).assert()
+        command.env("PROFFER_BATCH", &self.batch).envs(self.environment.clone()).timeout(PATIENCE);
+        command
     }
 
     fn start(&self, arguments: &[&str]) -> Child {

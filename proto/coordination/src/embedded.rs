@@ -323,15 +323,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn no_term_begins_after_a_distant_release() {
-        let header = Header { cluster_id: "c".to_owned(), format: entry::FORMAT, minimum_reader: entry::FORMAT };
-        let (version, content) = ("99.7.0".to_owned(), Some(beginning(String::new())));
-        let distant = LogEntry { header: Some(header), epoch: 1, version, content, ..LogEntry::default() };
-        let (_directory, store) = holding(entry::seal(&distant));
-        // If the first attempt wrote an entry, the second would succeed.
-        for _ in 0..2 {
-            let refused = store.begin(candidate()).await.err();
-            assert!(matches!(refused, Some(Error::Damaged { source: Damage::Jump(_), .. })), "{refused:?}");
+    async fn a_term_begins_after_any_earlier_release() {
+        for version in ["", "0.0.1", "0.1.0", "0.2.0"] {
+            let header = Header { cluster_id: "c".to_owned(), format: 1, minimum_reader: 1 };
+            let (version, content) = (version.to_owned(), Some(beginning(String::new())));
+            let earlier = LogEntry { header: Some(header), epoch: 1, version, content, ..LogEntry::default() };
+            let (_directory, store) = holding(entry::seal(&earlier));
+            assert_eq!(store.begin(candidate()).await.unwrap().epoch.0, 2, "{}", earlier.version);
         }
     }
 

@@ -92,9 +92,9 @@ pub(crate) fn open(index: u64, bytes: &[u8]) -> Result<LogEntry, Damage> {
     let entry = LogEntry::decode(encoding).map_err(|error| Damage::Decode(index, error))?;
     let header = entry.header.clone().unwrap_or_default();
     if header.minimum_reader > FORMAT {
-        release::check_writer(&entry.version)?;
         let (format, needed) = (header.format, header.minimum_reader);
-        return Err(Damage::TooNew { entry: index, format, needed, here: FORMAT });
+        let too_new = Damage::TooNew { entry: index, format, needed, here: FORMAT };
+        return Err(release::Newer::of(&entry.version).map_or(too_new, Damage::Newer));
     }
     Ok(entry)
 }

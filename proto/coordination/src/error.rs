@@ -1,7 +1,7 @@
 //! What can go wrong.
 
 use proffer_proto::convert::Invalid;
-use proto_types::{ClusterId, Epoch, release::Jump};
+use proto_types::{ClusterId, Epoch, release::Newer};
 use std::{io, path::PathBuf};
 
 /// Why a term could not begin.
@@ -106,7 +106,7 @@ pub enum Damage {
     /// An entry says what this version does not allow.
     #[error("entry {0} is corrupt: {1}")]
     Invalid(u64, Invalid),
-    /// A newer version wrote it.
+    /// Its format is newer, and the version that wrote it is not of a newer release, or is unknown.
     #[error(
         "entry {entry} has format {format} and needs support for format {needed}, but this version reads only up to \
          {here}. Use the newer version of Proffer that wrote it"
@@ -121,9 +121,9 @@ pub enum Damage {
         /// The one known here.
         here: u32,
     },
-    /// A version wrote it that is more than one release away.
+    /// A newer release wrote an entry that this version cannot read.
     #[error(transparent)]
-    Jump(#[from] Jump),
+    Newer(Newer),
     /// Entries of two clusters.
     #[error("entry {entry} belongs to cluster {found:?}, but earlier entries belong to {expected}")]
     Mixed {

@@ -6,14 +6,12 @@ use crate::{
     growth::Growth,
 };
 use proffer_proto::storage::v1::{LogEntry, SnapshotPiece, log_entry::Content};
-use proto_types::{ClusterId, Epoch, registry::RegistryChange, release::check_writer};
+use proto_types::{ClusterId, Epoch, registry::RegistryChange, release::Newer};
 
 /// What the entries read so far amount to.
 #[derive(Debug)]
 pub struct Replay<R: Record = RegistryChange> {
     last: Option<Last>,
-    /// The version that wrote the entry read last. Earlier entries may be many releases old.
-    writer: String,
     changes: Vec<R>,
     growth: Growth,
     /// A snapshot of which not all pieces were read yet.
@@ -61,15 +59,7 @@ pub struct Read<R = RegistryChange> {
 
 impl<R: Record> Default for Replay<R> {
     fn default() -> Self {
-        Self {
-            last: None,
-            writer: String::new(),
-            changes: Vec::new(),
-            growth: Growth::default(),
-            partial: None,
-            batch: Vec::new(),
-            gap: None,
-        }
+        Self { last: None, changes: Vec::new(), growth: Growth::default(), partial: None, batch: Vec::new(), gap: None }
     }
 }
 
@@ -80,10 +70,9 @@ impl<R: Record> Replay<R> {
     /// What is wrong with the entry.
     pub fn entry(&mut self, index: u64, bytes: &[u8]) -> Result<(), Damage> {
         let mut entry = open(index, bytes)?;
-        self.writer = std::mem::take(&mut entry.version);
-        // An entry of a distant release may look corrupt.
-        self.take(index, entry, bytes.len())
-            .map_err(|damage| check_writer(&self.writer).map_or_else(Damage::Jump, |()| damage))
+        let writer = std::mem::take(&mut entry.version);
+        // What a newer release added may look corrupt.
+        self.take(index, entry, bytes.len()).map_err(|damage| Newer::of(&writer).map_or(damage, Damage::Newer))
     }
 
     fn take(&mut self, index: u64, entry: LogEntry, length: usize) -> Result<(), Damage> {
@@ -119,11 +108,8 @@ impl<R: Record> Replay<R> {
     /// Who wrote last, if what was read so far is a whole log; none: it is empty.
     ///
     /// # Errors
-    /// Entries are missing, or the last writer is more than one release away.
+    /// Entries are missing.
     pub fn author(&self) -> Result<Option<&Author>, Damage> {
-        if self.last.is_some() {
-            check_writer(&self.writer)?;
-        }
         if let Some(Gap { entry, why }) = self.gap {
             return Err(Damage::Order { entry, why });
         }
@@ -333,18 +319,21 @@ mod tests {
     }
 
     #[test]
-    fn only_the_last_writer_must_be_of_a_neighbouring_release() {
+    fn entries_of_every_release_open_unless_they_are_newer_and_unreadable() {
         let of = |version: &str, minimum_reader, content| {
             let header = Some(Header { cluster_id: "c".to_owned(), format: minimum_reader, minimum_reader });
             seal(&LogEntry { header, epoch: 1, version: version.to_owned(), content, ..LogEntry::default() })
         };
-        let (own, distant) = (by(&author(1), begun()), of("99.7.0", FORMAT, Some(begun())));
+        let own = by(&author(1), begun());
         assert_eq!(open(0, &own).unwrap().version, proto_types::release::VERSION);
-        assert_eq!(read([(0, distant.clone()), (1, own.clone())]), Ok(Vec::new()));
-        let refused = Err(Damage::Jump(check_writer("99.7.0").unwrap_err()));
-        for last in [distant, of("99.7.0", FORMAT + 1, Some(begun())), of("99.7.0", FORMAT, None)] {
+        for version in ["", "0.0.1", "0.1.0", "0.2.0", "99.7.0"] {
+            assert_eq!(read([(0, own.clone()), (1, of(version, FORMAT, Some(begun())))]), Ok(Vec::new()), "{version}");
+        }
+        let refused = Err(Damage::Newer(Newer::of("99.7.0").unwrap()));
+        for last in [of("99.7.0", FORMAT + 1, Some(begun())), of("99.7.0", FORMAT, None)] {
             assert_eq!(read([(0, own.clone()), (1, last)]), refused);
         }
+        order(read([(0, own), (1, of("0.1.0", FORMAT, None))]), 1, "no content");
     }
 
     #[test]

@@ -1,12 +1,9 @@
-//! Which versions of Proffer work together: those of one release, and of two consecutive ones.
+//! Which versions of Proffer work together. Running servers may be one release apart. Stored state may be of any age.
 
 use std::fmt;
 
 /// The version of this program.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
-
-/// The last version that may have stored state without naming itself.
-const LAST_UNNAMED: &str = "0.2";
 
 /// All versions with the same first two numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,31 +44,23 @@ pub fn are_far_apart(one: &str, other: &str) -> bool {
     Release::of(one).zip(Release::of(other)).is_some_and(|(one, other)| one.is_far_from(other))
 }
 
-/// The stored state is more than one release away from the program.
+/// A newer release wrote the stored state, and this one cannot read it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "it was written by version {writer}, which is more than one release away from this version, {reader}. Its content \
-     is unchanged. Start version {writer} again, and then upgrade or roll back one release at a time"
+    "it was written by the newer version {writer}, and this version, {VERSION}, cannot read it. Its content is \
+     unchanged. Start version {writer} again, or restore a backup from before the upgrade"
 )]
-pub struct Jump {
+pub struct Newer {
     writer: String,
-    reader: String,
 }
 
-/// Checks that this program may continue with state that the version `writer` stored last. Empty: the state names none.
-///
-/// # Errors
-/// The versions are more than one release apart.
-pub fn check_writer(writer: &str) -> Result<(), Jump> {
-    check(writer, VERSION)
-}
-
-fn check(writer: &str, reader: &str) -> Result<(), Jump> {
-    let writer = if writer.is_empty() { LAST_UNNAMED } else { writer };
-    if are_far_apart(writer, reader) {
-        return Err(Jump { writer: writer.to_owned(), reader: reader.to_owned() });
+impl Newer {
+    /// The explanation for unreadable state that the version `writer` stored. None unless its release is newer than this
+    /// program's. The version alone never prevents reading: the format in the state's header decides.
+    #[must_use]
+    pub fn of(writer: &str) -> Option<Self> {
+        (Release::of(writer)? > Release::of(VERSION)?).then(|| Self { writer: writer.to_owned() })
     }
-    Ok(())
 }
 
 #[cfg(test)]
@@ -90,13 +79,11 @@ mod tests {
     }
 
     #[test]
-    fn a_jump_names_both_versions_and_the_way_out() {
-        let message = check("0.2.1", "0.4.0").unwrap_err().to_string();
-        assert!(message.contains("this version, 0.4.0") && message.contains("Start version 0.2.1 again"), "{message}");
-    }
-
-    #[test]
-    fn state_without_a_version_opens_until_release_0_3() {
-        assert_eq!(["0.2.0", "0.3.0", "0.4.0"].map(|reader| check("", reader).is_ok()), [true, true, false]);
+    fn only_a_later_release_is_newer() {
+        for writer in ["", "test", "0.1.0", "0.2.0", VERSION] {
+            assert_eq!(Newer::of(writer), None, "{writer}");
+        }
+        let message = Newer::of("99.7.0").unwrap().to_string();
+        assert!(message.contains(VERSION) && message.contains("Start version 99.7.0 again"), "{message}");
     }
 }

@@ -37,7 +37,7 @@ pub(super) enum Role {
     HaproxyGen,
 }
 
-/// The cluster. It is not secured, because the past release has no security. Everything ends when this is dropped.
+/// The cluster. It is not secured. Everything ends when this is dropped.
 pub(super) struct Installation {
     pub(super) balancer: Balancer,
     pub(super) marathon: Marathon,
@@ -170,8 +170,7 @@ impl Installation {
                 self.batch.start_again(self.directory.path()).await?;
                 self.batch_serves().await
             }
-            // On SIGTERM, the past release stops its HAProxy too.
-            Role::HaproxyGen => self.balancer.restart(Signal::SIGKILL).await,
+            Role::HaproxyGen => self.balancer.restart(Signal::SIGTERM).await,
         }
     }
 
@@ -190,11 +189,6 @@ impl Installation {
         for index in 0..self.agents.len() {
             let agent = &mut self.agents[index];
             stop(&mut agent.process).await?;
-            if version != proto_types::release::VERSION {
-                let mut downgrade = Command::new(e2e::binary::proffer(e2e::binary::Profile::Dev)?);
-                let output = downgrade.args(["agent", "downgrade", "--dir"]).arg(home.join(&agent.name)).output()?;
-                ensure!(output.status.success(), "{output:?}");
-            }
             agent.start_again(&home).await?;
             let is_changed = |agent: &&AgentRecord| {
                 agent.state() == AgentState::Connected

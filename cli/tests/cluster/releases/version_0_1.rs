@@ -1,14 +1,12 @@
-//! State that past releases stored opens after an upgrade. `tests/fixtures/releases` has a directory for each release,
-//! whose README lists what must be visible.
+//! The state of the release of 2026-12-23.
 
-use super::{Cluster, PATIENCE};
+use super::{files, unpack};
+use crate::{Cluster, PATIENCE};
 use serde_json::{Value, json};
 use std::{
-    fs,
     io::{Read, Write},
     net::TcpStream,
     path::Path,
-    process::Command,
     time::Instant,
 };
 
@@ -33,27 +31,10 @@ fn get(address: &str, path: &str) -> Option<Value> {
     serde_json::from_str(answer.split_once("\r\n\r\n")?.1).ok()
 }
 
-/// The files of this name below a directory.
-fn files(directory: &Path, name: &str) -> Vec<String> {
-    let entries = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
-    let read = |path: std::path::PathBuf| match path.is_dir() {
-        true => files(&path, name),
-        false if path.ends_with(name) => vec![fs::read_to_string(path).unwrap()],
-        false => Vec::new(),
-    };
-    entries.flat_map(read).collect()
-}
-
 #[test]
 fn the_state_of_the_release_of_2026_12_23_opens() {
-    let home = tempfile::tempdir().unwrap();
-    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures/releases/2026-12-23/up-state.tgz");
-    assert!(Command::new("tar").arg("-xzf").arg(stored).arg("-C").arg(home.path()).status().unwrap().success());
+    let home = unpack("2026-12-23", &["agent1", "agent2"]);
     let state = home.path().join("state");
-    for agent in ["agent1", "agent2"] {
-        // An agent refuses a copied work directory.
-        fs::remove_file(state.join(agent).join("origin")).unwrap();
-    }
     // By default, jobs and sandboxes are kept for a week after their end.
     let keep = [("PROFFER_BATCH_KEEP", "36500days"), ("PROFFER_AGENT_GC_DELAY", "36500days")];
     let cluster = Cluster::up_with(2, &["--dir", state.to_str().unwrap()], &keep);

@@ -1,0 +1,38 @@
+//! State that past releases stored opens after an upgrade. `tests/fixtures/releases` has a directory for each release,
+//! whose README lists what must be visible.
+
+mod version_0_1;
+mod version_0_2;
+
+use std::{
+    fs::{self, Permissions},
+    os::unix::fs::PermissionsExt,
+    path::Path,
+    process::Command,
+};
+use tempfile::TempDir;
+
+/// Unpacks the state of the release of this date into the subdirectory `state`.
+fn unpack(date: &str, agents: &[&str]) -> TempDir {
+    let home = tempfile::tempdir().unwrap();
+    // Tasks of other Unix users must reach their sandboxes.
+    fs::set_permissions(&home, Permissions::from_mode(0o711)).unwrap();
+    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../tests/fixtures/releases/{date}/up-state.tgz"));
+    assert!(Command::new("tar").arg("-xzf").arg(stored).arg("-C").arg(home.path()).status().unwrap().success());
+    for agent in agents {
+        // An agent refuses a copied work directory.
+        fs::remove_file(home.path().join("state").join(agent).join("origin")).unwrap();
+    }
+    home
+}
+
+/// The files of this name below a directory.
+fn files(directory: &Path, name: &str) -> Vec<String> {
+    let entries = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let read = |path: std::path::PathBuf| match path.is_dir() {
+        true => files(&path, name),
+        false if path.ends_with(name) => vec![fs::read_to_string(path).unwrap()],
+        false => Vec::new(),
+    };
+    entries.flat_map(read).collect()
+}
