@@ -38,7 +38,10 @@ fn what_is_wrong_is_named_in_one_line() {
     misused(&["map", ":::", "a"], "COMMAND");
     misused(&["up", "--agents", "0"], "--agents");
     misused(&["up", "--port", "70000"], "--port");
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port().to_string();
+    for range in ["31000", "9-8", "0-9", "1-70000", "31000-31000"] {
+        misused(&["up", "--agents", "2", "--task-ports", range], "--task-ports");
+    }
+    let port = e2e::ports::own_port().unwrap().to_string();
     misused(&["up", "--port", &port, "--marathon-port", "0", "--dir", "/proc/nowhere"], "--dir");
     misused(&["role", "set", "r"], "--weight");
     misused(&["role", "set", "r", "--limit", "cpus:x"], "--limit");

@@ -4,11 +4,13 @@ use anyhow::{Context, Result, bail};
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::Command,
 };
 
 /// Directories that hold no work of people.
 const PASSED_OVER: [&str; 3] = [".git", "target", "node_modules"];
+
+/// The number of sample files.
+const SAMPLES: u64 = 200;
 
 /// A file and what it holds.
 #[derive(Debug)]
@@ -18,26 +20,30 @@ pub(super) struct File {
     pub(super) content: Vec<u8>,
 }
 
-/// The files under a directory, or those of the repository that this is run in.
-pub(super) fn find(directory: Option<&Path>) -> Result<Vec<File>> {
-    let root = match directory {
-        Some(directory) => directory.canonicalize().with_context(|| directory.display().to_string())?,
-        None => std::env::current_dir().context("cannot find the current directory")?,
+/// Writes sample files into a directory, so that the demo does not depend on where it is started.
+pub(super) fn generate(directory: &Path) -> Result<Vec<File>> {
+    let write = |number: u64| {
+        let path = directory.join(format!("multiples-of-{number}.txt"));
+        let lines = (1..=number * 20).map(|factor| format!("{}\n", factor * number));
+        let content = lines.collect::<String>().into_bytes();
+        fs::write(&path, &content).with_context(|| format!("cannot write {}", path.display()))?;
+        Ok(File { path, content })
     };
+    (1..=SAMPLES).map(write).collect()
+}
+
+/// The files under a directory.
+pub(super) fn find(directory: &Path) -> Result<Vec<File>> {
+    let root = directory.canonicalize().with_context(|| directory.display().to_string())?;
     if !root.is_dir() {
         bail!("{} is not a directory", root.display());
     }
-    let listed = if directory.is_none() { versioned(&root) } else { None };
-    let mut paths = match listed {
-        Some(paths) => paths,
-        None => walk(&root)?,
-    };
+    let mut paths = walk(&root)?;
     paths.sort();
     let mut files = Vec::with_capacity(paths.len());
     for path in paths {
-        // What is not text cannot be named in a command; what is no plain file has no content to check.
-        let plain = fs::symlink_metadata(&path).is_ok_and(|metadata| metadata.is_file());
-        if plain && path.to_str().is_some() {
+        // A path that is not text cannot be named in a command.
+        if path.to_str().is_some() {
             let content = fs::read(&path).with_context(|| path.display().to_string())?;
             files.push(File { path, content });
         }
@@ -46,16 +52,6 @@ pub(super) fn find(directory: Option<&Path>) -> Result<Vec<File>> {
         bail!("{} has no files", root.display());
     }
     Ok(files)
-}
-
-/// The files under version control; none if there is no such thing here.
-fn versioned(root: &Path) -> Option<Vec<PathBuf>> {
-    let output = Command::new("git").args(["ls-files", "-z"]).current_dir(root).output().ok()?;
-    if !output.status.success() || output.stdout.is_empty() {
-        return None;
-    }
-    let names = output.stdout.split(|byte| *byte == 0).filter(|name| !name.is_empty());
-    Some(names.filter_map(|name| std::str::from_utf8(name).ok()).map(|name| root.join(name)).collect())
 }
 
 fn walk(root: &Path) -> Result<Vec<PathBuf>> {
@@ -87,9 +83,9 @@ mod tests {
         fs::write(root.join("a/one"), "1").unwrap();
         fs::write(root.join("a/target/two"), "2").unwrap();
         std::os::unix::fs::symlink(root, root.join("loop")).unwrap();
-        let found = find(Some(root)).unwrap();
+        let found = find(root).unwrap();
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].content, b"1");
-        assert!(find(Some(&root.join("a/one"))).is_err());
+        assert!(find(&root.join("a/one")).is_err());
     }
 }

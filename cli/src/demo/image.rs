@@ -17,7 +17,7 @@ use std::{
 };
 use tokio::time::timeout;
 
-/// The programs that the image holds, beside this one.
+/// The programs that the image holds.
 const PROGRAMS: [&str; 3] = ["sh", "gzip", "sha256sum"];
 /// The image's name without its tag.
 const NAME: &str = "proffer-demo";
@@ -51,7 +51,7 @@ impl Image {
 }
 
 async fn make() -> Result<Image> {
-    let engine = Docker::connect_with_unix_defaults().context("no engine")?;
+    let engine = crate::up::containers::engine().docker().context("no engine")?;
     timeout(PATIENCE, engine.ping()).await.context("the engine does not answer")?.context("no engine answers")?;
     let archive = archive()?;
     let size = archive.len();
@@ -81,12 +81,8 @@ fn archive() -> Result<Vec<u8>> {
         header.set_size(0);
         tar.append_data(&mut header, format!("{directory}/"), std::io::empty()).context("image")?;
     }
-    let own = env::current_exe().context("cannot find this program's path")?;
-    let mut programs = vec![("proffer".to_owned(), own)];
     for name in PROGRAMS {
-        programs.push((name.to_owned(), find_program(name)?));
-    }
-    for (name, program) in programs {
+        let program = find_program(name)?;
         add(&mut tar, &mut added, &program, Path::new("bin").join(name))?;
         for library in libraries(&program)? {
             let inside = library.strip_prefix("/").unwrap_or(&library).to_owned();

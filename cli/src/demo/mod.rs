@@ -16,23 +16,26 @@ use crate::{
     up::{cluster::Cluster, layout::Plan},
     usage,
 };
-use anyhow::Result;
+use anyhow::{Context, Result};
 use clap::Args;
 use files::File;
 use image::Image;
-use std::{path::PathBuf, process::ExitCode};
+use std::{ops::RangeInclusive, path::PathBuf, process::ExitCode};
 use summary::{Part, Summary};
 
 /// How many agents the cluster has.
 const AGENTS: u16 = 3;
 
 /// So many files are worked on in containers too: the engine starts some ten in a second.
-const IN_CONTAINERS_MAX: usize = 100;
+const IN_CONTAINERS_MAX: usize = 20;
+
+/// Above those of `proffer up` and of agents, which may run on this machine too.
+const TASK_PORTS: RangeInclusive<u16> = 32100..=32699;
 
 /// What `demo` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// Directory with files to checksum and compress. Default: the current repository or directory.
+    /// Directory with files to checksum and compress. Default: generated sample files.
     #[arg(long, value_name = "DIR")]
     input: Option<PathBuf>,
     /// Print the summary as JSON.
@@ -42,7 +45,12 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut interrupts = Interrupts::listen()?;
-    let files = files::find(options.input.as_deref()).map_err(|error| usage(format!("--input: {error:#}")))?;
+    let samples = tempfile::Builder::new().prefix("proffer-demo-").tempdir();
+    let samples = samples.context("cannot create a temporary directory; set TMPDIR to one that you may write to")?;
+    let files = match &options.input {
+        Some(directory) => files::find(directory).map_err(|error| usage(format!("--input: {error:#}")))?,
+        None => files::generate(&samples.path().canonicalize().context("cannot resolve the temporary directory")?)?,
+    };
     let bytes: u64 = files.iter().map(|file| file.content.len() as u64).sum();
     say(&format!("{}, {} KiB in total", proto_types::wording::count(files.len() as u64, "input file"), bytes / 1024));
     let image = Image::prepare().await;
@@ -55,6 +63,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         batch_port: 0,
         http_port: Some(0),
         dns_port: Some(0),
+        task_ports: TASK_PORTS,
         zookeeper: None,
     })
     .await?;

@@ -10,7 +10,7 @@ use super::{
 use crate::{security::login::LOGIN, usage};
 use anyhow::{Context, Result};
 use proffer_framework::MasterAddress;
-use std::path::PathBuf;
+use std::{ops::RangeInclusive, path::PathBuf};
 use tempfile::TempDir;
 
 /// The master's port if nobody says otherwise.
@@ -44,6 +44,8 @@ pub(crate) struct Plan {
     pub(crate) http_port: Option<u16>,
     /// Where the name server listens, likewise.
     pub(crate) dns_port: Option<u16>,
+    /// The ports that the agents offer to tasks.
+    pub(crate) task_ports: RangeInclusive<u16>,
     /// What elects the masters and keeps their registry; none: the directory of the only one.
     pub(crate) zookeeper: Option<ZooKeeper>,
 }
@@ -78,6 +80,7 @@ pub(crate) struct Layout {
     pub(crate) dns: u16,
     ensemble: Option<Ensemble>,
     resources: Vec<String>,
+    _reserved: Ports,
 }
 
 impl Layout {
@@ -125,8 +128,20 @@ impl Layout {
             }
         };
         let address = address.parse::<MasterAddress>().map_err(|error| usage(format!("--zk: {error}")))?;
-        let resources = shares(plan.agents, &directory)?;
-        Ok(Self { directory, temporary, address, masters, marathon, batch, http, dns, ensemble, resources })
+        let resources = shares(plan.agents, &plan.task_ports, &directory)?;
+        Ok(Self {
+            directory,
+            temporary,
+            address,
+            masters,
+            marathon,
+            batch,
+            http,
+            dns,
+            ensemble,
+            resources,
+            _reserved: ports,
+        })
     }
 
     /// Whether nothing of the cluster is kept.

@@ -1,7 +1,7 @@
 //! `proffer up`: a whole cluster on this machine.
 
 pub(crate) mod cluster;
-mod containers;
+pub(crate) mod containers;
 mod family;
 pub(crate) mod layout;
 mod ports;
@@ -16,7 +16,7 @@ use anyhow::{Context, Result};
 use clap::Args;
 use cluster::Cluster;
 use layout::{BATCH_PORT, Layout, MARATHON_PORT, Plan, ZooKeeper};
-use std::{fmt::Write, path::PathBuf, process::ExitCode};
+use std::{fmt::Write, ops::RangeInclusive, path::PathBuf, process::ExitCode};
 
 /// What `up` takes.
 #[derive(Debug, Args)]
@@ -49,12 +49,23 @@ pub(crate) struct Options {
     /// Port of the DNS server. 0 takes a free port. Default: 8053 if it is free.
     #[arg(long, value_name = "PORT")]
     dns_port: Option<u16>,
+    /// Ports that the agents offer to tasks. Give each cluster on a machine its own range.
+    #[arg(long, value_name = "FIRST-LAST", default_value = "31000-31999", value_parser = port_range)]
+    task_ports: RangeInclusive<u16>,
+}
+
+fn port_range(text: &str) -> Result<RangeInclusive<u16>, &'static str> {
+    let range = text.split_once('-').and_then(|(first, last)| Some(first.parse().ok()?..=last.parse().ok()?));
+    range.filter(|range| !range.is_empty() && *range.start() > 0).ok_or("give a range of ports, such as 31000-31999")
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut interrupts = Interrupts::listen()?;
     if options.masters > 1 && options.zk.is_none() {
         return Err(usage("--masters: several masters are elected through ZooKeeper; add --zk"));
+    }
+    if options.task_ports.len() < usize::from(options.agents) {
+        return Err(usage("--task-ports: each agent needs at least one port; give a larger range"));
     }
     let zookeeper = options.zk.map(|address| match address.as_str() {
         "" => ZooKeeper::Started,
@@ -69,6 +80,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         batch_port: options.batch_port,
         http_port: options.http_port,
         dns_port: options.dns_port,
+        task_ports: options.task_ports,
         zookeeper,
     })
     .await?;

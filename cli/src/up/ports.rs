@@ -2,11 +2,19 @@
 
 use crate::usage;
 use anyhow::{Context, Result};
-use std::{collections::BTreeSet, net::TcpListener};
+use std::{
+    collections::BTreeSet,
+    io,
+    net::{Ipv4Addr, TcpListener},
+};
+use tokio::net::TcpSocket;
 
 /// The ports that were given away.
 #[derive(Debug, Default)]
-pub(super) struct Ports(BTreeSet<u16>);
+pub(super) struct Ports {
+    given: BTreeSet<u16>,
+    reservations: Vec<TcpSocket>,
+}
 
 impl Ports {
     /// The port that an option asks for; 0 asks for a free one.
@@ -14,7 +22,7 @@ impl Ports {
         if port == 0 {
             return self.free();
         }
-        if !self.0.insert(port) {
+        if !self.given.insert(port) {
             return Err(usage(format!("{option}: port {port} is used twice; choose another one")));
         }
         TcpListener::bind(("127.0.0.1", port)).map_err(|error| {
@@ -28,27 +36,44 @@ impl Ports {
 
     /// The usual port, or a free one if somebody has that.
     pub(super) fn usual(&mut self, port: u16) -> Result<u16> {
-        match !self.0.contains(&port) && TcpListener::bind(("127.0.0.1", port)).is_ok() {
+        match !self.given.contains(&port) && TcpListener::bind(("127.0.0.1", port)).is_ok() {
             true => self.take("", port),
             false => self.free(),
         }
     }
 
-    /// A port that is free now.
+    /// A free port. It stays reserved until this is dropped.
     pub(super) fn free(&mut self) -> Result<u16> {
         loop {
-            let listener = TcpListener::bind("127.0.0.1:0").context("cannot find a free port")?;
-            let port = listener.local_addr().context("cannot find a free port")?.port();
-            if self.0.insert(port) {
+            let (port, reservation) = reserve().context("cannot find a free port")?;
+            self.reservations.push(reservation);
+            if self.given.insert(port) {
                 return Ok(port);
             }
         }
     }
 }
 
+/// Binds a free port without listening. The kernel then gives it to no other connection, but a server can still listen
+/// there, also after a restart.
+fn reserve() -> io::Result<(u16, TcpSocket)> {
+    let socket = TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
+    Ok((socket.local_addr()?.port(), socket))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_free_port_is_reserved_for_its_server() {
+        let mut ports = Ports::default();
+        let port = ports.free().unwrap();
+        TcpSocket::new_v4().unwrap().bind((Ipv4Addr::LOCALHOST, port).into()).unwrap_err();
+        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).unwrap();
+    }
 
     #[test]
     fn no_port_is_given_away_twice() {

@@ -164,7 +164,7 @@ struct Agent(std::process::Child);
 impl Agent {
     fn start(cluster: &Cluster, directory: &Path, name: &str, gpus: &str) -> Self {
         let home = directory.join(name).display().to_string();
-        let resources = "cpus:1;mem:1024;ports:[30000-30099]";
+        let resources = "cpus:1;mem:1024;ports:[20900-20999]";
         let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"));
         command.args(["agent", "--master", &cluster.address, "--listen", "127.0.0.1:0", "--stop-tasks"]);
         command.args(["--dir", &home, "--hostname", name, "--resources", resources, "--gpu-devices", gpus]);

@@ -1,18 +1,19 @@
 //! A whole cluster by the commands that people use.
 
+mod demo;
 mod jobs;
 mod releases;
 mod services;
 mod slurm;
 
 use assert_cmd::Command;
+use e2e::ports::{Ports, own_port};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
 use std::{
     io::{BufRead, BufReader},
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Stdio},
     time::{Duration, Instant},
@@ -23,6 +24,12 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 /// What `proffer up` is told so that several do not meet.
 const FREE_PORTS: [&str; 8] = ["--marathon-port", "0", "--batch-port", "0", "--http-port", "0", "--dns-port", "0"];
+
+/// Variables that give marathon-lite service ports of its own, because HAProxy would share them with another test's.
+fn service_ports(ports: &Ports) -> [(&'static str, String); 2] {
+    let (first, last) = (ports.all().start.to_string(), (ports.all().end - 1).to_string());
+    [("PROFFER_MARATHON_LOCAL_PORT_MIN", first), ("PROFFER_MARATHON_LOCAL_PORT_MAX", last)]
+}
 
 /// `proffer up`, asked to end when it is dropped.
 struct Cluster {
@@ -36,6 +43,8 @@ struct Cluster {
     directory: PathBuf,
     /// Variables of the cluster that its clients get too.
     environment: Vec<(String, String)>,
+    /// For tasks and for services.
+    _ports: [Ports; 2],
 }
 
 impl Cluster {
@@ -44,10 +53,13 @@ impl Cluster {
     }
 
     fn up_with(agents: u32, flags: &[&str], environment: &[(&str, &str)]) -> Self {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let ports = [Ports::claim().unwrap(), Ports::claim().unwrap()];
+        let port = own_port().unwrap();
         let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
             .args(["up", "--port", &port.to_string(), "--agents", &agents.to_string()])
             .args(FREE_PORTS)
+            .args(["--task-ports", &ports[0].range()])
+            .envs(service_ports(&ports[1]))
             .args(flags)
             .envs(environment.iter().copied())
             .env("PROFFER_DOCKER_SOCKET", "/no/such/engine")
@@ -76,7 +88,17 @@ impl Cluster {
         let (http, dns) = (port_behind("services  http://NAME.localhost:"), port_behind("dig @127.0.0.1 -p "));
         assert!(lines.any(|line| line.unwrap().starts_with("Ctrl-C")), "it says how it ends");
         let environment = environment.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
-        Self { child, address: format!("127.0.0.1:{port}"), marathon, batch, http, dns, directory, environment }
+        Self {
+            child,
+            address: format!("127.0.0.1:{port}"),
+            marathon,
+            batch,
+            http,
+            dns,
+            directory,
+            environment,
+            _ports: ports,
+        }
     }
 
     fn proffer(&self, arguments: &[&str]) -> assert_cmd::assert::Assert {
@@ -304,7 +326,7 @@ fn a_watched_list_comes_back_with_the_master() {
 
 #[test]
 fn a_cluster_whose_welcome_nobody_reads_leaves_nothing() {
-    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = own_port().unwrap();
     let temporary = tempfile::tempdir().unwrap();
     let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
         .args(["up", "--port", &port.to_string()])
@@ -372,7 +394,7 @@ fn what_cannot_run_is_explained_and_a_second_cluster_refused() {
 
 #[test]
 fn a_cluster_that_is_interrupted_early_leaves_nothing() {
-    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = own_port().unwrap();
     let temporary = tempfile::tempdir().unwrap();
     let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
         .args(["up", "--port", &port.to_string()])

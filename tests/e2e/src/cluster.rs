@@ -12,11 +12,12 @@ use crate::{
 use anyhow::{Context, Result};
 use std::{
     fs::{self, Permissions},
-    net::TcpListener,
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 use tempfile::TempDir;
+
+pub use crate::ports::own_port as free_port;
 
 /// Who gets into a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -243,13 +244,4 @@ fn start_master(binary: &Path, directory: &TempDir, address: &str, plan: &Plan) 
     arguments.extend(plan.master.iter().cloned());
     let environment = [&plan.master_environment[..], &[logins_below(directory.path())]].concat();
     Process::start_with("master", directory.path(), binary, &arguments, &environment)
-}
-
-/// A port that nobody listens on now.
-///
-/// # Errors
-/// If there is none.
-pub fn free_port() -> Result<u16> {
-    let listener = TcpListener::bind("127.0.0.1:0").context("find a free port")?;
-    Ok(listener.local_addr().context("read a port")?.port())
 }

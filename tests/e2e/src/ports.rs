@@ -1,4 +1,4 @@
-//! Ports for the tasks of one test.
+//! Ports for the servers and tasks of one test.
 
 use anyhow::{Context, Result};
 use std::{
@@ -40,6 +40,12 @@ impl Ports {
         self.first + 1..self.first + BLOCK
     }
 
+    /// All of them, as `FIRST-LAST`.
+    #[must_use]
+    pub fn range(&self) -> String {
+        format!("{}-{}", self.all().start, self.all().end - 1)
+    }
+
     /// The ports of one of so many agents.
     #[must_use]
     pub fn of_agent(&self, index: usize, agents: usize) -> std::ops::Range<u16> {
@@ -49,18 +55,23 @@ impl Ports {
     }
 }
 
-/// A port that no other test uses, and no other part of this one. HAProxy shares a port with whoever else listens there, so
-/// that two tests with one free port would answer each other's questions.
+/// A port that no other test uses, and no other part of this one.
+///
+/// A port from the kernel is not enough. Another connection can get it before the server listens, or while the server
+/// restarts, and HAProxy even shares a port with whoever else listens there.
 ///
 /// # Errors
 /// If none is free.
 pub fn own_port() -> Result<u16> {
     static OWN: Mutex<(Vec<Ports>, Range<u16>)> = Mutex::new((Vec::new(), 0..0));
     let mut own = OWN.lock().unwrap_or_else(PoisonError::into_inner);
-    if own.1.is_empty() {
+    loop {
+        // A process of an earlier test may still be ending.
+        if let Some(port) = own.1.find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()) {
+            return Ok(port);
+        }
         let block = Ports::claim()?;
         own.1 = block.all();
         own.0.push(block);
     }
-    own.1.next().context("a block has ports")
 }

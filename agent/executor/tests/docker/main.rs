@@ -1,5 +1,8 @@
 //! Containers of a real Docker engine.
 
+#[path = "../../../../tests/e2e/src/ports.rs"]
+#[expect(dead_code, unreachable_pub, reason = "tests of other crates use it too")]
+mod ports;
 mod registry;
 #[path = "../support/wait.rs"]
 mod wait;
@@ -185,7 +188,7 @@ async fn make_image(docker: &Docker, image: &str) {
 }
 
 fn free_port() -> u16 {
-    TcpListener::bind("0.0.0.0:0").unwrap().local_addr().unwrap().port()
+    ports::own_port().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]

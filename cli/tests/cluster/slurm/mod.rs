@@ -7,6 +7,7 @@ use assert_cmd::{Command, assert::Assert};
 use e2e::{
     batch::Batch,
     cluster::{Cluster, Plan, Security},
+    ports::Ports,
 };
 use std::{path::Path, time::Duration};
 use tempfile::TempDir;
@@ -22,6 +23,7 @@ struct Site {
     /// The working directory of commands.
     directory: TempDir,
     _runtime: Runtime,
+    _ports: Ports,
 }
 
 impl Site {
@@ -43,7 +45,9 @@ impl Site {
     }
 
     fn with(security: Security) -> Self {
-        let mut plan = Plan { security, ..Plan::agents(3, "cpus:8;mem:16000;ports:[29000-29999]") };
+        let ports = Ports::claim().unwrap();
+        let resources = format!("cpus:8;mem:16000;ports:[{}]", ports.range());
+        let mut plan = Plan { security, ..Plan::agents(3, &resources) };
         // That of the harness is in a place that other Unix users can reach.
         plan.binary = matches!(security, Security::Open).then(|| env!("CARGO_BIN_EXE_proffer").into());
         for (number, flags) in (1..).zip(&mut plan.agents) {
@@ -53,7 +57,7 @@ impl Site {
         let runtime = Runtime::new().unwrap();
         let cluster = runtime.block_on(plan.start()).unwrap();
         let batch = runtime.block_on(Batch::start(&cluster)).unwrap();
-        Self { batch, cluster, directory: tempfile::tempdir().unwrap(), _runtime: runtime }
+        Self { batch, cluster, directory: tempfile::tempdir().unwrap(), _runtime: runtime, _ports: ports }
     }
 
     /// Runs a line of bash, with Slurm's commands and `proffer` in its `PATH`.

@@ -10,7 +10,6 @@ use proto_types::time::Monotonic;
 use std::{
     collections::BTreeMap,
     io::{Read, Write},
-    net::TcpListener,
     os::unix::net::UnixStream,
     path::Path,
     process::{Child, Command},
@@ -122,8 +121,7 @@ impl Haproxy {
     }
 }
 
-/// A port that nobody listens at.
+/// A port that no other test uses.
 pub(crate) fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    listener.local_addr().expect("an address").port()
+    super::ports::own_port().expect("a free port")
 }

@@ -5,6 +5,9 @@
 #[expect(unreachable_pub, reason = "tests of other crates use it too")]
 mod haproxies;
 pub(crate) mod haproxy;
+#[path = "../../../../tests/e2e/src/ports.rs"]
+#[expect(unreachable_pub, clippy::disallowed_types, reason = "tests of other crates use it too")]
+mod ports;
 pub(crate) mod wait;
 
 use haproxy_gen_core::{

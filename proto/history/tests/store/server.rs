@@ -82,10 +82,10 @@ impl Drop for Server {
     }
 }
 
-/// Stays below the ports that the kernel hands out, so that no connection takes the port while the server is stopped.
+/// Stays below the ports of the kernel and of other tests, so that no connection takes the port while the server is stopped.
 fn free_port() -> u16 {
     loop {
-        let port = rand::random_range(15_000..30_000);
+        let port = rand::random_range(15_000..20_000);
         if TcpListener::bind(("127.0.0.1", port)).is_ok() {
             return port;
         }

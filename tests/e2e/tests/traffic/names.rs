@@ -6,7 +6,8 @@ use serde_json::json;
 
 #[tokio::test]
 async fn services_are_found_by_their_names() -> Result<()> {
-    let mut plan = Plan::agents(1, "cpus:2;mem:512;ports:[31000-31099]");
+    let ports = e2e::ports::Ports::claim()?;
+    let mut plan = Plan::agents(1, &format!("cpus:2;mem:512;ports:[{}]", ports.range()));
     plan.agents[0].extend(["--hostname", "127.0.0.1"].map(str::to_owned));
     let cluster = plan.start().await?;
     let directory = cluster.directory.path();

@@ -28,7 +28,7 @@ pub(super) struct Session {
     environment: Vec<String>,
     /// The `export` lines so far, which are repeated before each command.
     exports: String,
-    _service_ports: Ports,
+    _ports: [Ports; 2],
     home: TempDir,
 }
 
@@ -51,12 +51,13 @@ impl Session {
             format!("PROFFER_MARATHON_LOCAL_PORT_MAX={}", service_ports.all().end - 1),
             "PROFFER_DNS_FORWARD=none".to_owned(),
         ]);
-        let up = format!("exec proffer up --agents 2 --dir ../cluster {}", addresses.flags().join(" "));
+        let (flags, task_ports) = (addresses.flags().join(" "), Ports::claim()?);
+        let up = format!("exec proffer up --agents 2 --dir ../cluster --task-ports {} {flags}", task_ports.range());
         let cluster = shell(home.path(), &environment, &up)?;
         let is_up = until("the cluster is up", async || cluster.printed().contains("Ctrl-C").then_some(()));
         is_up.await.with_context(|| cluster.printed())?;
         let (background, exports) = (Vec::new(), String::new());
-        Ok(Self { background, cluster, addresses, environment, exports, _service_ports: service_ports, home })
+        Ok(Self { background, cluster, addresses, environment, exports, _ports: [service_ports, task_ports], home })
     }
 
     pub(super) fn write(&self, name: &str, text: &str) -> Result<()> {
@@ -65,9 +66,9 @@ impl Session {
         Ok(fs::set_permissions(path, Permissions::from_mode(0o755))?)
     }
 
-    /// Runs a line and checks its exit code. `proffer up` runs already, and `proffer demo` has its own test.
+    /// Runs a line and checks its exit code. `proffer up` runs already.
     pub(super) async fn run(&mut self, line: &Line) -> Result<()> {
-        if line.code.starts_with("proffer up") || line.code.starts_with("proffer demo") {
+        if line.code.starts_with("proffer up") {
             return Ok(());
         }
         let code = self.addresses.translate(line)?;

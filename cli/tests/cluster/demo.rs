@@ -1,0 +1,47 @@
+//! `proffer demo`, the first command of the README.
+
+use crate::service_ports;
+use e2e::ports::Ports;
+use serde_json::Value;
+use std::{
+    fs::{self, Permissions},
+    os::unix::fs::PermissionsExt,
+    path::Path,
+    process::Command,
+};
+
+const NOBODY: u32 = 65534;
+
+/// Runs the demo, which must pass and leave no files. Returns the names of its parts.
+fn demo(mut command: Command, directory: &Path) -> Vec<String> {
+    let (temporary, ports) = (tempfile::tempdir().unwrap(), Ports::claim().unwrap());
+    fs::set_permissions(&temporary, Permissions::from_mode(0o777)).unwrap();
+    command.args(["demo", "--json"]).current_dir(directory).envs(service_ports(&ports)).env("TMPDIR", temporary.path());
+    let output = command.env("HOME", directory).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stderr, output.stdout].concat()));
+    assert_eq!(fs::read_dir(&temporary).unwrap().count(), 0);
+    let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
+    summary["parts"].as_array().unwrap().iter().map(|part| part["name"].as_str().unwrap().to_owned()).collect()
+}
+
+/// One test runs both, because all demos offer the same ports to their tasks.
+#[test]
+fn the_demo_passes_with_and_without_root_docker_and_haproxy() {
+    e2e::require!(Root, Docker, Mounts, Program("haproxy"));
+    let (home, empty) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let has = |parts: &[String]| ["map-docker", "service-traffic"].map(|name| parts.iter().any(|part| part == name));
+    assert_eq!(has(&demo(Command::new(env!("CARGO_BIN_EXE_proffer")), empty.path())), [true, true]);
+
+    // The build's directory may be closed to other users.
+    fs::copy(env!("CARGO_BIN_EXE_proffer"), home.path().join("proffer")).unwrap();
+    fs::set_permissions(&home, Permissions::from_mode(0o555)).unwrap();
+    fs::write(home.path().join("unreadable"), "").unwrap();
+    fs::set_permissions(home.path().join("unreadable"), Permissions::from_mode(0o600)).unwrap();
+    // An empty /usr/sbin hides HAProxy from this process alone.
+    let line = format!(
+        "mount -t tmpfs tmpfs /usr/sbin && exec setpriv --reuid {NOBODY} --regid {NOBODY} --clear-groups ./proffer \"$@\""
+    );
+    let mut limited = Command::new("unshare");
+    limited.args(["--mount", "sh", "-c", &line, "sh"]).env("PROFFER_DOCKER_SOCKET", "/no/such/engine");
+    assert_eq!(has(&demo(limited, home.path())), [false, false]);
+}
