@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Builds all files of a release into target/packages: build.sh [--unchecked] [BINARY]
 # With BINARY, it packages that binary instead of compiling one.
-# --unchecked accepts a binary that is too large or not portable, to test the packages with a development build.
+# --unchecked accepts a binary that is not portable and compresses it less, to test the packages with a development build.
 set -euo pipefail
 umask 022
 unchecked=false
 if [ "${1:-}" = --unchecked ]; then
     unchecked=true
+    export PROFFER_COMPRESSION=1
     shift
 fi
 binary=${1:+$(realpath -e "$1")}
@@ -26,7 +27,7 @@ $unchecked || packaging/check-portable.sh "$prefix/bin/proffer"
 packaging/manuals.sh "$prefix/bin/proffer" "$prefix/share"
 
 cp "$prefix/bin/proffer" "$dist/$name"
-tar -czf "$dist/$name.tar.gz" --sort=name --owner=0 --group=0 --numeric-owner -C "$work" "$name"
+tar -I "gzip -${PROFFER_COMPRESSION:-6}" -cf "$dist/$name.tar.gz" --sort=name --owner=0 --group=0 --numeric-owner -C "$work" "$name"
 packaging/debian/build.sh "$prefix" "$version" "$dist/proffer_${version}_amd64.deb"
 if docker version >/dev/null 2>&1; then
     packaging/image/build.sh "$prefix/bin/proffer" "$version" "$dist/proffer-$version-image.tar.gz"

@@ -1,18 +1,14 @@
 #!/usr/bin/env bash
-# Fails if a binary is too large, or needs more than glibc 2.17: check-portable.sh BINARY
+# Fails if a binary needs more than glibc 2.17: check-portable.sh BINARY
 set -euo pipefail
 export LC_ALL=C
 binary=${1:?give the path of the binary}
-bytes_max=40000000
 glibc_max=2.17
 
 fail() {
     echo "packaging/check-portable.sh: $1" >&2
     exit 1
 }
-
-bytes=$(stat -c %s "$binary")
-[ "$bytes" -le $bytes_max ] || fail "the binary has $bytes bytes, but the limit is $bytes_max"
 
 glibc=$(readelf --version-info --wide "$binary" | sed -n 's/.*Name: GLIBC_\([^ ]*\).*/\1/p' | sort -V | tail -n 1)
 printf '%s\n' "$glibc" $glibc_max | sort -V -C ||

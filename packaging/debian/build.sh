@@ -28,4 +28,4 @@ install -D -m 755 -t "$root/DEBIAN" "$here"/{postinst,prerm,postrm}
 sed "s/@VERSION@/$version/; s/@SIZE@/$size/" "$here/control" >"$root/DEBIAN/control"
 (cd "$root" && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles)
 (cd "$root" && find lib usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
-dpkg-deb --root-owner-group -Zxz --build "$root" "$output" >/dev/null
+dpkg-deb --root-owner-group -Zxz -z"${PROFFER_COMPRESSION:-6}" --build "$root" "$output" >/dev/null

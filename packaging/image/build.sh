@@ -33,4 +33,4 @@ mkdir "$context/data"
 
 cp "$(dirname "$0")/Dockerfile" "$context"
 docker build --quiet --force-rm --tag "$tag" "$context" >/dev/null
-docker save "$tag" | gzip -n >"$output"
+docker save "$tag" | gzip -n -"${PROFFER_COMPRESSION:-6}" >"$output"

@@ -5,6 +5,7 @@ source "$(dirname "$0")/checks.sh"
 dist=${1:?give the directory that packaging/build.sh has built}
 if ! docker version >/dev/null 2>&1; then
     echo "tests/packaging/image.sh: skipping the container image, because no Docker engine answers" >&2
+    [ -z "${PROFFER_TEST_REQUIRE_ALL:-}" ] || exit 1
     exit 0
 fi
 
