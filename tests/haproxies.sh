@@ -34,7 +34,7 @@ fetch() {
 unpack() {
     local release=$1 place=$2 mirror
     # The mirror that the machine uses itself.
-    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | awk 'NR == 1')
+    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Label: Debian' | awk 'NR == 1')
     [ -n "$mirror" ] || { echo "tests/haproxies.sh: run apt-get update first; it tells where packages are" && return 1; }
     mkdir -p "$place"/{state/lists/partial,cache/archives/partial,root}
     : >"$place/state/status"
