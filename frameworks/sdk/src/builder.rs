@@ -204,6 +204,9 @@ impl Builder {
     }
 
     /// Turns off automatic acknowledgements. The scheduler must call [`crate::Context::acknowledge`] for its updates.
+    ///
+    /// If an answer to a reconciliation reports a task's end first, the scheduler still gets the task's last update, so
+    /// that it decides when to acknowledge it.
     #[must_use]
     pub fn explicit_acknowledgements(mut self) -> Self {
         self.explicit_acknowledgements = true;

@@ -61,7 +61,7 @@ impl Batch {
                 // Nobody wants it any more: its job has gone on without it.
                 self.outbox.push(Body::Kill(vec![status.task.clone()], KillPolicy::default()));
             }
-            return self.acknowledge(status);
+            return self.acknowledge_late(status);
         };
         if is_over {
             let last = Last::of(&status);
@@ -82,6 +82,19 @@ impl Batch {
         }
         self.note(id, state);
         self.acknowledge(status);
+    }
+
+    /// Acknowledges an update of a task that already counts as over. While other tasks of its attempt run, that end is
+    /// not stored, so the acknowledgement waits for the end of the attempt.
+    fn acknowledge_late(&mut self, status: TaskStatus) {
+        let is_last = |id: &RankId| self.element(id.element).is_some_and(|element| element.attempt == id.attempt);
+        let id =
+            RankId::of(&status.task).filter(is_last).filter(|_| status.state.is_terminal() && status.sequence != 0);
+        let Some(attempt) = id.and_then(|id| self.attempts.get_mut(&id.element)) else {
+            return self.acknowledge(status);
+        };
+        attempt.last_words.retain(|known| known.task != status.task || known.sequence != 0);
+        attempt.last_words.push(status);
     }
 
     /// Whether this is a task of the present attempt at an element, and not over.

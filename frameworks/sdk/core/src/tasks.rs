@@ -188,8 +188,8 @@ impl Tasks {
         })
     }
 
-    /// Whether an update is news; if so, it is noted.
-    pub(crate) fn admit(&mut self, status: &TaskStatus) -> Admission {
+    /// Whether an update is news; if so, it is noted. `is_explicit`: the scheduler acknowledges updates itself.
+    pub(crate) fn admit(&mut self, status: &TaskStatus, is_explicit: bool) -> Admission {
         let task = self.meet(&status.task);
         let index = range(status.sequence);
         if status.sequence > 0 {
@@ -200,7 +200,10 @@ impl Tasks {
                 return Admission::Drop;
             }
             task.seen[index] = status.sequence;
-            if task.is_over() {
+            // An answer to a reconciliation may overtake the last update. The scheduler may not have stored that end
+            // yet, and the agent forgets the task once the update is acknowledged.
+            let repeats_end = matches!(task.standing, Standing::Reported { state, .. } if state == status.state);
+            if task.is_over() && !(is_explicit && repeats_end) {
                 task.handled[index] = status.sequence;
                 return Admission::Acknowledge(status.sequence);
             }

@@ -49,7 +49,7 @@ impl Session {
         let mut news = Vec::with_capacity(statuses.len());
         for status in statuses {
             let doomed = self.tasks.is_doomed(&status.task);
-            match self.tasks.admit(&status) {
+            match self.tasks.admit(&status, self.config.explicit_acknowledgements) {
                 Admission::Drop => {}
                 Admission::Acknowledge(sequence) => self.acknowledgements.add(status.task, sequence),
                 Admission::Deliver => {

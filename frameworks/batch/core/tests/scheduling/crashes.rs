@@ -1,8 +1,9 @@
 //! The leader dies at any moment, and nothing is lost or run twice.
 
 use crate::world::World;
-use batch_core::Command;
-use proto_types::TaskState;
+use batch_core::{Body, Command, Input};
+use durable_core::{Effect, Machine};
+use proto_types::{TaskId, TaskState, TaskStatus, status::Source};
 use std::collections::BTreeMap;
 
 /// Arrays, a gang, dependencies, a failure and a cancellation; the leader dies after so many effects. Whether it did.
@@ -52,4 +53,22 @@ fn check(world: &World) {
 fn a_new_leader_goes_on_where_the_one_before_was() {
     let crashes = (0..).take_while(|after| live(*after)).count();
     assert!(crashes > 50, "the leader died only {crashes} times");
+}
+
+#[test]
+fn the_end_of_a_gangs_task_is_acknowledged_only_when_it_is_stored() {
+    let mut world = World::new(&[("a", "cpus:3;mem:4000")]);
+    world.submit("ann", r#"{"command": ["x"], "mem": 1, "tasks": 2}"#);
+    world.pass(1);
+    assert_eq!(world.running(), ["1.1.0", "1.1.1"]);
+    let mut finish = |task: &str, sequence| {
+        let mut status =
+            TaskStatus::new(TaskId::new(task).unwrap(), TaskState::Finished, Source::Executor, world.now.wall);
+        status.sequence = sequence;
+        let mut effects = Vec::new();
+        world.batch.handle(world.now, Input::Update(status), &mut effects);
+        effects.iter().filter(|effect| matches!(effect, Effect::Do { deed: Body::Acknowledge(_), .. })).count()
+    };
+    // The answer to a reconciliation overtakes the first task's update.
+    assert_eq!([finish("1.1.0", 0), finish("1.1.0", 9), finish("1.1.1", 9)], [0, 0, 2]);
 }

@@ -72,6 +72,23 @@ fn acknowledgements_may_be_the_schedulers_own() {
 }
 
 #[test]
+fn an_end_that_an_answer_told_first_is_still_the_schedulers_to_acknowledge() {
+    let mut world = World::with(|config| config.explicit_acknowledgements = true);
+    world.accept_subscription();
+    world.told.clear();
+    world.launched("t");
+    world.user(UserCall::Reconcile(vec![Query { task: id("t"), agent: None }]));
+    let (call, _) = world.call();
+    world.reply(call, answers(&[("t", TaskState::Finished)]));
+    world.told.clear();
+    world.update("t", TaskState::Finished, 3);
+    world.no_call();
+    assert_eq!(world.states(), [("t".to_owned(), TaskState::Finished)]);
+    world.user(UserCall::Acknowledge { task: id("t"), sequence: 3 });
+    assert_eq!(world.acknowledged(), [("t".to_owned(), 3)]);
+}
+
+#[test]
 fn acknowledgements_gather_after_the_first() {
     let mut world = World::subscribed();
     for task in ["a", "b", "c"] {
