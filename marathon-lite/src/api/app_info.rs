@@ -1,12 +1,12 @@
 //! An app as `AppInfo`: what is wanted of it, and how it does.
 
-use super::{embeds::AppEmbed, sight::Seen, task_info::TaskInfo};
+use super::{embeds::AppEmbed, sight::Seen};
 use crate::clock;
 use imbl::OrdMap;
 use marathon_lite_core::{
     app::AppDefinition,
     health::readiness_result,
-    instances::{Counts, Instance, statistics},
+    instances::{Counts, Instance, TaskInfo, statistics},
     scheduler::View,
 };
 use proto_types::TaskId;

@@ -11,13 +11,13 @@ use super::{
     kill,
     path::path_id,
     sight::Seen,
-    task_info::TaskInfo,
     unexpected,
 };
 use crate::driver::Notice;
 use axum::http::{Method, StatusCode, header};
 use marathon_lite_core::{
     app::{AppDefinition, LabelSelector, PathId},
+    instances::TaskInfo,
     scheduler::{Answer, Command, Edit, View},
 };
 use serde::{Serialize, Serializer};

@@ -5,13 +5,12 @@ use super::{
     app_info::all,
     call::{Answered, Call, deployment_result, ok},
     errors::Failure,
-    task_info::TaskInfo,
     unexpected,
 };
 use axum::http::StatusCode;
 use marathon_lite_core::{
     app::PathId,
-    instances::Instance,
+    instances::{Instance, TaskInfo},
     json::{Item, Report},
     scheduler::{Answer, Command, View},
 };

@@ -31,7 +31,6 @@ mod seen_events;
 mod sight;
 mod subscriptions;
 mod system;
-mod task_info;
 mod tasks;
 
 #[cfg(test)]

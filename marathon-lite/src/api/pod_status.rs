@@ -1,9 +1,9 @@
 //! A pod as `PodStatus`: what is wanted of it, and how its instances do.
 
-use super::{app_info::all, sight::Seen, task_info::Volumes};
+use super::{app_info::all, sight::Seen};
 use marathon_lite_core::{
     app::Timestamp,
-    instances::{Condition, Instance, TaskFailure},
+    instances::{Condition, Instance, TaskFailure, Volumes},
     json::amount,
     pods::{PodContainer, PodDefinition},
     scheduler::View,

@@ -7,13 +7,12 @@ use super::{
     drained,
     errors::Failure,
     kill,
-    task_info::TaskInfo,
 };
 use axum::{http::header, response::IntoResponse};
 use marathon_lite_core::{
     app::AppDefinition,
     health::host_ports,
-    instances::{Condition, Instance},
+    instances::{Condition, Instance, TaskInfo},
     scheduler::View,
 };
 use proto_types::TaskState;

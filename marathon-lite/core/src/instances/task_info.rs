@@ -1,10 +1,7 @@
 //! An instance as `Task`.
 
-use marathon_lite_core::{
-    app::Timestamp,
-    homes::volume_id,
-    instances::{CheckHealth, Instance, ip_addresses},
-};
+use super::{CheckHealth, Instance, ip_addresses};
+use crate::{app::Timestamp, homes::volume_id};
 use proto_types::{ReservationId, TaskId};
 use serde::{Serialize, Serializer, ser::SerializeMap};
 use serde_json::{Value, json};
@@ -13,18 +10,19 @@ use serde_json::{Value, json};
 ///
 /// The results of health checks are left out while nothing is known: load balancers take an empty list for sick, and
 /// remember what they knew if there is none.
-pub(crate) struct TaskInfo<'a> {
+pub struct TaskInfo<'a> {
     /// Which.
-    pub(crate) instance: &'a Instance,
+    pub instance: &'a Instance,
     /// The app's service ports, in lists of tasks; among the app's own tasks there are none.
-    pub(crate) service_ports: &'a [u16],
+    pub service_ports: &'a [u16],
     /// The role whose resources it uses.
-    pub(crate) role: &'a str,
+    pub role: &'a str,
 }
 
 impl TaskInfo<'_> {
     /// The task as JSON, for answers that are put together from parts.
-    pub(crate) fn render(&self) -> Value {
+    #[must_use]
+    pub fn render(&self) -> Value {
         serde_json::to_value(self).unwrap_or_default()
     }
 }
@@ -73,7 +71,7 @@ impl Serialize for Moment {
 }
 
 /// The volumes of an instance with data.
-pub(super) struct Volumes<'a>(pub(super) &'a ReservationId, pub(super) &'a Instance);
+pub struct Volumes<'a>(pub &'a ReservationId, pub &'a Instance);
 
 impl Serialize for Volumes<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -132,7 +130,7 @@ impl Serialize for Said<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use marathon_lite_core::{app::PathId, instances::Condition};
+    use crate::{app::PathId, instances::Condition};
     use proto_types::{AgentId, TaskState};
     use serde_json::json;
 
