@@ -70,6 +70,10 @@ pub struct Chances {
     pub backoff: Chance,
     /// When a planted fault shows.
     pub sabotage: Chance,
+    /// What users of apps and jobs ask for, and the ids of instances.
+    pub users: Chance,
+    /// The sessions in HAProxy.
+    pub traffic: Chance,
 }
 
 impl Chances {
@@ -84,6 +88,8 @@ impl Chances {
             schedulers: Chance::new(seed, "schedulers"),
             backoff: Chance::new(seed, "backoff"),
             sabotage: Chance::new(seed, "sabotage"),
+            users: Chance::new(seed, "users"),
+            traffic: Chance::new(seed, "traffic"),
         }
     }
 }

@@ -52,6 +52,12 @@ pub enum Fault {
     SlowDisk,
     /// An operator takes an agent out of use or back, or gives it up.
     Operated(AgentIndex),
+    /// marathon-lite or the batch framework gets a new leader.
+    Failover(FrameworkIndex),
+    /// haproxy-gen or HAProxy is interrupted.
+    Balancer,
+    /// An operator drains an agent without a deadline, lets its jobs finish, and reactivates it later.
+    Drain(AgentIndex),
 }
 
 macro_rules! kinds {
@@ -116,6 +122,17 @@ kinds! {
     Disk = "disk",
     /// Operators take agents out of use and back, and give some up.
     Operator = "operator",
+    /// The leaders of marathon-lite and the batch framework die or are replaced, also in the middle of a write.
+    Failover = "failover",
+    /// haproxy-gen crashes or loses its event stream, and HAProxy restarts.
+    Balancer = "balancer",
+    /// Operators drain agents without a deadline. The last two agents always stay in use.
+    Drain = "drain",
+}
+
+impl FaultKind {
+    /// The kinds that end no task by themselves.
+    pub const GENTLE: [Self; 5] = [Self::Network, Self::Master, Self::Failover, Self::Balancer, Self::Drain];
 }
 
 impl fmt::Display for FaultKind {
@@ -126,7 +143,7 @@ impl fmt::Display for FaultKind {
 
 /// The text names no kind of fault.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no kind of fault; there are all, none, {names}", names = FaultKind::ALL.iter().map(|kind| kind.name()).collect::<Vec<_>>().join(", "))]
+#[error("{0:?} is no kind of fault; there are all, gentle, none, {names}", names = FaultKind::ALL.iter().map(|kind| kind.name()).collect::<Vec<_>>().join(", "))]
 pub struct UnknownFault(String);
 
 impl FromStr for FaultKind {
@@ -137,13 +154,14 @@ impl FromStr for FaultKind {
     }
 }
 
-/// Reads a list of kinds: `all`, `none`, or names with commas between.
+/// Reads a list of kinds: `all`, `gentle`, `none`, or names with commas between.
 ///
 /// # Errors
 /// The name that names none.
 pub fn parse_kinds(text: &str) -> Result<BTreeSet<FaultKind>, UnknownFault> {
     match text {
         "all" => Ok(FaultKind::ALL.iter().copied().collect()),
+        "gentle" => Ok(FaultKind::GENTLE.into()),
         "none" | "" => Ok(BTreeSet::new()),
         names => names.split(',').map(str::parse).collect(),
     }
@@ -215,6 +233,15 @@ impl World {
             FaultKind::Lost => Fault::SchedulerLost(framework),
             FaultKind::Disk => Fault::SlowDisk,
             FaultKind::Operator => Fault::Operated(agent),
+            FaultKind::Failover => {
+                let all = (0..).map(FrameworkIndex).zip(&self.frameworks);
+                let durable: Vec<_> = all.filter(|(_, one)| one.behaviour.is_durable()).collect();
+                Fault::Failover(chance.pick(&durable)?.0)
+            }
+            FaultKind::Balancer => self.balancer.as_ref().map(|_| Fault::Balancer)?,
+            FaultKind::Drain => {
+                Fault::Drain(AgentIndex(agent.0.checked_rem((self.agents.len() as u32).checked_sub(2)?)?))
+            }
         })
     }
 
@@ -328,6 +355,13 @@ impl World {
                 let length = self.draw_length(1_000, 30_000);
                 self.kernel.after(length, Event::FaultOver(fault));
             }
+            Fault::Failover(framework) => self.fail_over(framework),
+            Fault::Drain(index) => {
+                self.drain_gently(index);
+                let length = self.draw_length(5_000, 90_000);
+                self.kernel.after(length, Event::FaultOver(fault));
+            }
+            Fault::Balancer => self.disturb_balancer(),
             Fault::SlowDisk => {
                 self.slow_disk = true;
                 let length = self.draw_length(1_000, 20_000);
@@ -419,7 +453,7 @@ impl World {
             }
             Fault::SchedulerCut(index) => self.heal(Host::Scheduler(index)),
             Fault::SlowDisk => self.slow_disk = false,
-            Fault::Operated(index) => self.give_agent_back(index),
+            Fault::Operated(index) | Fault::Drain(index) => self.give_agent_back(index),
             Fault::ZooKeeperCut(index) => self.heal_between(Host::Master(index), Host::ZooKeeper),
             Fault::MasterCut(index) => {
                 self.clients().into_iter().for_each(|host| self.heal_between(host, Host::Master(index)));
@@ -439,9 +473,6 @@ impl World {
         self.kernel.network.set_quality(crate::network::Quality::GOOD);
         for (one, another) in self.kernel.network.cuts() {
             self.heal_between(one, another);
-        }
-        if self.settings.faults.contains(&FaultKind::Operator) {
-            (0..self.agents.len() as u32).for_each(|index| self.give_agent_back(AgentIndex(index)));
         }
         self.kernel.after(Duration::from_secs(1), Event::RestCheck);
     }
@@ -470,6 +501,9 @@ impl Fault {
             Self::SchedulerLost(_) => FaultKind::Lost,
             Self::SlowDisk => FaultKind::Disk,
             Self::Operated(_) => FaultKind::Operator,
+            Self::Failover(_) => FaultKind::Failover,
+            Self::Balancer => FaultKind::Balancer,
+            Self::Drain(_) => FaultKind::Drain,
         }
     }
 }

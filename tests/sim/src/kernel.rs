@@ -2,6 +2,7 @@
 
 use crate::{
     chance::Chances,
+    durable::TermEvent,
     executors::{ExecutorEvent, ProcessId},
     faults::Fault,
     hosts::{AgentIndex, FrameworkIndex, Host, Life, MasterIndex, SchedulerIndex},
@@ -103,6 +104,14 @@ pub enum Event {
     SchedulerStarts(SchedulerIndex, Life),
     /// A framework gets another scheduler.
     SchedulerTakesOver(FrameworkIndex),
+    /// Something happens to a scheduler with stored state.
+    Term(SchedulerIndex, Life, TermEvent),
+    /// A user sends a request to marathon-lite.
+    AppUserActs,
+    /// A user sends a request to the batch framework.
+    JobUserActs,
+    /// Time passes for HAProxy and haproxy-gen.
+    BalancerTicks,
     /// The operator changes something.
     OperatorActs,
     /// Something breaks.

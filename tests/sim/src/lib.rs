@@ -1,5 +1,5 @@
-//! A whole cluster in one thread: the real cores of masters, agents and schedulers in a simulated world, with seeded
-//! faults, and a checker that keeps books of its own.
+//! A whole cluster in one thread: the real cores of masters, agents, schedulers, marathon-lite, the batch framework and
+//! haproxy-gen in a simulated world, with seeded faults, and a checker that keeps books of its own.
 //!
 //! ```text
 //!   schedulers ── framework_core::Session ──┐                 ┌── agent_core::Agent ── executors, tasks
@@ -8,6 +8,7 @@
 //!                                           │  master_core::Master ── read model
 //!                                           │  coordination_core::Candidacy, Detection
 //!                                           └───── ZooKeeper ─┘
+//!   users ── Marathon, Batch: schedulers with a store (durable) ── haproxy_gen_core ── HAProxy (balancer)
 //!   one queue of events · one seed · one record, whose bytes are the same for the same seed
 //! ```
 //!
@@ -15,12 +16,14 @@
 //! breaks things; the checker believes nobody.
 
 pub mod agents;
+pub mod balancer;
 pub mod behaviour;
 pub mod brief;
 pub mod chance;
 pub mod checker;
 pub mod coordination;
 pub mod disk;
+pub mod durable;
 pub mod executors;
 pub mod faults;
 pub mod followers;
@@ -41,11 +44,12 @@ pub mod script;
 pub mod settings;
 pub mod show;
 pub mod time;
+pub mod users;
 pub mod violation;
 pub mod world;
 pub mod zookeeper;
 
 pub use record::Record;
-pub use settings::{Header, Settings};
+pub use settings::{Frameworks, Header, Settings};
 pub use violation::{Invariant, Violation};
 pub use world::World;

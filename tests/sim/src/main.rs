@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
 use sim::{
-    Header, Record, World,
+    Frameworks, Header, Record, World,
     faults::parse_kinds,
     record::{Sink, Writer},
     replay::replay,
@@ -87,7 +87,10 @@ struct RunOptions {
     /// Where chance begins.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Which faults: all, none, or names with commas between.
+    /// Which frameworks run.
+    #[arg(long, default_value = "all")]
+    frameworks: Frameworks,
+    /// Which faults: all, gentle (those that end no task), none, or names with commas between.
     #[arg(long, default_value = "all")]
     faults: String,
     /// Break this rule on purpose.
@@ -114,6 +117,7 @@ fn run(options: &RunOptions) -> anyhow::Result<ExitCode> {
         agents: options.agents.max(1),
         masters: options.masters,
         seconds: (options.hours.max(0.0) * 3600.0) as u64,
+        frameworks: options.frameworks,
         faults: parse_kinds(&options.faults).context("--faults")?,
         sabotage: options.sabotage,
     };
@@ -147,6 +151,8 @@ fn report(world: &World, seed: u64, wall: Duration) {
     println!("events      {}", world.kernel.event);
     println!("faults      {}", world.faults);
     println!("tasks run   {}", world.checker.evidence.started);
+    println!("app changes {}", world.checker.apps.changes);
+    println!("jobs        {}", world.checker.jobs.submitted.len());
     println!("epochs      {}", world.coordination.epoch);
     println!("at rest     {rested} after the last fault");
     println!("violations  {}", world.checker.violations.len());
@@ -231,13 +237,22 @@ fn sabotage(seeds: u64, only: Option<Switch>) -> ExitCode {
     if failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }
 
+/// The worlds that a soak takes in turn. With fewer frameworks and faults, more deployments and jobs run to their end.
+const SOAK_WORLDS: [(Frameworks, &str); 4] = [
+    (Frameworks::Marathon, "gentle"),
+    (Frameworks::All, "all"),
+    (Frameworks::Durable, "all"),
+    (Frameworks::Durable, "gentle"),
+];
+
 fn soak(length: Duration, first: u64, agents: u32) -> ExitCode {
     let begun = Instant::now();
     let mut seed = first;
-    let (mut events, mut tasks, mut faults) = (0, 0, 0);
+    let (mut events, mut tasks, mut faults, mut changes, mut jobs) = (0, 0, 0, 0, 0);
     while begun.elapsed() < length {
-        let all = parse_kinds("all").unwrap_or_default();
-        let header = Header { seed, agents, masters: 3, seconds: 600, faults: all, sabotage: None };
+        let (frameworks, names) = SOAK_WORLDS[(seed % SOAK_WORLDS.len() as u64) as usize];
+        let kinds = parse_kinds(names).unwrap_or_default();
+        let header = Header { seed, agents, masters: 3, seconds: 600, frameworks, faults: kinds, sabotage: None };
         let mut record = Record::new(None);
         record.put(&header.print());
         let started = Instant::now();
@@ -245,14 +260,22 @@ fn soak(length: Duration, first: u64, agents: u32) -> ExitCode {
         world.run(None);
         if !world.is_sound() {
             report(&world, seed, started.elapsed());
-            println!("again: sim run --agents {agents} --hours {} --seed {seed}", 600.0 / 3600.0);
+            let (hours, frameworks) = (600.0 / 3600.0, frameworks.name());
+            println!(
+                "again: sim run --agents {agents} --hours {hours} --seed {seed} --frameworks {frameworks} --faults {names}"
+            );
             return ExitCode::FAILURE;
         }
         events += world.kernel.event;
         tasks += world.checker.evidence.started;
         faults += world.faults;
+        changes += world.checker.apps.changes;
+        jobs += world.checker.jobs.submitted.len();
         seed += 1;
     }
-    println!("{} seeds, {events} events, {tasks} tasks, {faults} faults, no violation", seed - first);
+    println!(
+        "{} seeds, {events} events, {tasks} tasks, {changes} app changes, {jobs} jobs, {faults} faults, no violation",
+        seed - first
+    );
     ExitCode::SUCCESS
 }

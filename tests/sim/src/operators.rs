@@ -3,7 +3,8 @@
 use crate::{chance::Chance, hosts::AgentIndex, world::World};
 use master_core::OperatorCall;
 use proto_types::{
-    AgentId, ReservationId, ReservationInfo, Resource, ResourceName, Resources, Role, Scalar, agent::Unavailability,
+    AgentId, ReservationId, ReservationInfo, Resource, ResourceName, Resources, Role, Scalar,
+    agent::{Duty, Unavailability},
     time::Wall,
 };
 use std::time::Duration;
@@ -25,7 +26,7 @@ impl World {
                     max_grace,
                     deadline,
                     mark_gone: chance.once_in(8),
-                    let_jobs_finish: false,
+                    let_jobs_finish: chance.once_in(2),
                 }
             }
             5..=6 => OperatorCall::DeactivateAgent(agent),
@@ -44,6 +45,23 @@ impl World {
             _ => OperatorCall::ReactivateAgent(agent),
         };
         self.operate(call);
+    }
+
+    /// An operator drains an agent without a deadline, and lets its jobs finish.
+    pub(crate) fn drain_gently(&mut self, index: AgentIndex) {
+        let Some(agent) = self.agent(index).id.clone() else { return };
+        let (max_grace, deadline) = (None, None);
+        self.operate(OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone: false, let_jobs_finish: true });
+    }
+
+    /// After the faults, the operator puts back into use every agent that the leader shows as out of use.
+    pub(crate) fn give_agents_back(&mut self) {
+        for index in (0..self.agents.len() as u32).map(AgentIndex) {
+            let view = self.agent(index).id.as_ref().and_then(|id| self.model.agents.get(id));
+            if view.is_some_and(|view| view.duty != Duty::Active || view.unavailability.is_some()) {
+                self.give_agent_back(index);
+            }
+        }
     }
 
     /// An operator has an agent offered again.

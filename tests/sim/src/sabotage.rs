@@ -117,6 +117,34 @@ switches! {
     LostAnswerTakenForNo = "lost-answer-taken-for-no" found by EachChangeIsWrittenOnce,
     /// A standby that connects again does not look again who is before it.
     WatchNotSetAgain = "watch-not-set-again" found by SomebodyLeads,
+    /// marathon-lite answers before the change is stored.
+    AppAcknowledgedBeforePersist = "app-acknowledged-before-persist" found by NoAcknowledgedAppIsLost,
+    /// Every leader of marathon-lite makes the same sequence of ids.
+    InstanceIdsRepeat = "instance-ids-repeat" found by TaskIdsNeverRepeat,
+    /// marathon-lite takes the `minimumHealthCapacity` of updated apps for 0.
+    MinimumHealthIgnored = "minimum-health-ignored" found by MinimumHealthCapacityIsKept,
+    /// marathon-lite never learns that an instance has ended.
+    InstanceEndIgnored = "instance-end-ignored" found by EveryAppHasItsInstances,
+    /// The master stops the instances on a draining agent itself.
+    DrainPolicyIgnored = "drain-policy-ignored" found by DrainsLeaveTasksToTheirFrameworks,
+    /// marathon-lite takes the deadline of every drain for reached.
+    DrainHurried = "drain-hurried" found by MinimumHealthCapacityIsKept,
+    /// The batch framework answers before the job is stored.
+    JobAcknowledgedBeforePersist = "job-acknowledged-before-persist" found by NoAcknowledgedJobIsLost,
+    /// The batch framework launches an attempt before it is stored.
+    JobLaunchedBeforePersist = "job-launched-before-persist" found by TaskIdsNeverRepeat,
+    /// A new leader of the batch framework does not read the last job number.
+    JobNumberForgotten = "job-number-forgotten" found by JobNumbersNeverRepeat | NoAcknowledgedJobIsLost,
+    /// The batch framework takes some finished tasks for lost.
+    FinishedTakenForLost = "finished-taken-for-lost" found by EveryElementRunsOnce,
+    /// The batch framework never learns that a task has finished.
+    JobEndIgnored = "job-end-ignored" found by EveryJobEnds,
+    /// haproxy-gen ignores health checks.
+    UnhealthyInstanceServed = "unhealthy-instance-served" found by OnlyHealthyInstancesGetTraffic,
+    /// haproxy-gen lets instances stop without waiting for their sessions.
+    InstanceReleasedInUse = "instance-released-in-use" found by NoInstanceIsReleasedInUse,
+    /// haproxy-gen leaves the servers of ended instances in HAProxy.
+    ServerNotRemoved = "server-not-removed" found by HaproxyServesTheHealthyInstances,
 }
 
 impl fmt::Display for Switch {
@@ -142,6 +170,43 @@ impl Switch {
     /// A small world in which the broken rule matters.
     #[must_use]
     pub fn settings(self, seed: u64) -> Settings {
+        let mut settings = self.durable_world(seed).unwrap_or_else(|| self.basic_world(seed));
+        settings.sabotage = Some(self);
+        settings.rest_within = Duration::from_secs(120);
+        settings
+    }
+
+    /// The world for a rule of marathon-lite, haproxy-gen or the batch framework.
+    fn durable_world(self, seed: u64) -> Option<Settings> {
+        let (marathon, batch) = (("marathon", "services", Behaviour::Marathon), ("jobs", "jobs", Behaviour::Jobs));
+        let (framework, faults): (_, &[FaultKind]) = match self {
+            Self::AppAcknowledgedBeforePersist | Self::InstanceIdsRepeat => (marathon, &[FaultKind::Failover]),
+            Self::DrainPolicyIgnored | Self::DrainHurried => (marathon, &[FaultKind::Drain]),
+            Self::MinimumHealthIgnored
+            | Self::InstanceEndIgnored
+            | Self::UnhealthyInstanceServed
+            | Self::InstanceReleasedInUse
+            | Self::ServerNotRemoved => (marathon, &[]),
+            Self::JobAcknowledgedBeforePersist | Self::JobLaunchedBeforePersist | Self::JobNumberForgotten => {
+                (batch, &[FaultKind::Failover])
+            }
+            Self::FinishedTakenForLost | Self::JobEndIgnored => (batch, &[]),
+            _ => return None,
+        };
+        let mut settings =
+            Settings::small(seed, vec![framework], Duration::from_secs(60), faults.iter().copied().collect());
+        (settings.masters, settings.agents) = (1, 4);
+        settings.fault_mean = Duration::from_secs(15);
+        if matches!(
+            self,
+            Self::AppAcknowledgedBeforePersist | Self::JobAcknowledgedBeforePersist | Self::JobLaunchedBeforePersist
+        ) {
+            settings.fatal_write_one_in = 3;
+        }
+        Some(settings)
+    }
+
+    fn basic_world(self, seed: u64) -> Settings {
         let greedy = match self {
             Self::AcknowledgementSkipsOne => ("bursts", "prod", Behaviour::Batch { burst: 12 }),
             _ => ("greedy", "prod", Behaviour::Greedy { tasks: 8 }),
@@ -195,8 +260,6 @@ impl Switch {
             settings.fault_mean = Duration::from_secs(10);
             settings.operator_every = Some(Duration::from_millis(100));
         }
-        settings.sabotage = Some(self);
-        settings.rest_within = Duration::from_secs(120);
         settings
     }
 }

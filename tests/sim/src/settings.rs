@@ -45,6 +45,8 @@ pub struct Settings {
     pub session_timeout: Duration,
     /// Between two faults of a kind, in the mean, in a world of one.
     pub fault_mean: Duration,
+    /// A framework's leader dies in one of so many writes, which is then stored or not; 0: in none.
+    pub fatal_write_one_in: u32,
     /// Whether frameworks that are removed come again as new ones.
     pub frameworks_return: bool,
     /// Whether leaders sometimes replace the log by a snapshot.
@@ -96,6 +98,8 @@ impl Settings {
             ("careless", "test", Behaviour::Careless { tasks: tasks / 2 }),
             ("quitting", "test", Behaviour::Quitting { after: length / 2 }),
             ("succeeding", "batch", Behaviour::Succeeding { tasks }),
+            ("marathon", "services", Behaviour::Marathon),
+            ("jobs", "jobs", Behaviour::Jobs),
         ];
         let mut settings = Self::base(seed, agents, length, faults);
         settings.masters = masters;
@@ -136,6 +140,7 @@ impl Settings {
 
     fn base(seed: u64, agents: u32, length: Duration, faults: BTreeSet<FaultKind>) -> Self {
         let quality = if faults.contains(&FaultKind::Network) { Quality::BAD } else { Quality::GOOD };
+        let fatal_write_one_in = if faults.contains(&FaultKind::Failover) { 100 } else { 0 };
         Self {
             seed,
             agents,
@@ -159,6 +164,7 @@ impl Settings {
             think_time: (Duration::from_millis(1), Duration::from_millis(300)),
             session_timeout: Duration::from_secs(10),
             fault_mean: Duration::from_secs(40),
+            fatal_write_one_in,
             frameworks_return: true,
             compacts: true,
             compact_after: if agents > 100 { 1000 } else { 12 },
@@ -168,6 +174,16 @@ impl Settings {
             limits: true,
             operator_every: Some(Duration::from_secs(7)),
         }
+    }
+
+    /// Whether all its faults leave tasks running and agents in use, apart from planned drains.
+    pub(crate) fn loses_no_tasks(&self) -> bool {
+        !self.faults.is_empty() && self.faults.iter().all(|kind| FaultKind::GENTLE.contains(kind))
+    }
+
+    /// Whether marathon-lite always finds room for a replacement, because nothing else takes it.
+    pub(crate) fn always_has_room(&self) -> bool {
+        self.loses_no_tasks() && self.frameworks.iter().all(|framework| framework.behaviour == Behaviour::Marathon)
     }
 
     /// How long a write takes now.
@@ -207,8 +223,40 @@ fn framework(name: &str, of: &str, behaviour: Behaviour) -> FrameworkSettings {
     FrameworkSettings { name: name.to_owned(), role: role(of), behaviour, failover_timeout: Duration::from_secs(120) }
 }
 
+/// Which frameworks a world has.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum Frameworks {
+    /// marathon-lite, the batch framework, and a dozen simple frameworks that compete with them.
+    #[default]
+    All,
+    /// Only marathon-lite and the batch framework.
+    Durable,
+    /// Only marathon-lite.
+    Marathon,
+}
+
+impl Frameworks {
+    /// Its name in options and records.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::All => "all",
+            Self::Durable => "durable",
+            Self::Marathon => "marathon",
+        }
+    }
+
+    fn includes(self, behaviour: &Behaviour) -> bool {
+        match self {
+            Self::All => true,
+            Self::Durable => behaviour.is_durable(),
+            Self::Marathon => *behaviour == Behaviour::Marathon,
+        }
+    }
+}
+
 /// The line that a record begins with: enough to run the same again.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Header {
     /// Where chance begins.
     pub seed: u64,
@@ -218,6 +266,8 @@ pub struct Header {
     pub masters: u32,
     /// How long faults last, in seconds.
     pub seconds: u64,
+    /// Which frameworks there are.
+    pub frameworks: Frameworks,
     /// Which faults happen.
     pub faults: BTreeSet<FaultKind>,
     /// A rule that is broken on purpose.
@@ -244,17 +294,21 @@ impl Header {
         if let Some(switch) = self.sabotage {
             return switch.settings(self.seed);
         }
-        Settings::large(self.seed, self.agents, self.masters, Duration::from_secs(self.seconds), self.faults.clone())
+        let length = Duration::from_secs(self.seconds);
+        let mut settings = Settings::large(self.seed, self.agents, self.masters, length, self.faults.clone());
+        settings.frameworks.retain(|framework| self.frameworks.includes(&framework.behaviour));
+        settings
     }
 
     /// The line.
     #[must_use]
     pub fn print(&self) -> String {
         let sabotage = self.sabotage.map_or("none", Switch::name);
-        let faults = print_kinds(&self.faults);
+        let (frameworks, faults) = (self.frameworks.name(), print_kinds(&self.faults));
         let Self { seed, agents, masters, seconds, .. } = self;
         format!(
-            "{MAGIC} seed={seed} agents={agents} masters={masters} seconds={seconds} faults={faults} sabotage={sabotage}"
+            "{MAGIC} seed={seed} agents={agents} masters={masters} seconds={seconds} frameworks={frameworks} \
+             faults={faults} sabotage={sabotage}"
         )
     }
 
@@ -264,7 +318,7 @@ impl Header {
     /// The part that does not read.
     pub fn parse(line: &str) -> Result<Self, InvalidHeader> {
         let parts = line.strip_prefix(MAGIC).ok_or(InvalidHeader::Magic)?;
-        let mut header = Self { seed: 0, agents: 0, masters: 0, seconds: 0, faults: BTreeSet::new(), sabotage: None };
+        let mut header = Self::default();
         for part in parts.split_whitespace() {
             let wrong = || InvalidHeader::Part(part.to_owned());
             let (name, value) = part.split_once('=').ok_or_else(wrong)?;
@@ -273,6 +327,7 @@ impl Header {
                 "agents" => header.agents = value.parse().map_err(|_| wrong())?,
                 "masters" => header.masters = value.parse().map_err(|_| wrong())?,
                 "seconds" => header.seconds = value.parse().map_err(|_| wrong())?,
+                "frameworks" => header.frameworks = clap::ValueEnum::from_str(value, false).map_err(|_| wrong())?,
                 "faults" => header.faults = parse_kinds(value).map_err(|_| wrong())?,
                 "sabotage" if value == "none" => {}
                 "sabotage" => header.sabotage = Some(value.parse().map_err(|_| wrong())?),
@@ -290,8 +345,15 @@ mod tests {
     #[test]
     fn a_header_reads_as_it_was_printed() {
         let faults = BTreeSet::from([FaultKind::Agent, FaultKind::Network]);
-        let header =
-            Header { seed: 7, agents: 1000, masters: 3, seconds: 3600, faults, sabotage: Some(Switch::ALL[3]) };
+        let header = Header {
+            seed: 7,
+            agents: 1000,
+            masters: 3,
+            seconds: 3600,
+            frameworks: Frameworks::Durable,
+            faults,
+            sabotage: Some(Switch::ALL[3]),
+        };
         assert_eq!(Header::parse(&header.print()), Ok(header));
         assert_eq!(Header::parse("something else"), Err(InvalidHeader::Magic));
         assert_eq!(Header::parse("proffer-sim 1 seed=x"), Err(InvalidHeader::Part("seed=x".to_owned())));

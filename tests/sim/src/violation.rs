@@ -112,6 +112,36 @@ invariants! {
     AClusterKeepsItsId = "a_cluster_keeps_its_id",
     /// A leader that ZooKeeper does not hear ends its term before its session ends.
     ALeaderThatIsCutOffStepsDown = "a_leader_that_is_cut_off_steps_down",
+    /// A new leader of marathon-lite or the batch framework can read what earlier ones stored.
+    StoredStateCanBeRead = "stored_state_can_always_be_read",
+    /// marathon-lite and the batch framework ask for each task id only once.
+    TaskIdsNeverRepeat = "task_ids_never_repeat",
+    /// An acknowledged change of an app or pod survives every failover.
+    NoAcknowledgedAppIsLost = "no_acknowledged_app_is_lost",
+    /// marathon-lite stops a healthy instance only if enough healthy ones remain, or if there is no room.
+    MinimumHealthCapacityIsKept = "minimum_health_capacity_is_kept",
+    /// In a drain without a deadline that lets jobs finish, only marathon-lite and the batch framework stop their tasks.
+    DrainsLeaveTasksToTheirFrameworks = "drains_leave_tasks_to_their_frameworks",
+    /// An acknowledged job survives every failover.
+    NoAcknowledgedJobIsLost = "no_acknowledged_job_is_lost",
+    /// No two jobs get the same number.
+    JobNumbersNeverRepeat = "job_numbers_never_repeat",
+    /// Every element of a job runs exactly once, unless it is lost, retried, requeued or cancelled.
+    EveryElementRunsOnce = "every_element_runs_once",
+    /// haproxy-gen can read marathon-lite's events and answers, and HAProxy accepts its commands.
+    HaproxyGenUnderstandsItsPeers = "haproxy_gen_understands_its_peers",
+    /// An instance gets traffic only after it has passed a health check.
+    OnlyHealthyInstancesGetTraffic = "only_healthy_instances_get_traffic",
+    /// haproxy-gen lets an instance stop only when its server is out of use and has no sessions.
+    NoInstanceIsReleasedInUse = "no_instance_is_released_in_use",
+    /// HAProxy serves an app at the same port until the app is deleted.
+    AnAppKeepsItsPort = "an_app_keeps_its_port",
+    /// Once healed, all deployments end, and exactly the wanted instances of each app's current version run.
+    EveryAppHasItsInstances = "every_app_has_its_instances_once_healed",
+    /// Once healed, HAProxy's servers are exactly the healthy instances, at their current addresses.
+    HaproxyServesTheHealthyInstances = "haproxy_serves_the_healthy_instances_once_healed",
+    /// Once healed, every job ends.
+    EveryJobEnds = "every_job_ends_once_healed",
     /// Once healed, somebody leads.
     SomebodyLeads = "somebody_leads_once_healed",
     /// Once healed, every agent that lives is connected.

@@ -2,6 +2,7 @@
 
 use crate::{
     agents::AgentHost,
+    balancer::Balancer,
     checker::{Checker, first_unrest},
     coordination::Coordination,
     executors::ProcessId,
@@ -53,6 +54,8 @@ pub struct World {
     pub frameworks: Vec<FrameworkHost>,
     /// Scheduler processes.
     pub schedulers: Vec<SchedulerHost>,
+    /// The load balancer, in a world with marathon-lite.
+    pub balancer: Option<Box<Balancer>>,
     /// What the leader shows.
     pub model: ReadModel,
     /// Who watches.
@@ -70,6 +73,8 @@ pub struct World {
     /// Why launches were refused; those of the last tasks.
     pub rejections: BTreeMap<TaskId, Rejection>,
     pub(crate) operator_calls: u64,
+    /// How many requests marathon-lite and the batch framework have got.
+    pub(crate) requests: u64,
     pub(crate) schedulers_streams: BTreeSet<u64>,
     pub(crate) master_effects: Vec<Effect>,
     pub(crate) slow_disk: bool,
@@ -100,6 +105,7 @@ impl World {
             agents: (0..settings.agents).map(|index| AgentHost::new(Settings::agent_info(index))).collect(),
             frameworks: Vec::new(),
             schedulers: Vec::new(),
+            balancer: None,
             model: ReadModel::default(),
             checker: Checker::new(settings.agents as usize, offer_timeout, ping_interval),
             faults: 0,
@@ -109,6 +115,7 @@ impl World {
             answers: BTreeMap::new(),
             rejections: BTreeMap::new(),
             operator_calls: 0,
+            requests: 0,
             schedulers_streams: BTreeSet::new(),
             master_effects: Vec::new(),
             slow_disk: false,
@@ -140,6 +147,8 @@ impl World {
             let pause = self.kernel.chances.backoff.between(Duration::from_millis(200), Duration::from_secs(3));
             self.kernel.after(pause, Event::SchedulerTakesOver(index));
         }
+        self.plan_users();
+        self.plan_balancer();
         if !self.settings.faults.is_empty() {
             self.plan_faults();
         }
@@ -221,6 +230,10 @@ impl World {
             Event::SchedulerActs(index, life) => self.on_scheduler_acts(index, life),
             Event::SchedulerStarts(index, life) => self.on_scheduler_starts(index, life),
             Event::SchedulerTakesOver(framework) => self.on_scheduler_takes_over(framework),
+            Event::Term(index, life, event) => self.on_term_event(index, life, event),
+            Event::AppUserActs => self.on_app_user_acts(),
+            Event::JobUserActs => self.on_job_user_acts(),
+            Event::BalancerTicks => self.on_balancer_ticks(),
             Event::OperatorActs => self.on_operator_acts(),
             Event::Fault(fault) => self.on_fault(fault),
             Event::FaultOver(fault) => self.on_fault_over(fault),
@@ -269,6 +282,7 @@ impl World {
     }
 
     fn on_rest_check(&mut self) {
+        self.give_agents_back();
         let healed = self.healed_at.unwrap_or_default();
         let Some(unrest) = first_unrest(self) else {
             self.check_everything();

@@ -1,7 +1,7 @@
 //! The same seed gives the same bytes; another seed gives others; and a record is enough to run the same again.
 
 use sim::{
-    Header, Record, World,
+    Frameworks, Header, Record, World,
     faults::parse_kinds,
     record::{Sink, Writer},
     replay::replay,
@@ -29,13 +29,14 @@ impl Write for Shared {
 }
 
 /// Runs a small world with all faults, and gives the whole record.
-fn record_of(seed: u64) -> Vec<u8> {
+fn record_of(seed: u64, frameworks: Frameworks) -> Vec<u8> {
     let header = Header {
         seed,
         agents: 4,
         masters: 3,
         seconds: 180,
         faults: parse_kinds("all").unwrap_or_default(),
+        frameworks,
         sabotage: None,
     };
     let file = Shared::default();
@@ -47,19 +48,22 @@ fn record_of(seed: u64) -> Vec<u8> {
     assert!(world.rested_at.is_some(), "seed {seed}: {:?}", world.checker.violations);
     assert!(world.faults > 20, "only {} faults happened", world.faults);
     assert!(world.checker.evidence.started > 20, "only {} tasks ran", world.checker.evidence.started);
+    let (changes, jobs) = (world.checker.apps.changes, world.checker.jobs.submitted.len());
+    assert!(changes > 3 && jobs > 3, "only {changes} changes of apps and {jobs} jobs were acknowledged");
     file.0.take()
 }
 
 #[test]
 fn the_same_seed_gives_the_same_bytes_and_another_seed_others() {
-    let (first, again, other) = (record_of(1), record_of(1), record_of(2));
+    let (first, again, other) =
+        (record_of(1, Frameworks::All), record_of(1, Frameworks::All), record_of(2, Frameworks::All));
     assert!(first == again, "{}", first_difference(&first, &again));
     assert!(first != other, "two seeds gave the same record");
 }
 
 #[test]
 fn a_record_is_run_again_line_by_line() {
-    let record = record_of(6);
+    let record = record_of(6, Frameworks::Durable);
     let lines = record.iter().filter(|byte| **byte == b'\n').count() as u64;
     let replayed = replay(Cursor::new(record.clone()), None).expect("the record reads");
     assert_eq!(replayed.difference, None);
@@ -76,7 +80,7 @@ fn a_record_is_run_again_line_by_line() {
 
 #[test]
 fn a_record_that_ends_too_soon_or_too_late_is_noticed() {
-    let record = record_of(6);
+    let record = record_of(6, Frameworks::Durable);
     let (cut, longer) = (record[..record.len() / 2].to_vec(), [&record[..], b"1.0 1 more\n"].concat());
     let difference = |record: Vec<u8>| replay(Cursor::new(record), None).expect("the record reads").difference;
     assert!(difference(cut).is_some());

@@ -82,6 +82,10 @@ pub enum Behaviour {
         /// When.
         after: Duration,
     },
+    /// Runs the core of marathon-lite.
+    Marathon,
+    /// Runs the core of the batch framework.
+    Jobs,
     /// Does only what a script says.
     Scripted(Wants),
 }
@@ -101,6 +105,12 @@ impl Behaviour {
         }
     }
 
+    /// Whether a real core with stored state makes its decisions.
+    #[must_use]
+    pub fn is_durable(&self) -> bool {
+        matches!(self, Self::Marathon | Self::Jobs)
+    }
+
     /// Whether it does things without being told anything.
     #[must_use]
     pub fn acts_by_itself(&self) -> bool {
@@ -118,7 +128,7 @@ impl Behaviour {
         let behaviour = framework.behaviour.clone();
         let mut desk = Desk { framework, scheduler, now, chance, calls: Vec::new(), raw: Vec::new() };
         match behaviour {
-            Self::Scripted(_) => {}
+            Self::Scripted(_) | Self::Marathon | Self::Jobs => {}
             Self::Hoarding if behaving => {}
             Self::Hoarding => desk.use_what_is_old(),
             Self::Declining => desk.decline_all(Duration::ZERO, Duration::from_secs(8)),

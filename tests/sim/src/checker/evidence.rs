@@ -95,6 +95,12 @@ impl Evidence {
         self.tasks.get(key).map(|record| record.resources.clone()).unwrap_or_default()
     }
 
+    /// The first port of a task.
+    #[must_use]
+    pub fn port_of(&self, key: &TaskKey) -> Option<u16> {
+        self.tasks.get(key)?.resources.ports().numbers().next()?.try_into().ok()
+    }
+
     pub(super) fn accepted(&mut self, key: TaskKey) {
         let record = self.tasks.entry(key.clone()).or_default();
         record.accepted = true;

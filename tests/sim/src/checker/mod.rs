@@ -1,14 +1,17 @@
 //! The checker: it watches everything from outside, keeps books of its own, and compares. It takes nothing from the
 //! cores but what they say and do.
 
+mod apps;
 mod evidence;
 mod fence;
+mod jobs;
 mod journals;
 mod log;
 mod offers;
 mod registry;
 mod rest;
 mod seen;
+mod traffic;
 
 pub use evidence::TaskRecord;
 pub use log::Meaning;
@@ -19,8 +22,10 @@ use crate::{
     time::Time,
     violation::{Invariant, Violation},
 };
+use apps::AppBook;
 use evidence::Evidence;
 use fence::Fence;
+use jobs::JobBook;
 use journals::Journal;
 use log::LogBook;
 use master_core::{Body, CallId, Change, ConnectionId, Effect, Input, OperatorCall, OperatorReply};
@@ -34,6 +39,7 @@ use proto_types::{
 };
 use registry::Registry;
 use std::{collections::BTreeMap, time::Duration};
+use traffic::TrafficBook;
 
 /// So many violations are kept; the first is what matters.
 const VIOLATIONS_MAX: usize = 20;
@@ -51,6 +57,11 @@ pub struct Checker {
     pub registry: Registry,
     /// What the log in ZooKeeper holds.
     pub log: LogBook,
+    /// What marathon-lite was asked for.
+    pub apps: AppBook,
+    /// What the batch framework was asked for.
+    pub jobs: JobBook,
+    traffic: TrafficBook,
     journals: Vec<Journal>,
     fences: Vec<Fence>,
     sessions: BTreeMap<SessionId, FrameworkId>,
@@ -94,6 +105,9 @@ impl Checker {
             offers: Offers::default(),
             registry: Registry::default(),
             log: LogBook::default(),
+            apps: AppBook::default(),
+            jobs: JobBook::default(),
+            traffic: TrafficBook::default(),
             journals: std::iter::repeat_with(Journal::default).take(agents).collect(),
             fences: std::iter::repeat_with(Fence::default).take(agents).collect(),
             sessions: BTreeMap::new(),

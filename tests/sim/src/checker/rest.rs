@@ -1,5 +1,6 @@
 //! What holds when a world has come to rest: the faults are over, and everything has found its place.
 
+use super::{apps, jobs, traffic};
 use crate::{
     agents::AgentHost,
     hosts::{AgentIndex, SchedulerIndex},
@@ -15,7 +16,7 @@ const UNDER_WAY: Duration = Duration::from_secs(15);
 
 type Check = fn(&World) -> Option<String>;
 
-const CHECKS: [(Invariant, Check); 10] = [
+const CHECKS: [(Invariant, Check); 16] = [
     (Invariant::SomebodyLeads, somebody_leads),
     (Invariant::EveryLivingAgentIsConnected, every_living_agent_is_connected),
     (Invariant::EveryLivingSchedulerIsSubscribed, every_living_scheduler_is_subscribed),
@@ -26,6 +27,12 @@ const CHECKS: [(Invariant, Check); 10] = [
     (Invariant::EveryUpdateIsAcknowledged, every_update_is_acknowledged),
     (Invariant::TheMasterKnowsWhatRuns, the_master_knows_what_runs),
     (Invariant::NoOfferIsHeldByNobody, no_offer_is_held_by_nobody),
+    (Invariant::NoAcknowledgedAppIsLost, apps::no_acknowledged_app_is_lost),
+    (Invariant::EveryAppHasItsInstances, apps::every_app_has_its_instances),
+    (Invariant::HaproxyServesTheHealthyInstances, traffic::haproxy_serves_the_healthy_instances),
+    (Invariant::NoAcknowledgedJobIsLost, jobs::no_acknowledged_job_is_lost),
+    (Invariant::EveryJobEnds, jobs::every_job_ends),
+    (Invariant::EveryElementRunsOnce, jobs::every_element_has_run),
 ];
 
 /// The first thing that has not found its place yet.

@@ -93,9 +93,12 @@ pub enum End {
     Lost,
 }
 
+/// The variable that replaces a task's command in the simulation. The batch framework wraps commands in shell scripts.
+pub const PLAN_VARIABLE: &str = "SIMULATED_COMMAND";
+
 /// What a simulated task does, from its command: `run MILLISECONDS EXITCODE`; anything else runs until it is killed.
 fn plan_of(task: &TaskInfo) -> Option<(Duration, i32)> {
-    let mut words = task.command.value.split(' ');
+    let mut words = task.command.environment.get(PLAN_VARIABLE).unwrap_or(&task.command.value).split(' ');
     if words.next() != Some("run") {
         return None;
     }
@@ -269,6 +272,7 @@ impl World {
             }
             ToExecutor::Kill { tasks, policy } => {
                 for task in tasks {
+                    self.check_kill(index, id, &task);
                     self.kill_task(index, id, &task, policy);
                 }
             }

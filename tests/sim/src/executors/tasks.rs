@@ -1,7 +1,7 @@
 //! Tasks as processes: how they start, end and are reported.
 
 use super::{End, ExecutorEvent, Held, Process, ProcessId, Run, plan_of};
-use crate::{hosts::AgentIndex, kernel::Event, world::World};
+use crate::{hosts::AgentIndex, kernel::Event, violation::Invariant, world::World};
 use proto_types::{
     KillPolicy, TaskId, TaskKey, TaskState, TaskStatus,
     executing::{FromExecutor, NumberedStatus, TaskLaunch},
@@ -65,6 +65,18 @@ impl World {
             run.over = Some(end);
             self.kernel.note(format_args!("{index} ends {key}: {end:?}"));
             self.checker.task_ended(index, key, end);
+        }
+    }
+
+    /// An agent tells an executor to kill a task.
+    pub(super) fn check_kill(&mut self, index: AgentIndex, id: ProcessId, task: &TaskId) {
+        let Some(process) = self.machine(index).processes.get(&id) else { return };
+        let key = TaskKey { framework: process.framework.clone(), task: task.clone() };
+        let owner = self.checker.evidence.frameworks.get(&key.framework);
+        let is_durable = owner.is_some_and(|owner| self.framework(*owner).behaviour.is_durable());
+        let is_wanted = self.checker.evidence.tasks.get(&key).is_some_and(|record| record.runs() && !record.killed);
+        if is_durable && is_wanted && self.settings.loses_no_tasks() {
+            self.checker.violate(Invariant::DrainsLeaveTasksToTheirFrameworks, format!("{index} kills {key}"));
         }
     }
 

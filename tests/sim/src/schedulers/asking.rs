@@ -21,7 +21,8 @@ impl World {
             return;
         }
         let life = host.life;
-        let (low, high) = self.settings.think_time;
+        // A real core has decided already.
+        let (low, high) = if host.term.is_some() { Default::default() } else { self.settings.think_time };
         let pause = self.kernel.chances.schedulers.between(low, high);
         self.kernel.after(pause, Event::SchedulerActs(index, life));
     }
@@ -35,7 +36,9 @@ impl World {
         host.acts = false;
         let framework = host.framework;
         let newest = self.framework(framework).scheduler == Some(index);
-        if self.scheduler(index).subscribed && newest {
+        if self.scheduler(index).term.is_some() {
+            self.settle_term(index);
+        } else if self.scheduler(index).subscribed && newest {
             self.ask_about_tasks(index);
             let host = &mut self.schedulers[index.0 as usize];
             let framework = &mut self.frameworks[framework.0 as usize];

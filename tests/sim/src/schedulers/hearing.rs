@@ -97,6 +97,7 @@ impl World {
     }
 
     pub(super) fn tell_scheduler(&mut self, index: SchedulerIndex, notice: Notice) {
+        self.tell_term(index, &notice);
         let now = self.kernel.now;
         let owner = self.scheduler(index).framework;
         let host = &mut self.schedulers[index.0 as usize];

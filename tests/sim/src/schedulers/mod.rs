@@ -5,6 +5,7 @@ mod hearing;
 
 use crate::{
     behaviour::Behaviour,
+    durable::Term,
     hosts::{FrameworkIndex, Host, Life, MasterIndex, SchedulerIndex},
     kernel::Event,
     network::NetId,
@@ -17,6 +18,9 @@ use proto_types::{
     AgentId, ClusterId, FrameworkId, FrameworkInfo, Labels, Offer, OfferId, Role, SessionId, TaskId, TaskState,
 };
 use std::{collections::BTreeMap, time::Duration};
+
+/// The contents of a framework's object store.
+pub type Objects = BTreeMap<String, Vec<u8>>;
 
 /// A framework: what its schedulers keep for each other.
 #[derive(Debug)]
@@ -45,6 +49,8 @@ pub struct FrameworkHost {
     pub active: usize,
     /// Whether it is done and has no scheduler any more.
     pub over: bool,
+    /// Its stored state.
+    pub objects: Objects,
 }
 
 /// A task as its framework knows it.
@@ -81,6 +87,8 @@ pub struct SchedulerHost {
     pub outcome: Option<Outcome>,
     /// The master's session with it.
     pub master_session: Option<SessionId>,
+    /// Its core, if its framework has stored state and the process runs.
+    pub term: Option<Box<Term>>,
     streams: BTreeMap<StreamId, NetId>,
     master: Option<MasterIndex>,
     tick_at: Time,
@@ -106,6 +114,7 @@ impl FrameworkHost {
             tasks: BTreeMap::new(),
             active: 0,
             over: false,
+            objects: Objects::new(),
         }
     }
 
@@ -236,6 +245,7 @@ impl World {
             suppressed: false,
             outcome: None,
             master_session: None,
+            term: None,
             streams: BTreeMap::new(),
             master: None,
             tick_at: Time::NEVER,
@@ -262,8 +272,8 @@ impl World {
             masters: (0..self.masters.len() as u32).map(|master| MasterIndex(master).to_string()).collect(),
             request_prefix: format!("{index}-{}", life.0),
             check: |_| Vec::new(),
-            explicit_acknowledgements: false,
-            drain_policy: Default::default(),
+            drain_policy: self.drain_policy(&framework.behaviour),
+            explicit_acknowledgements: framework.behaviour.is_durable(),
             tasks_max: framework_core::TASKS_MAX,
             connect_timeout: None,
         };
@@ -275,6 +285,7 @@ impl World {
         (host.subscribed, host.suppressed, host.outcome, host.acts, host.asks) = (false, false, None, false, true);
         host.streams.clear();
         host.tick_at = Time::NEVER;
+        self.begin_term_of_scheduler(index);
         self.give_scheduler(index, Input::Start);
     }
 
@@ -324,7 +335,7 @@ impl World {
         let owner = self.scheduler(index).framework;
         let newest = self.framework(owner).scheduler == Some(index);
         let host = self.scheduler_mut(index);
-        host.session = None;
+        (host.session, host.term) = (None, None);
         host.subscribed = false;
         host.offers.clear();
         host.life.0 += 1;
@@ -358,6 +369,7 @@ impl World {
         if host.session.take().is_none() {
             return;
         }
+        host.term = None;
         host.life.0 += 1;
         host.subscribed = false;
         host.offers.clear();

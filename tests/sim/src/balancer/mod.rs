@@ -1,0 +1,198 @@
+//! A load balancer: the shell around haproxy-gen's core, which follows marathon-lite and steers a simulated HAProxy.
+
+mod haproxy;
+mod source;
+
+pub use haproxy::Haproxy;
+
+use crate::{behaviour::Behaviour, kernel::Event, sabotage::Switch, time::Time, violation::Invariant, world::World};
+use haproxy_gen_core::{
+    apply::{Applied, Command, Departures, Drains, Running, busy_servers, plan},
+    model::{Model, Options, build, hosts_named},
+    render::{Params, Rendered, Renderer, Topology},
+    source::{Apps, TaskId, verdicts},
+};
+use marathon_lite_core::scheduler::{self, RequestId};
+use source::Source;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::{IpAddr, Ipv4Addr},
+    time::Duration,
+};
+
+/// The time between two rounds of haproxy-gen.
+const ROUND: Duration = Duration::from_secs(1);
+
+/// How long a server that is no longer wanted may keep its sessions.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A machine with HAProxy and haproxy-gen.
+#[derive(Debug, Default)]
+pub struct Balancer {
+    /// HAProxy. It keeps serving while haproxy-gen is down.
+    pub haproxy: Haproxy,
+    memory: Memory,
+    process: Process,
+    /// haproxy-gen does not run before this time.
+    down_until: Time,
+}
+
+/// What haproxy-gen stores for its next start.
+#[derive(Debug, Default)]
+struct Memory {
+    verdicts: BTreeMap<TaskId, bool>,
+    departures: Departures,
+    options: Options,
+    loaded: Option<Topology>,
+}
+
+/// What haproxy-gen loses in a crash.
+#[derive(Debug, Default)]
+struct Process {
+    source: Source,
+    drains: Drains,
+    departures: Departures,
+    composed: Option<Composed>,
+}
+
+/// Apps with their model and its text.
+#[derive(Debug)]
+struct Composed {
+    apps: Apps,
+    model: Model,
+    rendered: Rendered,
+}
+
+/// The address of an agent: `host7` has 10.0.0.7.
+#[must_use]
+pub fn resolve(hostname: &str) -> Option<IpAddr> {
+    let number: u32 = hostname.strip_prefix("host")?.parse().ok()?;
+    Some(Ipv4Addr::from((10 << 24) + number).into())
+}
+
+impl World {
+    /// A world with marathon-lite gets a load balancer.
+    pub(crate) fn plan_balancer(&mut self) {
+        if self.framework_with(&Behaviour::Marathon).is_some() {
+            self.balancer = Some(Box::default());
+            self.kernel.after(ROUND, Event::BalancerTicks);
+        }
+    }
+
+    /// haproxy-gen crashes, its event stream breaks, or HAProxy restarts with its last configuration.
+    pub(crate) fn disturb_balancer(&mut self) {
+        let Some(balancer) = &mut self.balancer else { return };
+        match self.kernel.chances.faults.below(3) {
+            0 => balancer.process.source.disconnect(),
+            1 => balancer.haproxy.restart(),
+            _ => {
+                let Memory { verdicts, departures, .. } = &balancer.memory;
+                let source = Source::new(verdicts.clone());
+                balancer.process = Process { source, departures: departures.clone(), ..Process::default() };
+                balancer.down_until = self.kernel.now + self.kernel.chances.faults.between(ROUND, 15 * ROUND);
+            }
+        }
+    }
+
+    pub(crate) fn on_balancer_ticks(&mut self) {
+        self.kernel.after(ROUND, Event::BalancerTicks);
+        let Some(mut balancer) = self.balancer.take() else { return };
+        balancer.haproxy.carry_traffic(&mut self.kernel.chances.traffic);
+        let mut released = BTreeSet::new();
+        if self.kernel.now >= balancer.down_until {
+            match self.run_round(&mut balancer) {
+                Ok(unused) => released = unused,
+                Err(why) => self.checker.violate(Invariant::HaproxyGenUnderstandsItsPeers, why),
+            }
+        }
+        self.checker.balancer_releases(&balancer.haproxy, &released);
+        self.balancer = Some(balancer);
+        for task in released.into_iter().filter_map(|task| proto_types::TaskId::new(task.0).ok()) {
+            let request = self.next_request();
+            self.kernel.note(format_args!("request {request}: haproxy-gen releases {task}"));
+            let command = scheduler::Command::TakenOut { task, balancer: String::new(), balancers: 1 };
+            self.ask_marathon(RequestId(request), command);
+        }
+    }
+
+    /// Brings HAProxy up to date. Returns the tasks that are being killed and that nobody uses any more.
+    fn run_round(&mut self, balancer: &mut Balancer) -> Result<BTreeSet<TaskId>, String> {
+        let Balancer { haproxy, memory, process, .. } = balancer;
+        process.source.follow(self.marathon())?;
+        let Some(apps) = process.source.apps() else { return Ok(BTreeSet::new()) };
+        memory.options.healthy_only = !self.sabotages(Switch::UnhealthyInstanceServed);
+        let Process { drains, departures, composed, .. } = process;
+        let next = compose(apps, &mut memory.options, composed.take())?;
+        let Composed { apps, model, rendered } = &*composed.insert(next);
+        departures.note(apps, model);
+        let departing = departures.departing(apps);
+        drains.spare(departures.servers_of(&departing));
+
+        let (running, directory) = (haproxy.running.clone(), Params::default().directory);
+        let applied = Applied { topology: memory.loaded.as_ref(), directory: &directory };
+        let plan = plan(&running, model, rendered, applied, drains, self.kernel.now.now(0).monotonic, DRAIN_TIMEOUT);
+        let commands = plan.exchanges.iter().flat_map(|exchange| &exchange.commands);
+        let keeps_servers = self.sabotages(Switch::ServerNotRemoved);
+        for command in commands.filter(|command| !(keeps_servers && matches!(command, Command::DeleteServer(_)))) {
+            self.kernel.note(format_args!("haproxy <- {command}"));
+            haproxy.run(command, &directory).map_err(|why| format!("HAProxy rejects \"{command}\": {why}"))?;
+        }
+        let unused = self.unused(departures, departing, &running, haproxy);
+        haproxy.write_configuration(model, rendered);
+        if let Some(reason) = plan.reload.first() {
+            self.kernel.note(format_args!("haproxy reloads: {reason}"));
+            haproxy.reload();
+            memory.loaded = Some(rendered.topology.clone());
+        }
+        self.checker.balancer_updated(haproxy, apps);
+        memory.note(apps, departures);
+        Ok(self.forget_unknown(departures, unused))
+    }
+
+    fn unused(
+        &self,
+        departures: &Departures,
+        mut departing: BTreeSet<TaskId>,
+        running: &Running,
+        haproxy: &Haproxy,
+    ) -> BTreeSet<TaskId> {
+        if !self.sabotages(Switch::InstanceReleasedInUse) {
+            let busy = busy_servers(running, &haproxy.finishing);
+            departing.retain(|task| !departures.is_used(task, &busy));
+        }
+        departing
+    }
+
+    /// marathon-lite answers the release of a task that has ended with 404, and haproxy-gen then forgets the task.
+    fn forget_unknown(&self, departures: &mut Departures, unused: BTreeSet<TaskId>) -> BTreeSet<TaskId> {
+        let Some((_, view)) = self.marathon() else { return BTreeSet::new() };
+        let is_known = |task: &TaskId| view.instances.values().any(|all| all.keys().any(|id| id.as_str() == task.0));
+        let (known, unknown): (BTreeSet<TaskId>, _) = unused.into_iter().partition(is_known);
+        unknown.iter().for_each(|task| departures.forget(task));
+        known
+    }
+}
+
+impl Memory {
+    fn note(&mut self, apps: &Apps, departures: &Departures) {
+        self.verdicts = verdicts(apps);
+        self.departures = Departures::default();
+        for (task, app, servers) in departures.abandoned(apps) {
+            self.departures.restore(task.clone(), app.clone(), servers.clone());
+        }
+    }
+}
+
+/// The configuration for these apps. Building and rendering are slow, so `last` is used again where it can be.
+fn compose(apps: Apps, options: &mut Options, last: Option<Composed>) -> Result<Composed, String> {
+    let last = match last {
+        Some(last) if last.apps == apps => return Ok(last),
+        other => other,
+    };
+    options.hosts = hosts_named(&apps).into_iter().filter_map(|host| Some((host.to_owned(), resolve(host)?))).collect();
+    let model = build(&apps, options).model;
+    options.assigned.clone_from(&model.assigned);
+    let render = || Renderer::new(BTreeMap::new())?.render(&model, &Params::default());
+    let rendered = last.filter(|last| last.model == model).map_or_else(render, |last| Ok(last.rendered));
+    Ok(Composed { apps, model, rendered: rendered.map_err(|error| error.to_string())? })
+}

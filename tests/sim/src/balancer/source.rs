@@ -1,0 +1,94 @@
+//! How haproxy-gen follows marathon-lite. Events and answers travel as the JSON that the real processes exchange.
+//!
+//! It asks for all apps only when it connects or when an event calls for it. So a change without an event is noticed
+//! by the checker, and not hidden by polling.
+
+use crate::{hosts::SchedulerIndex, world::World};
+use haproxy_gen_core::source::{Apps, EVENT_TYPES, Known, Next, TaskId, read_app, read_apps, read_event};
+use marathon_lite_core::{
+    app::{AppDefinition, PathId},
+    events::Event,
+    instances::TaskInfo,
+    scheduler::View,
+};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What haproxy-gen knows about marathon-lite.
+#[derive(Debug, Default)]
+pub(super) struct Source {
+    known: Known,
+    /// The leader whose event stream is open.
+    leader: Option<SchedulerIndex>,
+    unread: Vec<Event>,
+    wants_all: bool,
+}
+
+impl Source {
+    pub(super) fn new(verdicts: BTreeMap<TaskId, bool>) -> Self {
+        Self { known: Known::with_verdicts(verdicts), ..Self::default() }
+    }
+
+    /// The apps, once marathon-lite has answered.
+    pub(super) fn apps(&self) -> Option<Apps> {
+        self.known.is_answered().then(|| self.known.apps().clone())
+    }
+
+    pub(super) fn disconnect(&mut self) {
+        self.leader = None;
+        self.unread.clear();
+    }
+
+    /// Reads the new events, and asks the leader what they leave open. Fails on JSON that the core cannot read.
+    pub(super) fn follow(&mut self, leader: Option<(SchedulerIndex, &View)>) -> Result<(), String> {
+        let mut wanted = BTreeSet::new();
+        for event in std::mem::take(&mut self.unread) {
+            let read = read_event(event.json.as_bytes()).map_err(|error| format!("{}: {error}", event.json))?;
+            match self.known.apply(read).1 {
+                Next::Nothing => {}
+                Next::Apps(apps) => wanted.extend(apps),
+                Next::All => self.wants_all = true,
+            }
+        }
+        let Some((index, view)) = leader else { return Ok(()) };
+        self.wants_all |= self.leader.replace(index) != Some(index);
+        let mut merges = Vec::new();
+        if self.wants_all {
+            let apps: Vec<Value> = view.root.apps().map(|app| app_info(view, app)).collect();
+            let reading = read_apps(json!({"apps": apps}).to_string().as_bytes());
+            merges.push(self.known.merge(reading.map_err(|error| error.to_string())?));
+            wanted.clear();
+        }
+        for id in wanted {
+            merges.push(match PathId::parse(id.as_str()).ok().and_then(|path| view.root.app(&path)) {
+                Some(app) => {
+                    let reading = read_app(json!({"app": app_info(view, app)}).to_string().as_bytes());
+                    self.known.merge_app(reading.map_err(|error| error.to_string())?)
+                }
+                None => self.known.remove(&id),
+            });
+        }
+        self.wants_all = merges.iter().any(|merge| merge.doubted);
+        let refused = merges.iter().flat_map(|merge| &merge.refused).next();
+        refused.map_or(Ok(()), |refused| Err(refused.malformed.to_string()))
+    }
+}
+
+/// An app with its tasks, as `GET /v2/apps?embed=apps.tasks` shows it.
+fn app_info(view: &View, app: &AppDefinition) -> Value {
+    let instances = view.instances.get(&app.id).into_iter().flat_map(|instances| instances.values());
+    let tasks = instances.map(|instance| TaskInfo { instance, service_ports: &[], role: "*" }.render());
+    let mut info = app.render();
+    info.insert("tasks".to_owned(), tasks.collect());
+    info.into()
+}
+
+impl World {
+    /// A scheduler of marathon-lite publishes an event.
+    pub(crate) fn publish_to_balancer(&mut self, index: SchedulerIndex, event: Event) {
+        let Some(source) = self.balancer.as_mut().map(|balancer| &mut balancer.process.source) else { return };
+        if source.leader == Some(index) && EVENT_TYPES.contains(&event.kind) {
+            source.unread.push(event);
+        }
+    }
+}

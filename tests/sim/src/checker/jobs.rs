@@ -1,0 +1,151 @@
+//! The invariants of the batch framework.
+
+use super::Checker;
+use crate::{executors::PLAN_VARIABLE, violation::Invariant, world::World};
+use batch_core::{Answer, Body, Command, ElementId, Input, JobId, Outcome, RankId, RequestId, Spec, View};
+use proto_types::{TaskId, TaskState, status::Reason};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What users asked of the batch framework, and what became of each attempt.
+#[derive(Debug, Default)]
+pub struct JobBook {
+    /// The jobs whose submission was acknowledged.
+    pub submitted: BTreeMap<JobId, Spec>,
+    unanswered: BTreeMap<RequestId, Spec>,
+    cancelled: BTreeSet<JobId>,
+    requeues: BTreeMap<JobId, u32>,
+    attempts: BTreeMap<ElementId, BTreeMap<u32, Attempt>>,
+}
+
+/// One attempt at an element, with the ranks of its tasks.
+#[derive(Debug, Default)]
+struct Attempt {
+    launched: BTreeSet<u32>,
+    finished: BTreeSet<u32>,
+    /// A scheduler has acknowledged that these have finished. Later reports on them are no reason for another run.
+    acknowledged: BTreeSet<u32>,
+    has_failed: bool,
+    is_lost: bool,
+}
+
+impl JobBook {
+    fn attempt(&mut self, task: &TaskId) -> Option<(RankId, &mut Attempt)> {
+        let id = RankId::of(task)?;
+        Some((id, self.attempts.entry(id.element).or_default().entry(id.attempt).or_default()))
+    }
+
+    /// Why this attempt is one too many, if it is. Each earlier run must have been lost, retried or requeued.
+    fn judge_launch(&self, id: RankId) -> Option<String> {
+        let retries = self.submitted.get(&id.element.job)?.retries;
+        let earlier = self.attempts.get(&id.element)?.range(..id.attempt).map(|(_, attempt)| attempt);
+        let runs: Vec<&Attempt> = earlier.filter(|one| !one.launched.is_empty() && !one.is_lost).collect();
+        let failures = runs.iter().filter(|one| one.has_failed).count() as u32;
+        let requeues = self.requeues.get(&id.element.job).copied().unwrap_or(0);
+        let allowed = requeues + failures.min(retries * (requeues + 1));
+        (runs.len() as u32 > allowed).then(|| format!("after {runs:?}, with {retries} retries and {requeues} requeues"))
+    }
+
+    fn first_lost(&self, view: &View) -> Option<String> {
+        let is_kept = |id: &JobId, spec: &Spec| view.jobs.get(id).is_some_and(|job| job.spec.name == spec.name);
+        let (id, spec) = self.submitted.iter().find(|(id, spec)| !is_kept(id, spec))?;
+        Some(format!("job {id}, {}, is gone", spec.name))
+    }
+
+    fn has_finished(&self, element: ElementId) -> bool {
+        let mut attempts = self.attempts.get(&element).into_iter().flat_map(BTreeMap::values);
+        attempts.any(|attempt| !attempt.launched.is_empty() && attempt.finished == attempt.launched)
+    }
+}
+
+impl Checker {
+    /// A user sends a request to the batch framework.
+    pub fn job_requested(&mut self, request: RequestId, command: &Command) {
+        match command {
+            Command::Submit { spec, .. } => drop(self.jobs.unanswered.insert(request, Spec::clone(spec))),
+            Command::Cancel { job, .. } => drop(self.jobs.cancelled.insert(*job)),
+            Command::Requeue { job, .. } => *self.jobs.requeues.entry(*job).or_default() += 1,
+            _ => {}
+        }
+    }
+
+    /// A new leader has read the store.
+    pub fn batch_recovered(&mut self, view: &View) {
+        if let Some(detail) = self.jobs.first_lost(view) {
+            self.violate(Invariant::NoAcknowledgedJobIsLost, detail);
+        }
+    }
+
+    /// The session reports something to the batch framework. Other invariants check that these reports are true.
+    pub fn batch_hears(&mut self, input: &Input) {
+        let (task, state, reason) = match input {
+            Input::Update(status) => (&status.task, status.state, status.reason),
+            Input::Rejected { task, .. } => (task, TaskState::Dropped, None),
+            _ => return,
+        };
+        let Some((id, attempt)) = self.jobs.attempt(task) else { return };
+        match (state, reason) {
+            (TaskState::Staging | TaskState::Starting | TaskState::Running | TaskState::Killing, _) => {}
+            (TaskState::Finished, _) => drop(attempt.finished.insert(id.rank)),
+            (TaskState::Failed, Some(Reason::CommandExecutorFailed)) => attempt.has_failed = true,
+            _ => attempt.is_lost |= !attempt.acknowledged.contains(&id.rank),
+        }
+    }
+
+    /// The batch framework carries out a deed.
+    pub fn batch_does(&mut self, body: &Body) {
+        match body {
+            Body::Accept { acceptances, .. } => {
+                let launches = acceptances.iter().flat_map(|acceptance| &acceptance.launches);
+                launches.flat_map(|launch| &launch.tasks).for_each(|task| self.batch_launches(&task.id));
+            }
+            Body::Acknowledge(status) if status.state == TaskState::Finished => {
+                let Some((id, attempt)) = self.jobs.attempt(&status.task) else { return };
+                attempt.acknowledged.insert(id.rank);
+            }
+            Body::Reply(request, Ok(Answer::Submitted(id))) => {
+                let Some(spec) = self.jobs.unanswered.remove(request) else { return };
+                if let Some(other) = self.jobs.submitted.insert(*id, spec) {
+                    self.violate(Invariant::JobNumbersNeverRepeat, format!("{id} is the number of {} too", other.name));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn batch_launches(&mut self, task: &TaskId) {
+        let Some((id, attempt)) = self.jobs.attempt(task) else { return };
+        if !attempt.launched.insert(id.rank) {
+            self.violate(Invariant::TaskIdsNeverRepeat, format!("{task} is launched again"));
+        }
+        if let Some(why) = self.jobs.judge_launch(id) {
+            self.violate(Invariant::EveryElementRunsOnce, format!("{task} is launched {why}"));
+        }
+    }
+}
+
+pub(super) fn no_acknowledged_job_is_lost(world: &World) -> Option<String> {
+    world.checker.jobs.first_lost(world.batch()?.1)
+}
+
+pub(super) fn every_job_ends(world: &World) -> Option<String> {
+    let Some((_, view)) = world.batch() else {
+        return (!world.checker.jobs.submitted.is_empty()).then(|| "the batch framework has no leader".to_owned());
+    };
+    let job = view.jobs.values().find(|job| !job.is_over())?;
+    Some(format!("job {}, {}: {:?}", job.id, job.spec.name, job.tally))
+}
+
+/// Unless a job was cancelled or its program fails, each of its elements has run to its end and is shown so.
+pub(super) fn every_element_has_run(world: &World) -> Option<String> {
+    let (book, (_, view)) = (&world.checker.jobs, world.batch()?);
+    let succeeds = |spec: &Spec| spec.environment.get(PLAN_VARIABLE).is_some_and(|plan| plan.ends_with(" 0"));
+    let mut jobs = book.submitted.iter().filter(|(id, spec)| succeeds(spec) && !book.cancelled.contains(id));
+    jobs.find_map(|(id, spec)| {
+        (0..spec.array.as_ref().map_or(1, |array| array.count())).find_map(|index| {
+            let element = view.jobs.get(id)?.elements.get(&index);
+            let is_completed = element.is_some_and(|element| element.outcome() == Some(Outcome::Completed));
+            let has_finished = book.has_finished(ElementId { job: *id, index });
+            (!is_completed || !has_finished).then(|| format!("{id}_{index} is {element:?}; finished: {has_finished}"))
+        })
+    })
+}

@@ -1,0 +1,82 @@
+//! The shell around [`Batch`]: its inputs, and what its deeds mean.
+
+use super::term::{Core, Deed, View};
+use crate::{behaviour::Behaviour, hosts::SchedulerIndex, schedulers::Objects, world::World};
+use batch_core::{Batch, Body, Command, Config, Input, RequestId};
+use durable_core::Machine;
+use framework_core::{Notice, UserCall};
+use proto_types::Filters;
+use std::time::Duration;
+
+/// Shorter than the longest cuts, so that some tasks are given up and come back.
+const LOST_AFTER: Duration = Duration::from_secs(20);
+
+impl World {
+    /// The leader of the batch framework and what it shows.
+    pub(crate) fn batch(&self) -> Option<(SchedulerIndex, &batch_core::View)> {
+        match self.leader_of(&Behaviour::Jobs)? {
+            (index, View::Batch(view)) => Some((index, view)),
+            (_, View::Marathon(_)) => None,
+        }
+    }
+
+    pub(super) fn recover_batch(&mut self, objects: &Objects) -> Result<Core, String> {
+        let config = Config { lost_after: LOST_AFTER, ..Config::default() };
+        let core = Batch::recover(config, objects, self.kernel.now.now(0)).map_err(|error| error.to_string())?;
+        self.checker.batch_recovered(&core.view());
+        Ok(Core::Batch(Box::new(core)))
+    }
+
+    pub(super) fn tell_batch(&mut self, index: SchedulerIndex, notice: Notice) {
+        let inputs = match notice {
+            Notice::Subscribed { framework, resumed, .. } => vec![Input::Subscribed { framework, resumed }],
+            Notice::Disconnected { .. } => vec![Input::Disconnected],
+            Notice::Offers(offers) => vec![Input::Offers(offers)],
+            Notice::Rescinded(offers) => vec![Input::Rescinded(offers)],
+            Notice::Updates(updates) => updates.into_iter().map(Input::Update).collect(),
+            Notice::AgentNotices(notices) => vec![Input::AgentNotices(notices)],
+            Notice::Rejected { task, rejection } => vec![Input::Rejected { task, rejection }],
+            Notice::Failure { .. } | Notice::Message { .. } | Notice::Refused { .. } => Vec::new(),
+        };
+        for input in inputs {
+            self.checker.batch_hears(&input);
+            self.give_batch(index, input);
+        }
+    }
+
+    /// Sends a client's request to the leader.
+    pub(crate) fn ask_batch(&mut self, request: RequestId, command: Command) {
+        let Some((index, _)) = self.batch() else { return };
+        self.give_batch(index, Input::Command { request, command });
+        self.settle_term(index);
+    }
+
+    /// The scheduler's core reacts to an input, if it is the batch framework's.
+    pub(super) fn give_batch(&mut self, index: SchedulerIndex, input: Input) {
+        let (now, input) = (self.kernel.now.now(0), self.tamper_batch_input(input));
+        let Some(Core::Batch(core)) = self.term_mut(index).map(|term| &mut term.core) else { return };
+        let mut effects = Vec::new();
+        core.handle(now, input, &mut effects);
+        self.tamper_batch_effects(&mut effects);
+        let Some(term) = self.term_mut(index) else { return };
+        term.hold(effects, Deed::Batch);
+    }
+
+    pub(super) fn carry_out_batch(&mut self, index: SchedulerIndex, body: Body) {
+        self.checker.batch_does(&body);
+        let call = match body {
+            Body::Accept { acceptances, all_or_nothing } => UserCall::Accept { acceptances, all_or_nothing },
+            Body::Decline(offers, refuse) => UserCall::Decline { offers, filters: Filters { refuse } },
+            Body::Kill(tasks, policy) => UserCall::Kill { tasks, policy },
+            Body::Acknowledge(status) => UserCall::Acknowledge { task: status.task, sequence: status.sequence },
+            Body::Suppress => UserCall::Suppress(Vec::new()),
+            Body::Revive => UserCall::Revive(Vec::new()),
+            Body::Reconcile(queries) => UserCall::Reconcile(queries),
+            Body::Reply(request, answer) => {
+                return self.kernel.note(format_args!("{index} answers request {}: {answer:?}", request.0));
+            }
+            Body::Record(_) => return,
+        };
+        self.ask(index, call);
+    }
+}

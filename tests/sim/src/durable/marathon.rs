@@ -1,0 +1,99 @@
+//! The shell around [`Marathon`]: its inputs, and what its deeds mean.
+
+use super::term::{Core, Deed, View};
+use crate::{behaviour::Behaviour, hosts::SchedulerIndex, schedulers::Objects, world::World};
+use durable_core::Machine;
+use framework_core::{Notice, UserCall};
+use marathon_lite_core::{
+    launch,
+    scheduler::{self, Body, Command, Config, Input, Marathon, RequestId},
+    support::Support,
+};
+use proto_types::Filters;
+
+impl World {
+    /// The leader of marathon-lite and what it shows.
+    pub(crate) fn marathon(&self) -> Option<(SchedulerIndex, &scheduler::View)> {
+        match self.leader_of(&Behaviour::Marathon)? {
+            (index, View::Marathon(view)) => Some((index, view)),
+            (_, View::Batch(_)) => None,
+        }
+    }
+
+    pub(super) fn recover_marathon(&mut self, index: SchedulerIndex, objects: &Objects) -> Result<Core, String> {
+        let role = self.framework(self.scheduler(index).framework).role.to_string();
+        let config = Config {
+            support: Support { role: role.clone(), ..Support::default() },
+            launch: launch::Settings { role, ..launch::Settings::default() },
+            ..Config::default()
+        };
+        let seed = self.kernel.chances.users.below(u64::MAX);
+        let core = Marathon::recover(config, objects, self.tamper_seed(seed).into(), self.kernel.now.now(0));
+        let core = core.map_err(|error| error.to_string())?;
+        self.checker.marathon_recovered(&core.view());
+        Ok(Core::Marathon(Box::new(core)))
+    }
+
+    pub(super) fn tell_marathon(&mut self, index: SchedulerIndex, notice: Notice) {
+        let inputs = match notice {
+            Notice::Subscribed { framework, resumed, .. } => vec![Input::Subscribed { framework, resumed }],
+            Notice::Disconnected { .. } => vec![Input::Disconnected],
+            Notice::Offers(offers) => vec![Input::Offers(offers)],
+            Notice::Rescinded(offers) => vec![Input::Rescinded(offers)],
+            Notice::Updates(updates) => updates.into_iter().map(Input::Update).collect(),
+            Notice::AgentNotices(notices) => vec![Input::AgentNotices(notices)],
+            Notice::Rejected { task, rejection } => vec![Input::Rejected { task, rejection }],
+            Notice::Failure { agent, executor: None, .. } => vec![Input::AgentLost(agent)],
+            Notice::Failure { .. } | Notice::Message { .. } | Notice::Refused { .. } => Vec::new(),
+        };
+        for input in inputs {
+            self.give_marathon(index, input);
+        }
+    }
+
+    /// Sends a client's request to the leader.
+    pub(crate) fn ask_marathon(&mut self, request: RequestId, command: Command) {
+        let Some((index, _)) = self.marathon() else { return };
+        self.give_marathon(index, Input::Command { request, command });
+        self.settle_term(index);
+    }
+
+    /// The scheduler's core reacts to an input, if it is marathon-lite's.
+    pub(super) fn give_marathon(&mut self, index: SchedulerIndex, input: Input) {
+        let (now, input) = (self.kernel.now.now(0), self.tamper_marathon_input(input));
+        let Some(Core::Marathon(core)) = self.term_mut(index).map(|term| &mut term.core) else { return };
+        let is_users_kill = matches!(input, Input::Command { command: Command::KillInstances { .. }, .. });
+        let (before, mut effects) = (core.view(), Vec::new());
+        core.handle(now, input, &mut effects);
+        let after = core.view();
+        if !is_users_kill {
+            self.checker.marathon_decides(index, (&before, &after), &effects, self.settings.always_has_room());
+        }
+        self.tamper_marathon_effects(&mut effects);
+        let Some(term) = self.term_mut(index) else { return };
+        term.hold(effects, Deed::Marathon);
+    }
+
+    pub(super) fn carry_out_marathon(&mut self, index: SchedulerIndex, body: Body) {
+        let call = match body {
+            Body::Accept(acceptance) => {
+                self.checker.marathon_launches(&acceptance);
+                UserCall::Accept { acceptances: vec![acceptance], all_or_nothing: false }
+            }
+            Body::Decline(offers, refuse) => UserCall::Decline { offers, filters: Filters { refuse } },
+            Body::Kill(task, policy) => UserCall::Kill { tasks: vec![task], policy },
+            Body::Acknowledge(status) => UserCall::Acknowledge { task: status.task, sequence: status.sequence },
+            Body::Suppress => UserCall::Suppress(Vec::new()),
+            Body::Revive => UserCall::Revive(Vec::new()),
+            Body::SetRoles(roles) => UserCall::SetRoles(roles),
+            Body::Reconcile(queries) => UserCall::Reconcile(queries),
+            Body::StartHealthProbe(task, check, probe) => return self.start_probe(index, task, check, probe),
+            Body::StopProbes(task) => return self.stop_probes(index, &task),
+            Body::Reply(request, answer) => return self.on_marathon_answer(request, &answer),
+            Body::Publish(event) => return self.publish_to_balancer(index, event),
+            // The simulated apps have no persistent volumes and no readiness checks, and nobody reads the history.
+            Body::Claim(..) | Body::GiveBack(..) | Body::StartReadinessProbe(..) | Body::Record(_) => return,
+        };
+        self.ask(index, call);
+    }
+}

@@ -1,0 +1,77 @@
+//! The sabotage switches of marathon-lite and the batch framework.
+
+use crate::{sabotage::Switch, schedulers::Objects, world::World};
+use durable_core::Effect;
+use marathon_lite_core::scheduler::{self as marathon, Command, Edit};
+use proto_types::{TaskState, time::Wall};
+
+impl World {
+    pub(super) fn tamper_objects(&self, mut objects: Objects) -> Objects {
+        if self.sabotages(Switch::JobNumberForgotten) {
+            objects.remove("last");
+        }
+        objects
+    }
+
+    pub(super) fn tamper_seed(&self, seed: u64) -> u64 {
+        if self.sabotages(Switch::InstanceIdsRepeat) { 0 } else { seed }
+    }
+
+    pub(super) fn tamper_marathon_input(&self, mut input: marathon::Input) -> marathon::Input {
+        match (self.settings.sabotage, &mut input) {
+            (Some(Switch::MinimumHealthIgnored), marathon::Input::Command { command, .. }) => {
+                if let Command::Edit { edit: Edit::UpdateApp { body, .. }, .. } = command {
+                    body["upgradeStrategy"]["minimumHealthCapacity"] = 0.into();
+                }
+            }
+            (Some(Switch::InstanceEndIgnored), marathon::Input::Update(status)) if status.state.is_terminal() => {
+                status.state = TaskState::Killing;
+            }
+            (Some(Switch::DrainHurried), marathon::Input::AgentNotices(all)) => {
+                let drains = all.notices.iter_mut().filter_map(|notice| notice.drain.as_mut());
+                drains.for_each(|drain| drain.deadline = Some(Wall(0)));
+            }
+            _ => {}
+        }
+        input
+    }
+
+    pub(super) fn tamper_marathon_effects(&self, effects: &mut [Effect<marathon::Body>]) {
+        if self.sabotages(Switch::AppAcknowledgedBeforePersist) {
+            hasten(effects, |deed| matches!(deed, marathon::Body::Reply(..)));
+        }
+    }
+
+    pub(super) fn tamper_batch_input(&mut self, mut input: batch_core::Input) -> batch_core::Input {
+        if let batch_core::Input::Update(status) = &mut input
+            && status.state == TaskState::Finished
+        {
+            if self.sabotages(Switch::JobEndIgnored) {
+                status.state = TaskState::Running;
+            } else if self.sabotages(Switch::FinishedTakenForLost) && self.kernel.chances.sabotage.once_in(5) {
+                status.state = TaskState::Gone;
+            }
+        }
+        input
+    }
+
+    pub(super) fn tamper_batch_effects(&self, effects: &mut [Effect<batch_core::Body>]) {
+        if self.sabotages(Switch::JobAcknowledgedBeforePersist) {
+            hasten(effects, |deed| matches!(deed, batch_core::Body::Reply(..)));
+        } else if self.sabotages(Switch::JobLaunchedBeforePersist) {
+            hasten(effects, |deed| matches!(deed, batch_core::Body::Accept { .. }));
+        }
+    }
+}
+
+/// Lets the chosen deeds go first, without waiting for their commit.
+fn hasten<D>(effects: &mut [Effect<D>], is_chosen: fn(&D) -> bool) {
+    for effect in effects.iter_mut() {
+        if let Effect::Do { after, deed } = effect
+            && is_chosen(deed)
+        {
+            *after = None;
+        }
+    }
+    effects.sort_by_key(|effect| !matches!(effect, Effect::Do { deed, .. } if is_chosen(deed)));
+}

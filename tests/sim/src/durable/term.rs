@@ -1,0 +1,108 @@
+//! A core with its pending writes. Deeds and views wait until the commits before them are stored.
+
+use super::probes::Probes;
+use batch_core::Batch;
+use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
+use marathon_lite_core::scheduler::{self as marathon, Marathon};
+use std::collections::VecDeque;
+
+#[derive(Debug)]
+pub(super) enum Core {
+    Marathon(Box<Marathon>),
+    Batch(Box<Batch>),
+}
+
+#[derive(Debug)]
+pub(super) enum Deed {
+    Marathon(marathon::Body),
+    Batch(batch_core::Body),
+}
+
+/// What a core shows to its clients.
+#[derive(Debug)]
+pub enum View {
+    /// Apps and their instances.
+    Marathon(Box<marathon::View>),
+    /// Jobs.
+    Batch(Box<batch_core::View>),
+}
+
+/// The state of one leader of a framework.
+#[derive(Debug)]
+pub struct Term {
+    /// The newest view of which everything is stored.
+    pub shown: View,
+    pub(super) core: Core,
+    pub(super) probes: Probes,
+    views: VecDeque<(CommitNumber, View)>,
+    held: VecDeque<(Option<CommitNumber>, Deed)>,
+    unsent: Vec<ObjectWrite>,
+    issued: CommitNumber,
+    sent: CommitNumber,
+    stored: CommitNumber,
+}
+
+impl Core {
+    fn view(&self) -> View {
+        match self {
+            Self::Marathon(core) => View::Marathon(Box::new(core.view())),
+            Self::Batch(core) => View::Batch(Box::new(core.view())),
+        }
+    }
+}
+
+impl Term {
+    pub(super) fn new(core: Core) -> Self {
+        Self {
+            shown: core.view(),
+            core,
+            probes: Probes::default(),
+            views: VecDeque::new(),
+            held: VecDeque::new(),
+            unsent: Vec::new(),
+            issued: CommitNumber(0),
+            sent: CommitNumber(0),
+            stored: CommitNumber(0),
+        }
+    }
+
+    /// Takes the effects of one input.
+    pub(super) fn hold<D>(&mut self, effects: Vec<Effect<D>>, wrap: fn(D) -> Deed) {
+        for effect in effects {
+            match effect {
+                Effect::Commit(number, writes) => {
+                    self.unsent.extend(writes);
+                    self.issued = number;
+                }
+                Effect::Do { after, deed } => self.held.push_back((after, wrap(deed))),
+            }
+        }
+        self.views.pop_back_if(|(number, _)| *number == self.issued);
+        self.views.push_back((self.issued, self.core.view()));
+        self.show();
+    }
+
+    /// The commits to write next, as one batch. Only one batch is under way at a time.
+    pub(super) fn next_write(&mut self) -> Option<(CommitNumber, Vec<ObjectWrite>)> {
+        (self.sent == self.stored && self.issued > self.sent).then(|| {
+            self.sent = self.issued;
+            (self.sent, std::mem::take(&mut self.unsent))
+        })
+    }
+
+    pub(super) fn on_stored(&mut self, number: CommitNumber) {
+        self.stored = number;
+        self.show();
+    }
+
+    pub(super) fn next_deed(&mut self) -> Option<Deed> {
+        let next = self.held.pop_front_if(|(after, _)| after.is_none_or(|number| number <= self.stored));
+        next.map(|(_, deed)| deed)
+    }
+
+    fn show(&mut self) {
+        while let Some((_, view)) = self.views.pop_front_if(|(number, _)| *number <= self.stored) {
+            self.shown = view;
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! A user who creates, updates, scales, restarts and deletes apps and a pod.
+
+use crate::{kernel::Event, world::World};
+use marathon_lite_core::{
+    app::PathId,
+    run_spec::RunSpec,
+    scheduler::{Answer, Command, Edit, Refused, RequestId, View},
+};
+use serde_json::{Value, json};
+
+/// The settings that an app or pod has in all its versions.
+struct Template {
+    id: &'static str,
+    is_pod: bool,
+    minimum_health: f64,
+    over_capacity: f64,
+    drain_seconds: u32,
+}
+
+const TEMPLATES: [Template; 4] = [
+    Template { id: "/web", is_pod: false, minimum_health: 1.0, over_capacity: 1.0, drain_seconds: 30 },
+    Template { id: "/shop/api", is_pod: false, minimum_health: 0.5, over_capacity: 0.0, drain_seconds: 10 },
+    Template { id: "/shop/cart", is_pod: false, minimum_health: 1.0, over_capacity: 0.0, drain_seconds: 0 },
+    Template { id: "/pod", is_pod: true, minimum_health: 1.0, over_capacity: 0.5, drain_seconds: 0 },
+];
+
+const INSTANCES_MAX: u64 = 4;
+
+/// The part of an app or pod that the user changes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Definition {
+    /// The command of its tasks. Tasks whose command starts with `serve` pass health checks, and others never do.
+    pub command: String,
+    /// The number of instances.
+    pub instances: u32,
+}
+
+impl Definition {
+    /// The definition that a view has for this path.
+    #[must_use]
+    pub fn find(view: &View, id: &PathId) -> Option<Self> {
+        let spec = RunSpec::find(&view.root, id)?;
+        Some(Self { command: spec.labels().get("command")?.clone(), instances: spec.instances() })
+    }
+
+    /// How many of so many instances of an app or pod must stay healthy.
+    #[must_use]
+    pub fn healthy_minimum(id: &PathId, instances: u32) -> usize {
+        let template = TEMPLATES.iter().find(|template| template.id == id.as_str());
+        template.map_or(0, |template| (f64::from(instances) * template.minimum_health).ceil() as usize)
+    }
+
+    /// Whether tasks with this command pass health checks.
+    #[must_use]
+    pub fn serves(command: &str) -> bool {
+        command.starts_with("serve")
+    }
+}
+
+impl Template {
+    /// The request that creates or replaces it.
+    fn edit(&self, id: &PathId, definition: &Definition, exists: bool) -> Edit {
+        let id = id.clone();
+        match (self.is_pod, exists) {
+            (false, false) => Edit::CreateApp(self.app(definition)),
+            (false, true) => Edit::UpdateApp { id, body: self.app(definition), partial: false, create: false },
+            (true, false) => Edit::CreatePod(self.pod(definition)),
+            (true, true) => Edit::UpdatePod { id, body: self.pod(definition) },
+        }
+    }
+
+    fn app(&self, Definition { command, instances }: &Definition) -> Value {
+        json!({
+            "id": self.id, "cmd": command, "instances": instances, "cpus": 0.25, "mem": 64,
+            "portDefinitions": [{"port": 0}],
+            "labels": {
+                "command": command,
+                "HAPROXY_GROUP": "external",
+                "HAPROXY_0_VHOST": format!("{}.test", self.id[1..].replace('/', "-")),
+                "PROFFER_DRAIN_SECONDS": self.drain_seconds.to_string(),
+            },
+            "healthChecks": [{"protocol": "TCP", "intervalSeconds": 2, "timeoutSeconds": 1, "gracePeriodSeconds": 20}],
+            "maxLaunchDelaySeconds": 10,
+            "upgradeStrategy": self.upgrade_strategy(),
+            "unreachableStrategy": unreachable_strategy(),
+        })
+    }
+
+    fn pod(&self, Definition { command, instances }: &Definition) -> Value {
+        let container = |name: &str| json!({"name": name, "exec": {"command": {"shell": command}}, "resources": {"cpus": 0.1, "mem": 32}});
+        json!({
+            "id": self.id,
+            "labels": {"command": command},
+            "containers": [container("main"), container("sidecar")],
+            "scaling": {"kind": "fixed", "instances": instances},
+            "scheduling": {
+                "backoff": {"maxLaunchDelay": 10},
+                "upgrade": self.upgrade_strategy(),
+                "unreachableStrategy": unreachable_strategy(),
+            },
+        })
+    }
+
+    fn upgrade_strategy(&self) -> Value {
+        json!({"minimumHealthCapacity": self.minimum_health, "maximumOverCapacity": self.over_capacity})
+    }
+}
+
+/// Shorter than the longest cuts, so that some instances are replaced or forgotten and then come back.
+fn unreachable_strategy() -> Value {
+    json!({"inactiveAfterSeconds": 10, "expungeAfterSeconds": 40})
+}
+
+impl World {
+    pub(crate) fn on_app_user_acts(&mut self) {
+        self.plan_request(Event::AppUserActs);
+        let template = &TEMPLATES[self.kernel.chances.users.index(TEMPLATES.len())];
+        let (Some((_, view)), Ok(id)) = (self.marathon(), PathId::parse(template.id)) else { return };
+        let present = Definition::find(view, &id);
+        let instance = view.instances.get(&id).and_then(|instances| instances.keys().next().cloned());
+        let (request, exists) = (self.next_request(), present.is_some());
+        let chance = &mut self.kernel.chances.users;
+        let (count, force) = (1 + chance.below(INSTANCES_MAX) as u32, self.behaving || chance.once_in(2));
+        let release = |word: &str, instances| Some(Definition { command: format!("{word} {request}"), instances });
+        let wanted = match (present, chance.below(16)) {
+            // After the faults, the user only replaces versions that never become healthy.
+            (Some(old), _) if self.behaving && !Definition::serves(&old.command) => release("serve", old.instances),
+            _ if self.behaving => return,
+            (None, _) | (_, 0) => release("serve", count),
+            (Some(_), 1) => None,
+            (Some(old), 2..=3) if !template.is_pod => release("hang", old.instances),
+            (Some(old), 4..=7) => Some(Definition { instances: count, ..old }),
+            (Some(_), 8) if !template.is_pod => {
+                let restart = Command::Edit { edit: Edit::RestartApp(id.clone()), force, dry_run: false };
+                self.kernel.note(format_args!("request {request}: restart {id}"));
+                return self.ask_marathon(RequestId(request), restart);
+            }
+            (Some(_), 9) => {
+                let instances = instance.into_iter().collect();
+                self.kernel.note(format_args!("request {request}: kill {instances:?}"));
+                let kill = Command::KillInstances { instances, scale: false, wipe: false, force };
+                return self.ask_marathon(RequestId(request), kill);
+            }
+            (Some(old), _) => release("serve", old.instances),
+        };
+        let edit = match &wanted {
+            Some(definition) => template.edit(&id, definition, exists),
+            None if template.is_pod => Edit::DeletePod(id.clone()),
+            None => Edit::DeleteApp(id.clone()),
+        };
+        self.kernel.note(format_args!("request {request}: make {id} {wanted:?}, force: {force}"));
+        self.checker.app_requested(RequestId(request), id, wanted);
+        self.ask_marathon(RequestId(request), Command::Edit { edit, force, dry_run: false });
+    }
+
+    pub(crate) fn on_marathon_answer(&mut self, request: RequestId, answer: &Result<Answer, Refused>) {
+        match answer {
+            Ok(_) => self.kernel.note(format_args!("request {} is done", request.0)),
+            Err(refused) => self.kernel.note(format_args!("request {} is refused: {refused:?}", request.0)),
+        }
+        self.checker.app_request_answered(request, answer.is_ok());
+    }
+}
