@@ -3,7 +3,7 @@
 use prost::Message;
 use std::{env, error::Error, path::PathBuf};
 
-const PROTOS: [&str; 16] = [
+const PROTOS: [&str; 18] = [
     "v1/types.proto",
     "v1/scheduler.proto",
     "v1/executor.proto",
@@ -15,11 +15,13 @@ const PROTOS: [&str; 16] = [
     "v1/history.proto",
     "v1/rehearsal.proto",
     "v1/terminal.proto",
+    "v1/backup.proto",
     "storage/v1/registry.proto",
     "storage/v1/journal.proto",
     "storage/v1/launcher.proto",
     "storage/v1/framework.proto",
     "storage/v1/objects.proto",
+    "storage/v1/backup.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

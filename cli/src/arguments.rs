@@ -1,8 +1,8 @@
 //! The commands of the command line.
 
 use crate::{
-    completions, copy, demo, exec, files, generate, history, job, kill, lists, logs, maintenance, map, role, roles,
-    run, security, services, slurm, status, teardown, top, up, why,
+    backup, completions, copy, demo, exec, files, generate, history, job, kill, lists, logs, maintenance, map, role,
+    roles, run, security, services, slurm, status, teardown, top, up, why,
 };
 use clap::{CommandFactory, Parser, Subcommand};
 
@@ -71,6 +71,9 @@ pub(crate) enum Command {
     Role(role::Options),
     /// Plan maintenance of agents.
     Maintenance(maintenance::Options),
+    /// Back up the cluster, and restore it.
+    #[command(subcommand)]
+    Backup(Box<backup::Action>),
     /// Remove a framework permanently and kill its tasks.
     Teardown(teardown::Options),
     /// Create and withdraw tokens for agents, masters, services and users.

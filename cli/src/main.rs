@@ -6,6 +6,7 @@
 
 mod agent;
 mod arguments;
+mod backup;
 mod completions;
 mod copy;
 mod demo;
@@ -149,6 +150,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Why(options) => why::run(options).await,
         Command::Role(options) => role::run(options).await,
         Command::Maintenance(options) => maintenance::run(options).await,
+        Command::Backup(action) => backup::run(*action).await,
         Command::Teardown(options) => teardown::run(options).await,
         Command::Status(options) => status::run(options).await,
         Command::Token(action) => security::token::run(action).await,

@@ -32,6 +32,8 @@ pub(crate) enum Message {
         /// Where the answer goes.
         answer: oneshot::Sender<Result<Answer, Refused>>,
     },
+    /// An operator has seen the report about a restore. The sender is told once that is stored.
+    ConfirmRestore(oneshot::Sender<()>),
     /// A probe found something out.
     Input(Input),
     /// This is to be kept. The core never sees it.
@@ -208,6 +210,10 @@ impl Shell for MarathonShell {
                     false => Input::CommandOf { caller, request, command: *command },
                 };
                 self.handle(keeper, input);
+            }
+            Message::ConfirmRestore(done) => {
+                self.handle(keeper, Input::ConfirmRestore);
+                self.kept.push_back((keeper.last_ticket(), done));
             }
             Message::Keep { key, value, done } => {
                 let ticket = keeper.store(key.to_owned(), value.to_string().into_bytes());

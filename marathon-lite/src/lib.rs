@@ -88,6 +88,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let console = Console { seat: Arc::clone(&api.seat), proxy: Arc::clone(&api.proxy), cluster };
     let guard = instance.guard(&options.instance, routes()).with_origins(&options.access_control_allow_origin);
     let guard = guard.with_error_pages(web_console::error_pages);
-    let service = Service { listeners: vec![listener], guard, router: console::around(api::router(api), console) };
+    let router = console::around(api::router(api), console).merge(instance.backup_router(&options.instance));
+    let service = Service { listeners: vec![listener], guard, router };
     Ok(instance.run(&MarathonOffice { options, secrets, metrics }, service, ready).await?)
 }

@@ -8,7 +8,9 @@ use crate::{
     events::Events,
 };
 use access::Identity;
+use framework_durable::{backup::Release, proxy::Unanswered};
 use marathon_lite_core::scheduler::{Answer, Command, Refused, View};
+use proto_types::problem::Problem;
 use serde_json::Value;
 use std::{ops::Deref, sync::Arc};
 
@@ -99,5 +101,13 @@ impl Term {
     /// Stores something for the next leader; says whether that is done.
     async fn keep(&self, key: &'static str, value: Value) -> bool {
         self.request(|done| Message::Keep { key, value, done }).await.is_ok()
+    }
+}
+
+impl Release for Term {
+    async fn release(&self) -> Result<Option<Problem>, Unanswered> {
+        let problem = self.view().restore.problem(framework_durable::now().wall);
+        self.request(Message::ConfirmRestore).await?;
+        Ok(problem)
     }
 }

@@ -2,12 +2,9 @@
 
 use crate::Error;
 use clap::Args;
-use coordination::{Address, Candidate, Embedded, Store, ZooKeeper};
+use coordination::{Address, Candidate, Embedded, Store, ZooKeeper, restore::unreached_epoch};
 use proto_types::{ClusterId, Epoch};
-use std::{
-    path::PathBuf,
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
+use std::{path::PathBuf, time::Duration};
 
 /// How long the command waits for its turn. Where masters stand for election it would wait for ever.
 const TURN: Duration = Duration::from_secs(30);
@@ -15,7 +12,7 @@ const TURN: Duration = Duration::from_secs(30);
 /// What `master adopt` takes.
 #[derive(Debug, Clone, Args)]
 pub struct Adopt {
-    /// Id of the cluster whose registry was lost. Agents name it in their logs.
+    /// Id of the cluster whose registry was lost. It is in the file cluster-id in a master's --dir.
     #[arg(value_name = "CLUSTER")]
     pub cluster: ClusterId,
     /// ZooKeeper address for the new registry: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
@@ -37,7 +34,7 @@ pub struct Adopt {
 /// # Errors
 /// There is a registry, or where it should be cannot be reached.
 pub async fn adopt(adopt: Adopt) -> Result<Epoch, Error> {
-    let above = Epoch(adopt.above.unwrap_or_else(hours_since_1970));
+    let above = adopt.above.map_or_else(unreached_epoch, Epoch);
     let candidate = Candidate { cluster: Some(adopt.cluster), adopts_above: Some(above), ..Candidate::default() };
     let begun = match adopt.zk {
         None => Embedded::new(adopt.dir).begin(candidate).await,
@@ -50,8 +47,4 @@ pub async fn adopt(adopt: Adopt) -> Result<Epoch, Error> {
     let term = begun.map_err(Error::Adoption)?;
     term.log.close().await;
     Ok(above)
-}
-
-fn hours_since_1970() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs() / 3600)
 }

@@ -16,6 +16,7 @@ use proto_types::{
     Epoch, Now,
     files::OpenData,
     link::{REGISTRATION_PING, RefusedReason, ToAgent},
+    registry::RegistryChange,
     scheduling::{NumberedEvent, Refusal, Reply},
     time::{Monotonic, Wall},
 };
@@ -88,6 +89,8 @@ pub(crate) enum Message {
         link: LinkId,
         request: OpenData,
     },
+    /// Asks for the whole registry.
+    Snapshot(oneshot::Sender<Vec<RegistryChange>>),
     Input(Input),
 }
 
@@ -224,6 +227,7 @@ impl Driver {
                 }
                 self.handle(input);
             }
+            Message::Snapshot(answer) => drop(answer.send(self.core.snapshot())),
             Message::Link { link, messages } => drop(self.links.insert(link, messages)),
             Message::Subscribe { connection, events, input } => {
                 self.connections.insert(connection, events);

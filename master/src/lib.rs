@@ -25,6 +25,7 @@ mod outbox;
 mod queue;
 mod read_model;
 mod registry;
+mod restore;
 mod routes;
 mod rpc;
 mod security;
@@ -35,10 +36,11 @@ mod weights;
 
 pub use adopt::{Adopt, adopt};
 pub use options::Options;
+pub use restore::{MasterRestore, RestoreError};
 pub use routes::routes;
 pub use security::Error as SecurityError;
 
-use coordination::{Address, Embedded, Masters, Store, ZooKeeper};
+use coordination::{Address, Embedded, IdFile, Masters, Store, ZooKeeper};
 use handle::Handle;
 use kit::{guard::Guard, shutdown::CancellationToken};
 use membership::{Member, Setup};
@@ -69,6 +71,9 @@ pub enum Error {
         #[source]
         source: coordination::Error,
     },
+    /// The registry is empty or another cluster's, and this master's directory knows a cluster.
+    #[error("{0}")]
+    RegistryMissing(String),
     /// The term ended, and the log cannot be read again.
     #[error("the registry cannot be opened again after this master lost the leadership")]
     Lost(#[source] coordination::Error),
@@ -89,7 +94,10 @@ impl Error {
     /// Whether the command was asked for wrongly, rather than failing.
     #[must_use]
     pub fn is_usage(&self) -> bool {
-        matches!(self, Self::Listen(_) | Self::Advertise(_) | Self::Security(_) | Self::Registry { .. })
+        matches!(
+            self,
+            Self::Listen(_) | Self::Advertise(_) | Self::Security(_) | Self::Registry { .. } | Self::RegistryMissing(_)
+        )
     }
 }
 
@@ -99,10 +107,11 @@ impl Error {
 /// # Errors
 /// If it cannot listen or its log cannot be used.
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
+    let id_file = IdFile::of_master(&options.dir);
     match options.zk.clone() {
-        None => run_on(&Embedded::new(options.dir.clone()), options, stop, ready).await,
+        None => run_on(&Embedded::new(options.dir.clone()).with_id_file(id_file), options, stop, ready).await,
         Some(address) => {
-            let store = ZooKeeper::new(address).with_session_timeout(options.zk_session_timeout);
+            let store = ZooKeeper::new(address).with_session_timeout(options.zk_session_timeout).with_id_file(id_file);
             run_on(&store, options, stop, ready).await
         }
     }

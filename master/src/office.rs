@@ -3,13 +3,15 @@
 use crate::{
     Error, Options, SecurityError,
     driver::Driver,
+    events,
     handle::Handle,
     metrics::Metrics,
     read_model::ReadModel,
     security::{Keeper, Security},
 };
-use coordination::{Candidate, Fate, Store, Term};
+use coordination::{Candidate, Fate, IdFile, Store, Term};
 use kit::{shutdown::CancellationToken, web::Health};
+use proto_types::{ClusterId, wording::shell_word};
 use std::{sync::Arc, time::Duration};
 
 /// Before the registry is tried again, if it could not be opened after a term: so that a disk that stays full does not
@@ -55,13 +57,15 @@ impl Office {
                     self.stop.run_until_cancelled(tokio::time::sleep(PAUSE)).await;
                     continue;
                 }
-                begun => begun.map_err(|source| cannot_begin(&candidate, elected, source))?,
+                begun => begun.map_err(|source| cannot_begin(&candidate, &self.options, source))?,
             };
             // From now on another cluster's log, or an empty one, is somebody's mistake.
             candidate.cluster = Some(term.cluster.clone());
             let Some(fate) = Box::pin(self.lead(term, &mut tell)).await? else { return Ok(()) };
             if let Fate::Outranked(seen) = fate {
                 candidate.above = candidate.above.max(Some(seen));
+                let summary = format!("The registry was restored from a copy: it lacks changes of epoch {seen}");
+                self.security.member.record_event(events::restored(summary));
             }
             tracing::warn!(why = %kit::exit::chain(&fate), "this master is no longer the leader; standing by");
         }
@@ -127,9 +131,27 @@ impl Office {
     }
 }
 
-fn cannot_begin(candidate: &Candidate, elected: bool, source: coordination::Error) -> Error {
-    match candidate.cluster {
-        Some(_) => Error::Lost(source),
-        None => Error::Registry { option: if elected { "--zk" } else { "--dir" }, source },
+fn cannot_begin(candidate: &Candidate, options: &Options, source: coordination::Error) -> Error {
+    match source {
+        coordination::Error::Emptied { wanted, .. } => registry_missing(options, &wanted, "is empty"),
+        coordination::Error::WrongCluster { wanted, found, .. } => {
+            registry_missing(options, &wanted, &format!("belongs to cluster {found}"))
+        }
+        source if candidate.cluster.is_some() => Error::Lost(source),
+        source => Error::Registry { option: if options.zk.is_some() { "--zk" } else { "--dir" }, source },
     }
+}
+
+fn registry_missing(options: &Options, cluster: &ClusterId, state: &str) -> Error {
+    let directory = options.dir.to_string_lossy();
+    let (flag, place) = match &options.zk {
+        Some(address) => ("--zk", address.to_string()),
+        None => ("--dir", shell_word(&directory).into_owned()),
+    };
+    Error::RegistryMissing(format!(
+        "this master belongs to cluster {cluster}, but the registry in {place} {state}. It was wiped, or {flag} is \
+         wrong. Tasks keep running. Correct {flag}, or restore a backup with `proffer backup restore FILE`, or recover \
+         without one with `proffer master adopt {cluster} {flag} {place}`. To leave the cluster for good, remove {}",
+        IdFile::of_master(&options.dir).path().display()
+    ))
 }

@@ -61,7 +61,7 @@ const OPERATORS: [Route; 21] = [
     call!("Operator", "UnreserveResources", Operate).changes("unreserve"),
 ];
 
-const ACCESS: [Route; 9] = [
+const ACCESS: [Route; 10] = [
     call!("Access", "WhoAmI", Caller),
     call!("Access", "GetAccess", Caller),
     call!("Access", "CreateToken", Caller).changes("create token"),
@@ -71,6 +71,7 @@ const ACCESS: [Route; 9] = [
     call!("Access", "RemoveUser", Operate).changes("remove user"),
     call!("Access", "ChangeAuthority", Operate).changes("change certificate authority"),
     call!("Access", "ListAudit", Operate),
+    call!("Backup", "ReadBackup", Operate).changes("create backup").stream(),
 ];
 
 const MONITORING: [Route; 12] = [

@@ -8,11 +8,12 @@ use proffer_framework::Context;
 use proffer_proto::v1;
 use tokio::sync::oneshot;
 
-/// What a client wants.
-pub(crate) struct Message {
-    pub(crate) command: Command,
-    /// Where the answer goes.
-    pub(crate) answer: oneshot::Sender<Result<Answer, Refused>>,
+/// Something for the driver.
+pub(crate) enum Message {
+    /// What a client wants, and where the answer goes.
+    Command { command: Command, answer: oneshot::Sender<Result<Answer, Refused>> },
+    /// What a background task has found out.
+    Input(Input),
 }
 
 /// The batch framework's part of the driver.
@@ -40,9 +41,13 @@ impl Shell for BatchShell {
         })
     }
 
-    fn on_message(&mut self, keeper: &mut Keeper<Batch>, Message { command, answer }: Message) {
-        let request = RequestId(self.requests.add(answer));
-        keeper.handle(Input::Command { request, command });
+    fn on_message(&mut self, keeper: &mut Keeper<Batch>, message: Message) {
+        keeper.handle(match message {
+            Message::Command { command, answer } => {
+                Input::Command { request: RequestId(self.requests.add(answer)), command }
+            }
+            Message::Input(input) => input,
+        });
     }
 
     fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, deed: Body) {

@@ -13,6 +13,7 @@ mod keys;
 mod metrics;
 mod office;
 mod options;
+mod restore;
 mod survey;
 mod term;
 
@@ -49,7 +50,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let service = Service {
         listeners: socket.into_iter().chain([listener]).collect(),
         guard: instance.guard(&options.instance, routes()).with_error_pages(web_console::error_pages),
-        router: api::router(api),
+        router: api::router(api).merge(instance.backup_router(&options.instance)),
     };
     instance.run(&BatchOffice { options, metrics }, service, ready).await
 }

@@ -1,9 +1,8 @@
 //! What this instance does when it is its turn to lead.
 
 use crate::{Options, agents::Agents, driver::BatchShell, metrics::Metrics, term::Term};
-use batch_core::Batch;
+use batch_core::{Batch, Input, RestoreCheck};
 use coordination::Objects;
-use durable_core::Machine;
 use framework_durable::{Error, Instance, Keeper, Office, Taken};
 use proffer_framework::{Framework, MasterAddress, operator::Operator};
 use proto_types::Role;
@@ -36,11 +35,13 @@ impl Office for BatchOffice {
         let core = Batch::recover(config, stored, framework_durable::now())
             .map_err(|error| Error::Stored(error.to_string()))?;
         let masters = MasterAddress::list(&options.instance.master).map_err(Error::Framework)?;
-        let (common, messages) = framework_durable::Term::new(core.view(), framework.handle(), PATIENCE);
+        let mut keeper = Keeper::new(core, objects, framework.handle());
+        let view = Arc::unwrap_or_clone(keeper.handle(Input::RestoreCheck(RestoreCheck::Begin)));
+        let (common, messages) = framework_durable::Term::new(view, framework.handle(), PATIENCE);
         let operator = Operator::of(masters);
         let role = Role::new(&options.role).map_err(|error| Error::Framework(proffer_framework::Error::Role(error)))?;
         let term = Arc::new(Term { common, agents: Agents::new(operator.clone()), operator, role, derive_key });
-        let keeper = Keeper::new(core, objects, framework.handle());
+        crate::restore::check(&term);
         Ok((Taken { shell: BatchShell::default(), keeper, term, messages }, framework))
     }
 }

@@ -68,7 +68,7 @@ impl Survey {
         if findings.needs_cluster && self.asking.as_ref().is_none_or(|last| last.1.is_finished() && is_due(last)) {
             self.ask(term);
         }
-        findings.problems
+        term.view().restore_problem().into_iter().chain(findings.problems).collect()
     }
 
     fn ask(&mut self, term: &Term) {

@@ -4,7 +4,14 @@ use crate::{agents::Agents, api::Failure, driver::Message};
 use batch_core::{Answer, Command, DeriveKey, View};
 use proffer_framework::operator::Operator;
 use proto_types::Role;
-use std::ops::Deref;
+use std::{ops::Deref, time::Duration};
+use tokio::time::timeout_at;
+
+/// For this long after the start of a term, submissions wait for the check for a restore.
+const CHECK_PATIENCE: Duration = Duration::from_secs(20);
+
+/// The same while no master answers.
+const SUBSCRIPTION_PATIENCE: Duration = Duration::from_secs(5);
 
 /// A term.
 pub(crate) struct Term {
@@ -29,11 +36,21 @@ impl Deref for Term {
 }
 
 impl Term {
+    /// Waits at the start of a term, until it is known whether job numbers were used after a backup.
+    pub(crate) async fn await_restore_check(&self) {
+        let mut views = self.views();
+        let checked = views.wait_for(|view| !view.restore.is_checking() || view.restore.is_held());
+        drop(timeout_at((self.begun() + SUBSCRIPTION_PATIENCE).into(), checked).await);
+        // Without a master, the check cannot end, and jobs are accepted all the same.
+        let checked = views.wait_for(|view| !view.restore.is_checking() || view.restore.is_held() || !view.subscribed);
+        drop(timeout_at((self.begun() + CHECK_PATIENCE).into(), checked).await);
+    }
+
     /// Puts a command to the core and waits until what came of it is stored.
     ///
     /// # Errors
     /// Why it was not done; or that nobody knows yet.
     pub(crate) async fn ask(&self, command: Command) -> Result<Answer, Failure> {
-        Ok(self.request(|answer| Message { command, answer }).await??)
+        Ok(self.request(|answer| Message::Command { command, answer }).await??)
     }
 }

@@ -43,6 +43,7 @@ impl<S: Shell> Driver<S> {
     /// The driver of a term that begins.
     pub(crate) fn new(taken: Taken<S>, member: Member, changes: watch::Sender<u64>) -> Self {
         let Taken { shell, keeper, term, messages } = taken;
+        term.set_exporter(keeper.exporter());
         // It sets its clock when it is first woken.
         term.inbox().wake();
         Self { shell, keeper, term, messages, member, changes, ticks: false, end: None }

@@ -21,6 +21,22 @@ pub enum Error {
         #[source]
         source: coordination::Error,
     },
+    /// The store is empty or somebody else's, and the directory knows another one.
+    #[error(
+        "{option}: the framework's state is missing. It was wiped, or {option} is wrong. Tasks keep running. Correct \
+         {option}, or restore a backup with `proffer backup restore FILE`. To start without the state, which may kill \
+         the framework's tasks, remove {}",
+        .id_file.display()
+    )]
+    StateMissing {
+        /// The flag that says where the store is.
+        option: &'static str,
+        /// The file that names the store.
+        id_file: std::path::PathBuf,
+    },
+    /// A restore has created the store, and not filled it.
+    #[error("a restore of the framework's state has not finished; run `proffer backup restore` again")]
+    RestoreUnfinished,
     /// The term ended, and the store cannot be read again.
     #[error("the store cannot be opened again after a term ended")]
     Lost(#[source] coordination::Error),
@@ -42,6 +58,7 @@ impl Error {
         use proffer_framework::Error as Framework;
         match self {
             Self::Listen(_) | Self::Advertise(_) | Self::Join(_) | Self::Store { .. } => true,
+            Self::StateMissing { .. } | Self::RestoreUnfinished => true,
             Self::Framework(error) => matches!(
                 error,
                 Framework::Role(_) | Framework::Address { .. } | Framework::Election { .. } | Framework::IdFile { .. }

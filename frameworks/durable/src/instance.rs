@@ -2,14 +2,14 @@
 
 use crate::{Defaults, Error, Office, Options, Seat, Shell, proxy::Proxy, terms};
 use axum::Router;
-use coordination::{Address, Embedded, ObjectChange, Store, ZooKeeper};
+use coordination::{Address, Embedded, IdFile, ObjectChange, Store, ZooKeeper};
 use kit::{gate::Table, guard::Guard, listen::Listener, shutdown::CancellationToken};
 use membership::{Member, Setup};
 use proffer_framework::{Builder, Framework};
 use std::{net::SocketAddr, sync::Arc};
 
 /// Where the framework's id is kept: in the directory, or below the path in ZooKeeper.
-const ID_NAME: &str = "framework-id";
+pub(crate) const ID_NAME: &str = "framework-id";
 
 /// One process of a framework. `T` is its term.
 pub struct Instance<T> {
@@ -22,6 +22,7 @@ pub struct Instance<T> {
     /// Its role, such as `batch`.
     pub(crate) role: &'static str,
     pub(crate) store: Box<dyn Store<ObjectChange>>,
+    pub(crate) id_file: IdFile,
     /// Is cancelled when the process is asked to stop.
     pub(crate) stop: CancellationToken,
 }
@@ -46,9 +47,13 @@ impl<T> Instance<T> {
         options: &Options<D>,
         stop: CancellationToken,
     ) -> Result<Option<(Self, Listener)>, Error> {
+        let id_file = IdFile::of_framework(&options.dir);
         let store: Box<dyn Store<ObjectChange>> = match options.zk.clone() {
-            None => Box::new(Embedded::objects(options.dir.clone())),
-            Some(address) => Box::new(ZooKeeper::objects(address).with_session_timeout(options.zk_session_timeout)),
+            None => Box::new(Embedded::objects(options.dir.clone()).with_id_file(id_file.clone())),
+            Some(address) => {
+                let store = ZooKeeper::objects(address).with_session_timeout(options.zk_session_timeout);
+                Box::new(store.with_id_file(id_file.clone()))
+            }
         };
         kit::limits::raise_open_files();
         // Whoever was first has set the same.
@@ -59,7 +64,7 @@ impl<T> Instance<T> {
         let electors = options.zk.as_ref().map(Address::servers).unwrap_or_default();
         let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
         let seat = Arc::new(Seat::new(address, store.leader()));
-        Ok(Some((Self { member, seat, bound, role: D::NAME, store, stop }, listener)))
+        Ok(Some((Self { member, seat, bound, role: D::NAME, store, id_file, stop }, listener)))
     }
 
     /// The address of its pages.

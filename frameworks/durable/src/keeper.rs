@@ -1,6 +1,6 @@
 //! The core with its store: what it wants done waits until everything that it rests on is stored.
 
-use crate::storage::{Storage, Ticket, Written};
+use crate::storage::{Exporter, Storage, Ticket, Written};
 use coordination::{Objects, objects::CommitError};
 use durable_core::{CommitNumber, Effect, Machine};
 use proffer_framework::Handle;
@@ -66,6 +66,12 @@ impl<M: Machine> Keeper<M> {
     /// Stores something that the core knows nothing of.
     pub fn store(&mut self, key: String, value: Vec<u8>) -> Ticket {
         self.storage.push([(key, Some(value))])
+    }
+
+    /// The ticket of everything that is to be stored so far.
+    #[must_use]
+    pub const fn last_ticket(&self) -> Ticket {
+        self.storage.last()
     }
 
     /// Stores, or removes, things that the core has taken in already.
@@ -135,6 +141,10 @@ impl<M: Machine> Keeper<M> {
     #[must_use]
     pub fn held(&self) -> usize {
         self.held.len()
+    }
+
+    pub(crate) fn exporter(&self) -> Exporter {
+        self.storage.exporter.clone()
     }
 
     /// Whether nothing waits to be stored or done.

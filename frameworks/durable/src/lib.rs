@@ -13,6 +13,7 @@
 //! requests on to the leader.
 
 mod announce;
+pub mod backup;
 mod clock;
 mod driver;
 mod error;
@@ -23,6 +24,7 @@ mod office;
 mod options;
 pub mod proxy;
 pub mod rehearsal;
+mod restore;
 mod seat;
 mod shell;
 mod storage;
@@ -37,6 +39,7 @@ pub use instance::{Instance, Service};
 pub use keeper::Keeper;
 pub use office::{Office, Taken, TermOf};
 pub use options::{Defaults, Options, time_of_at_least};
+pub use restore::{FrameworkRestore, RestoreError};
 pub use seat::Seat;
 pub use shell::{Report, Requests, Shell};
 pub use storage::Ticket;

@@ -1,15 +1,19 @@
 //! The writer of the object store: one batch in flight, everything that came meanwhile in the next.
 
 use coordination::{
-    Objects,
+    ObjectChange, Objects,
     objects::{CommitError, Expected, Operation},
 };
 use proffer_framework::Handle;
+use proto_types::{ClusterId, Epoch};
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use tokio::{sync::mpsc, task::JoinHandle};
+use tokio::{
+    sync::{mpsc, oneshot},
+    task::JoinHandle,
+};
 
 /// Numbers what was pushed, from 1.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +33,27 @@ pub(crate) enum Written {
     Failed(CommitError),
 }
 
+/// Everything that is stored, as of one commit.
+#[derive(Debug)]
+pub(crate) struct Export {
+    pub(crate) store: ClusterId,
+    pub(crate) epoch: Epoch,
+    pub(crate) objects: Vec<ObjectChange>,
+}
+
+/// Asks the writer for an export, which it makes between two batches.
+#[derive(Debug, Clone)]
+pub(crate) struct Exporter(mpsc::Sender<oneshot::Sender<Export>>);
+
+impl Exporter {
+    /// None: the term has ended.
+    pub(crate) async fn export(self) -> Option<Export> {
+        let (answer, export) = oneshot::channel();
+        self.0.send(answer).await.ok()?;
+        export.await.ok()
+    }
+}
+
 /// The driver's end of the writer.
 #[derive(Debug)]
 pub(crate) struct Storage {
@@ -39,6 +64,7 @@ pub(crate) struct Storage {
     last: Ticket,
     busy: bool,
     writer: JoinHandle<()>,
+    pub(crate) exporter: Exporter,
 }
 
 impl Storage {
@@ -46,8 +72,9 @@ impl Storage {
     pub(crate) fn new(objects: Objects, bell: Handle) -> Self {
         let (batches, queue) = mpsc::channel(1);
         let (answers, results) = mpsc::channel(1);
-        let writer = tokio::spawn(write(objects, queue, answers, bell));
-        Self { batches, results, pending: BTreeMap::new(), last: Ticket(0), busy: false, writer }
+        let (requests, exports) = mpsc::channel(1);
+        let (writer, exporter) = (tokio::spawn(write(objects, queue, exports, answers, bell)), Exporter(requests));
+        Self { batches, results, pending: BTreeMap::new(), last: Ticket(0), busy: false, writer, exporter }
     }
 
     /// Takes writes in for the next batch, all of which happen or none.
@@ -101,10 +128,21 @@ impl Storage {
 async fn write(
     mut objects: Objects,
     mut batches: mpsc::Receiver<(Vec<Operation>, Ticket)>,
+    mut exports: mpsc::Receiver<oneshot::Sender<Export>>,
     answers: mpsc::Sender<Written>,
     bell: Handle,
 ) {
-    while let Some((batch, ticket)) = batches.recv().await {
+    loop {
+        let next = tokio::select! {
+            next = batches.recv() => next,
+            Some(answer) = exports.recv() => {
+                let (store, epoch) = (objects.cluster().clone(), objects.epoch());
+                // The caller may have hung up.
+                let _ = answer.send(Export { store, epoch, objects: objects.snapshot() });
+                continue;
+            }
+        };
+        let Some((batch, ticket)) = next else { break };
         let begin = Instant::now();
         let answer = match objects.commit(batch).await {
             Ok(_) => Written::Stored { ticket, took: begin.elapsed() },

@@ -1,6 +1,6 @@
 //! A term of leadership, as those see it who answer requests.
 
-use crate::{Inbox, proxy::Unanswered};
+use crate::{Inbox, proxy::Unanswered, storage::Exporter};
 use kit::shutdown::CancellationToken;
 use proffer_framework::{FrameworkId, Handle};
 use std::{
@@ -19,6 +19,7 @@ pub struct Term<V, M> {
     inbox: Inbox<M>,
     framework: Handle,
     framework_id: OnceLock<FrameworkId>,
+    exporter: OnceLock<Exporter>,
     over: CancellationToken,
     abdicated: CancellationToken,
     patience: Duration,
@@ -36,6 +37,7 @@ impl<V, M> Term<V, M> {
             inbox,
             framework,
             framework_id: OnceLock::new(),
+            exporter: OnceLock::new(),
             over: CancellationToken::new(),
             abdicated: CancellationToken::new(),
             patience,
@@ -80,6 +82,15 @@ impl<V, M> Term<V, M> {
     /// The framework has subscribed. Its id never changes within a term.
     pub(crate) fn subscribed(&self, framework: &FrameworkId) {
         self.framework_id.get_or_init(|| framework.clone());
+    }
+
+    pub(crate) fn set_exporter(&self, exporter: Exporter) {
+        self.exporter.get_or_init(|| exporter);
+    }
+
+    /// Reads the store for a backup. None: the term has no driver.
+    pub(crate) fn exporter(&self) -> Option<Exporter> {
+        self.exporter.get().cloned()
     }
 
     /// The way to the driver.

@@ -1,7 +1,12 @@
 //! Terms: waiting for one's turn, leading, and stepping down.
 
-use crate::{Error, Instance, Office, Shell, TermOf, driver::Driver};
-use coordination::{Candidate, Fate, Objects, Tenure, objects::CommitError};
+use crate::{Error, Instance, Office, Shell, TermOf, driver::Driver, restore::restored_now};
+use coordination::{
+    Candidate, Fate, IdFile, Objects, Tenure,
+    objects::{CommitError, Expected, Operation},
+    restore::UNFINISHED_KEY,
+};
+use durable_core::RESTORED_KEY;
 use kit::shutdown::CancellationToken;
 use proffer_framework::Framework;
 use proto_types::Epoch;
@@ -52,18 +57,30 @@ pub(crate) async fn hold<O: Office>(
         ready();
     }
     let mut candidate = Candidate { address: address.to_owned(), ..Candidate::default() };
+    let mut is_restored = false;
     while let Some(begun) = stop.run_until_cancelled(Objects::begin(store, candidate.clone())).await {
         let first = candidate.cluster.is_none();
-        let (objects, tenure) = match begun {
+        let (mut objects, tenure) = match begun {
             Err(error) if !first && error.is_passing() => {
                 tracing::error!(why = %kit::exit::chain(&error), "the store is unavailable; tasks keep running");
                 stop.run_until_cancelled(tokio::time::sleep(PAUSE)).await;
                 continue;
             }
-            begun => begun.map_err(|source| cannot_begin(first, elected, source))?,
+            begun => begun.map_err(|source| cannot_begin(first, elected, &instance.id_file, source))?,
         };
         // From now on another store, or an empty one, is somebody's mistake.
         candidate.cluster = Some(objects.cluster().clone());
+        if objects.get(UNFINISHED_KEY).is_some() {
+            objects.close().await;
+            return Err(Error::RestoreUnfinished);
+        }
+        if is_restored && let Err(error) = mark_restored(&mut objects).await {
+            tracing::warn!(why = %kit::exit::chain(&error), "the term is over; standing by");
+            objects.close().await;
+            stop.run_until_cancelled(tokio::time::sleep(PAUSE)).await;
+            continue;
+        }
+        is_restored = false;
         tracing::info!(epoch = objects.epoch().0, address, "leading");
         let (taken, framework) = office.take(instance, objects)?;
         let driver = Driver::new(taken, member.clone(), seat.changes.clone());
@@ -86,7 +103,7 @@ pub(crate) async fn hold<O: Office>(
                 "the master has seen a scheduler with epoch {later}, but the store has no record of it. The store \
                  was probably restored from a backup. The next term begins above that epoch"
             );
-            candidate.above = Some(Epoch(later));
+            (candidate.above, is_restored) = (Some(Epoch(later)), true);
             continue;
         }
         match judge(ended, elected)? {
@@ -98,9 +115,21 @@ pub(crate) async fn hold<O: Office>(
     Ok(())
 }
 
-fn cannot_begin(first: bool, elected: bool, source: coordination::Error) -> Error {
+/// Tells the framework's core that its store was restored.
+async fn mark_restored(objects: &mut Objects) -> Result<u64, CommitError> {
+    let (key, value) = (RESTORED_KEY.to_owned(), restored_now().into());
+    objects.commit(vec![Operation::Put { key, expected: Expected::Any, value }]).await
+}
+
+fn cannot_begin(first: bool, elected: bool, id_file: &IdFile, source: coordination::Error) -> Error {
     let option = if elected { "--zk" } else { "--dir" };
-    if first { Error::Store { option, source } } else { Error::Lost(source) }
+    match source {
+        coordination::Error::Emptied { .. } | coordination::Error::WrongCluster { .. } => {
+            Error::StateMissing { option, id_file: id_file.path().to_owned() }
+        }
+        source if first => Error::Store { option, source },
+        source => Error::Lost(source),
+    }
 }
 
 fn judge(ended: Ended, elected: bool) -> Result<After, Error> {

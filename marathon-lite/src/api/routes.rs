@@ -77,7 +77,7 @@ const ROUTES: &[Route] = &[
 /// All routes of marathon-lite.
 #[must_use]
 pub fn routes() -> Table {
-    Table { split, ..Table::new(&[ROUTES, &web_console::ROUTES].concat()) }
+    Table { split, ..Table::new(&[ROUTES, &framework_durable::backup::ROUTES, &web_console::ROUTES].concat()) }
 }
 
 /// The parts that the server sees. What is asked of a pod is a part of its own, with its colons.

@@ -183,6 +183,7 @@ fn view() -> View {
         pod_versions: imbl::OrdMap::new(),
         homes: Default::default(),
         root_versions: [(at(1), Root::new(at(1))), (at(2000), root.clone())].into_iter().collect(),
+        restore: marathon_lite_core::scheduler::Restore::default(),
         root,
     }
 }
@@ -213,7 +214,7 @@ impl World {
                         }
                     }
                     Message::Keep { done, .. } => done.send(()).unwrap(),
-                    Message::Input(_) => {}
+                    Message::Input(_) | Message::ConfirmRestore(_) => {}
                 }
             }
         });

@@ -53,6 +53,8 @@ pub(crate) struct Framework {
     pub(crate) session: Option<Session>,
     /// The present scheduler. None: no scheduler has subscribed in this term.
     pub(crate) seat: Option<Seat>,
+    /// Whether a scheduler has asked about all tasks in this term. It then hears of those on agents that return later.
+    pub(crate) has_reconciled_all: bool,
     /// How it treats its offers.
     pub(crate) neglect: Neglect,
     /// Acceptances in a row of which every task was refused.
@@ -132,6 +134,7 @@ impl Framework {
             written: None,
             session: None,
             seat: None,
+            has_reconciled_all: false,
             neglect: Neglect::default(),
             rejections: 0,
             wants: Wants::default(),

@@ -15,9 +15,12 @@ use std::{ops::Bound, time::Duration};
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 impl Master {
-    pub(crate) fn on_reconcile(&self, id: &FrameworkId, queries: &[Query], after: Option<&TaskId>) -> Reply {
+    pub(crate) fn on_reconcile(&mut self, id: &FrameworkId, queries: &[Query], after: Option<&TaskId>) -> Reply {
         if !queries.is_empty() {
             return self.answer_all(id, queries);
+        }
+        if let Some(framework) = self.frameworks.change_unseen(id) {
+            framework.has_reconciled_all = true;
         }
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let tasks =

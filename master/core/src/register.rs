@@ -276,6 +276,7 @@ impl Master {
             return;
         }
         let HeldTask { key, executor, role, info, latest, unacknowledged } = held;
+        let was_left_out = framework.has_reconciled_all && !framework.tasks.contains_key(&key.task);
         let task = framework.tasks.entry(key.task.clone()).or_insert_with(|| {
             taken.new.insert(key.clone());
             let first = unacknowledged.first().map_or(latest.sequence + 1, |status| status.sequence);
@@ -317,9 +318,10 @@ impl Master {
         }
         self.frameworks.touched_tasks.insert(key.clone());
         self.settle(&key);
-        if was_unreachable && !told && !latest.state.is_terminal() {
-            let status = TaskStatus { sequence: 0, ..latest }
-                .because(Reason::AgentReregistered, "the agent came back and the task is still there");
+        if (was_unreachable || was_left_out) && !told && !latest.state.is_terminal() {
+            let reason = if was_unreachable { Reason::AgentReregistered } else { Reason::Reconciliation };
+            let status =
+                TaskStatus { sequence: 0, ..latest }.because(reason, "the agent came back and the task is still there");
             self.make_update(&key, status);
             taken.told.insert(key.framework);
         }

@@ -8,6 +8,8 @@ mod request;
 mod tasks;
 mod viewer;
 
+pub(crate) use recorder::restored;
+
 use crate::{handle::Handle, security::Security};
 use history::{Event, EventFilter, EventLog};
 use kit::{gate::Caller, shutdown::CancellationToken};

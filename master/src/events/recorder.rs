@@ -9,7 +9,7 @@ use crate::{
     handle::Handle,
     read_model::{Occurrence, ReadModel, Reading},
 };
-use membership::Member;
+use membership::{Member, RESTORED};
 use proffer_proto::v1;
 use proto_types::subject::{Subject, SubjectKind};
 use std::{
@@ -20,7 +20,7 @@ use std::{
 const LEADER_ELECTED: &str = "leader_elected";
 
 /// The kinds of events about masters.
-pub(super) const KINDS: [&str; 1] = [LEADER_ELECTED];
+pub(super) const KINDS: [&str; 2] = [LEADER_ELECTED, RESTORED];
 
 /// Occurrences that are handled without yielding.
 const BATCH_MAX: usize = 256;
@@ -83,6 +83,11 @@ fn elected(model: &ReadModel) -> v1::HistoryEvent {
         details: [("epoch".to_owned(), epoch.0.to_string()), ("leader".to_owned(), leader.clone())].into(),
         ..event(LEADER_ELECTED, vec![Subject::new(SubjectKind::Server, leader)], summary)
     }
+}
+
+/// The event that the registry was restored.
+pub(crate) fn restored(summary: String) -> v1::HistoryEvent {
+    event(RESTORED, Vec::new(), summary)
 }
 
 /// An event of this moment with a random id.

@@ -3,6 +3,7 @@
 mod access;
 mod agent;
 mod authorise;
+mod backup;
 mod farewell;
 mod files;
 mod history;
@@ -54,7 +55,7 @@ pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
     });
     let names = [name(&schedulers), name(&agents), name(&operators), name(&administrators), name(&members)];
     let services = Routes::new(schedulers).add_service(agents).add_service(operators);
-    let further = [status::add, usage::add, history::add, rehearsal::add, terminal::add];
+    let further = [status::add, usage::add, history::add, rehearsal::add, terminal::add, backup::add];
     let services = further.into_iter().fold(services, |services, add| add(services, shared));
     (services.add_service(administrators).add_service(members), names)
 }

@@ -60,7 +60,7 @@ impl Keeper {
                proffer token create all                prints the commands for the other machines\n  \
                proffer user add NAME --may developer   prints a token for a user\n  \
                proffer login {master} < {}   logs the administrator in as another Unix user\n\
-             Back up {}: the registry cannot be read without the key in it.",
+             Run `proffer backup create FILE` regularly: the registry cannot be read without the key in {}.",
             file.display(),
             self.policy.directory.display()
         );

@@ -1,7 +1,7 @@
 //! A log in a directory, for one process: redb.
 
 use crate::{
-    Candidate, Damage, Error, Fate, Log, ObjectChange, Pending, Record, Sighting, Store, Tenure, Term,
+    Candidate, Damage, Error, Fate, IdFile, Log, ObjectChange, Pending, Record, Sighting, Store, Tenure, Term,
     entry::{Author, CONTENT_BYTES_MAX, Stamp, batches, check, new_cluster, pieces},
     growth::Growth,
     replay::{Read, Replay},
@@ -35,6 +35,7 @@ const CACHE_BYTES: usize = 1024 * 1024;
 pub struct Embedded<R = RegistryChange> {
     directory: PathBuf,
     file: PathBuf,
+    id_file: Option<IdFile>,
     keeps: PhantomData<fn() -> R>,
 }
 
@@ -56,7 +57,13 @@ impl Embedded<ObjectChange> {
 
 impl<R> Embedded<R> {
     fn named(directory: PathBuf, file: &str) -> Self {
-        Self { file: directory.join(file), directory, keeps: PhantomData }
+        Self { file: directory.join(file), directory, id_file: None, keeps: PhantomData }
+    }
+
+    /// Keeps the log's id in this file, and refuses any other log from then on.
+    #[must_use]
+    pub fn with_id_file(self, id_file: IdFile) -> Self {
+        Self { id_file: Some(id_file), ..self }
     }
 }
 
@@ -81,7 +88,8 @@ impl<R: Record> Store<R> for Embedded<R> {
 }
 
 impl<R: Record> Embedded<R> {
-    fn begin_here(&self, candidate: Candidate) -> Result<Term<R>, Error> {
+    fn begin_here(&self, mut candidate: Candidate) -> Result<Term<R>, Error> {
+        self.id_file.iter().try_for_each(|file| file.apply_to(&mut candidate))?;
         self.make_directory().map_err(|source| Error::Directory { path: self.directory.clone(), source })?;
         let database = self.open()?;
         let read = self.read(&database)?;
@@ -91,6 +99,7 @@ impl<R: Record> Embedded<R> {
         let entry = author.seal(first::<R>(&candidate), Stamp::draw()).bytes;
         write(&database, read.next, &[entry], None).map_err(|error| self.storage(error.into()))?;
         sync(&self.directory).map_err(|source| Error::Directory { path: self.directory.clone(), source })?;
+        self.id_file.iter().for_each(|file| file.remember(&cluster));
         let log = EmbeddedLog {
             database: Arc::new(database),
             author,

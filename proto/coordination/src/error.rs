@@ -19,6 +19,15 @@ pub enum Error {
         #[source]
         source: io::Error,
     },
+    /// The file that names the log cannot be read.
+    #[error("cannot read {}", .path.display())]
+    IdFile {
+        /// The file.
+        path: PathBuf,
+        /// The reason.
+        #[source]
+        source: io::Error,
+    },
     /// The storage fails.
     #[error("cannot read or write {}", .path.display())]
     Storage {

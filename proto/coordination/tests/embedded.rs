@@ -1,6 +1,9 @@
 //! The log in a directory: what was answered is there after a restart, and what cannot be read is refused.
 
-use coordination::{Candidate, Embedded, Error, Fate, Store, Term};
+use coordination::{
+    Candidate, Embedded, Error, Fate, IdFile, Objects, Store, Term,
+    restore::{Restore, UNFINISHED_KEY},
+};
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, FrameworkId, Principal,
     registry::{Fact, RegistryChange},
@@ -258,4 +261,37 @@ async fn frameworks_come_back_too() {
     term.log.append(changes.clone()).await.unwrap();
     drop(term);
     assert_eq!(begin(directory.path()).await.unwrap().changes, changes);
+}
+
+#[tokio::test]
+async fn a_directory_that_knows_a_log_refuses_an_empty_one() {
+    let directory = TempDir::new().unwrap();
+    let id_file = IdFile::of_master(directory.path());
+    let store = Embedded::new(directory.path()).with_id_file(id_file.clone());
+    let cluster = store.begin(Candidate::default()).await.unwrap().cluster;
+    fs::remove_file(directory.path().join("registry.redb")).unwrap();
+    fs::write(id_file.path(), format!("{cluster}\r\n\r\n")).unwrap();
+    let refused = store.begin(Candidate::default()).await.err();
+    assert!(matches!(&refused, Some(Error::Emptied { wanted, .. }) if *wanted == cluster), "{refused:?}");
+    fs::remove_file(id_file.path()).unwrap();
+    assert_ne!(store.begin(Candidate::default()).await.unwrap().cluster, cluster);
+}
+
+#[tokio::test]
+async fn an_interrupted_restore_leaves_no_empty_store_and_can_be_repeated() {
+    let directory = TempDir::new().unwrap();
+    let (store, id) = (Embedded::objects(directory.path()), ClusterId::new("c").unwrap());
+    let is_unfinished = async || {
+        let (objects, _) = Objects::begin(&store, Candidate::default()).await.unwrap();
+        assert!(objects.epoch() > Epoch(7) && *objects.cluster() == id);
+        objects.get(UNFINISHED_KEY).is_some()
+    };
+    drop(Restore::begin(&store, &id, Epoch(7)).await.unwrap());
+    assert!(is_unfinished().await);
+    let mut restore = Restore::begin(&store, &id, Epoch(7)).await.unwrap();
+    restore.replace(Vec::new()).await.unwrap();
+    restore.close().await;
+    assert!(!is_unfinished().await);
+    let other = Restore::begin(&store, &ClusterId::new("d").unwrap(), Epoch(7)).await.err();
+    assert!(matches!(other, Some(Error::WrongCluster { .. })));
 }

@@ -18,6 +18,9 @@ use tokio::{
 };
 use tonic::{Code, Status};
 
+/// The kind of the event that the registry was restored.
+pub const RESTORED: &str = "registry_restored";
+
 /// Between two exchanges of a standby master: so much of the history is only on the leader's disk.
 const REPLICATION_INTERVAL: Duration = Duration::from_millis(500);
 

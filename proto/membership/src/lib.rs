@@ -19,6 +19,7 @@ mod stored;
 mod verifier;
 pub mod wire;
 
+pub use events::RESTORED;
 pub use member::{Member, Setup};
 pub use options::Options;
 pub use stored::{DIRECTORY, credential_in};

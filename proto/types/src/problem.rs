@@ -22,6 +22,8 @@ pub enum ProblemKind {
     Security,
     /// The registry or the history cannot be written or reached.
     Storage,
+    /// A backup was restored, and an operator has to look at the result.
+    Restored,
     /// A server or a framework's scheduler is away.
     ServerDown,
     /// The instances of an app keep failing.
@@ -66,7 +68,7 @@ pub struct Problem {
 
 impl ProblemKind {
     /// Every kind.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::AgentUnreachable,
         Self::DiskFull,
         Self::DrainOverdue,
@@ -75,6 +77,7 @@ impl ProblemKind {
         Self::CertificateExpiring,
         Self::Security,
         Self::Storage,
+        Self::Restored,
         Self::ServerDown,
         Self::CrashLoop,
         Self::DeploymentStuck,
@@ -95,6 +98,7 @@ impl ProblemKind {
             Self::CertificateExpiring => "certificate_expiring",
             Self::Security => "security",
             Self::Storage => "storage",
+            Self::Restored => "restored",
             Self::ServerDown => "server_down",
             Self::CrashLoop => "crash_loop",
             Self::DeploymentStuck => "deployment_stuck",

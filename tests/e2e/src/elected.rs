@@ -231,6 +231,16 @@ impl Elected {
         process.ended().await
     }
 
+    /// Waits until a master ends by itself, and returns what it has printed.
+    ///
+    /// # Errors
+    /// If it does not run or does not end.
+    pub async fn last_words(&mut self, index: usize) -> Result<String> {
+        let mut process = self.masters[index].process.take().context("the master does not run")?;
+        process.ended().await?;
+        Ok(process.printed())
+    }
+
     /// What a master says that leads; none: it does not lead, or does not answer.
     pub async fn told(&self, index: usize, path: &str) -> Option<Value> {
         let asked = self.pass.http().get(self.master(index), path).ok()?.send();

@@ -1,8 +1,15 @@
 //! The state, and what goes on when something happens.
 
 use crate::{
-    Body, ElementId, Input, Job, JobId, attempts::Attempt, maintenance::Maintenance, nodes::Nodes, queue::Queue,
-    releases::Releases, shares::Shares, waiting::Waiting,
+    Body, ElementId, Input, Job, JobId,
+    attempts::Attempt,
+    maintenance::Maintenance,
+    nodes::Nodes,
+    queue::Queue,
+    releases::Releases,
+    restore::{Check, Restore},
+    shares::Shares,
+    waiting::Waiting,
 };
 use durable_core::{Effect, Machine, Outbox};
 use imbl::{OrdMap, OrdSet};
@@ -63,6 +70,8 @@ pub struct View {
     pub framework: Option<FrameworkId>,
     /// Whether the subscription stands.
     pub subscribed: bool,
+    /// Whether a restore keeps jobs from starting.
+    pub restore: Restore,
     /// The jobs that have not ended.
     pub(crate) unended: OrdSet<JobId>,
     /// What each user has used.
@@ -88,6 +97,7 @@ pub struct Batch {
     pub(crate) releases: Releases,
     /// When the latest retry in each array was recorded, in milliseconds since 1970.
     pub(crate) retries_recorded: BTreeMap<JobId, u64>,
+    pub(crate) check: Check,
     pub(crate) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
     pub(crate) now: Now,
@@ -150,6 +160,7 @@ impl Pace {
             | Input::Disconnected
             | Input::Rescinded(_)
             | Input::AgentNotices(_)
+            | Input::RestoreCheck(_)
             | Input::Update(_)
             | Input::Rejected { .. } => false,
         }
@@ -182,6 +193,7 @@ impl Machine for Batch {
             Input::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
             // Refused offers may suit a waiting job now, or the reservation has to move.
             Input::AgentNotices(notices) => self.has_news |= self.view.maintenance.note(notices),
+            Input::RestoreCheck(check) => self.on_restore_check(check),
             Input::Tick => self.on_tick(),
         }
         self.follow();
@@ -190,6 +202,7 @@ impl Machine for Batch {
             self.follow();
         }
         self.tell_interest();
+        self.store_restore();
         self.outbox.flush(effects);
     }
 
@@ -213,6 +226,7 @@ impl Batch {
             known: BTreeMap::new(),
             releases: Releases::default(),
             retries_recorded: BTreeMap::new(),
+            check: Check::default(),
             outbox: Outbox::default(),
             now,
             asking: None,
@@ -236,8 +250,11 @@ impl Batch {
 
     fn on_tick(&mut self) {
         self.releases.expire(self.now.monotonic);
-        for element in self.queue.due(self.now.wall.0) {
-            self.come_due(element);
+        // A schedule submits jobs, whose numbers may have been used after a backup.
+        if !self.view.restore.is_checking() {
+            for element in self.queue.due(self.now.wall.0) {
+                self.come_due(element);
+            }
         }
         self.give_up_lost();
         self.kill_again();

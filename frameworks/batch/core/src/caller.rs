@@ -146,6 +146,11 @@ impl Batch {
             Command::As { command, .. } => return self.authorise(caller, command),
             // The report has the job's key.
             Command::RecordSteps { .. } => return Ok(()),
+            Command::ReleaseQueue => {
+                return caller
+                    .checked(view)
+                    .map_or(Ok(()), |checked| Ok(checked.identity.require(&Permission::Operate)?));
+            }
             Command::Cancel { job, .. }
             | Command::Hold(job)
             | Command::Release(job)

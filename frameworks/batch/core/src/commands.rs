@@ -52,6 +52,7 @@ impl Batch {
             },
             Command::Hold(job) => self.set(job, |spec| spec.held = true),
             Command::Release(job) => self.set(job, |spec| spec.held = false),
+            Command::ReleaseQueue => Ok(self.release_queue()),
             Command::Prioritise { job, priority } => self.set(job, |spec| spec.priority = priority),
             Command::RecordSteps { job, report } => self.record_steps(job, report),
             Command::Update { job, update } => self.update(job, *update),

@@ -213,6 +213,17 @@ impl Element {
         }
     }
 
+    /// What an attempt with this number inherits. Skipped numbers do not count as restarts.
+    pub(crate) fn next_attempt(&self, attempt: u32, now_ms: u64) -> Self {
+        Self {
+            attempt,
+            failures: self.failures,
+            previous_failure: self.end.clone().filter(|_| self.failures > 0),
+            unstarted: self.unstarted + attempt.saturating_sub(self.attempt + 1),
+            ..Self::new(now_ms)
+        }
+    }
+
     /// `PENDING`, `STARTING`, `RUNNING`, `COMPLETING` or its outcome.
     #[must_use]
     pub fn state(&self) -> &'static str {

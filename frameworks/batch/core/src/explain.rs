@@ -41,6 +41,9 @@ impl View {
         if !self.subscribed {
             return Some("no leading master can be reached".to_owned());
         }
+        if let Some(why) = self.restore.why() {
+            return Some(why.to_owned());
+        }
         let room = match self.expected {
             Some((first, at)) if first == id && at > now.wall.0 => format!(
                 "{}; it will start in {} at the latest, based on the time limits of running jobs",

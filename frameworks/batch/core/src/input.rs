@@ -1,6 +1,6 @@
 //! What the framework reacts to.
 
-use crate::{Caller, JobId, Spec, Update, slurm::StepReport, spec::Array};
+use crate::{Caller, JobId, RestoreCheck, Spec, Update, slurm::StepReport, spec::Array};
 use proto_types::{FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus, drain::AgentNotices};
 
 /// Names a request until it is answered.
@@ -41,6 +41,8 @@ pub enum Input {
     },
     /// Drains or maintenance of agents have changed.
     AgentNotices(AgentNotices),
+    /// A step in finding out whether the store was restored from a backup.
+    RestoreCheck(RestoreCheck),
     /// Time passes; several times a second.
     Tick,
 }
@@ -73,6 +75,8 @@ pub enum Command {
     Hold(JobId),
     /// Go on with a job that is held.
     Release(JobId),
+    /// Start jobs again after a restore.
+    ReleaseQueue,
     /// Run a job again, or some of its array, whether it runs or is over.
     Requeue {
         /// Which.

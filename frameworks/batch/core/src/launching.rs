@@ -70,15 +70,11 @@ impl Batch {
         let fresh = Element::new(self.now.wall.0);
         let before = self.element(id).unwrap_or(&fresh);
         let element = Element {
-            attempt: before.attempt + 1,
-            failures: before.failures,
             phase: Phase::Active { ending: None },
             ranks: seats.iter().zip(at).map(|(seat, index)| seat.rank(round.nodes[*index].agent.to_string())).collect(),
-            previous_failure: before.end.clone().filter(|_| before.failures > 0),
-            unstarted: before.unstarted,
             key,
             is_successor: first.is_some(),
-            ..Element::new(self.now.wall.0)
+            ..before.next_attempt(self.view.restore.next_attempt(id.job, before.attempt), self.now.wall.0)
         };
         let key = (self.config.derive_key)(&element.key);
         let attempt = Attempt { job, id, element: &element, seats, address: &self.config.address, key: &key };

@@ -29,10 +29,11 @@ impl Batch {
         now: Now,
     ) -> Result<Self, Unreadable> {
         let mut batch = Self::new(config, now);
-        let mut elements = Vec::new();
+        let (mut elements, mut is_restored) = (Vec::new(), false);
         for (key, bytes) in objects {
             let (key, bytes) = (key.as_ref(), bytes.as_ref());
             let Some(name) = Key::parse(key) else { continue };
+            is_restored |= name == Key::Restored;
             batch.take(name, bytes, &mut elements).map_err(|why| Unreadable { key: key.to_owned(), why })?;
         }
         for (id, element) in elements {
@@ -44,6 +45,12 @@ impl Batch {
             batch.waiting.touch(id);
         }
         batch.follow();
+        batch.check.last_recovered = Some(batch.last);
+        if is_restored {
+            batch.outbox.remove(&Key::Restored);
+            batch.hold_queue();
+            batch.follow();
+        }
         Ok(batch)
     }
 
@@ -66,6 +73,8 @@ impl Batch {
                 self.view.framework = Some(FrameworkId::new(text()?).map_err(|error| error.to_string())?);
             }
             Key::Last => self.last = text()?.parse().map_err(|_| "not a number".to_owned())?,
+            Key::Restored => {}
+            Key::Restore => self.recover_restore(read(bytes)?),
             Key::Job(id) => {
                 let stored: StoredJob<'_> = read(bytes)?;
                 let mut job = Job::new(id, stored.user.into_owned(), stored.submitted_ms, stored.spec.into_owned());

@@ -25,6 +25,7 @@ impl Batch {
         if !resumed {
             // Those offers are no more; and a new subscription asks for offers.
             self.nodes.take();
+            self.view.restore.note_subscription();
             self.asking = Some(true);
             self.reconcile();
             // About everything that runs too: what was given up and came back meanwhile is killed.
@@ -55,6 +56,10 @@ impl Batch {
     }
 
     pub(crate) fn on_update(&mut self, status: TaskStatus) {
+        if self.awaits_evidence(&status) { self.acknowledge(status) } else { self.take_update(status) }
+    }
+
+    pub(crate) fn take_update(&mut self, status: TaskStatus) {
         let is_over = status.state.is_terminal() || status.state == TaskState::Unknown;
         let Some(id) = RankId::of(&status.task).filter(|id| self.is_current(*id)) else {
             if !is_over && status.state != TaskState::Killing {
@@ -98,7 +103,7 @@ impl Batch {
     }
 
     /// Whether this is a task of the present attempt at an element, and not over.
-    fn is_current(&self, id: RankId) -> bool {
+    pub(crate) fn is_current(&self, id: RankId) -> bool {
         let is_last = self.element(id.element).is_some_and(|element| element.attempt == id.attempt);
         let attempt = self.attempts.get(&id.element).filter(|_| is_last);
         attempt.and_then(|attempt| attempt.ranks.get(id.rank as usize)).is_some_and(|rank| *rank != RankState::Over)
@@ -148,7 +153,7 @@ impl Batch {
     }
 
     /// A task is over. If it did not end well, or was the one that the others served, they end too.
-    fn end_rank(&mut self, id: RankId, last: Last) {
+    pub(crate) fn end_rank(&mut self, id: RankId, last: Last) {
         let is_led = self.job(id.element.job).is_some_and(|job| job.spec.is_led());
         let Some(attempt) = self.attempts.get_mut(&id.element) else { return };
         attempt.is_done |= is_led && id.rank == 0 && last.verdict == Verdict::Succeeded && attempt.cause.is_none();

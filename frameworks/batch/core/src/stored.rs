@@ -2,6 +2,7 @@
 //! earlier version wrote is read.
 
 use crate::{Cancelled, Element, ElementId, Job, JobId, Spec, shares::Usage};
+use durable_core::RESTORED_KEY;
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, fmt};
 
@@ -12,6 +13,10 @@ pub(crate) enum Key {
     Framework,
     /// The number of the last job.
     Last,
+    /// Says that the store was just restored.
+    Restored,
+    /// What is known about the last restore.
+    Restore,
     /// A job, without its elements.
     Job(JobId),
     /// An element that was begun or is over.
@@ -43,6 +48,8 @@ impl Key {
             None => match text {
                 "framework" => Some(Self::Framework),
                 "last" => Some(Self::Last),
+                RESTORED_KEY => Some(Self::Restored),
+                "last-restore" => Some(Self::Restore),
                 _ => None,
             },
             Some(("jobs", id)) => Some(Self::Job(id.parse().ok()?)),
@@ -61,6 +68,8 @@ impl fmt::Display for Key {
         match self {
             Self::Framework => f.write_str("framework"),
             Self::Last => f.write_str("last"),
+            Self::Restored => f.write_str(RESTORED_KEY),
+            Self::Restore => f.write_str("last-restore"),
             Self::Job(id) => write!(f, "jobs/{id}"),
             Self::Element(ElementId { job, index }) => write!(f, "elements/{job}/{index}"),
             Self::Usage(user) => write!(f, "usage/{user}"),
@@ -88,7 +97,7 @@ pub(crate) fn usage(usage: Usage) -> Vec<u8> {
     json(&usage)
 }
 
-fn json(value: &impl Serialize) -> Vec<u8> {
+pub(crate) fn json(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).unwrap_or_else(|_| unreachable!("all names are texts, and all numbers finite"))
 }
 

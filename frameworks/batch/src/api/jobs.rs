@@ -184,6 +184,7 @@ pub(crate) async fn submit(
         status => Failure::new(status, refusal.body_text()),
     })?;
     let spec: Spec = read(&body, "job")?;
+    term.await_restore_check().await;
     match term.ask(caller.gives(Command::Submit { user, spec: Box::new(spec) })).await? {
         Answer::Submitted(id) => {
             audit::concerns(&audited, id);

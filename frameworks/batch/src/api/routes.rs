@@ -1,7 +1,7 @@
 //! Who may call which route, and what the audit log calls it.
 
 use super::console;
-use framework_durable::rehearsal;
+use framework_durable::{backup, rehearsal};
 use kit::gate::{Need, Route, Table};
 
 /// All routes of the batch framework. The core decides which jobs a caller may see and change.
@@ -26,7 +26,7 @@ pub fn routes() -> Table {
         Route::new("GET", "/v1/nodes", Need::Caller),
         Route::new("POST", rehearsal::PATH, Need::View),
     ];
-    Table { split, ..Table::new(&[&api[..], &console::ROUTES, &web_console::ROUTES].concat()) }
+    Table { split, ..Table::new(&[&api[..], &backup::ROUTES, &console::ROUTES, &web_console::ROUTES].concat()) }
 }
 
 /// The parts of a path. `/ui/` is the same page as `/ui`.

@@ -8,6 +8,10 @@ pub mod rehearsal;
 use proto_types::Now;
 use std::{collections::BTreeMap, fmt};
 
+/// A store has this key after a restore, until its framework removes it. The value is the time of the restore in
+/// milliseconds since 1970, as text.
+pub const RESTORED_KEY: &str = "restored";
+
 /// A core: a function of state, time and input.
 pub trait Machine: Send + 'static {
     /// What happens.

@@ -164,8 +164,13 @@ impl Session {
         // Where answers were left out for want of room, those that came made room.
         let pause = if more && !answers.is_empty() { Duration::ZERO } else { UNANSWERED_RETRY };
         for answer in answers {
-            if let Some(question) = asked.remove(answer.task()) {
-                self.on_answer(answer, question.wanted, Some(question.version));
+            let Some(AskedTask { agent, wanted, version }) = asked.remove(answer.task()) else { continue };
+            match answer {
+                // Without the agent, the master could only answer after all other agents have returned too.
+                Answer::Recovering { task, retry_after } if agent.is_some() => {
+                    self.inquiries.ask(task, agent, self.now + retry_after, wanted);
+                }
+                answer => self.on_answer(answer, wanted, Some(version)),
             }
         }
         self.inquiries.again(Asked::Tasks(asked), self.now + pause);

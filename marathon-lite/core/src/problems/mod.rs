@@ -5,8 +5,11 @@
 
 mod change;
 mod crash_loop;
+mod restore;
 mod stuck;
 mod waiting;
+
+pub use restore::Restore;
 
 use crate::{
     app::{PathId, Timestamp},
@@ -30,7 +33,7 @@ impl View {
     pub fn problems(&self, now: Timestamp) -> Vec<Problem> {
         let of_specs = self.specs().filter_map(|spec| self.problem_of(&spec, now));
         let stuck = self.deployments.values().filter_map(|deployment| self.stuck(deployment, now));
-        let mut all: Vec<Problem> = of_specs.chain(stuck).collect();
+        let mut all: Vec<Problem> = of_specs.chain(stuck).chain(self.restore.problem(wall(now))).collect();
         all.sort_by_key(|problem| (problem.severity, Reverse(problem.since)));
         all
     }

@@ -53,6 +53,8 @@ pub enum Input {
         /// Why.
         rejection: Rejection,
     },
+    /// An operator has seen the report about a restore.
+    ConfirmRestore,
     /// An agent is lost; its tasks get updates of their own.
     AgentLost(AgentId),
     /// Drains of agents have started, changed or ended.

@@ -79,6 +79,7 @@ impl Machine for Marathon {
             Input::Rescinded(_) => {}
             Input::Update(status) => self.on_update(status),
             Input::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
+            Input::ConfirmRestore => self.confirm_restore(),
             Input::AgentLost(agent) => self.on_agent_lost(&agent),
             Input::AgentNotices(notices) => self.on_agent_notices(notices),
             Input::Home { agent, home, word } => self.on_home(agent, home, word),

@@ -38,6 +38,7 @@ mod tend;
 mod unheard;
 mod view;
 
+pub use crate::problems::Restore;
 pub use authorise::deploys;
 pub use config::{Config, SecretStore, VERSIONS_KEPT};
 pub use effect::{Answer, Body, Refused};

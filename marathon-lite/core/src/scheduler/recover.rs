@@ -13,11 +13,12 @@ use crate::{
     instances::{Instance, Instances, RunProgress, read_instance},
     launch::{Delay, LaunchQueue},
     pods::PodDefinition,
+    problems::Restore,
     run_spec::RunSpec,
     stored::Wrong,
 };
 use imbl::OrdMap;
-use proto_types::{FrameworkId, Now, TaskId};
+use proto_types::{FrameworkId, Now, TaskId, time::Wall};
 use std::{collections::BTreeMap, num::NonZeroU32, sync::Arc};
 
 /// A stored object that this program cannot read. Going on without it could kill what runs.
@@ -101,6 +102,7 @@ impl Found {
                 app_versions: OrdMap::new(),
                 pod_versions: OrdMap::new(),
                 root_versions: OrdMap::new(),
+                restore: Restore::default(),
             },
             apps: Vec::new(),
             pods: Vec::new(),
@@ -121,6 +123,10 @@ impl Found {
             Key::Framework => {
                 let id = std::str::from_utf8(bytes).ok().and_then(|text| FrameworkId::new(text).ok());
                 self.view.framework = Some(id.ok_or_else(|| Wrong("must be a framework id".into()))?);
+            }
+            Key::Restored => {
+                let at = serde_json::from_slice(bytes).map_err(|error| Wrong(error.to_string()))?;
+                self.view.restore.restored = Some(Wall(at));
             }
             Key::App(_) => self.apps.push(stored::read_app(bytes, support)?),
             Key::Pod(_) => self.pods.push(stored::read_pod(bytes, support)?),

@@ -1,13 +1,15 @@
 //! What is told of tasks: by agents, by the master, and by those who ask instances how they do.
 
-use super::{Body, Marathon, follow::rules, unheard::Word};
+use super::{Body, Marathon, follow::rules, stored::Key, unheard::Word};
 use crate::{
     app::{PathId, UnreachableStrategy},
     health::{Probe, ProbeResult, probe, readiness_probe},
     instances::{Instance, TaskFailure},
     run_spec::RunSpec,
 };
-use proto_types::{Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query, wording::count};
+use proto_types::{
+    Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query, status::Reason, wording::count,
+};
 use std::time::Duration;
 
 impl Marathon {
@@ -19,6 +21,11 @@ impl Marathon {
             rules.unreachable = UnreachableStrategy::default();
         }
         let transition = self.instances.update(&status, &rules, self.wall());
+        // A task that was given up is expected when its unreachable agent returns.
+        let is_expected = status.reason != Some(Reason::Reconciliation) && self.view.restore.restored.is_none();
+        if instance.is_none() && !transition.kills.is_empty() && !is_expected {
+            self.view.restore.note_killed(&status.task, self.now.wall);
+        }
         self.follow(transition);
         if let Some(instance) = instance {
             self.hear(&instance.app, [Word::OfTask(status.task.clone())]);
@@ -26,6 +33,12 @@ impl Marathon {
         // What reconciliation answers has no number, and nobody waits for its acknowledgement.
         if status.sequence != 0 {
             self.outbox.push(Body::Acknowledge(status));
+        }
+    }
+
+    pub(super) fn confirm_restore(&mut self) {
+        if std::mem::take(&mut self.view.restore).restored.is_some() {
+            self.outbox.remove(&Key::Restored);
         }
     }
 

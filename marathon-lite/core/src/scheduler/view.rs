@@ -8,6 +8,7 @@ use crate::{
     instances::{Instance, Restarts, RunProgress, TaskFailure},
     launch::QueueItem,
     pods::PodDefinition,
+    problems::Restore,
     run_spec::RunSpec,
     scope::Scope,
 };
@@ -48,6 +49,8 @@ pub struct View {
     pub pod_versions: OrdMap<PathId, OrdMap<Timestamp, Arc<PodDefinition>>>,
     /// Of the root group.
     pub root_versions: OrdMap<Timestamp, Root>,
+    /// What a restore has changed. Empty in a part of the view.
+    pub restore: Restore,
 }
 
 impl View {
@@ -73,6 +76,7 @@ impl View {
             app_versions: scope.select(&self.app_versions),
             pod_versions: scope.select(&self.pod_versions),
             root_versions: self.root_versions.clone(),
+            restore: Restore::default(),
         }
     }
 

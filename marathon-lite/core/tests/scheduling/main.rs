@@ -16,6 +16,7 @@ mod problems;
 mod rehearsing;
 mod requests;
 mod resident_pods;
+mod restores;
 mod roles;
 mod room;
 mod world;

@@ -88,3 +88,26 @@ fn what_became_of_a_lost_agent_is_told_once_it_is_stored() {
     let told = world.effects.iter().rev().find(|effect| matches!(effect.body, Body::Reply(..))).unwrap();
     assert!(gone.is_some() && told.after >= gone, "{told:?}");
 }
+
+#[test]
+fn after_asking_about_everything_a_scheduler_hears_of_tasks_on_late_agents() {
+    for has_asked in [true, false] {
+        let mut world = World::new();
+        let scheduler = world.scheduler("f", &["*"]);
+        let agent = world.agent("cpus:4");
+        let key = world.run(&scheduler, "t", "cpus:1");
+        world.fail_over();
+        let info = proto_types::FrameworkInfo { id: Some(scheduler.id), ..super::world::framework("f", &["*"]) };
+        let scheduler = world.subscribe(info, 1, Default::default(), None);
+        if has_asked {
+            assert_eq!(world.reconcile_all(&scheduler, None), (Vec::new(), false));
+        }
+        // The second time, the master knows the task.
+        for _ in 0..2 {
+            let held = world.held(&key, "cpus:1", TaskState::Running, &[]);
+            world.register(Some(&agent.id), "cpus:4", vec![held]);
+        }
+        let told: Vec<TaskState> = world.updates(&scheduler).into_iter().map(|(state, _)| state).collect();
+        assert_eq!(told, Vec::from_iter(has_asked.then_some(TaskState::Running)));
+    }
+}

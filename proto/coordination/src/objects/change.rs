@@ -1,6 +1,6 @@
 //! Changes of an object store, as its log keeps them.
 
-use crate::Record;
+use crate::{Record, restore::UNFINISHED_KEY};
 use proffer_proto::{
     convert::Invalid,
     storage::v1::{self, ObjectChanges, ObjectDeleted, ObjectSnapshot, log_entry::Content, object_change::Change},
@@ -39,9 +39,9 @@ impl Record for ObjectChange {
         parts
     }
 
-    /// Objects carry nothing of the cluster that they were of.
+    /// Only a restore begins such a log. If it is interrupted, the log must not pass for an empty store.
     fn adopted(_above: Epoch) -> Vec<Self::Stored> {
-        Vec::new()
+        Self { key: UNFINISHED_KEY.to_owned(), version: 0, value: Some(Arc::default()) }.store(usize::MAX)
     }
 
     fn restore(stored: Vec<Self::Stored>) -> Result<Vec<Self>, Invalid> {

@@ -195,7 +195,8 @@ impl Objects {
 
     /// The changes that rebuild all objects. The last commit may have put none of them, and its number must not come
     /// again: an object that is not there says it.
-    fn snapshot(&self) -> Vec<ObjectChange> {
+    #[must_use]
+    pub fn snapshot(&self) -> Vec<ObjectChange> {
         let object = |(key, object): (&String, &Object)| ObjectChange {
             key: key.clone(),
             version: object.version,

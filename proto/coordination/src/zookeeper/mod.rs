@@ -65,3 +65,8 @@ pub fn leader(bytes: &[u8]) -> Option<Leader> {
     let readable = announced.header?.minimum_reader <= FORMAT && !announced.address.is_empty();
     readable.then_some(Leader { address: announced.address, epoch: Epoch(announced.epoch) })
 }
+
+/// The id of the log in a leader's announcement.
+fn announced_id(bytes: &[u8]) -> Option<ClusterId> {
+    ClusterId::new(LeaderAnnouncement::decode(bytes).ok()?.header?.cluster_id).ok()
+}

@@ -1,7 +1,7 @@
 //! Standing in line, reading the log, and beginning a term.
 
 use super::{
-    SESSION_TIMEOUT,
+    SESSION_TIMEOUT, announced_id,
     bid::Bid,
     campaign::Campaign,
     client::NoSession,
@@ -9,14 +9,14 @@ use super::{
     sightings::{Sighting, Sightings},
 };
 use crate::{
-    Address, Candidate, Error, ObjectChange, Pending, Record, Store, Term,
+    Address, Candidate, Error, IdFile, Node, ObjectChange, Pending, Record, Store, Term,
     entry::{Author, Stamp, new_cluster},
     replay::Read,
     succession::Mistake,
 };
 use coordination_core::{Effect, End, Input};
 use proto_types::registry::RegistryChange;
-use std::{marker::PhantomData, path::PathBuf, time::Duration};
+use std::{convert::Infallible, marker::PhantomData, path::PathBuf, time::Duration};
 use tokio::sync::watch;
 
 /// Between attempts to begin a session; the longest, after many failures.
@@ -29,6 +29,7 @@ pub struct ZooKeeper<R = RegistryChange> {
     session_timeout: Duration,
     /// The leader, as candidates see it.
     sightings: Sightings,
+    id_file: Option<IdFile>,
     keeps: PhantomData<fn() -> R>,
 }
 
@@ -58,7 +59,14 @@ impl ZooKeeper<ObjectChange> {
 
 impl<R> ZooKeeper<R> {
     fn at(address: Address) -> Self {
-        Self { address, session_timeout: SESSION_TIMEOUT, sightings: Sightings::default(), keeps: PhantomData }
+        let sightings = Sightings::default();
+        Self { address, session_timeout: SESSION_TIMEOUT, sightings, id_file: None, keeps: PhantomData }
+    }
+
+    /// Keeps the log's id in this file, and refuses any other log from then on. A standby learns the id from the leader.
+    #[must_use]
+    pub fn with_id_file(self, id_file: IdFile) -> Self {
+        Self { id_file: Some(id_file), ..self }
     }
 
     /// With another session timeout. The servers may bound it.
@@ -72,22 +80,12 @@ impl<R> ZooKeeper<R> {
 impl<R: Record> Store<R> for ZooKeeper<R> {
     fn begin(&self, candidate: Candidate) -> Pending<'_, Result<Term<R>, Error>> {
         Box::pin(async move {
-            let (mut wait, mut said) = (RETRY.0, String::new());
-            loop {
-                match Box::pin(self.campaign(&candidate)).await {
-                    Ok(term) => return Ok(term),
-                    Err(Failed::Final(error)) => return Err(error),
-                    Err(Failed::Passing(why)) if why == said => tracing::debug!("{why}; trying again"),
-                    Err(Failed::Passing(why)) => {
-                        self.sightings.report(why.clone());
-                        tracing::warn!("{why}; trying again until it succeeds");
-                        said = why;
-                        wait = RETRY.0;
-                    }
-                }
-                tokio::time::sleep(wait.mul_f64(rand::random_range(0.5..1.0))).await;
-                wait = (wait * 2).min(RETRY.1);
-            }
+            let term = tokio::select! {
+                term = self.campaign_until_elected(&candidate) => term?,
+                never = Box::pin(self.learn_id()) => match never {},
+            };
+            self.id_file.iter().for_each(|file| file.remember(&term.cluster));
+            Ok(term)
         })
     }
 
@@ -97,13 +95,49 @@ impl<R: Record> Store<R> for ZooKeeper<R> {
 }
 
 impl<R: Record> ZooKeeper<R> {
+    async fn campaign_until_elected(&self, candidate: &Candidate) -> Result<Term<R>, Error> {
+        let (mut wait, mut said) = (RETRY.0, String::new());
+        loop {
+            match Box::pin(self.campaign(candidate)).await {
+                Ok(term) => return Ok(term),
+                Err(Failed::Final(error)) => return Err(error),
+                Err(Failed::Passing(why)) if why == said => tracing::debug!("{why}; trying again"),
+                Err(Failed::Passing(why)) => {
+                    self.sightings.report(why.clone());
+                    tracing::warn!("{why}; trying again until it succeeds");
+                    said = why;
+                    wait = RETRY.0;
+                }
+            }
+            tokio::time::sleep(wait.mul_f64(rand::random_range(0.5..1.0))).await;
+            wait = (wait * 2).min(RETRY.1);
+        }
+    }
+
+    /// Writes the id that another leader announces into the id file. It never returns.
+    async fn learn_id(&self) -> Infallible {
+        let (mut sightings, announcement) = (self.sightings.subscribe(), Node::new(self.address.below("leader")));
+        if let Some(file) = self.id_file.as_ref().filter(|file| matches!(file.read(), Ok(None))) {
+            while sightings.wait_for(|sighting| sighting.leader.is_some()).await.is_ok() {
+                if let Some(id) = announcement.read().await.ok().flatten().and_then(|bytes| announced_id(&bytes)) {
+                    file.remember(&id);
+                    break;
+                }
+                tokio::time::sleep(RETRY.1).await;
+            }
+        }
+        std::future::pending().await
+    }
+
     async fn campaign(&self, candidate: &Candidate) -> Result<Term<R>, Failed> {
+        let mut candidate = candidate.clone();
+        self.id_file.iter().try_for_each(|file| file.apply_to(&mut candidate)).map_err(Failed::Final)?;
         let begun = Campaign::begin(&self.address, self.session_timeout, self.sightings.clone()).await;
         let mut campaign = begun.map_err(|error| match error {
             NoSession::Unreachable(_) | NoSession::Delayed { .. } => Failed::Passing(error.to_string()),
             NoSession::Refused { path, why } => Failed::Final(Error::Refused { path, why }),
         })?;
-        match self.win(&mut campaign, candidate).await {
+        match self.win(&mut campaign, &candidate).await {
             Ok((author, read)) => Ok(lead(campaign, author, read)),
             Err(failed) => {
                 campaign.close().await;

@@ -7,6 +7,7 @@ use e2e::{
     pass::logins_below,
     process::Process,
     running::Running,
+    site::says,
     wait::until,
     world::World,
 };
@@ -17,13 +18,6 @@ use std::{
     process::{Command, Output},
 };
 
-/// Waits until an agent has said so.
-async fn says(agent: &Process, words: &str) -> Result<()> {
-    until(&format!("an agent says {words:?}"), || async { agent.printed().contains(words).then_some(()) })
-        .await
-        .with_context(|| agent.printed())
-}
-
 fn runs(evidence: &Path) -> Vec<Run> {
     history::read(&std::fs::read_to_string(evidence).unwrap_or_default())
 }
@@ -33,17 +27,17 @@ async fn a_wiped_zookeeper_kills_nothing() -> Result<()> {
     let mut world = World::within(Elected::start(2, 2).await?).await?;
     let ids = world.launch_waiting("t", 4).await?;
     let evidence = history::file(&world.cluster);
+    let adopt = format!("proffer master adopt {}", world.request(0).cluster_id);
     world.cluster.ensemble.wipe().await?;
     for index in 0..2 {
-        // Those that have led know that the log was not empty. New ones cannot.
         world.cluster.end_master(index, Signal::SIGKILL).await?;
-        world.cluster.start_master(index)?;
     }
-    world.cluster.leader(&[]).await?;
+    // The standby has never led, and knows the cluster too.
     for index in 0..2 {
-        says(world.cluster.agent(index), "WrongCluster").await?;
+        world.cluster.start_master(index)?;
+        let printed = world.cluster.last_words(index).await?;
+        assert!(printed.contains(&adopt) && printed.contains("proffer backup restore"), "{printed}");
     }
-    assert_eq!(world.cluster.list_agents().await?, []);
     let begun = runs(&evidence);
     assert!(begun.len() == ids.len() && begun.iter().all(|run| run.end.is_none()), "{begun:?}");
     world.open_gate();

@@ -146,6 +146,7 @@ impl<'a> Lister<'a> {
         }
         match Reason::of_waiting(job, element, self.now.wall.0).or_else(|| self.misfit(job)) {
             Some(reason) => reason,
+            None if self.view.restore.is_held() => Reason::JobHeldAdmin,
             None if self.view.expected.is_some_and(|(first, _)| first != job.id) => Reason::Priority,
             None => Reason::Resources,
         }

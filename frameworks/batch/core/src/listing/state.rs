@@ -71,6 +71,8 @@ impl State {
 pub enum Reason {
     /// It is held.
     JobHeldUser,
+    /// The whole queue is held after a restore.
+    JobHeldAdmin,
     /// It waits for another job.
     Dependency,
     /// A dependency can no longer be met.

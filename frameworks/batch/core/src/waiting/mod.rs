@@ -94,7 +94,7 @@ impl Batch {
     pub(crate) fn file(&mut self, id: JobId) {
         self.find_predecessor(id);
         let Some(job) = self.view.jobs.get(&id) else { return };
-        if job.may_start(self.now.wall.0) {
+        if job.may_start(self.now.wall.0) && !self.view.restore.stops_queue() {
             self.has_news |= self.queue.insert(job);
             return;
         }

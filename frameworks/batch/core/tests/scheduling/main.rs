@@ -10,6 +10,7 @@ mod maintenance;
 mod permissions;
 mod problems;
 mod rehearsing;
+mod restores;
 mod slurm;
 mod successors;
 mod world;

@@ -74,7 +74,7 @@ pub(crate) struct World {
     /// What was recorded for the history.
     pub(crate) events: Vec<Event>,
     agents: BTreeMap<String, Agent>,
-    store: BTreeMap<String, Vec<u8>>,
+    pub(crate) store: BTreeMap<String, Vec<u8>>,
     committed: CommitNumber,
     effects: VecDeque<Effect<Body>>,
     /// Updates that are not acknowledged yet.
@@ -143,7 +143,7 @@ impl World {
         self.subscribe();
     }
 
-    fn input(&mut self, input: Input) {
+    pub(crate) fn input(&mut self, input: Input) {
         let mut effects = Vec::new();
         self.batch.handle(self.now, input, &mut effects);
         self.effects.extend(effects);

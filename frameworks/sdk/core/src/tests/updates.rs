@@ -136,6 +136,17 @@ fn recovering_is_asked_again_and_never_told() {
 }
 
 #[test]
+fn a_repeated_question_still_names_the_agent() {
+    let mut world = World::subscribed();
+    world.user(UserCall::Reconcile(vec![Query { task: id("old"), agent: Some(agent()) }]));
+    let (call, first) = world.call();
+    let recovering = Answer::Recovering { task: id("old"), retry_after: Duration::from_secs(5) };
+    world.reply(call, Reply::Answers { answers: vec![recovering], more: false });
+    world.pass(Duration::from_secs(5));
+    assert_eq!(world.call().1, first);
+}
+
+#[test]
 fn a_task_that_is_unreachable_is_asked_about_again() {
     let mut world = World::subscribed();
     world.launched("t");

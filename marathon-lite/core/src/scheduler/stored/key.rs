@@ -4,6 +4,7 @@ use crate::{
     app::{PathId, Timestamp},
     deployment::DeploymentId,
 };
+use durable_core::RESTORED_KEY;
 use proto_types::TaskId;
 use std::fmt;
 
@@ -11,6 +12,7 @@ use std::fmt;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::scheduler) enum Key {
     Framework,
+    Restored,
     App(PathId),
     Pod(PathId),
     Group(PathId),
@@ -33,6 +35,7 @@ impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Framework => f.write_str("framework"),
+            Self::Restored => f.write_str(RESTORED_KEY),
             Self::App(id) => write!(f, "apps{id}"),
             Self::Pod(id) => write!(f, "pods{id}"),
             Self::Group(id) => write!(f, "groups{id}"),
@@ -58,6 +61,9 @@ impl Key {
     pub(in crate::scheduler) fn parse(text: &str) -> Option<Self> {
         if text == "framework" {
             return Some(Self::Framework);
+        }
+        if text == RESTORED_KEY {
+            return Some(Self::Restored);
         }
         let slash = text.find('/')?;
         let (kind, rest) = text.split_at(slash);

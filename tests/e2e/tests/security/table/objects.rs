@@ -129,7 +129,7 @@ impl Objects {
                 self.session = Session::open(self.owner.channel(cluster.address(Role::Master)).await?, OWNER).await?;
                 Ok(())
             }
-            (Role::Marathon, "leader" | "eventSubscriptions") => Ok(()),
+            (Role::Marathon, "leader" | "eventSubscriptions" | "release") => Ok(()),
             (Role::Marathon, _) => {
                 let old = cluster.at(Role::Marathon, "/v2/groups/?force=true");
                 cluster.administrator.ask("DELETE", &old, &Value::Null).await?;

@@ -1,0 +1,88 @@
+//! Where `proffer backup restore` writes each part of a backup.
+
+use crate::usage;
+use anyhow::Result;
+use clap::Args;
+use coordination::Address;
+use framework_durable::backup::Place;
+use std::path::PathBuf;
+
+/// The flags that say where the servers keep their state.
+#[derive(Debug, Args)]
+pub(super) struct Places {
+    /// The --dir of `proffer up`. This restores all parts.
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["master_dir", "marathon_dir", "batch_dir"])]
+    dir: Option<PathBuf>,
+    /// The --dir of the master that you start first. It gets the key, the history and, without --zk, the registry.
+    #[arg(long, value_name = "DIR")]
+    master_dir: Option<PathBuf>,
+    /// The --zk of the masters or of `proffer up`: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
+    #[arg(long, env = "PROFFER_ZK", hide_env_values = true, value_name = "ADDRESS")]
+    zk: Option<Address>,
+    /// The --dir of a marathon-lite without ZooKeeper.
+    #[arg(long, value_name = "DIR", conflicts_with = "marathon_zk")]
+    marathon_dir: Option<PathBuf>,
+    /// The --zk of marathon-lite.
+    #[arg(long, value_name = "ADDRESS")]
+    marathon_zk: Option<Address>,
+    /// The --dir of a batch framework without ZooKeeper.
+    #[arg(long, value_name = "DIR", conflicts_with = "batch_zk")]
+    batch_dir: Option<PathBuf>,
+    /// The --zk of the batch framework.
+    #[arg(long, value_name = "ADDRESS")]
+    batch_zk: Option<Address>,
+}
+
+impl Places {
+    pub(super) fn check(&self) -> Result<()> {
+        if self.zk.is_none() && self.dir.as_ref().is_some_and(|dir| dir.join("zookeeper1").exists()) {
+            return Err(usage(
+                "--dir: this cluster ran with a ZooKeeper that `proffer up` starts and stops. Restore it into an empty \
+                 directory, and run `proffer up` there without --zk",
+            ));
+        }
+        let (marathon, batch) = (self.framework("marathon"), self.framework("batch"));
+        if self.master().is_none() && marathon.is_none() && batch.is_none() {
+            return Err(usage(
+                "say where to restore: --dir for `proffer up`, or --master-dir (also with --zk), --marathon-dir or \
+                 --marathon-zk, and --batch-dir or --batch-zk",
+            ));
+        }
+        let mut stores: Vec<String> = [marathon, batch].into_iter().flatten().map(|place| show(&place)).collect();
+        stores.extend(self.zk.as_ref().map(ToString::to_string));
+        stores.sort();
+        match stores.windows(2).find(|pair| pair[0] == pair[1]) {
+            Some(pair) => Err(usage(format!("{} is named twice; each part needs a place of its own", pair[0]))),
+            None => Ok(()),
+        }
+    }
+
+    /// The master's directory, and the registry's place in ZooKeeper.
+    pub(super) fn master(&self) -> Option<(PathBuf, Option<Address>)> {
+        let directory = self.master_dir.clone().or_else(|| Some(self.dir.as_ref()?.join("master")))?;
+        Some((directory, self.zk.clone()))
+    }
+
+    /// The place for the framework of this role.
+    pub(super) fn framework(&self, role: &str) -> Option<Place> {
+        let (directory, zk) = match role {
+            "marathon" => (&self.marathon_dir, &self.marathon_zk),
+            "batch" => (&self.batch_dir, &self.batch_zk),
+            _ => return None,
+        };
+        let of_up = |dir: &PathBuf| match &self.zk {
+            Some(zk) => format!("{}-{role}", zk.reveal()).parse().ok().map(Place::ZooKeeper),
+            None => Some(Place::Directory(dir.join(role))),
+        };
+        let named = zk.clone().map(Place::ZooKeeper).or_else(|| directory.clone().map(Place::Directory));
+        named.or_else(|| self.dir.as_ref().and_then(of_up))
+    }
+}
+
+/// A place for people, without a password.
+pub(super) fn show(place: &Place) -> String {
+    match place {
+        Place::Directory(directory) => directory.display().to_string(),
+        Place::ZooKeeper(address) => address.to_string(),
+    }
+}

@@ -1,0 +1,70 @@
+//! Tells the operator what a restore means for the jobs.
+
+use super::{LISTED_MAX, Restore};
+use crate::View;
+use proto_types::{
+    problem::{Problem, ProblemKind, Severity},
+    time::Wall,
+    wording::count,
+};
+use std::{collections::BTreeSet, fmt::Display};
+
+/// The most names in one sentence.
+const NAMED_MAX: usize = 10;
+
+impl Restore {
+    /// Why no job starts. None: restores have nothing to do with it.
+    pub(crate) fn why(&self) -> Option<&'static str> {
+        if self.is_held() {
+            return Some("the queue is held after a restore; an operator releases it with `proffer backup release`");
+        }
+        self.is_checking
+            .then_some("the batch framework has just started, and waits for the agents to report their tasks")
+    }
+}
+
+impl View {
+    /// The problem that the queue is held.
+    #[must_use]
+    pub fn restore_problem(&self) -> Option<Problem> {
+        let record = &self.restore.record;
+        let hold = record.hold.as_ref()?;
+        let old = self.unended().filter(|job| job.id.0 <= record.last_kept && job.spec.schedule.is_none());
+        let waiting: u64 = old.map(|job| u64::from(job.tally.waiting())).sum();
+        let sentences = [
+            Some(format!("Jobs after number {} that were submitted before the restore are lost.", record.last_kept)),
+            list("Lost jobs that have run", &hold.lost_jobs),
+            list("Killed because the backup lacks them", &hold.killed),
+            (hold.adopted > 0)
+                .then(|| format!("Taken over from the agents: {}.", count(hold.adopted, "newer attempt"))),
+            list("May have run after the backup, with an unknown result", &hold.repeated),
+            (waiting > 0).then(|| {
+                format!(
+                    "The release starts {} from the backup, which may have run or been cancelled since. Cancel those \
+                     that must not run twice.",
+                    count(waiting, "waiting element")
+                )
+            }),
+        ];
+        Some(Problem {
+            kind: ProblemKind::Restored,
+            severity: Severity::Critical,
+            since: Wall(hold.since_ms),
+            subjects: Vec::new(),
+            title: "The job queue is held after a restore".to_owned(),
+            reason: sentences.into_iter().flatten().collect::<Vec<_>>().join(" "),
+            remedy: "proffer backup release".to_owned(),
+        })
+    }
+}
+
+/// A sentence such as `Killed: a, b and 3 more.` None if there are no names.
+fn list(what: &str, names: &BTreeSet<impl Display>) -> Option<String> {
+    let named: Vec<String> = names.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+    let rest = match names.len() - named.len() {
+        0 => String::new(),
+        more if names.len() >= LISTED_MAX => format!(" and at least {more} more"),
+        more => format!(" and {more} more"),
+    };
+    (!named.is_empty()).then(|| format!("{what}: {}{rest}.", named.join(", ")))
+}

@@ -1,0 +1,149 @@
+//! The routes for `proffer backup`: one reads everything that the framework has stored, and one ends a restore.
+
+use crate::{
+    Defaults, Instance, Options, Seat, Term,
+    instance::ID_NAME,
+    proxy::{Leader, Proxy, Unanswered, who},
+};
+use access::Permissions;
+use axum::{
+    Json, Router,
+    extract::{Request, State},
+    http::StatusCode,
+    response::{IntoResponse, Response},
+    routing::{get, post},
+};
+use coordination::{Address, Node, restore};
+use kit::gate::{Caller, Need, Route};
+use proffer_proto::storage::v1::FrameworkBackup;
+use prost::Message;
+use proto_types::{problem::Problem, release};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::{io::ErrorKind, ops::Deref, path::PathBuf, sync::Arc};
+
+/// Answers with an encoded `FrameworkBackup`.
+pub const PATH: &str = "/v2/backup";
+
+/// Answers with [`Released`].
+pub const RELEASE_PATH: &str = "/v2/backup/release";
+
+/// The entries for a framework's table of routes.
+pub const ROUTES: [Route; 2] = [
+    Route::new("GET", PATH, Need::Operate).changes("create backup"),
+    Route::new("POST", RELEASE_PATH, Need::Operate).changes("release after restore"),
+];
+
+/// A term whose framework waits for an operator after a restore.
+pub trait Release: Send + Sync + 'static {
+    /// Lets the framework go on. Returns the problem that this has ended, if there was one.
+    fn release(&self) -> impl Future<Output = Result<Option<Problem>, Unanswered>> + Send;
+}
+
+/// The answer to a release.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Released {
+    /// What the framework knew about the restore. None: there was nothing to release.
+    pub report: Option<String>,
+}
+
+/// Where a framework keeps its state.
+#[derive(Debug, Clone)]
+pub enum Place {
+    /// In this directory.
+    Directory(PathBuf),
+    /// At this path in ZooKeeper.
+    ZooKeeper(Address),
+}
+
+impl Place {
+    /// The bytes with which the SDK remembers the framework's id. Empty: it has not subscribed yet.
+    async fn read_identity(&self) -> Result<Vec<u8>, String> {
+        match self {
+            Self::Directory(directory) => match std::fs::read(directory.join(ID_NAME)) {
+                Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+                read => read.map_err(|error| error.to_string()),
+            },
+            Self::ZooKeeper(address) => {
+                let read = Node::new(address.below(ID_NAME)).read().await;
+                read.map(Option::unwrap_or_default).map_err(|error| error.to_string())
+            }
+        }
+    }
+}
+
+struct Backups<T> {
+    seat: Arc<Seat<T>>,
+    proxy: Arc<Proxy>,
+    place: Place,
+    role: &'static str,
+    name: String,
+}
+
+impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Release> Instance<T> {
+    /// Serves [`ROUTES`]. A standby passes the requests on to its leader.
+    pub fn backup_router<D: Defaults>(&self, options: &Options<D>) -> Router {
+        let backups = Backups {
+            seat: Arc::clone(&self.seat),
+            proxy: self.proxy(),
+            place: options.zk.clone().map_or_else(|| Place::Directory(options.dir.clone()), Place::ZooKeeper),
+            role: self.role,
+            name: options.framework_name.clone(),
+        };
+        Router::new()
+            .route(PATH, get(read::<V, M, T>))
+            .route(RELEASE_PATH, post(release::<T>))
+            .with_state(Arc::new(backups))
+    }
+}
+
+impl<T> Backups<T> {
+    /// This instance's term, or else the answer to send.
+    async fn term(&self, request: Request) -> Result<Arc<T>, Response> {
+        match who(&self.seat).await.map_err(refusal)? {
+            Leader::Here(term) => Ok(term),
+            Leader::At(address) => {
+                let (parts, body) = request.into_parts();
+                Err(self.proxy.pass_on(&self.seat, &address, false, parts, body).await.unwrap_or_else(refusal))
+            }
+        }
+    }
+}
+
+async fn read<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Release>(
+    State(backups): State<Arc<Backups<T>>>,
+    request: Request,
+) -> Result<Vec<u8>, Response> {
+    let caller = Caller::of(request.extensions());
+    // The stored apps and jobs contain everybody's variables.
+    if let Err(lack) = caller.require_all(&Permissions::all()) {
+        return Err(refusal(Unanswered { status: StatusCode::FORBIDDEN, message: caller.refused(lack).0 }));
+    }
+    let unavailable = |why: String| refusal(Unanswered::unavailable(why));
+    let exporter = backups.term(request).await?.exporter();
+    let ended = || unavailable("this instance stopped leading; try again".to_owned());
+    let export = exporter.ok_or_else(ended)?.export().await.ok_or_else(ended)?;
+    let backup = FrameworkBackup {
+        role: backups.role.to_owned(),
+        name: backups.name.clone(),
+        store_id: export.store.to_string(),
+        epoch: export.epoch.0,
+        identity: Box::pin(backups.place.read_identity()).await.map_err(unavailable)?,
+        objects: Vec::new(),
+        version: release::VERSION.to_owned(),
+    };
+    let encode = move || FrameworkBackup { objects: restore::encode(&export.objects), ..backup }.encode_to_vec();
+    tokio::task::spawn_blocking(encode).await.map_err(|error| unavailable(error.to_string()))
+}
+
+async fn release<T: Release>(
+    State(backups): State<Arc<Backups<T>>>,
+    request: Request,
+) -> Result<Json<Released>, Response> {
+    let ended = backups.term(request).await?.release().await.map_err(refusal)?;
+    Ok(Json(Released { report: ended.map(|problem| problem.reason) }))
+}
+
+fn refusal(Unanswered { status, message }: Unanswered) -> Response {
+    (status, Json(json!({ "message": message }))).into_response()
+}

@@ -1,0 +1,93 @@
+//! Writes a framework's part of a backup into its store.
+
+use crate::{backup::Place, instance::ID_NAME};
+use coordination::{
+    Embedded, IdFile, Node, ObjectChange, Store, ZooKeeper,
+    restore::{self, Restore},
+};
+use durable_core::RESTORED_KEY;
+use proffer_proto::storage::v1::FrameworkBackup;
+use proto_types::{ClusterId, Epoch};
+use std::path::PathBuf;
+
+/// Why a framework's part of a backup cannot be restored.
+#[derive(Debug, thiserror::Error)]
+pub enum RestoreError {
+    /// The backup cannot be read.
+    #[error("its state in the backup cannot be read: {0}")]
+    Unreadable(String),
+    /// The directory has been used for other state.
+    #[error("{} belongs to another framework than the backup; name an empty directory, or move this one away", .0.display())]
+    OtherFramework(PathBuf),
+    /// The store cannot be opened.
+    #[error("it cannot be opened")]
+    Store(#[from] coordination::Error),
+    /// The store cannot be written.
+    #[error(transparent)]
+    Write(#[from] coordination::Fate),
+    /// The framework's id cannot be written.
+    #[error("cannot write the framework's id: {0}")]
+    Identity(String),
+}
+
+/// A restore of a framework's state. No instance can lead until it is closed.
+pub struct FrameworkRestore {
+    place: Place,
+    identity: Vec<u8>,
+    objects: Vec<ObjectChange>,
+    log: Restore<ObjectChange>,
+}
+
+impl FrameworkRestore {
+    /// Checks the backup and the place, and waits until no instance leads there.
+    ///
+    /// # Errors
+    /// The backup cannot be restored there.
+    pub async fn begin(backup: FrameworkBackup, place: Place) -> Result<Self, RestoreError> {
+        let id = ClusterId::new(&backup.store_id).map_err(|error| RestoreError::Unreadable(error.to_string()))?;
+        let objects = restore::decode(&backup.objects).map_err(RestoreError::Unreadable)?;
+        let store: Box<dyn Store<ObjectChange>> = match &place {
+            Place::Directory(directory) => {
+                let id_file = IdFile::of_framework(directory);
+                if id_file.read()?.is_some_and(|known| known != id) {
+                    return Err(RestoreError::OtherFramework(directory.clone()));
+                }
+                Box::new(Embedded::objects(directory))
+            }
+            Place::ZooKeeper(address) => Box::new(ZooKeeper::objects(address.clone())),
+        };
+        let log = Restore::begin(&*store, &id, Epoch(backup.epoch)).await?;
+        Ok(Self { place, identity: backup.identity, objects, log })
+    }
+
+    /// Writes the framework's id, and replaces its objects.
+    ///
+    /// # Errors
+    /// The objects are either unchanged or restored.
+    pub async fn replace(&mut self) -> Result<(), RestoreError> {
+        let identity = std::mem::take(&mut self.identity);
+        let written = match &self.place {
+            _ if identity.is_empty() => Ok(()),
+            Place::Directory(directory) => {
+                kit::secrets::write(&directory.join(ID_NAME), &identity).map_err(|error| error.to_string())
+            }
+            Place::ZooKeeper(address) => {
+                Node::new(address.below(ID_NAME)).write(identity).await.map_err(|error| error.to_string())
+            }
+        };
+        written.map_err(RestoreError::Identity)?;
+        let mut objects = std::mem::take(&mut self.objects);
+        objects.push(ObjectChange { key: RESTORED_KEY.to_owned(), version: 0, value: Some(restored_now().into()) });
+        Ok(self.log.replace(objects).await?)
+    }
+
+    /// Lets instances lead again.
+    pub async fn close(self) {
+        self.log.close().await;
+    }
+}
+
+/// The value under [`RESTORED_KEY`].
+pub(crate) fn restored_now() -> Vec<u8> {
+    kit::moment::now().to_string().into_bytes()
+}

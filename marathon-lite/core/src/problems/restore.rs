@@ -1,0 +1,75 @@
+//! Reports a restore, and the running tasks that marathon-lite killed because its store lacks them.
+
+use imbl::OrdSet;
+use proto_types::{
+    TaskId,
+    problem::{Problem, ProblemKind, Severity},
+    time::Wall,
+    wording::count,
+};
+
+/// The most tasks that are remembered.
+const KILLED_MAX: usize = 10_000;
+
+/// The most tasks that the problem names.
+const NAMED_MAX: usize = 5;
+
+/// Unknown tasks do not prove a restore, so they are only reported for this long, in milliseconds.
+const UNKNOWN_TASKS_MS: u64 = 3_600_000;
+
+/// What an operator has not confirmed yet.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Restore {
+    /// When the store was restored. None: no restore is known.
+    pub(crate) restored: Option<Wall>,
+    killed: OrdSet<TaskId>,
+    last_kill: Wall,
+}
+
+impl Restore {
+    /// Notes a running task that is not in the store.
+    pub(crate) fn note_killed(&mut self, task: &TaskId, now: Wall) {
+        if self.problem(now).is_none() {
+            self.killed.clear();
+        }
+        if self.killed.len() < KILLED_MAX {
+            self.killed.insert(task.clone());
+        }
+        self.last_kill = now;
+    }
+
+    /// The problem, unless there is nothing to report.
+    #[must_use]
+    pub fn problem(&self, now: Wall) -> Option<Problem> {
+        let (title, cause) = match self.restored {
+            Some(_) => (
+                "The apps were restored from a backup",
+                "Changes of apps and pods since the backup are lost, and run-once apps that ended since then run again.",
+            ),
+            None if !self.killed.is_empty() && now.0 < self.last_kill.0 + UNKNOWN_TASKS_MS => (
+                "marathon-lite killed tasks that it does not know",
+                "Either its state was restored from a copy, or it gave these tasks up while their agent was away.",
+            ),
+            None => return None,
+        };
+        Some(Problem {
+            kind: ProblemKind::Restored,
+            severity: Severity::Warning,
+            since: self.restored.unwrap_or(self.last_kill),
+            subjects: Vec::new(),
+            title: title.to_owned(),
+            reason: format!("{cause}{}", self.describe_killed()),
+            remedy: "proffer backup release".to_owned(),
+        })
+    }
+
+    fn describe_killed(&self) -> String {
+        if self.killed.is_empty() {
+            return String::new();
+        }
+        let named: Vec<&str> = self.killed.iter().take(NAMED_MAX).map(TaskId::as_str).collect();
+        let among = if self.killed.len() > NAMED_MAX { ", among them" } else { ":" };
+        let tasks = count(self.killed.len() as u64, "task");
+        format!(" marathon-lite killed {tasks} that its state lacks{among} {}.", named.join(", "))
+    }
+}

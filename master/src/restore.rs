@@ -1,0 +1,198 @@
+//! Writes the master's part of a backup into a registry and a master's directory.
+
+use crate::events;
+use coordination::{
+    Address, Embedded, IdFile, Store, ZooKeeper,
+    restore::{self, Restore},
+};
+use kit::guard::GuardOptions;
+use membership::{Member, Setup, wire};
+use proffer_proto::v1::{BackupChunk, BackupCluster};
+use proto_types::{
+    AgentId, ClusterId, Epoch, Principal,
+    registry::{Fact, RegistryChange},
+    time::Wall,
+};
+use std::{
+    collections::BTreeSet,
+    net::{Ipv4Addr, SocketAddr},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+/// Where the history says that restored entries came from.
+const SOURCE: &str = "restore";
+
+/// Entries of any age are restored. The master then applies its own limits.
+const KEEP: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
+
+/// Why the master's part of a backup cannot be restored.
+#[derive(Debug, thiserror::Error)]
+pub enum RestoreError {
+    /// The backup's registry cannot be read.
+    #[error("the registry in the backup cannot be read: {0}")]
+    Unreadable(String),
+    /// The directory belongs to another cluster.
+    #[error("{} belongs to another cluster than the backup; name an empty directory, or move this one away", .0.display())]
+    OtherCluster(PathBuf),
+    /// The registry cannot be opened.
+    #[error("it cannot be opened")]
+    Store(#[from] coordination::Error),
+    /// The registry cannot be written.
+    #[error(transparent)]
+    Write(#[from] coordination::Fate),
+    /// The key cannot be read or written.
+    #[error(transparent)]
+    Key(#[from] membership::Error),
+    /// The history cannot be written.
+    #[error(transparent)]
+    History(#[from] history::Error),
+}
+
+/// A restore of the master's state. No master can lead until it is closed.
+pub struct MasterRestore {
+    /// The agents that are restored as deactivated, because the backup has them draining or in maintenance.
+    pub deactivated: BTreeSet<AgentId>,
+    cluster: BackupCluster,
+    registry: Vec<RegistryChange>,
+    log: Restore<RegistryChange>,
+    member: Member,
+}
+
+impl MasterRestore {
+    /// Checks the backup and the directory, and waits until no master leads. The registry is in ZooKeeper if `zk` is given.
+    ///
+    /// # Errors
+    /// The backup cannot be restored there.
+    pub async fn begin(
+        cluster: BackupCluster,
+        registry: &[u8],
+        directory: &Path,
+        zk: Option<Address>,
+    ) -> Result<Self, RestoreError> {
+        let id = ClusterId::new(&cluster.cluster_id).map_err(|error| RestoreError::Unreadable(error.to_string()))?;
+        let registry = restore::decode(registry).map_err(RestoreError::Unreadable)?;
+        let (registry, deactivated) = without_deadlines(registry, Wall(kit::moment::now()));
+        let (member, id_file) = (open(directory)?, IdFile::of_master(directory));
+        // A damaged key is one of the reasons for a restore.
+        let has_other_key =
+            !cluster.key.is_empty() && member.master_key().ok().flatten().is_some_and(|key| key != cluster.key);
+        if has_other_key || id_file.read()?.is_some_and(|known| known != id) {
+            return Err(RestoreError::OtherCluster(directory.to_owned()));
+        }
+        let store: Box<dyn Store> = match zk {
+            Some(address) => Box::new(ZooKeeper::new(address)),
+            None => Box::new(Embedded::new(directory)),
+        };
+        let log = Restore::begin(&*store, &id, Epoch(cluster.epoch)).await?;
+        id_file.remember(&id);
+        Ok(Self { deactivated, cluster, registry, log, member })
+    }
+
+    /// Writes the cluster's key, and replaces the registry.
+    ///
+    /// # Errors
+    /// The registry is either unchanged or restored.
+    pub async fn replace_registry(&mut self) -> Result<(), RestoreError> {
+        if !self.cluster.key.is_empty() {
+            self.member.keep_master_key(&self.cluster.key)?;
+        }
+        // With this fact, the master accepts the agents and frameworks that are newer than the backup.
+        let fact = Fact::ClusterAdopted { above: self.log.epoch };
+        let mut snapshot = std::mem::take(&mut self.registry);
+        snapshot.push(RegistryChange { principal: Principal::anonymous(), fact });
+        self.log.replace(snapshot).await?;
+        let summary = format!("The backup of {} was restored", kit::moment::show(self.cluster.created_ms));
+        self.member.record_event(events::restored(summary));
+        Ok(())
+    }
+
+    /// Adds a chunk's audit entries and events to those in the directory. Known ones are skipped.
+    ///
+    /// # Errors
+    /// A database cannot be written.
+    pub async fn add_history(&self, chunk: BackupChunk) -> Result<(), RestoreError> {
+        self.member.history().receive(SOURCE, chunk.audit.into_iter().map(wire::read_entry).collect()).await?;
+        self.member.events().receive(SOURCE, chunk.events.into_iter().map(wire::read_event).collect()).await?;
+        Ok(())
+    }
+
+    /// Lets masters lead again.
+    pub async fn close(self) {
+        self.member.flush().await;
+        self.log.close().await;
+    }
+}
+
+/// Removes everything that would end running tasks, because its cause may have gone since the backup. Also returns the
+/// agents that are deactivated instead of drained.
+fn without_deadlines(registry: Vec<RegistryChange>, now: Wall) -> (Vec<RegistryChange>, BTreeSet<AgentId>) {
+    let (mut kept, mut deactivated) = (Vec::new(), BTreeSet::new());
+    for RegistryChange { principal, fact } in registry {
+        let fact = match fact {
+            Fact::AgentMarkedUnreachable { .. } | Fact::FrameworkDisconnected { .. } | Fact::AgentDrained { .. } => {
+                continue;
+            }
+            Fact::AgentDrainBegun { drain, .. } if drain.maintenance => continue,
+            Fact::AgentMaintenanceScheduled { unavailability, .. }
+                if unavailability.end.is_some_and(|end| end <= now) =>
+            {
+                continue;
+            }
+            Fact::AgentMaintenanceScheduled { agent, unavailability } if unavailability.start > now => {
+                Fact::AgentMaintenanceScheduled { agent, unavailability }
+            }
+            Fact::AgentDrainBegun { agent, .. } | Fact::AgentMaintenanceScheduled { agent, .. } => {
+                deactivated.insert(agent.clone());
+                Fact::AgentDeactivated { agent }
+            }
+            other => other,
+        };
+        kept.push(RegistryChange { principal, fact });
+    }
+    (kept, deactivated)
+}
+
+/// Opens the credentials and the history in a master's directory.
+fn open(directory: &Path) -> Result<Member, membership::Error> {
+    let (history_keep, events_keep, events_size) = (Some(KEEP), Some(KEEP), Some(1 << 50));
+    Member::open(&Setup {
+        kind: access::Kind::Master,
+        options: &membership::Options { history_keep, events_keep, events_size, ..membership::Options::default() },
+        directory,
+        masters: None,
+        listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
+        advertise: None,
+        guard: &GuardOptions::default(),
+        is_insecure: false,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proto_types::agent::{Drain, Unavailability};
+
+    #[test]
+    fn old_drains_and_deadlines_end_no_task() {
+        let id = |name: &str| AgentId::new(name).unwrap();
+        let maintenance = |name, start, end| Fact::AgentMaintenanceScheduled {
+            agent: id(name),
+            unavailability: Unavailability { start: Wall(start), end: Some(Wall(end)) },
+        };
+        let facts = [
+            Fact::AgentMarkedUnreachable { agent: id("away"), since: Wall(1) },
+            Fact::AgentDrainBegun { agent: id("drained"), drain: Drain::default() },
+            Fact::AgentDrained { agent: id("drained") },
+            maintenance("past", 1, 2),
+            maintenance("present", 1, 9),
+            maintenance("future", 8, 9),
+        ];
+        let changes = facts.map(|fact| RegistryChange { principal: Principal::anonymous(), fact });
+        let (kept, deactivated) = without_deadlines(changes.into(), Wall(5));
+        let off = |name| Fact::AgentDeactivated { agent: id(name) };
+        let kept: Vec<Fact> = kept.into_iter().map(|change| change.fact).collect();
+        assert_eq!(kept, [off("drained"), off("present"), maintenance("future", 8, 9)]);
+        assert_eq!(deactivated, [id("drained"), id("present")].into());
+    }
+}

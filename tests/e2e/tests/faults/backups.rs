@@ -1,0 +1,170 @@
+//! Backups are restored under running tasks: with the command, and by copying files.
+
+use anyhow::{Result, ensure};
+use e2e::{
+    process::Process,
+    site::{Site, address, says},
+    zookeeper::Ensemble,
+};
+use nix::sys::signal::Signal;
+use serde_json::Value;
+use std::{fs, os::unix::fs::PermissionsExt, process::Command};
+
+const HELD: &str = "The job queue is held after a restore";
+
+/// A master with both frameworks, and the command lines that start them.
+struct Servers {
+    running: Vec<Process>,
+    lines: [(&'static str, String); 3],
+    /// The flags with which commands reach the frameworks.
+    marathon: String,
+    batch: String,
+}
+
+impl Servers {
+    fn new(site: &Site, flags: impl Fn(&str) -> String) -> Result<Self> {
+        let (marathon, batch) = (address()?, address()?);
+        let line = |role, listen: &str| (role, format!("{role} --listen {listen} {}", flags(role)));
+        let lines = [line("master", &site.masters), line("marathon", &marathon), line("batch", &batch)];
+        let (marathon, batch) = (format!("--marathon {marathon}"), format!("--batch {batch}"));
+        Ok(Self { running: Vec::new(), lines, marathon, batch })
+    }
+
+    fn start(&mut self, site: &Site) -> Result<()> {
+        for (role, line) in &self.lines[self.running.len()..] {
+            self.running.push(site.start(role, line)?);
+        }
+        Ok(())
+    }
+
+    async fn stop(&mut self) -> Result<()> {
+        while let Some(mut server) = self.running.pop() {
+            server.signal(Signal::SIGTERM)?;
+            server.ended().await?;
+        }
+        Ok(())
+    }
+
+    /// Submits a job that notes each run in the file `runs`, and ends once the file `go` exists.
+    async fn submit(&self, site: &Site, flags: &str) -> Result<u64> {
+        let home = site.home().display();
+        let script = format!("echo ran >> {home}/runs; until [ -e {home}/go ]; do sleep 0.1; done");
+        let line = format!("job submit {} -c 0.1 --mem 32 {flags} -- {script}", self.batch);
+        Ok(site.eventually(&line, |output| !output.is_empty()).await?.parse()?)
+    }
+
+    async fn job_is(&self, site: &Site, job: u64, state: &str) -> Result<()> {
+        let is_so = |output: &str| output.lines().next().is_some_and(|line| line.contains(state));
+        site.eventually(&format!("job show {} {job}", self.batch), is_so).await.map(drop)
+    }
+}
+
+fn site() -> Result<Site> {
+    let site = Site::new()?;
+    let runs = site.home().join("runs");
+    fs::write(&runs, "")?;
+    fs::set_permissions(runs, fs::Permissions::from_mode(0o666))?;
+    Ok(site)
+}
+
+fn runs(site: &Site) -> Result<usize> {
+    Ok(fs::read_to_string(site.home().join("runs"))?.lines().count())
+}
+
+fn shell(site: &Site, line: &str) -> Result<()> {
+    ensure!(Command::new("sh").args(["-ec", line]).current_dir(site.home()).status()?.success(), "{line}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_secured_cluster_comes_back_on_a_wiped_zookeeper_and_a_new_master() -> Result<()> {
+    let (mut ensemble, site) = (Ensemble::start(1).await?, site()?);
+    let zk = |role: &str| ensemble.address(&format!("/{role}"));
+    let master = site.found(&format!("--zk {}", zk("master"))).await?;
+    let token = site.run("token create service --quiet").await?;
+    let join = |role: &str| if role == "master" { "--secure".to_owned() } else { format!("--join {token}") };
+    let mut servers = Servers::new(&site, |role| format!("--zk {} {}", zk(role), join(role)))?;
+    servers.running.push(master);
+    servers.start(&site)?;
+    let restore = format!(
+        "backup restore file --master-dir master --zk {} --marathon-zk {} --batch-zk {}",
+        zk("master"),
+        zk("marathon"),
+        zk("batch")
+    );
+    let _agent = site.agent("agent", &format!("--join {}", site.run("token create agent --quiet").await?))?;
+    let operator = site.run("user add olga --may operator --quiet").await?;
+    let array = servers.submit(&site, "--array 1-4%2").await?;
+    site.eventually(&format!("app list {} --json", servers.marathon), |output| !output.is_empty()).await?;
+    site.run(&format!("app add /kept cmd=tail${{IFS}}-f${{IFS}}/dev/null cpus=0.1 {}", servers.marathon)).await?;
+    servers.job_is(&site, array, "RUNNING").await?;
+
+    assert!(site.refusal(&operator, "backup create file").await?.contains("olga"));
+    assert!(site.run("backup create file").await?.contains("master, batch, marathon"));
+    assert_eq!(fs::metadata(site.home().join("file"))?.permissions().mode() & 0o777, 0o600);
+    fs::write(site.home().join("go"), "")?;
+    servers.job_is(&site, array, "COMPLETED").await?;
+    fs::remove_file(site.home().join("go"))?;
+    let lost = servers.submit(&site, "").await?;
+    e2e::wait::until("the lost job runs", || async { runs(&site).ok().filter(|runs| *runs == 5) }).await?;
+
+    servers.stop().await?;
+    ensemble.wipe().await?;
+    for (role, line) in [&servers.lines[0], &servers.lines[2]] {
+        let mut refusing = site.start(role, line)?;
+        assert_eq!(refusing.ended().await?.code(), Some(2), "{}", refusing.printed());
+        says(&refusing, "proffer backup restore").await?;
+    }
+    shell(&site, "rm -r master; head -c 500 file > cut")?;
+    assert!(site.refusal("", &restore.replace(" file ", " cut ")).await?.contains("cut off"));
+    site.run(&restore).await?;
+    site.run(&restore).await?;
+    servers.start(&site)?;
+
+    let killed = format!("lacks them: {lost}.1.0");
+    site.eventually("status", |status| status.contains(HELD) && status.contains(&killed)).await?;
+    servers.job_is(&site, array, "COMPLETED").await?;
+    assert!(site.run(&format!("app list {}", servers.marathon)).await?.contains("/kept"));
+    assert_eq!(site.run_as(&operator, "agents").await?.code, Some(0));
+    assert!(site.run("audit --action add").await?.contains("olga"));
+    assert!(site.run("history --kind job_submitted").await?.contains("4 elements"));
+    let new = servers.submit(&site, "").await?;
+    assert!(new > lost);
+    assert!(site.run(&format!("job show {} {new}", servers.batch)).await?.contains("proffer backup release"));
+    site.eventually("backup release", |output| output.contains("batch: ") && output.contains("marathon: ")).await?;
+    fs::write(site.home().join("go"), "")?;
+    servers.job_is(&site, new, "COMPLETED").await?;
+    assert_eq!(runs(&site)?, 6);
+    site.eventually("status --json", |status| status.contains("problems") && !status.contains("\"restored\"")).await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn copied_directories_are_noticed_although_the_agent_returns_last() -> Result<()> {
+    let site = site()?;
+    let mut servers = Servers::new(&site, |_| String::new())?;
+    servers.start(&site)?;
+    let agent = site.agent("agent", "")?;
+    let array = servers.submit(&site, "--array 1-4%2").await?;
+    servers.job_is(&site, array, "RUNNING").await?;
+    site.run("backup create file --without marathon").await?;
+    assert!(site.refusal("", "backup restore file --dir .").await?.contains("stop all masters and frameworks"));
+    servers.stop().await?;
+    shell(&site, "mkdir copy; cp -a master batch copy; touch go")?;
+    servers.start(&site)?;
+    // After this ordinary restart, the queue goes on by itself.
+    servers.job_is(&site, array, "COMPLETED").await?;
+    servers.stop().await?;
+
+    shell(&site, "rm -r master batch; mv copy/* .")?;
+    agent.stop().await?;
+    servers.start(&site)?;
+    let connected =
+        |text: &str| serde_json::from_str::<Value>(text).ok()?["cluster"]["frameworks"]["connected"].as_u64();
+    site.eventually("status --json", |status| connected(status) == Some(2)).await?;
+    agent.signal(Signal::SIGCONT)?;
+    site.eventually("status", |status| status.contains(HELD)).await?;
+    servers.job_is(&site, array, "COMPLETED").await?;
+    assert_eq!(runs(&site)?, 4);
+    Ok(())
+}
