@@ -3,7 +3,7 @@
 use prost::Message;
 use std::{env, error::Error, path::PathBuf};
 
-const PROTOS: [&str; 18] = [
+const PROTOS: [&str; 19] = [
     "v1/types.proto",
     "v1/scheduler.proto",
     "v1/executor.proto",
@@ -11,6 +11,7 @@ const PROTOS: [&str; 18] = [
     "v1/operator.proto",
     "v1/access.proto",
     "v1/status.proto",
+    "v1/discovery.proto",
     "v1/usage.proto",
     "v1/history.proto",
     "v1/rehearsal.proto",

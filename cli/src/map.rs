@@ -55,6 +55,9 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let (command, inputs) = split(options.words)?;
+    if !inputs.is_empty() {
+        options.master.await_leader().await?;
+    }
     let role = crate::security::role_or_own(options.role, &options.master).await;
     let job = Job {
         name: format!("map {}", command.join(" ").chars().take(60).collect::<String>()),

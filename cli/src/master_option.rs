@@ -2,7 +2,12 @@
 
 use crate::security::login::{LOGIN, or};
 use clap::Args;
-use proffer_framework::{MasterAddress, operator::Operator};
+use kit::discovery::{RESTART_TIME, Retry};
+use proffer_framework::{
+    MasterAddress,
+    operator::{Operator, OperatorError},
+};
+use std::time::Duration;
 
 /// Which cluster a client command talks to.
 #[derive(Debug, Clone, Args)]
@@ -40,6 +45,28 @@ fn masters(text: &str) -> Result<Masters, proffer_framework::Error> {
 impl MasterOption {
     /// A client of whichever of them leads.
     pub(crate) fn operator(&self) -> Operator {
-        Operator::of(self.masters.to_vec()).on_wait(|why| eprintln!("proffer: waiting for a leader: {why}"))
+        operator(self.masters.to_vec())
     }
+
+    /// Waits until a master leads, also one that is only just starting. A command that handles signals itself calls
+    /// this first, so that a signal still ends it at once.
+    pub(crate) async fn await_leader(&self) -> Result<(), OperatorError> {
+        let (operator, mut retry) = (self.operator(), Retry::new(Some(tell_wait)));
+        while let Err(missing) = operator.discovery().connect().await {
+            let patience = if missing.is_rejection { Duration::ZERO } else { missing.patience.max(RESTART_TIME) };
+            if !retry.pause(patience, &missing.to_string()).await {
+                return Err(OperatorError::Unreachable { master: missing.addresses(), message: missing.why() });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A client of whichever of these masters leads. It says why it waits.
+pub(crate) fn operator(masters: Vec<MasterAddress>) -> Operator {
+    Operator::of(masters).on_wait(tell_wait)
+}
+
+fn tell_wait(why: &str) {
+    eprintln!("proffer: waiting for a leader: {}", kit::printable::lines(why));
 }

@@ -151,7 +151,7 @@ pub async fn run(mut options: Options, stop: CancellationToken, ready: impl FnOn
     };
     options.settle_stats(member.has_joined());
     if options.once {
-        return once::write(&options, &program, stop).await;
+        return once::write(&options, &program, member.discovery(), stop).await;
     }
     tracing::info!(%version, directory = %options.dir.display(), "managing HAProxy");
     let served = Box::pin(serve(&options, program, &member, stop, ready)).await;
@@ -184,7 +184,8 @@ async fn serve(
     let memory = Memory::read(&files);
     let mut registry = Registry::with_prefix("haproxy_gen");
     let (metrics, source_metrics) = (Metrics::register(&mut registry), SourceMetrics::register(&mut registry));
-    let snapshots = source::follow(&options.source, memory.verdicts(), source_metrics, stop.child_token());
+    let source = options.source.locate(member.discovery(), source::MARATHON);
+    let snapshots = source::follow(&source, memory.verdicts(), source_metrics, stop.child_token());
     let haproxy = Haproxy::find(&files, &program, options.master_socket.clone()).await;
     let board = Arc::default();
     let serving = stop.child_token();
@@ -203,7 +204,7 @@ async fn serve(
         announcer: Announcer::start(reporter, member, &stop),
         composer: Composer::of(options, own, &files, &program, &memory),
         snapshots,
-        releases: source::release(&options.source, options.speaker.clone(), stop.child_token()),
+        releases: source::release(&source, options.speaker.clone(), stop.child_token()),
         drain_timeout: options.drain_timeout(),
         reload_interval: options.reload_interval(),
         expiry_warning: options.certificate_warning(),

@@ -9,15 +9,24 @@ use crate::{
     source::{self, SourceMetrics},
     status::Status,
 };
-use kit::shutdown::CancellationToken;
+use kit::{
+    discovery::{Discovery, Store},
+    shutdown::CancellationToken,
+};
+use proffer_framework::{MasterAddress, operator::Operator};
 use similar::TextDiff;
 use std::{io::Write, path::Path};
 
 /// Writes the files.
-pub(crate) async fn write(options: &Options, program: &Program, stop: CancellationToken) -> Result<(), Error> {
+pub(crate) async fn write(
+    options: &Options,
+    program: &Program,
+    masters: Option<Discovery>,
+    stop: CancellationToken,
+) -> Result<(), Error> {
     let files = Files::open(&options.dir).map_err(|error| Error::Directory(error.into()))?;
     let mut memory = Memory::read(&files);
-    let (composer, composed) = compose(options, program, &files, &memory, stop).await?;
+    let (composer, composed) = compose(options, program, &files, &memory, masters, stop).await?;
     composer.remember(&mut memory);
     let written = files.accept(&composed.rendered).and_then(|()| memory.write(&files));
     written.map_err(|error| Error::Directory(error.into()))?;
@@ -30,6 +39,11 @@ pub(crate) async fn compare(mut options: Options, program: &Program, stop: Cance
     // It changes nothing, so it does not join. It borrows the certificate of the haproxy-gen in that directory.
     let credential = membership::credential_in(&options.dir).map_err(JoinError::from)?;
     options.settle_stats(credential.is_some());
+    Store::of_server(&options.dir).read_only().adopt();
+    // As when it runs, a secured cluster has a master on this machine unless another is named.
+    let masters =
+        options.master.as_deref().or(credential.as_ref().map(|_| "")).and_then(|list| MasterAddress::list(list).ok());
+    let masters = masters.map(|masters| Operator::of(masters).discovery().clone());
     credential.unwrap_or_else(source::no_credential).adopt();
     let scratch = tempfile::tempdir().map_err(Error::Scratch)?;
     let files = Files::open(scratch.path()).map_err(|error| Error::Directory(error.into()))?;
@@ -38,7 +52,7 @@ pub(crate) async fn compare(mut options: Options, program: &Program, stop: Cance
     let memory = serde_json::from_str(&text(&directory.join("memory.json"))).unwrap_or_default();
     // There may be none, or none that this user may read.
     let _ = Copies::in_directory(files.directory()).import(&Copies::in_directory(&directory));
-    let (_, composed) = compose(&options, program, &files, &memory, stop).await?;
+    let (_, composed) = compose(&options, program, &files, &memory, masters, stop).await?;
     // What HAProxy had a look at lies elsewhere, and is the same otherwise.
     let place = |path: &Path| path.display().to_string();
     let after = composed.rendered.config.replace(&place(files.directory()), &place(&directory));
@@ -57,10 +71,12 @@ async fn compose(
     program: &Program,
     files: &Files,
     memory: &Memory,
+    masters: Option<Discovery>,
     stop: CancellationToken,
 ) -> Result<(Composer, Composed), Error> {
     let metrics = SourceMetrics::default();
-    let mut snapshots = source::follow(&options.source, memory.verdicts(), metrics, stop);
+    let mut snapshots =
+        source::follow(&options.source.locate(masters, source::MARATHON), memory.verdicts(), metrics, stop);
     let has_spoken = snapshots.wait_for(|snapshot| snapshot.apps.is_some() || snapshot.away.is_some()).await;
     let snapshot = has_spoken.map(|snapshot| (*snapshot).clone()).map_err(|_| Error::Stopped)?;
     let Some(apps) = &snapshot.apps else {

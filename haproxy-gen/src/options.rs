@@ -70,8 +70,8 @@ pub struct Options {
     /// Allow unauthenticated access to --listen and --stats from other machines.
     #[arg(long)]
     pub(crate) insecure: bool,
-    /// Master addresses, separated by commas, or a zk:// address. Used to report problems and to join a secured
-    /// cluster. Default: 127.0.0.1:5050 in a secured cluster, otherwise none.
+    /// Master addresses, separated by commas, or a zk:// address. Used to find marathon-lite, to report problems and
+    /// to join a secured cluster. One address is enough. Default: 127.0.0.1:5050 in a secured cluster, otherwise none.
     #[arg(long, env = "PROFFER_MASTER", hide_env_values = true, value_name = "HOST:PORT")]
     pub(crate) master: Option<String>,
     #[command(flatten)]

@@ -89,7 +89,9 @@ const MONITORING: [Route; 12] = [
     call!("Terminal", "Copy", Caller).changes("copy files of task").stream(),
 ];
 
-const OTHERS: [Route; 10] = [
+const OTHERS: [Route; 11] = [
+    // It lists addresses only to callers with a credential.
+    call!("Discovery", "Discover", Nothing),
     Route::new(GRPC, "/grpc.health.v1.Health/Check", Need::Nothing),
     Route::new(GRPC, "/grpc.health.v1.Health/Watch", Need::Nothing),
     Route::new(GRPC, "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", Need::Caller).stream(),

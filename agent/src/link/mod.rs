@@ -8,6 +8,7 @@ use crate::{driver::Event, past::Past};
 use agent_core::{Closed, Input, LinkId};
 use coordination::{Detector, Masters};
 use data::{Files, Purpose};
+use kit::discovery::{Discovery, Leader};
 use membership::Member;
 use pace::Pace;
 use proffer_proto::{
@@ -36,6 +37,9 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time after which a silent master is doubted. Once the master has named its ping interval, two missed pings count
 /// instead.
 const SILENCE: Duration = Duration::from_secs(10);
+
+/// After so many failures in a row, the agent pauses before it follows a standby to the leader.
+const REDIRECTS_MAX: u32 = 3;
 
 /// How often it is logged why there is no link.
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
@@ -66,11 +70,17 @@ enum Ended {
     Closed(Closed),
 }
 
+/// Who knows the leader.
+enum Finder {
+    /// The masters themselves.
+    Masters(Discovery),
+    /// ZooKeeper.
+    Election(Detector),
+}
+
 /// What keeps the link.
 pub(crate) struct Connector {
-    masters: Vec<String>,
-    /// Follows who leads, where ZooKeeper knows.
-    detector: Option<Detector>,
+    finder: Finder,
     member: Member,
     /// Whether it joins as a new agent when it is marked as gone.
     join_anew: bool,
@@ -83,7 +93,6 @@ pub(crate) struct Connector {
 #[derive(Default)]
 struct Attempts {
     links: u64,
-    next: usize,
     /// Who leads, as far as anybody said.
     leader: Option<String>,
     pace: Pace,
@@ -100,60 +109,80 @@ impl Connector {
         files: Files,
         past: Past,
     ) -> Self {
-        let (masters, detector) = match masters {
-            Masters::Listed(masters) => (masters, None),
-            Masters::Elected(address) => (Vec::new(), Some(Detector::sparing(address))),
+        let finder = match masters {
+            Masters::Listed(_) => Finder::Masters(member.discovery().expect("an agent has masters")),
+            Masters::Elected(address) => Finder::Election(Detector::sparing(address)),
         };
-        Self { masters, detector, member, join_anew, events, files, past }
+        Self { finder, member, join_anew, events, files, past }
     }
 
     /// Keeps a link to the leader, for ever.
     pub(crate) async fn run(self) {
         let mut attempts = Attempts::default();
         while !self.events.is_closed() {
-            let address = self.next_master(&mut attempts).await;
+            let (address, channel, leader) = match self.connect(&mut attempts).await {
+                Ok(connected) => connected,
+                Err((address, ended)) => {
+                    self.pause(&address, ended, &mut attempts).await;
+                    continue;
+                }
+            };
             attempts.links += 1;
             let link = LinkId(attempts.links);
-            let ended = self.hold(link, &address, &mut attempts.pace).await;
+            let ended = Box::pin(self.hold(link, &address, channel, leader.as_ref(), &mut attempts.pace)).await;
             if self.events.send(Event::Input(Input::LinkClosed { link })).await.is_err() {
                 return;
             }
-            let wait = self.on_ended(&address, ended, &mut attempts);
-            tokio::select! {
-                () = tokio::time::sleep(wait) => {}
-                // However long the old leader was tried in vain: the new one is there now.
-                leader = self.deposed(&address) => attempts.leader = Some(leader),
-            }
+            self.pause(&address, ended, &mut attempts).await;
         }
     }
 
-    /// Whom to try next: the leader where it is known, else one of the masters after the other.
-    async fn next_master(&self, attempts: &mut Attempts) -> String {
-        let leader = match attempts.leader.take() {
-            Some(leader) => leader,
-            None => match &self.detector {
-                Some(detector) => found(detector).await,
-                None => {
-                    attempts.next += 1;
-                    return self.masters[(attempts.next - 1) % self.masters.len()].clone();
-                }
-            },
+    /// Connects to the leader. The error names the addresses that were tried.
+    async fn connect(&self, attempts: &mut Attempts) -> Result<(String, Channel, Option<Leader>), (String, Ended)> {
+        let named = match (attempts.leader.take(), &self.finder) {
+            (None, Finder::Election(detector)) => Some(found(detector).await),
+            (named, _) => named,
         };
-        tokio::time::sleep(attempts.pace.scatter(&leader, rand::random())).await;
-        leader
+        if let Some(leader) = &named {
+            tokio::time::sleep(attempts.pace.scatter(leader, rand::random())).await;
+        }
+        let failed = |is_rejection, why| if is_rejection { Ended::Unauthenticated(why) } else { Ended::Broken(why) };
+        if let Finder::Masters(discovery) = &self.finder {
+            discovery.forget(named);
+            return match discovery.connect().await {
+                Ok(leader) => Ok((leader.address.clone(), leader.channel.clone(), Some(leader))),
+                Err(missing) => Err((missing.addresses(), failed(missing.is_rejection, missing.why()))),
+            };
+        }
+        let address = named.unwrap_or_default();
+        match Box::pin(kit::channel::to_master(&address, &self.member.credential())).await {
+            Ok(channel) => Ok((address, channel, None)),
+            Err(error) => Err((address, failed(kit::tls::is_rejection(&error), kit::exit::chain(&error)))),
+        }
     }
 
-    /// Waits until another master than this one leads.
-    async fn deposed(&self, address: &str) -> String {
-        match &self.detector {
-            Some(detector) => detector.replaced(address).await.address,
-            None => std::future::pending().await,
+    /// Waits before the next try.
+    async fn pause(&self, address: &str, ended: Ended, attempts: &mut Attempts) {
+        let wait = self.on_ended(address, ended, attempts);
+        tokio::select! {
+            () = tokio::time::sleep(wait) => {}
+            // However long the old leader was tried in vain: the new one is there now.
+            leader = self.deposed(address, None) => attempts.leader = Some(leader),
+        }
+    }
+
+    /// Waits until another master than this one leads. Over a connection to it, the agent also learns the standbys.
+    async fn deposed(&self, address: &str, connection: Option<&Leader>) -> String {
+        match (&self.finder, connection) {
+            (Finder::Election(detector), _) => detector.replaced(address).await.address,
+            (Finder::Masters(discovery), Some(leader)) => Box::pin(discovery.replaced(leader)).await.address,
+            (Finder::Masters(_), None) => std::future::pending().await,
         }
     }
 
     /// The master may not lead any more.
     fn doubt(&self) {
-        if let Some(detector) = &self.detector {
+        if let Finder::Election(detector) = &self.finder {
             detector.doubt();
         }
     }
@@ -166,7 +195,7 @@ impl Connector {
             Ended::Elsewhere(leader) if leader != address => {
                 debug!(%address, %leader, "the leader is elsewhere");
                 attempts.leader = Some(leader);
-                if attempts.pace.failures() <= self.masters.len() as u32 + 1 {
+                if attempts.pace.failures() <= REDIRECTS_MAX {
                     return Duration::ZERO;
                 }
             }
@@ -200,12 +229,14 @@ impl Connector {
     }
 
     /// Opens a link and passes on what the master says, until it ends.
-    async fn hold(&self, link: LinkId, address: &str, pace: &mut Pace) -> Ended {
-        let channel = match Box::pin(kit::channel::to_master(address, &self.member.credential())).await {
-            Ok(channel) => channel,
-            Err(error) if kit::tls::is_rejection(&error) => return Ended::Unauthenticated(kit::exit::chain(&error)),
-            Err(error) => return Ended::Broken(kit::exit::chain(&error)),
-        };
+    async fn hold(
+        &self,
+        link: LinkId,
+        address: &str,
+        channel: Channel,
+        leader: Option<&Leader>,
+        pace: &mut Pace,
+    ) -> Ended {
         let (messages, outgoing) = mpsc::channel(BATCHES_MAX);
         let (close, mut closed) = oneshot::channel();
         let speaker = messages.downgrade();
@@ -223,14 +254,15 @@ impl Connector {
             Ok(Err(status)) => return ended_by(&status),
             Err(_) => return Ended::Broken("the master does not answer".to_owned()),
         };
-        let mut deposed = std::pin::pin!(self.deposed(address));
-        let mut silence = SILENCE;
+        let mut deposed = std::pin::pin!(self.deposed(address, leader));
+        let (mut silence, mut is_registered) = (SILENCE, false);
         loop {
             tokio::select! {
                 // It stands still or is cut off. Another one may lead already.
                 () = tokio::time::sleep(silence) => self.doubt(),
                 // A leader that is cut off from ZooKeeper may not know yet that it leads no more.
-                leader = &mut deposed => return Ended::Elsewhere(leader),
+                // The masters of a cluster that refuses the agent must not replace those that it knows.
+                leader = &mut deposed, if is_registered || leader.is_none() => return Ended::Elsewhere(leader),
                 why = &mut closed => return match why {
                     Ok(why) => Ended::Closed(why),
                     // The driver let go of a link on which too much waited.
@@ -238,7 +270,8 @@ impl Connector {
                 },
                 message = incoming.message() => match message {
                     Ok(Some(message)) => match self.on_message((link, &speaker, &channel), address, message, pace).await {
-                        Ok(pings) => silence = pings.map_or(silence, |interval| interval * 2),
+                        Ok(Some(ping_interval)) => (silence, is_registered) = (ping_interval * 2, true),
+                        Ok(None) => {}
                         Err(ended) => return ended,
                     },
                     Ok(None) => return Ended::Broken("the master closed the link".to_owned()),

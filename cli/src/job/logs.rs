@@ -1,7 +1,7 @@
 //! `proffer job logs`.
 
 use super::target::{Target, find_job};
-use crate::{logs, master_option::MasterOption, reading::Screen, usage};
+use crate::{logs, master_option, reading::Screen, usage};
 use anyhow::Result;
 use batch_commands::{BatchClient, BatchOption};
 use batch_core::{JobDetail, JobId, Progress, ShownRun};
@@ -23,8 +23,6 @@ pub(crate) struct Options {
     #[command(flatten)]
     batch: BatchOption,
     #[command(flatten)]
-    master: MasterOption,
-    #[command(flatten)]
     output: logs::Output,
     /// Task to show, counted from 0, if the job has several tasks that start together.
     #[arg(short, long, default_value_t = 0)]
@@ -34,7 +32,7 @@ pub(crate) struct Options {
     job: String,
 }
 
-pub(super) async fn run(Options { batch, master, output, rank, job }: Options) -> Result<ExitCode> {
+pub(super) async fn run(Options { batch, output, rank, job }: Options) -> Result<ExitCode> {
     let client = batch.client()?;
     let job = find_job(&client, &job).await?;
     let detail: JobDetail = client.get(&[&job.job.to_string()], &[]).await?;
@@ -57,7 +55,7 @@ pub(super) async fn run(Options { batch, master, output, rank, job }: Options) -
         }
     }
     let task = (detail.framework.clone(), task.id.clone(), task.agent.clone());
-    logs::print(&mut master.operator(), task, output).await?;
+    logs::print(&mut master_option::operator(batch.masters()?), task, output).await?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -81,11 +81,17 @@ async fn watch<T: Listed>(
     shown: &mut bool,
 ) -> Result<()> {
     let mut changes = operator.watch(&[kind]).await?;
+    let watched = operator.clone();
+    let mut replaced = Box::pin(watched.leader_changed());
     loop {
         output.refresh(&fetch(operator).await?)?;
         *shown = true;
         // Changes come in flocks; the list is shown once for each flock.
-        match timeout(REFRESH_MAX, changes.message()).await {
+        let change = tokio::select! {
+            change = timeout(REFRESH_MAX, changes.message()) => change,
+            () = &mut replaced => return Ok(()),
+        };
+        match change {
             Ok(Ok(Some(_))) | Err(_) => {}
             Ok(Ok(None) | Err(_)) => return Ok(()),
         }

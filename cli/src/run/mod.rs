@@ -88,6 +88,7 @@ pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
     for master in options.master.masters.iter() {
         builder = builder.master(master.as_str());
     }
+    options.master.await_leader().await?;
     if let Some(role) = crate::security::role_or_own(options.role.clone(), &options.master).await {
         builder = builder.roles([role]);
     }

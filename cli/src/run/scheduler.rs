@@ -205,7 +205,8 @@ impl RunScheduler {
             }
         }
         if self.waiting.is_empty() && self.running().next().is_none() && self.followers.is_empty() {
-            context.teardown();
+            // Before the first subscription there is nothing to remove, and no master that could confirm it.
+            if self.framework.is_some() { context.teardown() } else { context.stop() }
         }
     }
 

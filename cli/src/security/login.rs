@@ -2,7 +2,7 @@
 
 use super::{call, overview};
 use crate::{
-    master_option::MasterOption,
+    master_option::{self, MasterOption},
     output::{self, Listed, Output},
     usage,
 };
@@ -48,10 +48,10 @@ pub(crate) struct Options {
     /// Replace a lost administrator token. DIR is a master's directory, whose certificate proves your identity.
     #[arg(long, value_name = "DIR")]
     as_master: Option<PathBuf>,
-    /// Address of marathon-lite for later commands. Default: the current address of the framework named marathon.
+    /// Address of marathon-lite for later commands. Default: ask the masters.
     #[arg(long, value_name = "ADDRESSES")]
     marathon: Option<String>,
-    /// Address of the batch framework for later commands. Default: the current address of the framework named batch.
+    /// Address of the batch framework for later commands. Default: ask the masters.
     #[arg(long, value_name = "ADDRESSES")]
     batch: Option<String>,
 }
@@ -78,9 +78,10 @@ pub(crate) async fn login(options: Options) -> Result<ExitCode> {
             .map_err(|error| usage(error.to_string()))?,
     };
     let credential = Credential::of_token(token.clone(), "with the token that you gave");
-    let mut operator = Operator::of(masters.clone()).with_credential(credential);
+    let mut operator = master_option::operator(masters.clone()).with_credential(credential);
     let answer = call!(operator, who_am_i, v1::WhoAmIRequest {})?;
-    let frameworks = operator.frameworks().await?;
+    // Masters of earlier releases do not list the frameworks' instances.
+    let frameworks = if operator.discovery().masters().is_empty() { operator.frameworks().await? } else { Vec::new() };
     let mut known: Vec<String> =
         masters.iter().filter(|master| !master.is_elected()).map(ToString::to_string).collect();
     known.extend(answer.masters.into_iter().filter(|master| !known.contains(master)).collect::<Vec<_>>());

@@ -1,28 +1,39 @@
 //! Speaks HTTP to marathon-lite.
 
 use super::refusal::Refusal;
+use crate::security::login::LOGIN;
 use clap::Args;
-use kit::api_address::ApiAddress;
-use kit::servers::Servers;
+use kit::{
+    api_address::ApiAddress,
+    discovery::{Instances, Wanted},
+    servers::Servers,
+};
+use proffer_framework::{MasterAddress, operator::Operator};
 use reqwest::{Method, Url};
 use serde_json::Value;
 
 /// Where answers name the deployment that a request began.
 const DEPLOYMENT_ID: &str = "marathon-deployment-id";
 
+/// The address of marathon-lite if the masters list none.
+const USUAL_ADDRESS: &str = "127.0.0.1:8080";
+
 /// Which marathon-lite a command speaks to.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct MarathonOption {
-    /// Address of any marathon-lite instance, or several separated by commas.
+    /// Address of any marathon-lite instance, or several separated by commas. Default: ask the masters.
     #[arg(
         long = "marathon",
         value_name = "HOST:PORT",
         env = "PROFFER_MARATHON",
         hide_env_values = true,
-        default_value = crate::security::login::or(&crate::security::login::LOGIN.marathon, "127.0.0.1:8080"),
         value_delimiter = ','
     )]
     addresses: Vec<ApiAddress>,
+    /// Address of any master, or several separated by commas, or a zk:// address. The masters know where the framework
+    /// is. Default: the address of your latest login, or 127.0.0.1:5050.
+    #[arg(long, value_name = "HOST:PORT", env = "PROFFER_MASTER", hide_env_values = true)]
+    master: Option<String>,
 }
 
 /// A client of marathon-lite.
@@ -51,7 +62,17 @@ pub(crate) struct Request {
 impl MarathonOption {
     /// A client of whichever of them answers.
     pub(crate) fn client(&self) -> Result<Marathon, Refusal> {
-        Marathon::of(self.addresses.clone())
+        let masters = match MasterAddress::list(
+            self.master.as_deref().filter(|list| !list.is_empty()).unwrap_or(&LOGIN.master),
+        ) {
+            Ok(masters) => Some(Operator::of(masters).discovery().clone()),
+            // A real Marathon needs no master.
+            Err(_) if !self.addresses.is_empty() => None,
+            Err(error) => return Err(Refusal::Other { status: 400, message: format!("--master: {error}") }),
+        };
+        let wanted = Wanted::by_user("marathon", self.addresses.clone(), &LOGIN.marathon, USUAL_ADDRESS);
+        let servers = Servers::of(Instances::new(wanted, masters));
+        Ok(Marathon(servers.on_wait(|why| eprintln!("proffer: waiting for marathon-lite: {why}"))))
     }
 }
 
@@ -103,9 +124,13 @@ impl Marathon {
         Ok(self.ask(Request::get(path)).await?.body)
     }
 
-    /// Asks the first instance that accepts a connection.
+    /// Asks an instance that answers.
     pub(crate) async fn ask(&self, request: Request) -> Result<Answer, Refusal> {
-        let answer = self.0.ask(&request.method, |server| request.url(server), request.body.as_ref()).await?;
+        let (url, body) = (|server: &ApiAddress| request.url(server), request.body.as_ref());
+        let answer = match request.query.contains(&("dryRun", true.to_string())) {
+            true => self.0.ask_idempotent(&request.method, url, body).await?,
+            false => self.0.ask(&request.method, url, body).await?,
+        };
         if !answer.status.is_success() {
             return Err(Refusal::of(answer.status.as_u16(), &answer.json()));
         }

@@ -17,7 +17,7 @@ pub(crate) enum Refusal {
     /// Nobody accepts a connection.
     #[error(
         "no marathon-lite answers at {addresses} ({why}); start it with `proffer up` or `proffer marathon`, or give \
-         its address with --marathon"
+         a master's address with --master, or its own with --marathon"
     )]
     Unreachable {
         /// Where it was looked for.

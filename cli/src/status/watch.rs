@@ -3,10 +3,7 @@
 use super::{fetch, json, text};
 use crate::{master_option::MasterOption, output};
 use anyhow::Result;
-use proffer_framework::{
-    MasterAddress,
-    operator::{Operator, OperatorError, v1},
-};
+use proffer_framework::operator::{OperatorError, v1};
 use std::{
     io::{self, IsTerminal},
     process::ExitCode,
@@ -17,7 +14,7 @@ use tokio::time::{sleep, timeout};
 /// Between two questions to the master.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// How long an answer may take before other masters are asked.
+/// How long an answer may take before the status counts as outdated.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// Shows the status until the user interrupts. Only the first question has to succeed.
@@ -26,12 +23,11 @@ pub(super) async fn run(master: &MasterOption, is_json: bool) -> Result<ExitCode
     let mut status = fetch::status(&mut operator).await?;
     let mut screen = Screen { is_json, is_redrawn: !is_json && io::stdout().is_terminal(), shown: None };
     screen.show(&status)?;
-    let mut failures = 0;
     loop {
         sleep(INTERVAL).await;
         let why = match timeout(PATIENCE, Box::pin(fetch::status(&mut operator))).await {
             Ok(Ok(latest)) => {
-                (status, failures) = (latest, 0);
+                status = latest;
                 screen.show(&status)?;
                 continue;
             }
@@ -42,21 +38,7 @@ pub(super) async fn run(master: &MasterOption, is_json: bool) -> Result<ExitCode
         if screen.shown.take().is_some() {
             eprintln!("proffer: the status is outdated: {}; trying again", kit::printable::lines(&why));
         }
-        failures += 1;
-        if !master.masters.iter().any(MasterAddress::is_elected) {
-            operator = Operator::of(candidates(master, &status, failures));
-        }
     }
-}
-
-/// The named masters and the standbys of the latest status. Each failure puts another one first.
-fn candidates(master: &MasterOption, status: &v1::ClusterStatus, failures: usize) -> Vec<MasterAddress> {
-    let servers = status.servers.iter().filter_map(|server| server.announcement.as_ref());
-    let standbys = servers.filter(|said| said.role == "master").filter_map(|said| said.address.parse().ok());
-    let mut masters: Vec<MasterAddress> = master.masters.iter().cloned().chain(standbys).collect();
-    let first = failures.checked_rem(masters.len()).unwrap_or(0);
-    masters.rotate_left(first);
-    masters
 }
 
 /// Prints a status unless it shows nothing new.

@@ -1,11 +1,12 @@
 //! The batch framework's part of the driver: inputs for the core, and what its deeds mean.
 
 use crate::term::Term;
-use batch_core::{Answer, Batch, Body, Command, Event, Input, Refused, RequestId};
+use batch_core::{Answer, Batch, Body, Command, Event, Input, Refused, RequestId, slurm::BRIEFING};
 use framework_durable::{Keeper, Report, Requests, Shell};
 use membership::Member;
-use proffer_framework::Context;
+use proffer_framework::{Acceptance, Context};
 use proffer_proto::v1;
+use std::sync::Arc;
 use tokio::sync::oneshot;
 
 /// Something for the driver.
@@ -17,9 +18,32 @@ pub(crate) enum Message {
 }
 
 /// The batch framework's part of the driver.
-#[derive(Default)]
 pub(crate) struct BatchShell {
+    /// The framework's name.
+    name: String,
     requests: Requests<oneshot::Sender<Result<Answer, Refused>>>,
+}
+
+impl BatchShell {
+    pub(crate) fn new(name: String) -> Self {
+        Self { name, requests: Requests::default() }
+    }
+
+    /// Tells jobs where the masters are, so that their commands find the next leader if this instance dies.
+    fn add_addresses(&self, member: &Member, acceptances: &mut [Acceptance]) {
+        let launches = acceptances.iter_mut().flat_map(|acceptance| &mut acceptance.launches);
+        let mut addresses = None;
+        for task in launches.flat_map(|launch| &mut launch.tasks) {
+            let variables = &task.command.environment;
+            let Some(own) = variables.get("PROFFER_BATCH").filter(|_| variables.contains_key(BRIEFING)) else {
+                continue;
+            };
+            let addresses = addresses.get_or_insert_with(|| member.discovery()?.for_jobs("batch", &self.name, own));
+            if let Some(addresses) = addresses {
+                Arc::make_mut(task).command.environment.insert(kit::discovery::VARIABLE.to_owned(), addresses.clone());
+            }
+        }
+    }
 }
 
 impl Shell for BatchShell {
@@ -50,7 +74,10 @@ impl Shell for BatchShell {
         });
     }
 
-    fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, deed: Body) {
+    fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, mut deed: Body) {
+        if let Body::Accept { acceptances, .. } = &mut deed {
+            self.add_addresses(member, acceptances);
+        }
         match deed {
             Body::Accept { acceptances, all_or_nothing: true } => context.accept_all_or_nothing(acceptances),
             Body::Accept { acceptances, all_or_nothing: false } => {

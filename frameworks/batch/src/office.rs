@@ -41,7 +41,8 @@ impl Office for BatchOffice {
         let operator = Operator::of(masters);
         let role = Role::new(&options.role).map_err(|error| Error::Framework(proffer_framework::Error::Role(error)))?;
         let term = Arc::new(Term { common, agents: Agents::new(operator.clone()), operator, role, derive_key });
+        let shell = BatchShell::new(options.instance.framework_name.clone());
         crate::restore::check(&term);
-        Ok((Taken { shell: BatchShell::default(), keeper, term, messages }, framework))
+        Ok((Taken { shell, keeper, term, messages }, framework))
     }
 }

@@ -36,6 +36,7 @@ impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Send + Sync + 'stat
             role: self.role.to_owned(),
             address: self.seat.address().to_owned(),
             url: self.url(),
+            framework_name: self.name.clone(),
             is_standby: self.seat.is_elected(),
             ..v1::Announcement::default()
         });

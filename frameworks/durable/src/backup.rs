@@ -117,7 +117,11 @@ async fn read<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Release>(
     let caller = Caller::of(request.extensions());
     // The stored apps and jobs contain everybody's variables.
     if let Err(lack) = caller.require_all(&Permissions::all()) {
-        return Err(refusal(Unanswered { status: StatusCode::FORBIDDEN, message: caller.refused(lack).0 }));
+        return Err(refusal(Unanswered {
+            status: StatusCode::FORBIDDEN,
+            message: caller.refused(lack).0,
+            is_unsent: false,
+        }));
     }
     let unavailable = |why: String| refusal(Unanswered::unavailable(why));
     let exporter = backups.term(request).await?.exporter();
@@ -144,6 +148,6 @@ async fn release<T: Release>(
     Ok(Json(Released { report: ended.map(|problem| problem.reason) }))
 }
 
-fn refusal(Unanswered { status, message }: Unanswered) -> Response {
+fn refusal(Unanswered { status, message, .. }: Unanswered) -> Response {
     (status, Json(json!({ "message": message }))).into_response()
 }

@@ -1,9 +1,14 @@
 //! One process of a framework: it joins the cluster, listens, and leads when it is its turn.
 
 use crate::{Defaults, Error, Office, Options, Seat, Shell, proxy::Proxy, terms};
-use axum::Router;
+use axum::{
+    Router,
+    extract::Request,
+    http::HeaderValue,
+    middleware::{self, Next},
+};
 use coordination::{Address, Embedded, IdFile, ObjectChange, Store, ZooKeeper};
-use kit::{gate::Table, guard::Guard, listen::Listener, shutdown::CancellationToken};
+use kit::{discovery::Description, gate::Table, guard::Guard, listen::Listener, shutdown::CancellationToken};
 use membership::{Member, Setup};
 use proffer_framework::{Builder, Framework};
 use std::{net::SocketAddr, sync::Arc};
@@ -21,6 +26,8 @@ pub struct Instance<T> {
     pub bound: SocketAddr,
     /// Its role, such as `batch`.
     pub(crate) role: &'static str,
+    /// The framework's name.
+    pub(crate) name: String,
     pub(crate) store: Box<dyn Store<ObjectChange>>,
     pub(crate) id_file: IdFile,
     /// Is cancelled when the process is asked to stop.
@@ -64,7 +71,8 @@ impl<T> Instance<T> {
         let electors = options.zk.as_ref().map(Address::servers).unwrap_or_default();
         let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
         let seat = Arc::new(Seat::new(address, store.leader()));
-        Ok(Some((Self { member, seat, bound, role: D::NAME, store, id_file, stop }, listener)))
+        let name = options.framework_name.clone();
+        Ok(Some((Self { member, seat, bound, role: D::NAME, name, store, id_file, stop }, listener)))
     }
 
     /// The address of its pages.
@@ -102,6 +110,27 @@ impl<T> Instance<T> {
         }
     }
 
+    /// Adds the description of this instance to the answer to `/health`, by which clients choose an instance.
+    fn described(&self, router: Router) -> Router
+    where
+        T: Send + Sync + 'static,
+    {
+        let (seat, masters) = (Arc::clone(&self.seat), self.member.clone());
+        let own = Description { role: self.role.to_owned(), name: self.name.clone(), ..Description::default() };
+        router.layer(middleware::from_fn(move |request: Request, next: Next| {
+            let description = (request.uri().path() == "/health").then(|| {
+                Description { cluster: masters.cluster(), is_leader: seat.term().is_some(), ..own.clone() }.encode()
+            });
+            async move {
+                let mut response = next.run(request).await;
+                if let Some(value) = description.and_then(|text| HeaderValue::from_str(&text).ok()) {
+                    response.headers_mut().insert(Description::HEADER, value);
+                }
+                response
+            }
+        }))
+    }
+
     /// Serves, and leads whenever it is its turn, until it is asked to stop. `ready` hears the address once it leads, or at
     /// once if others may lead.
     ///
@@ -112,7 +141,11 @@ impl<T> Instance<T> {
         office: &O,
         Service { listeners, guard, router }: Service,
         ready: impl FnOnce(SocketAddr),
-    ) -> Result<(), Error> {
+    ) -> Result<(), Error>
+    where
+        T: Send + Sync + 'static,
+    {
+        let router = self.described(router);
         let serving = self.stop.child_token();
         let ends_serving = serving.clone().drop_guard();
         let serve =

@@ -6,7 +6,7 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
-use kit::{credentials::Credential, gate::Caller, requests::Sender, serve::Peer};
+use kit::{credentials::Credential, discovery::Description, gate::Caller, requests::Sender, serve::Peer};
 use reqwest::{Client, Url};
 use std::{sync::Arc, time::Duration};
 
@@ -67,11 +67,17 @@ pub struct Unanswered {
     pub status: StatusCode,
     /// Why.
     pub message: String,
+    /// Whether the request has certainly not reached a leader. The answer then has a `Retry-After` header.
+    pub is_unsent: bool,
 }
 
 impl Unanswered {
     fn new(status: StatusCode, message: impl Into<String>) -> Self {
-        Self { status, message: message.into() }
+        Self { status, message: message.into(), is_unsent: false }
+    }
+
+    fn unsent(status: StatusCode, message: impl Into<String>) -> Self {
+        Self { is_unsent: true, ..Self::new(status, message) }
     }
 
     pub(crate) fn unavailable(message: impl Into<String>) -> Self {
@@ -105,9 +111,12 @@ pub async fn who<T>(seat: &Seat<T>) -> Result<Leader<T>, Unanswered> {
         }
     }
     if !seat.is_elected() {
-        return Err(Unanswered::unavailable("the framework's store is unavailable; try again in a moment"));
+        return Err(Unanswered::unsent(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "the framework's store is unavailable; try again in a moment",
+        ));
     }
-    Err(Unanswered::new(StatusCode::BAD_GATEWAY, "Could not determine the current leader"))
+    Err(Unanswered::unsent(StatusCode::BAD_GATEWAY, "Could not determine the current leader"))
 }
 
 impl Proxy {
@@ -126,7 +135,7 @@ impl Proxy {
         let own = seat.address();
         let vias = parts.headers.get_all(header::VIA).iter().filter_map(|value| value.to_str().ok());
         if vias.flat_map(|value| value.split(',')).any(|via| via.split_whitespace().nth(1) == Some(own)) {
-            return Err(Unanswered::new(StatusCode::BAD_GATEWAY, "Detected proxying loop."));
+            return Err(Unanswered::unsent(StatusCode::BAD_GATEWAY, "Detected proxying loop."));
         }
         let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
         let caller = Caller::of(&parts.extensions);
@@ -142,10 +151,13 @@ impl Proxy {
         {
             headers.append(FORWARDED_FOR, peer);
         }
-        let unsent = |why: String| Unanswered::new(StatusCode::BAD_GATEWAY, format!("cannot ask {leader}: {why}"));
+        let unsent = |why: String| Unanswered::unsent(StatusCode::BAD_GATEWAY, format!("cannot ask {leader}: {why}"));
         let url = Url::parse(&format!("http://{leader}{path}")).map_err(|error| unsent(error.to_string()))?;
         let request =
             self.sender.request(credential, &parts.method, &url).map_err(|error| unsent(error.to_string()))?;
+        if !parts.method.is_safe() && !is_responsive(seat, leader).await {
+            return Err(Unanswered::unsent(StatusCode::SERVICE_UNAVAILABLE, format!("{leader} has stopped answering")));
+        }
         let request = request.headers(headers);
         let answering = request.body(reqwest::Body::wrap_stream(body.into_data_stream())).send();
         let answered = tokio::select! {
@@ -158,7 +170,8 @@ impl Proxy {
         };
         let answered = answered.map_err(|error| {
             let status = if error.is_timeout() { StatusCode::GATEWAY_TIMEOUT } else { StatusCode::BAD_GATEWAY };
-            Unanswered::new(status, format!("Error while proxying request to {leader}: {}", kit::exit::chain(&error)))
+            let message = format!("Error while proxying request to {leader}: {}", kit::exit::chain(&error));
+            Unanswered { status, message, is_unsent: error.is_connect() }
         })?;
         let status = answered.status();
         let mut headers = end_to_end(answered.headers());
@@ -166,6 +179,17 @@ impl Proxy {
         let mut response = Response::new(Body::from_stream(answered.bytes_stream()));
         (*response.status_mut(), *response.headers_mut()) = (status, headers);
         Ok(response)
+    }
+}
+
+/// Whether the leader reacts before it is replaced. A change that was sent to a frozen leader could not be repeated,
+/// because nobody would know whether it took effect.
+async fn is_responsive<T>(seat: &Seat<T>, leader: &str) -> bool {
+    let Ok(address) = leader.parse() else { return true };
+    tokio::select! {
+        // If it refuses the connection, so it does for the request.
+        answer = tokio::time::timeout(READ_TIMEOUT, Description::ask(&address)) => answer.is_ok(),
+        () = seat.replaced(leader) => false,
     }
 }
 

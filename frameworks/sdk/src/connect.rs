@@ -1,7 +1,8 @@
 //! Connections to masters.
 
 use crate::Error;
-use kit::credentials::Credential;
+pub(crate) use kit::discovery::describe;
+use kit::discovery::{Discovery, Store};
 use std::{fmt, str::FromStr};
 use tonic::transport::Channel;
 
@@ -107,36 +108,19 @@ fn elected(_: &str) -> Result<String, String> {
 /// task that runs this program.
 #[must_use]
 pub fn channel(master: &MasterAddress) -> Channel {
-    channel_with(master, None)
-}
-
-/// The same with this credential. None: that of the process.
-pub(crate) fn channel_with(master: &MasterAddress, credential: Option<Credential>) -> Channel {
     let endpoint = kit::channel::endpoint(master.as_str())
         .expect("a master's address was checked to make an endpoint")
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(STREAM_WINDOW);
-    kit::channel::lazy_to_master(&endpoint, credential)
+    kit::channel::lazy_to_master(&endpoint, None)
 }
 
-/// What a failed call says to people: the innermost cause, which names the operating system's reason.
-#[must_use]
-pub(crate) fn describe(status: &tonic::Status) -> String {
-    let mut cause: Option<&(dyn std::error::Error + 'static)> = std::error::Error::source(status);
-    let mut innermost = None;
-    while let Some(error) = cause {
-        innermost = Some(error.to_string());
-        cause = error.source();
+/// Finds the leader through these masters, or through their election.
+pub(crate) fn discovery(masters: &[MasterAddress]) -> Discovery {
+    match masters.iter().find_map(|address| Some((address, crate::election::of(address)?))) {
+        Some((address, election)) => Discovery::elected(address.to_string(), election, Store::of_process()),
+        None => Discovery::new(masters.iter().map(ToString::to_string).collect(), Store::of_process()),
     }
-    innermost.unwrap_or_else(|| {
-        if status.message().is_empty() { format!("{:?}", status.code()) } else { status.message().to_owned() }
-    })
-}
-
-/// Whether a server answered that does not speak the protocol of masters, such as marathon-lite or a web server.
-pub(crate) fn is_of_another_server(status: &tonic::Status) -> bool {
-    let message = status.message();
-    message.contains("invalid compression flag") || message.contains("mapped from HTTP status code 404")
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 
 use crate::{
     Context, Error, Handle, MasterAddress, Scheduler, connect,
-    election::Election,
     handle::Command,
     identity::{Identity, Keeper},
     transport,
@@ -10,6 +9,7 @@ use crate::{
 use framework_core::{
     Config, Effect, Input, Moment, Notice, Outcome, Session, StreamEnd, StreamId, Ticket, Unanswered, UserCall,
 };
+use kit::discovery::{Discovery, Leader, Retry};
 use proffer_proto::v1::scheduler_service_client::SchedulerServiceClient;
 use proto_types::{
     scheduling::{Reply, Subscribe},
@@ -17,7 +17,6 @@ use proto_types::{
 };
 use std::{
     collections::{BTreeSet, HashMap},
-    sync::Arc,
     time::Duration,
 };
 use tokio::{
@@ -31,8 +30,6 @@ use tonic::transport::Channel;
 const BATCH_MAX: usize = 256;
 /// How long a stream waits for somebody to lead; less than the session waits for the stream.
 const DETECTION_PATIENCE: Duration = Duration::from_secs(8);
-/// How long it waits before the scheduler hears that nobody leads.
-const DETECTION_FIRST: Duration = Duration::from_secs(1);
 /// Inputs that may wait; then the event stream waits, and the master sees a slow reader.
 const INPUTS_MAX: usize = 1024;
 
@@ -64,7 +61,7 @@ impl Timers {
 struct Found {
     stream: StreamId,
     subscribe: Box<Subscribe>,
-    leader: Result<MasterAddress, String>,
+    leader: Result<Leader, String>,
 }
 
 /// Runs one session.
@@ -78,14 +75,12 @@ pub(crate) struct Driver<'a, S> {
     started: Instant,
     inputs: mpsc::Sender<Input>,
     client: Option<SchedulerServiceClient<Channel>>,
-    channels: HashMap<String, Channel>,
     streams: HashMap<StreamId, AbortHandle>,
-    /// The election, once its address was used.
-    election: Option<(MasterAddress, Arc<Election>)>,
+    discovery: Discovery,
+    /// The addresses that the user gave.
+    given: Vec<String>,
     /// A stream that waits until somebody leads.
     waiting: Option<StreamId>,
-    /// The master in use; empty: none.
-    master: String,
     /// Whether a subscription stands, or stood when the scheduler last heard of it.
     subscribed: bool,
     found: mpsc::Sender<Found>,
@@ -111,8 +106,11 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             // Before anybody hears of this scheduler: the next one has to be of a higher incarnation.
             keeper.keep(&Identity { framework: framework.clone(), cluster: cluster.clone(), incarnation }).await?;
         }
+        let given: Vec<MasterAddress> = config.masters.iter().map(|master| master.parse()).collect::<Result<_, _>>()?;
         let mut driver = Self {
-            masters: config.masters.iter().map(|master| shown(master)).collect::<Vec<_>>().join(", "),
+            discovery: connect::discovery(&given),
+            given: config.masters.clone(),
+            masters: given.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
             session: Session::new(config),
             scheduler,
             keeper,
@@ -121,11 +119,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             started: Instant::now(),
             inputs: sender,
             client: None,
-            channels: HashMap::new(),
             streams: HashMap::new(),
-            election: None,
             waiting: None,
-            master: String::new(),
             subscribed: false,
             found,
             work: JoinSet::new(),
@@ -145,11 +140,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             }
             while driver.work.try_join_next().is_some() {}
             let due = driver.next_due();
-            let following = driver.following();
             tokio::select! {
                 Some(found) = findings.recv() => driver.on_found(found),
-                // A leader that is cut off may not know yet that another leads.
-                leader = other_leader(following) => batch.push(driver.deposed(leader)),
                 _ = inputs.recv_many(&mut batch, BATCH_MAX) => {}
                 _ = commands.recv_many(&mut asked, BATCH_MAX) => {}
                 () = tokio::time::sleep_until(due.unwrap_or_else(far)), if due.is_some() => {}
@@ -232,77 +224,42 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         Ok(None)
     }
 
+    /// Looks for the leader, where the stream is then opened. `master` is a given address or a known leader.
     fn open(&mut self, stream: StreamId, master: &str, subscribe: Subscribe) {
         self.streams.clear();
-        match master.parse::<MasterAddress>() {
-            Ok(address) if address.is_elected() => self.find(stream, address, subscribe),
-            Ok(address) => self.open_at(stream, &address, subscribe),
-            Err(error) => self.fail(stream, error.to_string()),
-        }
-    }
-
-    /// The stream cannot be opened.
-    fn fail(&mut self, stream: StreamId, why: String) {
-        let (inputs, end) = (self.inputs.clone(), StreamEnd::Broken(why));
-        self.work.spawn(async move { drop(inputs.send(Input::StreamEnded { stream, end }).await) });
-    }
-
-    /// Waits until somebody leads; then the stream is opened there.
-    fn find(&mut self, stream: StreamId, address: MasterAddress, subscribe: Subscribe) {
-        let known = self.election.take().filter(|(named, _)| *named == address);
-        let election = known.map(|(_, election)| election).or_else(|| Election::of(&address).map(Arc::new));
-        let Some(election) = election else {
-            return self.fail(stream, format!("{address} is not a ZooKeeper address"));
-        };
-        self.election = Some((address, Arc::clone(&election)));
-        (self.waiting, self.master) = (Some(stream), String::new());
-        let (found, inputs) = (self.found.clone(), self.inputs.clone());
-        self.work.spawn(async move {
-            let mut leader = election.leader(DETECTION_FIRST).await;
-            if let Err(message) = leader {
-                // The scheduler hears of it while the election is followed on. Without a driver nobody is interested.
-                let _ = inputs.send(Input::Trouble { stream, message }).await;
-                leader = election.leader(DETECTION_PATIENCE - DETECTION_FIRST).await;
-            }
+        self.waiting = Some(stream);
+        self.discovery.forget(Some(master.to_owned()).filter(|master| !self.given.contains(master)));
+        let (discovery, found, inputs) = (self.discovery.clone(), self.found.clone(), self.inputs.clone());
+        let task = self.work.spawn(async move {
+            let leader = find(&discovery, stream, &inputs).await;
             // Without a driver nobody is interested.
             let _ = found.send(Found { stream, subscribe: Box::new(subscribe), leader }).await;
         });
+        self.streams.insert(stream, task);
     }
 
-    fn on_found(&mut self, found: Found) {
-        if self.waiting != Some(found.stream) {
+    fn on_found(&mut self, Found { stream, subscribe, leader }: Found) {
+        if self.waiting.take_if(|waiting| *waiting == stream).is_none() {
             return;
         }
-        self.waiting = None;
-        match found.leader {
-            Ok(leader) => self.open_at(found.stream, &leader, *found.subscribe),
-            Err(why) => self.fail(found.stream, why),
+        let (discovery, inputs) = (self.discovery.clone(), self.inputs.clone());
+        if let Ok(leader) = &leader {
+            self.client = Some(transport::client(leader.channel.clone()));
         }
-    }
-
-    /// The election to follow and the master last used, while there are both: another may lead while the old one is
-    /// tried again in vain.
-    fn following(&self) -> Option<(Arc<Election>, String)> {
-        let (_, election) = self.election.as_ref().filter(|_| !self.master.is_empty())?;
-        Some((Arc::clone(election), self.master.clone()))
-    }
-
-    /// Another master leads than the one in use.
-    fn deposed(&mut self, leader: String) -> Input {
-        self.master.clone_from(&leader);
-        Input::Leader(leader)
-    }
-
-    fn open_at(&mut self, stream: StreamId, address: &MasterAddress, subscribe: Subscribe) {
-        let (master, inputs) = (address.as_str(), self.inputs.clone());
-        master.clone_into(&mut self.master);
-        let channel = self.channels.get(master).cloned().unwrap_or_else(|| connect::channel(address));
-        // One connection is kept: that to the master in use.
-        self.channels.retain(|address, _| address == master);
-        self.channels.entry(master.to_owned()).or_insert_with(|| channel.clone());
-        let client = transport::client(channel);
-        self.client = Some(client.clone());
-        let task = self.work.spawn(transport::follow(client, stream, subscribe, inputs));
+        let task = self.work.spawn(async move {
+            let end = match leader {
+                Err(why) => StreamEnd::Broken(why),
+                Ok(leader) => {
+                    let client = transport::client(leader.channel.clone());
+                    tokio::select! {
+                        () = Box::pin(transport::follow(client, stream, *subscribe, inputs.clone())) => return,
+                        // A leader that froze or is cut off does not end its streams.
+                        next = Box::pin(discovery.replaced(&leader)) => StreamEnd::NotLeader(Some(next.address)),
+                    }
+                }
+            };
+            let _ = inputs.send(Input::StreamEnded { stream, end }).await;
+        });
         self.streams.insert(stream, task);
     }
 
@@ -372,16 +329,21 @@ impl<'a, S: Scheduler> Driver<'a, S> {
     }
 }
 
-/// An address as people may see it.
-fn shown(address: &str) -> String {
-    address.parse::<MasterAddress>().map_or_else(|_| address.to_owned(), |address| address.to_string())
-}
-
-/// Waits until another master than the one in use leads.
-async fn other_leader(following: Option<(Arc<Election>, String)>) -> String {
-    match following {
-        Some((election, master)) => election.other_than(&master).await,
-        None => std::future::pending().await,
+/// Looks for the leader until the masters have elected one. The scheduler hears of the first failure.
+async fn find(discovery: &Discovery, stream: StreamId, inputs: &mpsc::Sender<Input>) -> Result<Leader, String> {
+    let (mut retry, mut is_told) = (Retry::new(None), false);
+    loop {
+        let missing = match discovery.connect().await {
+            Ok(leader) => return Ok(leader),
+            Err(missing) => missing,
+        };
+        let message = missing.why();
+        if !retry.pause(missing.patience.min(DETECTION_PATIENCE), &message).await {
+            return Err(message);
+        }
+        if !std::mem::replace(&mut is_told, true) {
+            let _ = inputs.send(Input::Trouble { stream, message }).await;
+        }
     }
 }
 

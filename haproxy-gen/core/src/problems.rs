@@ -34,7 +34,7 @@ pub struct Reporter {
     pub role: &'static str,
     /// Where its pages are reached, as host:port.
     pub address: String,
-    /// The addresses of its source, without credentials.
+    /// The addresses of its source, without credentials. Empty: it asks the masters.
     pub source: String,
     /// Its own directory.
     pub directory: String,
@@ -189,8 +189,8 @@ impl Reporter {
                 sentence(trouble)
             ),
             remedy: format!(
-                "proffer haproxy-gen --dry-run --marathon {} --dir {}",
-                shell_word(&self.source),
+                "proffer haproxy-gen --dry-run{} --dir {}",
+                self.source_flag(),
                 shell_word(&self.directory)
             ),
         }
@@ -222,7 +222,11 @@ impl Reporter {
     }
 
     fn list_apps(&self) -> String {
-        format!("proffer app list --marathon {}", shell_word(&self.source))
+        format!("proffer app list{}", self.source_flag())
+    }
+
+    fn source_flag(&self) -> String {
+        if self.source.is_empty() { String::new() } else { format!(" --marathon {}", shell_word(&self.source)) }
     }
 }
 

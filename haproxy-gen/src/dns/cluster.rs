@@ -86,10 +86,18 @@ async fn listen(
     let mut changes = operator.watch(&[WatchKind::Agents, WatchKind::Frameworks]).await?;
     let leader = place(&operator.cluster().await?.leader);
     let listed = masters.iter().filter(|master| !master.is_elected()).filter_map(|master| place(master.as_str()));
+    let learned = operator.discovery().masters();
+    let listed = listed.filter(|_| learned.is_empty()).chain(learned.iter().filter_map(|master| place(master)));
     let mut cluster = Cluster { masters: listed.chain(leader.clone()).collect(), leader, ..Cluster::default() };
     cluster.masters.sort();
     cluster.masters.dedup();
-    while let Ok(Ok(Some(event))) = timeout(SILENCE_MAX, changes.message()).await {
+    let mut replaced = Box::pin(operator.leader_changed());
+    loop {
+        let event = tokio::select! {
+            event = timeout(SILENCE_MAX, changes.message()) => event,
+            () = &mut replaced => break,
+        };
+        let Ok(Ok(Some(event))) = event else { break };
         let changed = match event.change {
             Some(Change::Agent(agent)) => cluster.take_agent(agent),
             Some(Change::Framework(framework)) => cluster.take_framework(framework),

@@ -13,8 +13,9 @@ use std::{net::SocketAddr, path::PathBuf, time::Duration};
 pub struct Options {
     #[command(flatten)]
     pub(crate) source: SourceOptions,
-    /// Master addresses, separated by commas, or a zk:// address. Used for the names of agents, masters and
-    /// schedulers. The names of apps work without a master, unless the cluster is secured.
+    /// Master addresses, separated by commas, or a zk:// address. One address is enough. Used to find marathon-lite,
+    /// and for the names of agents, masters and schedulers. With --marathon, the names of apps work without a master,
+    /// unless the cluster is secured.
     #[arg(
         long,
         env = "PROFFER_MASTER",

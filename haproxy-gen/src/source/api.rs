@@ -1,12 +1,13 @@
 //! Questions to Marathon's API.
 
-use super::{SourceOptions, releases::Speaker};
+use super::{Source, releases::Speaker};
 use access::token::Token;
 use bytes::Bytes;
 use haproxy_gen_core::source::{AppId, EVENT_TYPES, Garbage, Reading, TaskId, read_app, read_apps};
 use kit::{
     api_address::ApiAddress,
     credentials::Credential,
+    discovery::{Instances, NotFound},
     requests::{Failure, Sender},
 };
 use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, Url, header};
@@ -34,6 +35,12 @@ pub(super) enum Error {
     /// Nobody answers, or not to the end.
     #[error("{address} does not answer")]
     Silent { address: ApiAddress, source: Failure },
+    /// No instance is there.
+    #[error("no instance answers at {} ({})", .0.addresses(), .0.why())]
+    Missing(NotFound),
+    /// It is silent, and another instance leads.
+    #[error("{address} does not answer, and another instance leads")]
+    Replaced { address: ApiAddress },
     /// The answer is a refusal; an API says why, whatever else listens there may not.
     #[error("{address} answers with {status}{}", .why.as_ref().map(|why| format!(": {why}")).unwrap_or_default())]
     Refused { address: ApiAddress, status: StatusCode, why: Option<String> },
@@ -70,8 +77,7 @@ pub(super) struct Api {
     sender: Sender,
     /// For a real Marathon, which has users and passwords of its own and knows nothing of the cluster's authority.
     foreign: Sender,
-    addresses: Arc<[ApiAddress]>,
-    turn: usize,
+    instances: Instances,
 }
 
 /// What a client shows that has joined no cluster.
@@ -80,21 +86,21 @@ pub(crate) fn no_credential() -> Credential {
 }
 
 impl Api {
-    pub(super) fn new(options: &SourceOptions) -> Self {
+    pub(super) fn new(source: &Source) -> Self {
         let builder = || Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
         let sender = Sender::new(move || builder().connect_timeout(CONNECT_TIMEOUT));
         let foreign = sender.clone().with(no_credential());
-        Self { sender, foreign, addresses: options.marathon.as_slice().into(), turn: 0 }
+        Self { sender, foreign, instances: source.instances() }
     }
 
     /// How many instances there are.
     pub(super) fn count(&self) -> usize {
-        self.addresses.len()
+        self.instances.count()
     }
 
     /// Asks another one from now on.
     pub(super) fn turn(&mut self) {
-        self.turn += 1;
+        self.instances.give_up();
     }
 
     /// All apps with their tasks. If they are as they were when `last` was answered, that is all the source says.
@@ -108,19 +114,21 @@ impl Api {
             (answer, _) => answer?,
         };
         let tag = answer.headers().get(header::ETAG).and_then(|tag| tag.to_str().ok().map(str::to_owned));
+        let address = ApiAddress::server_of(answer.url());
         let text = self.body(answer).await?;
-        let garbage = |source| Error::Garbage { address: self.address().clone(), source };
+        let garbage = |source| Error::Garbage { address, source };
         Ok(Arc::new(Listing { reading: read_apps(&text).map_err(garbage)?, tag }))
     }
 
     /// One app with its tasks; none if there is no such app.
     pub(super) async fn app(&self, id: &AppId) -> Result<Option<Reading>, Error> {
         let answer = self.get(&format!("/v2/apps{id}?embed=app.tasks"), Some(ANSWER_TIMEOUT), &[]).await;
-        let text = match answer {
+        let answer = match answer {
             Err(Error::Refused { status: StatusCode::NOT_FOUND, why: Some(_), .. }) => return Ok(None),
-            answer => self.body(answer?).await?,
+            answer => answer?,
         };
-        let reading = read_app(&text).map_err(|source| Error::Garbage { address: self.address().clone(), source })?;
+        let address = ApiAddress::server_of(answer.url());
+        let reading = read_app(&self.body(answer).await?).map_err(|source| Error::Garbage { address, source })?;
         Ok(Some(reading))
     }
 
@@ -140,7 +148,10 @@ impl Api {
 
     /// A piece of a stream; none at its end.
     pub(super) async fn piece(&self, stream: &mut Response) -> Result<Option<Bytes>, Error> {
-        stream.chunk().await.map_err(|source| self.silent(source))
+        let address = ApiAddress::server_of(stream.url());
+        self.unless_replaced(&address, stream.chunk())
+            .await?
+            .map_err(|source| silent(&address, Failure::Broken(source)))
     }
 
     /// Says that nobody uses a task any more that is being killed, or will be.
@@ -150,18 +161,12 @@ impl Api {
         self.send(Method::POST, &path, Some(WORD_TIMEOUT), &[]).await.map(drop)
     }
 
-    fn address(&self) -> &ApiAddress {
-        &self.addresses[self.turn % self.addresses.len()]
-    }
-
-    fn silent(&self, source: reqwest::Error) -> Error {
-        Error::Silent { address: self.address().clone(), source: Failure::Broken(source.without_url()) }
-    }
-
-    fn unanswered(&self, failure: Failure) -> Error {
-        match failure {
-            Failure::Broken(source) => self.silent(source),
-            Failure::Unsent(_) => Error::Silent { address: self.address().clone(), source: failure },
+    /// Waits for an instance, unless it falls silent and another one takes over.
+    async fn unless_replaced<T>(&self, address: &ApiAddress, answer: impl Future<Output = T>) -> Result<T, Error> {
+        tokio::select! {
+            biased;
+            answer = answer => Ok(answer),
+            () = Box::pin(self.instances.replaced(address)) => Err(Error::Replaced { address: address.clone() }),
         }
     }
 
@@ -182,7 +187,7 @@ impl Api {
         limit: Option<Duration>,
         headers: &[(&str, &str)],
     ) -> Result<Response, Error> {
-        let address = self.address();
+        let address = &self.instances.find().await.map_err(Error::Missing)?;
         let elsewhere = |why| Error::Redirect { address: address.clone(), why };
         let mut url = address.at(path).map_err(elsewhere)?;
         let complete = |request: RequestBuilder| {
@@ -190,8 +195,11 @@ impl Api {
             limit.into_iter().fold(request, RequestBuilder::timeout)
         };
         for _ in 0..=REDIRECTS_MAX {
-            let answer = self.sender_for(&url).send(&method, &url, complete).await;
-            let answer = answer.map_err(|failure| self.unanswered(failure))?;
+            let answer = Box::pin(self.sender_for(&url).send(&method, &url, complete));
+            let answer = self
+                .unless_replaced(&ApiAddress::server_of(&url), answer)
+                .await?
+                .map_err(|failure| silent(address, failure))?;
             let status = answer.status();
             if status.is_success() {
                 return Ok(answer);
@@ -210,12 +218,20 @@ impl Api {
 
     async fn body(&self, mut answer: Response) -> Result<Vec<u8>, Error> {
         let mut body = Vec::new();
-        while let Some(piece) = answer.chunk().await.map_err(|source| self.silent(source))? {
+        while let Some(piece) = self.piece(&mut answer).await? {
             if body.len() + piece.len() > ANSWER_BYTES_MAX {
-                return Err(Error::TooLong { address: self.address().clone() });
+                return Err(Error::TooLong { address: ApiAddress::server_of(answer.url()) });
             }
             body.extend_from_slice(&piece);
         }
         Ok(body)
     }
+}
+
+fn silent(address: &ApiAddress, failure: Failure) -> Error {
+    let source = match failure {
+        Failure::Broken(source) => Failure::Broken(source.without_url()),
+        unsent @ Failure::Unsent(_) => unsent,
+    };
+    Error::Silent { address: address.clone(), source }
 }

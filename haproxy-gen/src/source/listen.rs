@@ -17,7 +17,7 @@ use tokio::{
 const OPENING_MAX: Duration = Duration::from_secs(15);
 
 /// How long a stream may be silent: a sign of life comes every ten seconds.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+const SILENCE_MAX: Duration = Duration::from_secs(25);
 
 /// What is heard.
 #[derive(Debug)]

@@ -32,30 +32,57 @@ use haproxy_gen_core::{
     problems::Findings,
     source::{Apps, Refused, TaskId},
 };
-use kit::{api_address::ApiAddress, shutdown::CancellationToken};
+use kit::{
+    api_address::ApiAddress,
+    discovery::{Discovery, Instances, Wanted},
+    shutdown::CancellationToken,
+};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
 
 /// Events that may wait while an answer is taken in. With more, the source waits.
 const EVENTS_WAITING_MAX: usize = 1024;
 
+/// The role of marathon-lite, and the default name of its framework.
+pub(crate) const MARATHON: &str = "marathon";
+
+/// The address of the source if no master lists one.
+const USUAL_ADDRESS: &str = "127.0.0.1:8080";
+
 /// Which source is followed.
 #[derive(Debug, Clone, Args)]
 pub struct SourceOptions {
     /// Address of marathon-lite or Marathon: [http://USER:PASSWORD@]HOST:PORT. If several are given, separated by
-    /// commas, the next one is used when one fails. The password may be a token of a secured cluster.
-    #[arg(
-        long,
-        env = "PROFFER_MARATHON",
-        hide_env_values = true,
-        default_value = "127.0.0.1:8080",
-        value_name = "HOST:PORT",
-        value_delimiter = ','
-    )]
+    /// commas, the next one is used when one fails. The password may be a token of a secured cluster. Default: ask the
+    /// masters, or 127.0.0.1:8080 if they list none.
+    #[arg(long, env = "PROFFER_MARATHON", hide_env_values = true, value_name = "HOST:PORT", value_delimiter = ',')]
     pub marathon: Vec<ApiAddress>,
     /// Interval between full updates, in case events were missed.
     #[arg(long, env = "PROFFER_MARATHON_RESYNC", default_value = "1m", value_name = "TIME", value_parser = at_least_a_second)]
     pub resync: Duration,
+}
+
+/// A source, and the masters that know its other instances.
+#[derive(Debug, Clone)]
+pub struct Source {
+    wanted: Wanted,
+    masters: Option<Discovery>,
+    resync: Duration,
+}
+
+impl SourceOptions {
+    /// The source at the given addresses, or else the marathon-lite of this name.
+    #[must_use]
+    pub fn locate(&self, masters: Option<Discovery>, name: &str) -> Source {
+        let wanted = Wanted::by_user(MARATHON, self.marathon.clone(), "", USUAL_ADDRESS);
+        Source { wanted: Wanted { name: name.to_owned(), ..wanted }, masters, resync: self.resync }
+    }
+}
+
+impl Source {
+    fn instances(&self) -> Instances {
+        Instances::new(self.wanted.clone(), self.masters.clone())
+    }
 }
 
 fn at_least_a_second(text: &str) -> Result<Duration, String> {
@@ -90,15 +117,15 @@ impl Snapshot {
 /// health, so that a restart forgets nobody who is healthy.
 #[must_use]
 pub fn follow(
-    options: &SourceOptions,
+    source: &Source,
     healthy: BTreeMap<TaskId, bool>,
     metrics: SourceMetrics,
     stop: CancellationToken,
 ) -> watch::Receiver<Arc<Snapshot>> {
-    let api = Api::new(options);
+    let api = Api::new(source);
     let (tell, heard) = mpsc::channel(EVENTS_WAITING_MAX);
     let (sender, snapshots) = watch::channel(Arc::default());
-    let follower = Follower::new(api.clone(), heard, healthy, options.resync, metrics, sender);
+    let follower = Follower::new(api.clone(), heard, healthy, source.resync, metrics, sender);
     tokio::spawn(async move {
         tokio::select! {
             () = stop.cancelled() => {}

@@ -7,7 +7,7 @@ use std::time::Duration;
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 
 /// The longest wait, and so how long a source that came back may go unnoticed.
-pub(super) const PAUSE_MAX: Duration = Duration::from_secs(5);
+pub(super) const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Waits that grow.
 pub(crate) fn pauses() -> ExponentialBackoff {

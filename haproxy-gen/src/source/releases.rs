@@ -1,7 +1,7 @@
 //! Telling the source which tasks nobody uses any more, so that those that are being killed may end at once.
 
 use super::{
-    SourceOptions,
+    Source,
     api::{Api, Error},
     pauses,
 };
@@ -80,8 +80,8 @@ impl Releases {
 
 /// Tells the source of tasks until it is asked to stop.
 #[must_use]
-pub fn release(options: &SourceOptions, speaker: Speaker, stop: CancellationToken) -> Releases {
-    let api = Api::new(options);
+pub fn release(source: &Source, speaker: Speaker, stop: CancellationToken) -> Releases {
+    let api = Api::new(source);
     let (sender, unused) = watch::channel(BTreeSet::new());
     let (tell_unknown, unknown) = mpsc::channel(UNKNOWN_MAX);
     let teller = Teller { api, speaker, told: BTreeMap::new(), refusal: None, unknown: tell_unknown };

@@ -34,7 +34,7 @@ impl Watched {
     fn of(sources: &[&str], resync: Duration) -> Self {
         let marathon = sources.iter().map(|source| source.parse().expect("an address")).collect();
         let stop = CancellationToken::new();
-        let options = SourceOptions { marathon, resync };
+        let options = SourceOptions { marathon, resync }.locate(None, "marathon");
         let snapshots = follow(&options, BTreeMap::new(), SourceMetrics::default(), stop.clone());
         Self { snapshots, stop }
     }

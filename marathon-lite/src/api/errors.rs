@@ -29,7 +29,8 @@ pub(crate) struct Failure {
 
 impl From<Unanswered> for Failure {
     fn from(unanswered: Unanswered) -> Self {
-        Self::new(unanswered.status, unanswered.message)
+        let headers = unanswered.is_unsent.then(|| (header::RETRY_AFTER, "1".to_owned())).into_iter().collect();
+        Self { headers, ..Self::new(unanswered.status, unanswered.message) }
     }
 }
 

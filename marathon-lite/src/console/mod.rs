@@ -96,7 +96,7 @@ async fn intercept(State(console): State<Console>, request: Request, next: Next)
     answered.into_response()
 }
 
-fn unanswered(Unanswered { status, message }: Unanswered) -> Failure {
+fn unanswered(Unanswered { status, message, .. }: Unanswered) -> Failure {
     Failure::new(status, message)
 }
 

@@ -4,6 +4,7 @@ mod access;
 mod agent;
 mod authorise;
 mod backup;
+mod discovery;
 mod farewell;
 mod files;
 mod history;
@@ -55,7 +56,7 @@ pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
     });
     let names = [name(&schedulers), name(&agents), name(&operators), name(&administrators), name(&members)];
     let services = Routes::new(schedulers).add_service(agents).add_service(operators);
-    let further = [status::add, usage::add, history::add, rehearsal::add, terminal::add, backup::add];
+    let further = [discovery::add, status::add, usage::add, history::add, rehearsal::add, terminal::add, backup::add];
     let services = further.into_iter().fold(services, |services, add| add(services, shared));
     (services.add_service(administrators).add_service(members), names)
 }

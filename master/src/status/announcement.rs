@@ -34,6 +34,7 @@ pub(super) fn check(caller: &Caller, mut announcement: v1::Announcement) -> Resu
     let v1::Announcement { role, address, url, framework_id, .. } = &announcement;
     require(is_word(role), "role: must be a short word in lower case")?;
     require(!address.is_empty() && is_plain(address), "address: must be HOST:PORT")?;
+    require(announcement.framework_name.len() <= TEXT_MAX, "framework_name: is too long")?;
     let is_web = ["http://", "https://"].iter().any(|scheme| url.starts_with(scheme)) && is_plain(url);
     require(url.is_empty() || is_web, "url: must be a short address that begins with http:// or https://")?;
     let framework = Some(framework_id).filter(|id| !id.is_empty()).map(|id| id.parse::<FrameworkId>()).transpose();
@@ -48,12 +49,14 @@ pub(super) fn check(caller: &Caller, mut announcement: v1::Announcement) -> Resu
 }
 
 fn authorise(caller: &Caller, announcement: &v1::Announcement) -> Result<(), Status> {
+    let names_framework = !announcement.framework_id.is_empty() || !announcement.framework_name.is_empty();
     let refusal = match caller.kind {
         _ if caller.is_unchecked() => return Ok(()),
         Kind::Master => return Ok(()),
         Kind::Service if announcement.role == MASTER => "only masters may announce a master",
-        Kind::Service if !announcement.framework_id.is_empty() && !caller.permissions.include_a_framework() => {
-            "only services with permission to run a framework may announce a framework id"
+        // Users send their tokens to the addresses of frameworks.
+        Kind::Service if names_framework && !caller.permissions.include_a_framework() => {
+            "only services with permission to run a framework may announce a framework id or name"
         }
         Kind::Service => return Ok(()),
         _ => "only masters and services may announce themselves",
@@ -112,6 +115,8 @@ mod tests {
         assert_eq!([code(Kind::Service, valid()), code(Kind::Master, master())], [Code::Ok; 2]);
         let refused = [code(Kind::Agent, valid()), code(Kind::User, valid()), code(Kind::Service, master())];
         assert_eq!(refused, [Code::PermissionDenied; 3]);
+        let framework = v1::Announcement { framework_name: "marathon".to_owned(), ..valid() };
+        assert_eq!(code(Kind::Service, framework), Code::PermissionDenied);
     }
 
     #[test]

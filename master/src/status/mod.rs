@@ -2,6 +2,7 @@
 //!
 //! One task computes the status whenever something changes. Calls, pages and metrics share the result.
 
+mod addresses;
 mod announcement;
 mod metrics;
 mod observe;
@@ -41,6 +42,7 @@ pub(crate) struct Board {
     directory: PathBuf,
     term: Mutex<Option<Term>>,
     shown: ArcSwapOption<v1::ClusterStatus>,
+    addresses: watch::Sender<Arc<v1::ClusterAddresses>>,
     /// Asks for an update.
     news: Notify,
     changes: watch::Sender<u64>,
@@ -65,6 +67,7 @@ impl Board {
             directory: std::path::absolute(&options.dir).unwrap_or_else(|_| options.dir.clone()),
             term: Mutex::default(),
             shown: ArcSwapOption::empty(),
+            addresses: watch::Sender::default(),
             news: Notify::new(),
             changes: watch::Sender::default(),
         });
@@ -143,6 +146,7 @@ impl Board {
                 used_memory_bytes: used.memory_bytes,
                 ..term.status()
             });
+            self.publish_addresses(&status, &model.snapshot());
             if self.shown.swap(Some(Arc::clone(&status))).is_none_or(|previous| differ(&previous, &status)) {
                 self.changes.send_modify(|number| *number += 1);
             }

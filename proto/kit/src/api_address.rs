@@ -27,6 +27,26 @@ impl ApiAddress {
         Url::parse(&text).map_err(|error| format!("{self}{path}: {error}"))
     }
 
+    /// The server that a request goes to, without user, path and query.
+    #[must_use]
+    pub fn server_of(url: &Url) -> Self {
+        Self(Url::parse(&url.origin().ascii_serialization()).unwrap_or_else(|_| url.clone()))
+    }
+
+    /// Its `host:port`.
+    #[must_use]
+    pub fn authority(&self) -> String {
+        format!("{}:{}", self.0.host_str().unwrap_or_default(), self.0.port_or_known_default().unwrap_or(PORT))
+    }
+
+    /// Another instance at `host:port`, with the same scheme. A token is kept, because it is only shown to servers of
+    /// its cluster. Any other password is not.
+    pub(crate) fn sibling(&self, authority: &str) -> Option<Self> {
+        let other: Self = format!("{}://{authority}", self.0.scheme()).parse().ok()?;
+        let has_token = self.0.password().is_some_and(|password| password.parse::<access::token::Token>().is_ok());
+        Some(if has_token { Self(self.as_user(other.0)) } else { other })
+    }
+
     /// Another address that is asked as the same user.
     #[must_use]
     pub fn as_user(&self, mut other: Url) -> Url {
@@ -99,6 +119,13 @@ mod tests {
             let why = wrong.parse::<ApiAddress>().unwrap_err();
             assert!(why.contains("http://HOST:PORT") && !why.contains("secret"), "{wrong}: {why}");
         }
+    }
+
+    #[test]
+    fn a_password_is_not_shown_to_other_instances() {
+        let given: ApiAddress = "https://joe:secret@proxy/marathon".parse().unwrap();
+        assert_eq!(given.authority(), "proxy:443");
+        assert_eq!(given.sibling("m2:8080").unwrap().url().as_str(), "https://m2:8080/");
     }
 
     #[test]

@@ -9,6 +9,7 @@ mod authority;
 pub mod channel;
 pub mod configuration;
 pub mod credentials;
+pub mod discovery;
 pub mod exit;
 pub mod gate;
 pub mod guard;

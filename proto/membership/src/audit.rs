@@ -28,7 +28,6 @@ impl Member {
     pub(crate) async fn exchange_audit_log(&self) {
         let (history, is_master) = (&self.0.history, self.0.kind == Kind::Master);
         let mut changes = history.changes();
-        let _detector = if is_master { self.0.leader.detector() } else { None };
         while self.0.leader.is_named() {
             changes.mark_unchanged();
             let mut exchanged = history.push(self).await.map(drop);
@@ -52,8 +51,7 @@ impl Peer for Member {
     async fn receive(&self, from_store: &str, entries: Vec<Entry>) -> Result<String, String> {
         let request =
             ReportRequest { store: from_store.to_owned(), entries: entries.into_iter().map(wire::entry).collect() };
-        let credential = self.credential();
-        let answer = self.0.leader.call(&credential, |mut client| {
+        let answer = self.0.leader.call(|mut client| {
             let request = request.clone();
             async move { client.report(request).await }
         });
@@ -62,8 +60,7 @@ impl Peer for Member {
 
     async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch, String> {
         let request = ReplicateRequest { store: for_store.to_owned(), positions_of: positions_of.to_owned(), after };
-        let credential = self.credential();
-        let answer = self.0.leader.call(&credential, |mut client| {
+        let answer = self.0.leader.call(|mut client| {
             let request = request.clone();
             async move { client.replicate(request).await }
         });

@@ -158,8 +158,8 @@ impl Member {
             }
         };
         // A connection that is open already shows the certificate that it was opened with.
-        let leader = self.0.leader.anew();
-        let enrolment = leader.call(&credential, |mut client| {
+        let leader = self.0.leader.anew(credential);
+        let enrolment = leader.call(|mut client| {
             let request = request.clone();
             async move { client.enrol(request).await }
         });

@@ -24,7 +24,6 @@ impl Member {
         // It can only fail if the keyring is gone, which is held here.
         let _ = self.0.keyring.trusted().wait_for(|trusted| !trusted.is_empty()).await;
         let is_agent = self.0.kind == Kind::Agent;
-        let _detector = if is_agent { None } else { self.0.leader.detector() };
         let (mut linked, mut pause) = (self.0.linked.subscribe(), PAUSE_MIN);
         if is_agent {
             let _ = linked.changed().await;
@@ -57,8 +56,7 @@ impl Member {
         let certificate_expires_ms = self.operator_certificate().map(|certificate| certificate.expires_ms);
         let request =
             FollowRequest { is_insecure: self.0.is_insecure, certificate_expires_ms, address: self.0.address.clone() };
-        let credential = self.credential();
-        let call = self.0.leader.call(&credential, |mut client| {
+        let call = self.0.leader.call(|mut client| {
             let request = request.clone();
             async move { client.follow(request).await }
         });
@@ -66,8 +64,14 @@ impl Member {
             Ok(stream) => stream,
             Err(status) => return status,
         };
+        // An agent starts over with each new link.
+        let mut replaced = std::pin::pin!(self.0.leader.replaced());
         loop {
-            match stream.message().await {
+            let message = tokio::select! {
+                message = stream.message() => message,
+                () = &mut replaced, if self.0.kind != Kind::Agent => return Status::unavailable("another master leads"),
+            };
+            match message {
                 Ok(Some(standing)) => self.hear(standing),
                 Ok(None) => return Status::unavailable("the master ended the stream"),
                 Err(status) => return status,

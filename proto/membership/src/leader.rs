@@ -1,21 +1,24 @@
 //! Calls to whichever master leads.
 
 use coordination::{Detector, Masters};
-use kit::credentials::Credential;
+use futures::FutureExt;
+use kit::{
+    credentials::Credential,
+    discovery::{Discovery, Store},
+};
 use proffer_proto::{
     convert::status::{Problem, is_unknown_call, read},
     v1::membership_service_client::MembershipServiceClient,
 };
 use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, OnceLock, PoisonError},
     time::Duration,
 };
 use tokio::time::timeout;
 use tonic::{Code, Response, Status, transport::Channel};
 
 /// How long it is waited for ZooKeeper to name a leader.
-const ELECTION_PATIENCE: Duration = Duration::from_secs(5);
+const ELECTION_PATIENCE: Duration = Duration::from_secs(2);
 
 /// How long an answer may take. Thousands of machines may ask for certificates at once.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -30,48 +33,64 @@ pub(crate) type Client = MembershipServiceClient<Channel>;
 
 /// The way to the leading master.
 pub(crate) struct Leader {
-    masters: Option<Masters>,
-    /// The channel that worked last.
-    known: Mutex<Option<Channel>>,
+    /// None: no master is named.
+    pub(crate) discovery: Option<Discovery>,
+    /// The channel of an agent's link.
+    linked: Mutex<Option<Channel>>,
 }
 
 impl Leader {
-    pub(crate) fn new(masters: Option<Masters>) -> Self {
-        Self { masters, known: Mutex::default() }
+    pub(crate) fn new(masters: Option<Masters>, store: Store, credential: Credential) -> Self {
+        let discovery = masters.map(|masters| match masters {
+            Masters::Listed(masters) => Discovery::new(masters, store),
+            Masters::Elected(address) => {
+                let (name, shared) = (address.to_string(), OnceLock::new());
+                let election = move || {
+                    let detector = Arc::clone(shared.get_or_init(|| Detector::shared(address.clone())));
+                    async move { Ok(detector.leader(ELECTION_PATIENCE).await?.address) }.boxed()
+                };
+                Discovery::elected(name, Arc::new(election), store)
+            }
+        });
+        Self { discovery: discovery.map(|discovery| discovery.with_credential(credential)), linked: Mutex::default() }
     }
 
-    /// The same masters, to be reached over a new connection.
-    pub(crate) fn anew(&self) -> Self {
-        Self::new(self.masters.clone())
+    /// The same masters, to be reached over a new connection with this credential.
+    pub(crate) fn anew(&self, credential: Credential) -> Self {
+        let discovery = self.discovery.as_ref().map(|discovery| discovery.with_credential(credential));
+        Self { discovery, linked: Mutex::default() }
     }
 
     pub(crate) fn is_named(&self) -> bool {
-        self.masters.is_some()
+        self.discovery.is_some()
     }
 
-    /// Keeps what is needed to follow an election for as long as the answer is held.
-    pub(crate) fn detector(&self) -> Option<Arc<Detector>> {
-        match &self.masters {
-            Some(Masters::Elected(address)) => Some(Detector::shared(address.clone())),
-            _ => None,
+    /// Uses this channel from now on. None: the next call opens a new connection.
+    pub(crate) fn remember(&self, channel: Option<Channel>) {
+        if let Some(discovery) = self.discovery.as_ref().filter(|_| channel.is_none()) {
+            discovery.forget(None);
+        }
+        *self.linked.lock().unwrap_or_else(PoisonError::into_inner) = channel;
+    }
+
+    /// Waits until another master leads than the one in use.
+    pub(crate) async fn replaced(&self) {
+        match self.discovery.as_ref().and_then(|discovery| Some((discovery, discovery.connected()?))) {
+            Some((discovery, leader)) => drop(discovery.replaced(&leader).await),
+            None => std::future::pending().await,
         }
     }
 
-    /// Uses this channel from now on, or none.
-    pub(crate) fn remember(&self, channel: Option<Channel>) -> Option<Channel> {
-        std::mem::replace(&mut self.known.lock().unwrap_or_else(PoisonError::into_inner), channel)
-    }
-
     /// Makes a call of the membership service at the leader.
-    pub(crate) async fn call<T, F>(&self, credential: &Credential, call: impl Fn(Client) -> F) -> Result<T, Status>
+    pub(crate) async fn call<T, F>(&self, call: impl Fn(Client) -> F) -> Result<T, Status>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        self.ask(credential, |channel| call(Client::new(channel))).await
+        self.ask(|channel| call(Client::new(channel))).await
     }
 
     /// Makes any call at the leader. A server whose certificate is not accepted counts as `UNAUTHENTICATED`.
-    pub(crate) async fn ask<T, F>(&self, credential: &Credential, call: impl Fn(Channel) -> F) -> Result<T, Status>
+    pub(crate) async fn ask<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, Status>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
@@ -79,54 +98,39 @@ impl Leader {
             let answer = timeout(PATIENCE, call(channel));
             async { answer.await.unwrap_or_else(|_| Err(Status::deadline_exceeded("the master does not answer"))) }
         };
-        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        if let Some(channel) = known {
+        let is_final = |status: &Status| FINAL.contains(&status.code()) || is_unknown_call(status);
+        let linked = self.linked.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        if let Some(channel) = linked {
             match attempt(channel).await {
-                Ok(response) => return Ok(response.into_inner()),
-                Err(status) if FINAL.contains(&status.code()) || is_unknown_call(&status) => return Err(status),
-                Err(_) => drop(self.remember(None)),
+                Err(status) if !is_final(&status) => self.remember(None),
+                answer => return answer.map(Response::into_inner),
             }
         }
-        let mut addresses = self.addresses().await?;
-        let (mut last, mut tries) =
-            (Status::unavailable("no master address was given; add --master"), addresses.len() + REDIRECTS_MAX);
-        while let Some(address) = addresses.pop_front().filter(|_| tries > 0) {
-            tries -= 1;
-            let channel = match Box::pin(kit::channel::to_master(&address, credential)).await {
-                Ok(channel) => channel,
-                Err(error) => {
-                    let code = if kit::tls::is_rejection(&error) { Code::Unauthenticated } else { Code::Unavailable };
-                    last = Status::new(code, format!("{address}: {}", innermost(&error)));
-                    continue;
-                }
+        let discovery = self.discovery.as_ref();
+        let discovery = discovery.ok_or_else(|| Status::unavailable("no master address was given; add --master"))?;
+        let mut last = Status::unavailable("the leader keeps changing");
+        for _ in 0..=REDIRECTS_MAX {
+            // An older connection may show a certificate that has been replaced since.
+            let is_new = discovery.connected().is_none();
+            let leader = discovery.leader().await.map_err(|missing| {
+                let code = if missing.is_rejection { Code::Unauthenticated } else { Code::Unavailable };
+                Status::new(code, missing.to_string())
+            })?;
+            last = match discovery.unless_replaced(&leader, Box::pin(attempt(leader.channel.clone()))).await {
+                None => continue,
+                Some(Err(status)) if !is_final(&status) => status,
+                Some(answer) => return answer.map(Response::into_inner),
             };
-            last = match attempt(channel.clone()).await {
-                Ok(response) => {
-                    self.remember(Some(channel));
-                    return Ok(response.into_inner());
-                }
-                Err(status) if status.code() == Code::Unavailable => status,
-                Err(status) => return Err(status),
+            let redirect = match read(&last) {
+                Some(Problem::NotLeader { leader }) => leader,
+                _ => None,
             };
-            if let Some(Problem::NotLeader { leader: Some(leader) }) = read(&last) {
-                addresses.push_front(leader);
+            let is_over = is_new && redirect.is_none();
+            discovery.forget(redirect);
+            if is_over {
+                break;
             }
         }
-        self.detector().inspect(|detector| detector.doubt());
         Err(last)
     }
-
-    async fn addresses(&self) -> Result<VecDeque<String>, Status> {
-        match (&self.masters, self.detector()) {
-            (Some(Masters::Listed(masters)), _) => Ok(masters.iter().cloned().collect()),
-            (_, Some(detector)) => {
-                Ok([detector.leader(ELECTION_PATIENCE).await.map_err(Status::unavailable)?.address].into())
-            }
-            _ => Ok(VecDeque::new()),
-        }
-    }
-}
-
-fn innermost(error: &dyn std::error::Error) -> String {
-    std::iter::successors(Some(error), |error| error.source()).last().map(ToString::to_string).unwrap_or_default()
 }

@@ -12,6 +12,7 @@ use coordination::Masters;
 use history::{EventLog, History};
 use kit::{
     credentials::Credential,
+    discovery::{Discovery, Store},
     gate::{Gate, Parts, Table, Verifier},
     guard::GuardOptions,
     shutdown::CancellationToken,
@@ -64,6 +65,7 @@ pub(crate) struct Inner {
     pub(crate) files: Files,
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) leader: Leader,
+    addresses: Store,
     pub(crate) history: History,
     pub(crate) events: EventLog,
     pub(crate) answers: Answers,
@@ -88,6 +90,10 @@ pub(crate) struct Held {
     pub(crate) is_refused: bool,
 }
 
+fn credential_of(keyring: &Arc<Keyring>) -> Credential {
+    Credential::of_keyring(Arc::clone(keyring), "with this role's certificate")
+}
+
 impl fmt::Debug for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Member({})", self.held().state.principal)
@@ -104,6 +110,7 @@ impl Member {
         let member = Self::open(&setup)?;
         if setup.kind == Kind::Service {
             member.credential().adopt();
+            member.0.addresses.clone().adopt();
         }
         Box::pin(member.join()).await?;
         tokio::spawn(stop.clone().run_until_cancelled_owned(member.clone().stay()));
@@ -135,14 +142,16 @@ impl Member {
                 setup.listen
             );
         }
+        let (keyring, addresses) = (Arc::<Keyring>::default(), Store::of_server(setup.directory));
         let member = Self(Arc::new(Inner {
             kind: setup.kind,
             options,
             hosts: hosts::of(setup),
             address: setup.advertise.unwrap_or_default().to_owned(),
             files,
-            keyring: Arc::default(),
-            leader: Leader::new(setup.masters.clone()),
+            leader: Leader::new(setup.masters.clone(), addresses.clone(), credential_of(&keyring)),
+            keyring,
+            addresses,
             history,
             events,
             answers: Answers::default(),
@@ -161,9 +170,29 @@ impl Member {
         tokio::join!(
             Box::pin(self.keep_renewing()),
             Box::pin(self.follow()),
+            Box::pin(self.follow_addresses()),
             Box::pin(self.exchange_audit_log()),
             Box::pin(self.exchange_events())
         );
+    }
+
+    /// Keeps the stored addresses current. An agent does that over its link.
+    async fn follow_addresses(&self) {
+        if let Some(discovery) = self.discovery().filter(|_| self.0.kind != Kind::Agent) {
+            discovery.follow().await;
+        }
+    }
+
+    /// Finds the leading master with this role's credential, over a connection of its own. None: no master is named.
+    #[must_use]
+    pub fn discovery(&self) -> Option<Discovery> {
+        self.0.leader.anew(self.credential()).discovery
+    }
+
+    /// The id of the cluster whose masters it has reached last. Empty: none.
+    #[must_use]
+    pub fn cluster(&self) -> String {
+        self.0.leader.discovery.as_ref().and_then(Discovery::cluster).unwrap_or_default()
     }
 
     /// Whether it has joined a cluster.
@@ -200,7 +229,7 @@ impl Member {
     /// What it shows to other servers. Before it has joined, that is nothing.
     #[must_use]
     pub fn credential(&self) -> Credential {
-        Credential::of_keyring(Arc::clone(&self.0.keyring), "with this role's certificate")
+        credential_of(&self.0.keyring)
     }
 
     /// A secret that all services with frameworks share and that is not in ZooKeeper. None: it has not joined, or runs
@@ -218,7 +247,7 @@ impl Member {
     where
         F: Future<Output = Result<tonic::Response<T>, tonic::Status>>,
     {
-        self.0.leader.ask(&self.credential(), call).await
+        self.0.leader.ask(call).await
     }
 
     /// Its audit log.

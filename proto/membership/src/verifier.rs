@@ -130,8 +130,8 @@ impl Member {
     }
 
     async fn identify_at_leader(&self, credential: Credential) -> Result<Verified, Denial> {
-        let (own, request) = (self.credential(), IdentifyRequest { credential: Some(credential) });
-        let answer = self.0.leader.call(&own, |mut client| {
+        let request = IdentifyRequest { credential: Some(credential) };
+        let answer = self.0.leader.call(|mut client| {
             let request = request.clone();
             async move { client.identify(request).await }
         });

@@ -1,20 +1,25 @@
 //! Speaks HTTP to the batch framework.
 
-use batch_core::{JobId, Progress, Recognition, listing::Node};
+use batch_core::{JobId, Progress, Recognition, Submitted, listing::Node};
 use clap::Args;
 use kit::{
     api_address::ApiAddress,
     credentials::{Ways, logins},
+    discovery::{Instances, Wanted},
     servers::{Answer, Servers, Unanswered},
 };
+use proffer_framework::{MasterAddress, operator::Operator};
 use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::OnceCell;
 
-/// The framework's address unless `PROFFER_BATCH` or the user's login names another.
+/// The framework's address if the masters list none.
 const USUAL_ADDRESS: &str = "127.0.0.1:8081";
+
+/// The parameter by which the framework recognises a repeated submission.
+const REQUEST_ID: &str = "request_id";
 
 /// Pause between attempts to reach a framework that has gone away.
 const RETRY: Duration = Duration::from_millis(300);
@@ -22,8 +27,7 @@ const RETRY: Duration = Duration::from_millis(300);
 /// Which batch framework a command speaks to.
 #[derive(Debug, Clone, Args)]
 pub struct BatchOption {
-    /// Address of any instance of the batch framework, or several separated by commas. Default: the address from your
-    /// login, or 127.0.0.1:8081.
+    /// Address of any instance of the batch framework, or several separated by commas. Default: ask the masters.
     #[arg(
         long = "batch",
         value_name = "HOST:PORT",
@@ -32,6 +36,10 @@ pub struct BatchOption {
         value_delimiter = ','
     )]
     addresses: Vec<ApiAddress>,
+    /// Address of any master, or several separated by commas, or a zk:// address. The masters know where the framework
+    /// is. Default: the address of your latest login, or 127.0.0.1:5050.
+    #[arg(long, value_name = "HOST:PORT", env = "PROFFER_MASTER", hide_env_values = true)]
+    master: Option<String>,
 }
 
 /// A client of the batch framework.
@@ -51,8 +59,8 @@ pub struct BatchClient {
 pub enum Refusal {
     /// Nobody accepts a connection.
     #[error(
-        "no batch framework answers at {addresses} ({why}). Start one with `proffer up` or `proffer batch`, or set \
-         another address with --batch or PROFFER_BATCH"
+        "no batch framework answers at {addresses} ({why}). Start one with `proffer up` or `proffer batch`, or name \
+         a master with --master or PROFFER_MASTER, or the framework with --batch or PROFFER_BATCH"
     )]
     Unreachable {
         /// Where it was looked for.
@@ -95,19 +103,27 @@ impl Refusal {
 }
 
 impl BatchOption {
-    /// A client of whichever instance answers.
+    /// A client of whichever instance answers. It says why it waits.
     pub fn client(&self) -> Result<BatchClient, Refusal> {
-        BatchClient::of(if self.addresses.is_empty() { usual_addresses() } else { self.addresses.clone() })
+        let servers = self.servers()?.on_wait(|why| eprintln!("proffer: waiting for the batch framework: {why}"));
+        Ok(BatchClient::of(servers, &self.addresses))
     }
-}
 
-fn parse(list: &str) -> Result<Vec<ApiAddress>, <ApiAddress as std::str::FromStr>::Err> {
-    list.split(',').map(str::parse).collect()
-}
+    /// The masters of the framework's cluster.
+    pub fn masters(&self) -> Result<Vec<MasterAddress>, Refusal> {
+        let wrong = |error| Refusal::Refused { status: 400, message: format!("--master or PROFFER_MASTER: {error}") };
+        let named = self.master.clone().filter(|list| !list.trim().is_empty());
+        MasterAddress::list(&named.unwrap_or_else(|| logins::addresses().master)).map_err(wrong)
+    }
 
-fn usual_addresses() -> Vec<ApiAddress> {
-    let of_login = Some(logins::addresses().batch).filter(|list| !list.is_empty());
-    of_login.and_then(|list| parse(&list).ok()).or_else(|| parse(USUAL_ADDRESS).ok()).unwrap_or_default()
+    fn servers(&self) -> Result<Servers, Refusal> {
+        let masters = match self.masters() {
+            Err(_) if !self.addresses.is_empty() => None,
+            masters => Some(Operator::of(masters?).discovery().clone()),
+        };
+        let wanted = Wanted::by_user("batch", self.addresses.clone(), &logins::addresses().batch, USUAL_ADDRESS);
+        Ok(Servers::of(Instances::new(wanted, masters)))
+    }
 }
 
 /// Asks for something below `/v1`.
@@ -128,7 +144,12 @@ async fn send(
         }
         url
     };
-    servers.ask(method, url, body).await
+    let is_idempotent = match (method, path) {
+        (&Method::POST, ["jobs"]) => query.iter().any(|(name, _)| *name == REQUEST_ID),
+        (&Method::POST, [.., action]) => ["listing", "hold", "release", "priority"].contains(action),
+        _ => true,
+    };
+    if is_idempotent { servers.ask_idempotent(method, url, body).await } else { servers.ask(method, url, body).await }
 }
 
 async fn recognition(servers: &Servers) -> Result<Recognition, Refusal> {
@@ -158,26 +179,25 @@ fn read<T: DeserializeOwned>(answer: &Answer) -> Result<T, Refusal> {
 }
 
 impl BatchClient {
-    /// A client of the framework that `PROFFER_BATCH` names.
+    /// A client of the framework that `PROFFER_BATCH` names, or that the masters list. Like Slurm, it waits silently.
     pub(crate) fn from_environment() -> Result<Self, crate::Failure> {
         let named = std::env::var("PROFFER_BATCH").ok().filter(|text| !text.is_empty());
-        let addresses = named.as_deref().map_or(Ok(Vec::new()), parse);
-        Ok(BatchOption { addresses: addresses.map_err(|why| crate::Failure::Other(format!("PROFFER_BATCH: {why}")))? }
-            .client()?)
+        let addresses = named.map_or(Ok(Vec::new()), |list| list.split(',').map(str::parse).collect());
+        let addresses = addresses.map_err(|why: String| crate::Failure::Other(format!("PROFFER_BATCH: {why}")))?;
+        let option = BatchOption { addresses, master: std::env::var("PROFFER_MASTER").ok() };
+        Ok(Self::of(option.servers()?, &option.addresses))
     }
 
     /// A client of the one at this address.
     pub fn at(address: ApiAddress) -> Result<Self, Refusal> {
-        Self::of(vec![address])
+        Ok(Self::of(Servers::at(vec![address.clone()])?, &[address]))
     }
 
-    fn of(addresses: Vec<ApiAddress>) -> Result<Self, Refusal> {
-        let has_credential = addresses.iter().map(ApiAddress::url).any(|url| {
-            let ways = Ways::to(url.host_str().unwrap_or_default());
-            url.password().is_some() || ways.is_ok_and(|ways| !ways.credentials.is_empty())
-        });
-        let remote = Servers::at(addresses)?;
-        Ok(Self { local: remote.clone().with_local_sockets(), remote, has_credential, recognition: Arc::default() })
+    fn of(remote: Servers, given: &[ApiAddress]) -> Self {
+        // Every login may be shown to this machine.
+        let has_credential = given.iter().any(|address| address.url().password().is_some())
+            || Ways::to("localhost").is_ok_and(|ways| !ways.credentials.is_empty());
+        Self { local: remote.clone().with_local_sockets(), remote, has_credential, recognition: Arc::default() }
     }
 
     /// Whom the framework takes this client for. Without a credential, that is not asked.
@@ -219,10 +239,26 @@ impl BatchClient {
         query: &[(&str, String)],
         body: Option<&Value>,
     ) -> Result<T, Refusal> {
+        read(&send(self.servers().await?, &method, &[&[collection], path].concat(), query, body).await?)
+    }
+
+    async fn servers(&self) -> Result<&Servers, Refusal> {
         // A request without a credential would count as a failed login.
-        let servers =
-            if *self.local_recognition().await? == Recognition::Stranger { &self.remote } else { &self.local };
-        read(&send(servers, &method, &[&[collection], path].concat(), query, body).await?)
+        Ok(if *self.local_recognition().await? == Recognition::Stranger { &self.remote } else { &self.local })
+    }
+
+    /// Submits a job. However often the request has to be sent, it creates one job.
+    pub(crate) async fn submit(&self, user: String, spec: &Value) -> Result<Submitted, Refusal> {
+        let query = [("user", user), (REQUEST_ID, kit::secrets::hash(kit::secrets::random::<16>()))];
+        let servers = self.servers().await?;
+        let answer = send(servers, &Method::POST, &["jobs"], &query, Some(spec)).await?;
+        let is_earlier_release =
+            answer.status == 400 && String::from_utf8_lossy(&answer.body).contains("field `request_id`");
+        match (is_earlier_release, answer.is_repeated) {
+            (false, _) => read(&answer),
+            (true, false) => read(&send(servers, &Method::POST, &["jobs"], &query[..1], Some(spec)).await?),
+            (true, true) => Err(Refusal::Broken("an instance of an earlier release has taken over".to_owned())),
+        }
     }
 
     /// The job's progress as soon as it is `running` or `over`, or after about 20 seconds. `now` does not wait.

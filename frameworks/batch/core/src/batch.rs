@@ -87,6 +87,8 @@ pub struct Batch {
     pub(crate) view: View,
     /// The number of the last job.
     pub(crate) last: JobId,
+    /// The jobs by the ids of their submissions.
+    pub(crate) submissions: BTreeMap<String, JobId>,
     pub(crate) queue: Queue,
     pub(crate) waiting: Waiting,
     /// What is launched or runs.
@@ -227,6 +229,7 @@ impl Batch {
             releases: Releases::default(),
             retries_recorded: BTreeMap::new(),
             check: Check::default(),
+            submissions: BTreeMap::new(),
             outbox: Outbox::default(),
             now,
             asking: None,

@@ -143,7 +143,7 @@ impl Batch {
                     Caller::Checked(identity) => Checked { identity, view }.sign(user, spec),
                 };
             }
-            Command::As { command, .. } => return self.authorise(caller, command),
+            Command::As { command, .. } | Command::Once { command, .. } => return self.authorise(caller, command),
             // The report has the job's key.
             Command::RecordSteps { .. } => return Ok(()),
             Command::ReleaseQueue => {

@@ -45,6 +45,7 @@ impl Batch {
                 self.authorise(&caller, &mut command)?;
                 self.command_of(caller.uid(), *command)
             }
+            Command::Once { id, command } => self.submit_once(uid, id, *command),
             Command::Submit { user, spec } => self.submit(user, *spec),
             Command::Cancel { job, elements } => match self.meant(job, elements) {
                 (job, None) => self.cancel_all(job, uid),
@@ -61,6 +62,18 @@ impl Batch {
                 self.requeue(job, elements.as_ref())
             }
         }
+    }
+
+    fn submit_once(&mut self, uid: Option<u32>, id: String, command: Command) -> Result<Answer, Refused> {
+        if let Some(job) = self.submissions.get(&id) {
+            return Ok(Answer::Submitted(*job));
+        }
+        let answer = self.command_of(uid, command)?;
+        if let Answer::Submitted(job) = answer {
+            self.submissions.insert(id.clone(), job);
+            self.change_job(job, |job| job.submission = Some(id));
+        }
+        Ok(answer)
     }
 
     fn submit(&mut self, user: String, mut spec: Spec) -> Result<Answer, Refused> {

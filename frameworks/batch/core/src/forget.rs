@@ -46,6 +46,9 @@ impl Batch {
     fn forget(&mut self, id: JobId) {
         let Some(job) = self.view.jobs.remove(&id) else { return };
         self.queue.remove(id);
+        if let Some(submission) = &job.submission {
+            self.submissions.remove(submission);
+        }
         self.outbox.remove(&Key::Job(id));
         for index in job.elements.keys() {
             self.outbox.remove(&Key::Element(ElementId { job: id, index: *index }));

@@ -57,6 +57,13 @@ pub enum Command {
         /// The command.
         command: Box<Command>,
     },
+    /// Carry out a submission, unless one with this id has already created a job. The answer then names that job.
+    Once {
+        /// The submission's id.
+        id: String,
+        /// The submission.
+        command: Box<Command>,
+    },
     /// Run a job.
     Submit {
         /// Whose it is.

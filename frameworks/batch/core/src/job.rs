@@ -44,6 +44,8 @@ pub struct Job {
     pub failures: u32,
     /// How the last one of them failed.
     pub last_failure: Option<End>,
+    /// The id by which a repeated submission is recognised.
+    pub(crate) submission: Option<String>,
     /// The number of recorded steps in all elements.
     pub(crate) steps: usize,
     /// When its last element ended, in milliseconds since 1970.
@@ -165,6 +167,7 @@ impl Job {
             begun_ms: None,
             failures: 0,
             last_failure: None,
+            submission: None,
             steps: 0,
             last_end_ms: submitted_ms,
             only_waited: 0,

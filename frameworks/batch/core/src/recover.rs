@@ -80,6 +80,8 @@ impl Batch {
                 let mut job = Job::new(id, stored.user.into_owned(), stored.submitted_ms, stored.spec.into_owned());
                 (job.cancelled, job.cancelled_by) = (stored.cancelled, stored.cancelled_by);
                 (job.next_ms, job.last_run) = (stored.next_ms, stored.last_run);
+                self.submissions.extend(stored.submission.clone().map(|submission| (submission, id)));
+                job.submission = stored.submission;
                 self.view.jobs.insert(id, Arc::new(job));
             }
             Key::Element(id) => elements.push((id, read(bytes)?)),

@@ -39,6 +39,8 @@ pub(crate) struct StoredJob<'a> {
     pub(crate) next_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) last_run: Option<JobId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) submission: Option<String>,
 }
 
 impl Key {
@@ -86,6 +88,7 @@ pub(crate) fn job(job: &Job) -> Vec<u8> {
         cancelled_by: job.cancelled_by,
         next_ms: job.next_ms,
         last_run: job.last_run,
+        submission: job.submission.clone(),
     })
 }
 

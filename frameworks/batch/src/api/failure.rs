@@ -3,7 +3,7 @@
 use access::Forbidden;
 use axum::{
     Extension, Json,
-    http::StatusCode,
+    http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
 use batch_core::Refused;
@@ -16,11 +16,13 @@ pub(crate) struct Failure {
     status: StatusCode,
     message: String,
     field: Option<String>,
+    /// Whether the request has not reached a leader, so that the client may send it again.
+    is_unsent: bool,
 }
 
 impl Failure {
     pub(crate) fn new(status: StatusCode, message: impl Into<String>) -> Self {
-        Self { status, message: message.into(), field: None }
+        Self { status, message: message.into(), field: None, is_unsent: false }
     }
 
     /// It may be otherwise in a moment.
@@ -33,7 +35,9 @@ impl From<Refused> for Failure {
     fn from(refused: Refused) -> Self {
         let message = refused.to_string();
         match refused {
-            Refused::Invalid { field, .. } => Self { status: StatusCode::BAD_REQUEST, message, field: Some(field) },
+            Refused::Invalid { field, .. } => {
+                Self { field: Some(field), ..Self::new(StatusCode::BAD_REQUEST, message) }
+            }
             Refused::NotFound(_) => Self::new(StatusCode::NOT_FOUND, message),
             Refused::Forbidden(_) => Self::new(StatusCode::FORBIDDEN, message),
             Refused::Conflict(_) => Self::new(StatusCode::CONFLICT, message),
@@ -43,7 +47,7 @@ impl From<Refused> for Failure {
 
 impl From<Unanswered> for Failure {
     fn from(unanswered: Unanswered) -> Self {
-        Self::new(unanswered.status, unanswered.message)
+        Self { is_unsent: unanswered.is_unsent, ..Self::new(unanswered.status, unanswered.message) }
     }
 }
 
@@ -60,6 +64,7 @@ impl IntoResponse for Failure {
             body["field"] = field.into();
         }
         let refusal = (self.status == StatusCode::FORBIDDEN).then_some(Extension(Forbidden(self.message)));
-        (self.status, refusal, Json(body)).into_response()
+        let retry = self.is_unsent.then_some([(header::RETRY_AFTER, "1")]);
+        (self.status, refusal, retry, Json(body)).into_response()
     }
 }

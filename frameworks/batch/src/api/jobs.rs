@@ -44,6 +44,8 @@ pub(crate) struct Filter {
 pub(crate) struct Submitter {
     #[serde(default = "anonymous")]
     user: String,
+    /// Chosen by the client. A repeated submission with the same id returns the first one's job.
+    request_id: Option<String>,
 }
 
 /// How much is shown of a job.
@@ -176,7 +178,7 @@ pub(crate) async fn submit(
     Extension(term): Leading,
     caller: Identified,
     Extension(audited): Extension<kit::gate::Caller>,
-    Query(Submitter { user }): Query<Submitter>,
+    Query(Submitter { user, request_id }): Query<Submitter>,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<(StatusCode, Json<Submitted>), Failure> {
     let body = body.map_err(|refusal| match refusal.status() {
@@ -185,7 +187,14 @@ pub(crate) async fn submit(
     })?;
     let spec: Spec = read(&body, "job")?;
     term.await_restore_check().await;
-    match term.ask(caller.gives(Command::Submit { user, spec: Box::new(spec) })).await? {
+    // Each user has ids of their own.
+    let request_id = request_id.filter(|id| !id.is_empty());
+    let id = request_id.map(|id| kit::secrets::hash(format!("{}\0{user}\0{id}", audited.principal)));
+    let mut command = caller.gives(Command::Submit { user, spec: Box::new(spec) });
+    if let Some(id) = id {
+        command = Command::Once { id, command: Box::new(command) };
+    }
+    match term.ask(command).await? {
         Answer::Submitted(id) => {
             audit::concerns(&audited, id);
             let job = term.view().jobs.get(&id).cloned();

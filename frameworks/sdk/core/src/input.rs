@@ -56,8 +56,6 @@ pub enum Input {
         /// A human-readable reason.
         message: String,
     },
-    /// The masters' election has a new leader at this address.
-    Leader(String),
     /// A call ended.
     CallEnded {
         /// The call.

@@ -125,7 +125,6 @@ impl Session {
             Input::Event { stream, event } => self.on_event(stream, event),
             Input::StreamEnded { stream, end } => self.on_stream_ended(stream, end),
             Input::Trouble { stream, message } => self.on_trouble(stream, &message),
-            Input::Leader(leader) => self.on_leader(leader),
             Input::CallEnded { call, end } => self.on_call_ended(call, end),
             Input::User(call) => {
                 self.on_user_call(call);

@@ -1,6 +1,7 @@
 //! Files of a task's sandbox.
 
 use super::{Operator, OperatorError, v1};
+use kit::discovery::Leader;
 use tonic::Streaming;
 
 /// Selects a file or directory in a task's sandbox.
@@ -23,6 +24,8 @@ pub struct FileWanted {
 pub struct Files {
     chunks: Streaming<v1::FileChunk>,
     operator: Operator,
+    /// The master that sends the chunks.
+    leader: Option<Leader>,
 }
 
 impl Files {
@@ -31,7 +34,13 @@ impl Files {
     /// # Errors
     /// The file cannot be read, or the connection broke.
     pub async fn next(&mut self) -> Result<Option<v1::FileChunk>, OperatorError> {
-        self.chunks.message().await.map_err(|status| self.operator.failure(&status))
+        let chunk = match &self.leader {
+            Some(leader) => self.operator.discovery.unless_replaced(leader, self.chunks.message()).await,
+            None => Some(self.chunks.message().await),
+        };
+        let chunk =
+            chunk.ok_or_else(|| OperatorError::Failed { message: "another master has taken over".to_owned() })?;
+        chunk.map_err(|status| self.operator.on_failure(&status).unwrap_or_else(|failure| failure))
     }
 }
 
@@ -108,6 +117,6 @@ impl Operator {
                 async move { client.read_files(request).await }
             })
             .await?;
-        Ok(Files { chunks, operator: self.clone() })
+        Ok(Files { chunks, operator: self.clone(), leader: self.discovery.connected() })
     }
 }

@@ -10,31 +10,23 @@ pub use proffer_proto::v1;
 
 use crate::{
     MasterAddress,
-    connect::{channel_with, describe, is_of_another_server},
-    election::Election,
+    connect::{describe, discovery},
 };
-use kit::credentials::Credential;
+use kit::{
+    credentials::Credential,
+    discovery::{Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, Retry},
+};
 use proffer_proto::{
     convert::status::{Problem, read},
     v1::{access_service_client::AccessServiceClient, operator_service_client::OperatorServiceClient},
 };
 use proto_types::scheduling::{Explanation, Refusal};
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{future::Future, time::Duration};
 use tokio::time::timeout;
 use tonic::{Response, Status, Streaming, transport::Channel};
 
 /// The largest message taken: a page of a thousand records with long descriptions.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
-/// Masters that point at each other are followed only so far.
-const REDIRECTS_MAX: u32 = 3;
-/// How long it is waited for somebody to lead: longer than a session of ZooKeeper lives.
-const ELECTION_PATIENCE: Duration = Duration::from_secs(20);
-/// Time after which people are told why nobody leads yet.
-const SILENCE_MAX: Duration = Duration::from_secs(2);
-/// How often the elected leader is tried, and the pause between: what is announced may be dead for as long.
-const ELECTION_TRIES_MAX: usize = 60;
-/// See above.
-const ELECTION_PAUSE: Duration = Duration::from_millis(300);
 /// How long an answer may take.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -69,14 +61,9 @@ pub enum OperatorError {
 /// A tool's connection to the leading master.
 #[derive(Debug, Clone)]
 pub struct Operator {
-    /// Whom to ask: masters, or their election.
-    masters: Vec<MasterAddress>,
-    election: Option<Arc<Election>>,
-    /// The master that is asked; at first, where masters are elected, none.
+    discovery: Discovery,
+    /// The master that answered last. At first, the first address.
     master: MasterAddress,
-    channel: Option<Channel>,
-    /// None: that of the process.
-    credential: Option<Credential>,
     /// Hears why a call has to wait for a leader.
     on_wait: Option<fn(&str)>,
 }
@@ -97,18 +84,17 @@ impl Operator {
     }
 
     /// Creates a client that finds the leader through these masters. An empty list means the default address.
+    /// The client learns and stores the other masters. A call waits up to 30 seconds while they elect a leader.
     #[must_use]
     pub fn of(masters: Vec<MasterAddress>) -> Self {
-        let master = masters.first().cloned().unwrap_or_default();
-        let channel = (!master.is_elected()).then(|| channel_with(&master, None));
-        Self { masters, election: None, master, channel, credential: None, on_wait: None }
+        let masters = if masters.is_empty() { vec![MasterAddress::default()] } else { masters };
+        Self { discovery: discovery(&masters), master: masters[0].clone(), on_wait: None }
     }
 
     /// Uses this credential instead of the one that [`crate::channel`] would find.
     #[must_use]
     pub fn with_credential(mut self, credential: Credential) -> Self {
-        self.channel = self.channel.map(|_| channel_with(&self.master, Some(credential.clone())));
-        self.credential = Some(credential);
+        self.discovery = self.discovery.with_credential(credential);
         self
     }
 
@@ -137,7 +123,8 @@ impl Operator {
         self.ask_over(call).await
     }
 
-    /// Sets a callback that gets the reason when a call waits more than two seconds for a leader.
+    /// Sets a callback that gets the reason when a call waits more than two seconds for a leader. With it, a
+    /// call also waits a few seconds for a known master that is restarting.
     #[must_use]
     pub fn on_wait(mut self, tell: fn(&str)) -> Self {
         self.on_wait = Some(tell);
@@ -148,6 +135,22 @@ impl Operator {
     #[must_use]
     pub fn master(&self) -> &MasterAddress {
         &self.master
+    }
+
+    /// How it finds the leader, for Proffer's own commands.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn discovery(&self) -> &Discovery {
+        &self.discovery
+    }
+
+    /// Waits until another master leads than the one that answered last. A stream from a leader that froze or vanished
+    /// does not end by itself for half a minute, so wait for this beside it.
+    pub async fn leader_changed(&self) {
+        match self.discovery.connected() {
+            Some(leader) => drop(Box::pin(self.discovery.replaced(&leader)).await),
+            None => std::future::pending().await,
+        }
     }
 
     /// Returns an overview of the cluster.
@@ -259,107 +262,68 @@ impl Operator {
             .await
     }
 
-    /// Makes a call, and makes it again at the leader if this master is none.
+    /// Makes a call at the leader, and again at the next one if the leader changes.
     async fn ask_over<T, F>(&mut self, call: impl Fn(Channel) -> F) -> Result<T, OperatorError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        let (mut redirects, mut moves) = (0, 0);
+        let (mut retry, mut is_first) = (Retry::new(self.on_wait), true);
         loop {
-            let Some(asked) = self.channel.clone() else {
-                self.move_on(&mut moves).await?;
-                continue;
-            };
-            let answer = timeout(PATIENCE, call(asked)).await;
-            let status = match answer {
-                Ok(Ok(response)) => return Ok(response.into_inner()),
-                Ok(Err(status)) => status,
-                Err(_) => Status::unavailable(format!("no answer within {} s", PATIENCE.as_secs())),
-            };
-            let failure = match read(&status) {
-                Some(Problem::NotLeader { leader: Some(leader) }) if redirects < REDIRECTS_MAX => {
-                    redirects += 1;
-                    match leader.parse() {
-                        Ok(leader) => {
-                            self.turn_to(leader);
-                            continue;
+            let (failure, patience) = match self.discovery.leader().await {
+                Err(missing) => self.unreachable(&missing),
+                Ok(leader) => {
+                    self.master = leader.address.parse().unwrap_or_else(|_| self.master.clone());
+                    let answer = Box::pin(timeout(PATIENCE, call(leader.channel.clone())));
+                    let failure = match self.discovery.unless_replaced(&leader, answer).await {
+                        Some(Ok(Ok(response))) => return Ok(response.into_inner()),
+                        Some(Ok(Err(status))) => self.on_failure(&status)?,
+                        Some(Err(_)) => {
+                            self.discovery.forget(None);
+                            let message = format!("no answer from {} within {} s", leader.address, PATIENCE.as_secs());
+                            return Err(OperatorError::Failed { message });
                         }
-                        Err(_) => OperatorError::NoLeader { master: self.master.to_string() },
+                        None => OperatorError::NoLeader { master: leader.address },
+                    };
+                    // The connection may have been an old one, and the next leader may be there already.
+                    if std::mem::take(&mut is_first) {
+                        continue;
                     }
+                    (failure, FAILOVER_TIME)
                 }
-                Some(Problem::NotLeader { .. }) => OperatorError::NoLeader { master: self.master.to_string() },
-                _ => self.failure(&status),
             };
-            let elsewhere = matches!(failure, OperatorError::NoLeader { .. } | OperatorError::Unreachable { .. });
-            if !elsewhere || self.move_on(&mut moves).await.is_err() {
+            if !retry.pause(patience, &failure.to_string()).await {
                 return Err(failure);
             }
-            redirects = 0;
         }
     }
 
-    fn turn_to(&mut self, master: MasterAddress) {
-        self.channel = Some(channel_with(&master, self.credential.clone()));
-        self.master = master;
+    /// The error, and how long it is worth trying again.
+    fn unreachable(&self, missing: &NotFound) -> (OperatorError, Duration) {
+        let waits = self.on_wait.is_some() || missing.patience > RESTART_TIME;
+        let error = OperatorError::Unreachable { master: missing.addresses(), message: missing.why() };
+        (error, if waits { missing.patience } else { Duration::ZERO })
     }
 
-    /// Turns to the next master that may lead.
-    async fn move_on(&mut self, moves: &mut usize) -> Result<(), OperatorError> {
-        let elected = self.masters.first().filter(|master| master.is_elected()).cloned();
-        let Some(address) = elected else {
-            let mut rest = self.masters.iter().enumerate().skip(*moves);
-            let next = rest.find(|(_, master)| **master != self.master);
-            let next = next.map(|(index, master)| (index, master.clone()));
-            let (index, master) = next.ok_or_else(|| OperatorError::NoLeader { master: self.master.to_string() })?;
-            *moves = index + 1;
-            self.turn_to(master);
-            return Ok(());
-        };
-        *moves += 1;
-        let unreachable = |message| OperatorError::Unreachable { master: address.to_string(), message };
-        if *moves > ELECTION_TRIES_MAX {
-            return Err(unreachable("the elected master does not answer".to_owned()));
-        }
-        if *moves > 1 {
-            tokio::time::sleep(ELECTION_PAUSE).await;
-        }
-        let election = match &self.election {
-            Some(election) => Arc::clone(election),
-            None => {
-                let election = Election::of(&address).map(Arc::new);
-                election.ok_or_else(|| unreachable("it is not a ZooKeeper address".to_owned()))?
-            }
-        };
-        self.election = Some(Arc::clone(&election));
-        let leader = match election.leader(SILENCE_MAX).await {
-            Ok(leader) => leader,
-            Err(why) => {
-                self.on_wait.into_iter().for_each(|tell| tell(&why));
-                election.leader(ELECTION_PATIENCE - SILENCE_MAX).await.map_err(unreachable)?
-            }
-        };
-        self.turn_to(leader);
-        Ok(())
-    }
-
-    fn failure(&self, status: &Status) -> OperatorError {
+    /// Sorts a failed call. `Ok`: another master may do. `Err`: it is final.
+    fn on_failure(&self, status: &Status) -> Result<OperatorError, OperatorError> {
+        let master = self.master.to_string();
         match read(status) {
-            Some(Problem::Refused(refusal)) => OperatorError::Refused(refusal),
-            // What a master itself answers has no cause; what has one never reached it.
-            _ if status.code() == tonic::Code::Unavailable && std::error::Error::source(status).is_some() => {
-                let asked = if self.masters.contains(&self.master) {
-                    self.masters.as_slice()
-                } else {
-                    std::slice::from_ref(&self.master)
-                };
-                let master = asked.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-                OperatorError::Unreachable { master, message: describe(status) }
+            Some(Problem::Refused(refusal)) => Err(OperatorError::Refused(refusal)),
+            Some(Problem::NotLeader { leader }) => {
+                self.discovery.forget(leader);
+                Ok(OperatorError::NoLeader { master })
             }
-            _ if is_of_another_server(status) => {
-                let message = "the server at this address is not a master".to_owned();
-                OperatorError::Unreachable { master: self.master.to_string(), message }
+            // A master's own answers have no cause.
+            _ if std::error::Error::source(status).is_none() => {
+                Err(OperatorError::Failed { message: describe(status) })
             }
-            _ => OperatorError::Failed { message: describe(status) },
+            _ => {
+                self.discovery.forget(None);
+                match status.code() {
+                    tonic::Code::Unavailable => Ok(OperatorError::Unreachable { master, message: describe(status) }),
+                    _ => Err(OperatorError::Failed { message: format!("{master}: {}", describe(status)) }),
+                }
+            }
         }
     }
 }

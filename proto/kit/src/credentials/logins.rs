@@ -89,9 +89,14 @@ pub fn remove(fingerprints: &[String]) -> io::Result<()> {
     files().into_iter().filter(|(_, login)| login.is_of(fingerprints)).try_for_each(|(path, _)| fs::remove_file(path))
 }
 
-fn directory() -> Option<PathBuf> {
+/// The user's configuration directory for Proffer.
+pub(crate) fn configuration() -> Option<PathBuf> {
     let home = || variable("HOME").map(|home| PathBuf::from(home).join(".config"));
-    Some(variable("XDG_CONFIG_HOME").map(PathBuf::from).or_else(home)?.join("proffer/logins"))
+    Some(variable("XDG_CONFIG_HOME").map(PathBuf::from).or_else(home)?.join("proffer"))
+}
+
+fn directory() -> Option<PathBuf> {
+    Some(configuration()?.join("logins"))
 }
 
 fn files() -> Vec<(PathBuf, Login)> {

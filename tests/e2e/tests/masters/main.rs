@@ -1,5 +1,6 @@
 //! Several masters of which one leads, and what becomes of work when it goes.
 
+mod addresses;
 mod advertising;
 mod identity;
 mod links;

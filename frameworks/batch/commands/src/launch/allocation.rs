@@ -14,6 +14,9 @@ use tokio::{
 /// The user is told that the job waits if it has not started after this time.
 const PROMPT: Duration = Duration::from_secs(1);
 
+/// How long a command that is ending tries to cancel its job.
+const CANCEL_PATIENCE: Duration = Duration::from_secs(5);
+
 /// A running job that this process holds.
 pub(super) struct Held {
     pub(super) id: JobId,
@@ -30,9 +33,18 @@ pub(super) async fn allocate(tool: Tool, options: JobOptions, words: &[String]) 
         _ => options.get("immediate")?.map_or(Duration::MAX, Duration::from_secs).max(PROMPT),
     };
     let job = Submission::new(tool, options, words.to_vec(), None, &inherited::variables())?;
-    let (client, interrupted) = (BatchClient::from_environment()?, interruption()?);
+    let (client, mut interrupted) = (BatchClient::from_environment()?, pin!(interruption()?));
     let failed = |why: String| Failure::Other(format!("Unable to allocate resources: {why}"));
-    let id = job.submit(&client, None, command).await.map_err(|refusal| failed(refusal.to_string()))?;
+    let mut submitted = Box::pin(job.submit(&client, None, command));
+    let id = tokio::select! {
+        id = &mut submitted => id.map_err(|refusal| failed(refusal.to_string()))?,
+        () = &mut interrupted => {
+            if let Ok(Ok(id)) = timeout(PROMPT, submitted).await {
+                cancel(&client, id).await;
+            }
+            return Err(failed("interrupted".to_owned()));
+        }
+    };
     let say = |text: &str| {
         if !job.options.has("quiet") {
             eprintln!("{command}: job {id} {text}");
@@ -43,10 +55,14 @@ pub(super) async fn allocate(tool: Tool, options: JobOptions, words: &[String]) 
         () = interrupted => Err(Failure::Other(format!("Job allocation {id} has been revoked"))),
     };
     if held.is_err() {
-        // If this fails too, the job ends by itself because nobody holds it.
-        let _ = client.ask::<Value>(Method::DELETE, &[&id.to_string()], &[], None).await;
+        cancel(&client, id).await;
     }
     held
+}
+
+/// If this fails, the job ends by itself because nobody holds it.
+async fn cancel(client: &BatchClient, id: JobId) {
+    let _ = timeout(CANCEL_PATIENCE, client.ask::<Value>(Method::DELETE, &[&id.to_string()], &[], None)).await;
 }
 
 async fn take(client: &BatchClient, id: JobId, say: impl Fn(&str)) -> Result<Held, Failure> {

@@ -21,7 +21,6 @@ use batch_core::{
 };
 use batch_steps::inherited;
 use nix::unistd::{Uid, User};
-use reqwest::Method;
 use std::path::Path;
 
 /// Options that only jobs with Slurm's conventions can honour.
@@ -116,7 +115,7 @@ impl Submission {
             _ => (user.or_else(whoami), serde_json::to_value(&self.spec)),
         };
         let (user, body) = (user.unwrap_or_else(|| ANONYMOUS.to_owned()), body.unwrap_or_default());
-        let Submitted { id, warning, hosts } = client.ask(Method::POST, &[], &[("user", user)], Some(&body)).await?;
+        let Submitted { id, warning, hosts } = client.submit(user, &body).await?;
         let directory = self.spec.directory.as_deref().filter(|_| self.spec.slurm.is_some());
         let unshared = directory.and_then(|directory| files::warning(Path::new(directory), &hosts));
         self.print_notes(command, warning.into_iter().chain(unshared));

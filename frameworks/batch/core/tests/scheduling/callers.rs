@@ -45,3 +45,16 @@ fn users_only_control_their_own_jobs() {
     world.submit("ann", r#"{"command": ["true"]}"#);
     assert_eq!((world.outcome(job), world.job(job).cancelled_by), ("CANCELLED", Some(7)));
 }
+
+#[test]
+fn a_repeated_submission_creates_one_job_also_after_a_failover() {
+    let mut world = World::new(&[]);
+    let once =
+        |id: &str| Command::Once { id: id.to_owned(), command: Box::new(submit("ann", r#"{"command": ["true"]}"#)) };
+    for id in ["first", "first"] {
+        assert_eq!(world.ask(once(id)), Ok(Answer::Submitted(JobId(1))));
+    }
+    world.crash();
+    assert_eq!(world.ask(once("first")), Ok(Answer::Submitted(JobId(1))));
+    assert_eq!(world.ask(once("second")), Ok(Answer::Submitted(JobId(2))));
+}

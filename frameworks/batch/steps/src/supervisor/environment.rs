@@ -10,12 +10,13 @@ use std::{
 };
 
 /// Variables of the supervisor that differ from agent to agent.
-const LOCAL: [&str; 16] = [
+const LOCAL: [&str; 17] = [
     "CUDA_DEVICE_ORDER",
     "CUDA_VISIBLE_DEVICES",
     "MESOS_SANDBOX",
     "NVIDIA_VISIBLE_DEVICES",
     "PROFFER_AGENT_ID",
+    kit::discovery::VARIABLE,
     "PROFFER_CORES",
     "PROFFER_CPUS",
     "PROFFER_DISK",

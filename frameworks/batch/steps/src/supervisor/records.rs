@@ -12,6 +12,7 @@ use batch_core::{
 use kit::{
     api_address::ApiAddress,
     credentials::{self, Credential},
+    discovery::{Discovery, Instances, Store, Wanted},
     servers::Servers,
 };
 use reqwest::Method;
@@ -97,14 +98,15 @@ impl Supervisor {
     /// Reports all steps, unless the framework has them. Each report is complete, so a later one makes up for a failure.
     pub(super) async fn report_steps(&self) {
         let Some(steps) = self.state().records.begin_report() else { return };
-        let answer = timeout(PATIENCE, send(&self.site, &StepReport { key: self.key.clone(), steps })).await;
-        self.state().records.is_answered = answer.is_ok_and(|sent| sent.is_some());
+        let answer = Box::pin(send(&self.site, &StepReport { key: self.key.clone(), steps })).await;
+        self.state().records.is_answered = answer.is_some();
     }
 }
 
 async fn send(site: &Site, report: &StepReport) -> Option<()> {
     let address: ApiAddress = site.variable("PROFFER_BATCH").parse().ok()?;
-    let url = address.at(&format!("/v1/jobs/{}/steps", site.variable("SLURM_JOB_ID"))).ok()?;
+    let path = format!("/v1/jobs/{}/steps", site.variable("SLURM_JOB_ID"));
+    let url = |server: &ApiAddress| server.at(&path).unwrap_or_else(|_| server.url().clone());
     // The framework that started a job without a secured key had not joined, and may still have no TLS.
     let credential = if link::is_secured(&report.key) {
         // The report has the key in it, so it must never be sent without TLS.
@@ -114,8 +116,22 @@ async fn send(site: &Site, report: &StepReport) -> Option<()> {
     } else {
         Credential::of_keyring(Arc::default(), "")
     };
-    let (servers, body) = (Servers::at(vec![address]).ok()?.with(credential), serde_json::to_value(report).ok()?);
-    servers.ask(&Method::POST, |_| url.clone(), Some(&body)).await.ok().map(drop)
+    let body = serde_json::to_value(report).ok()?;
+    let send_to = |server: ApiAddress| {
+        let (credential, body) = (credential.clone(), &body);
+        async move {
+            let servers = Servers::at(vec![server]).ok()?.with(credential);
+            timeout(PATIENCE, servers.ask(&Method::POST, url, Some(body))).await.ok()?.ok().map(drop)
+        }
+    };
+    if send_to(address.clone()).await.is_some() {
+        return Some(());
+    }
+    // The instance that started the job may be gone.
+    let masters = Discovery::new(Vec::new(), Store::of_job()).with_credential(credential.clone());
+    let wanted = Wanted { role: "batch", given: vec![address.clone()], ..Wanted::default() };
+    let other = timeout(PATIENCE, Instances::new(wanted, Some(masters)).find()).await.ok()?.ok()?;
+    send_to(Some(other).filter(|other| *other != address)?).await
 }
 
 #[cfg(test)]

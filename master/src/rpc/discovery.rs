@@ -1,0 +1,58 @@
+//! Tells clients where the masters and frameworks are, and that this master still leads.
+
+use crate::shared::Shared;
+use access::Kind;
+use futures::{
+    StreamExt,
+    stream::{self, BoxStream},
+};
+use kit::gate::Caller;
+use proffer_proto::v1::{
+    self,
+    discovery_service_server::{DiscoveryService, DiscoveryServiceServer},
+};
+use std::time::Duration;
+use tokio::time::timeout;
+use tonic::{Request, Response, Status, service::Routes};
+
+/// The bounds of the heartbeat interval, in milliseconds. Between them, it grows by one for each connected agent.
+const HEARTBEAT_MS: (u32, u32) = (2000, 10_000);
+
+/// Adds the service.
+pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
+    routes.add_service(DiscoveryServiceServer::new(Addresses(shared.clone())))
+}
+
+#[derive(Debug)]
+struct Addresses(Shared);
+
+#[tonic::async_trait]
+impl DiscoveryService for Addresses {
+    type DiscoverStream = BoxStream<'static, Result<v1::ClusterAddresses, Status>>;
+
+    async fn discover(&self, request: Request<v1::DiscoverRequest>) -> Result<Response<Self::DiscoverStream>, Status> {
+        let ended = self.0.security.keeper().await?.ended.clone();
+        let caller = Caller::of(request.extensions());
+        let is_stranger = caller.kind == Kind::Anonymous && !caller.is_unchecked();
+        let agents = self.0.board.status()?.cluster.as_ref().map_or(0, |cluster| cluster.agents_connected);
+        let heartbeat_interval_ms = agents.clamp(HEARTBEAT_MS.0, HEARTBEAT_MS.1);
+        let mut addresses = self.0.board.addresses()?;
+        addresses.mark_changed();
+        let messages = stream::unfold(addresses, move |mut addresses| async move {
+            // A change and a heartbeat lead to the same message.
+            let _ = timeout(Duration::from_millis(heartbeat_interval_ms.into()), addresses.changed()).await;
+            let mut message =
+                v1::ClusterAddresses { heartbeat_interval_ms, ..(**addresses.borrow_and_update()).clone() };
+            if is_stranger {
+                (message.masters, message.frameworks) = Default::default();
+            }
+            Some((Ok(message), addresses))
+        });
+        let count = match (request.get_ref().watch, is_stranger) {
+            (false, _) => 1,
+            (true, true) => 2,
+            (true, false) => usize::MAX,
+        };
+        Ok(Response::new(messages.take(count).take_until(ended.cancelled_owned()).boxed()))
+    }
+}

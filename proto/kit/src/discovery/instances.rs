@@ -1,0 +1,314 @@
+//! Finds an instance of marathon-lite or of the batch framework.
+
+use super::{
+    Description, Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, distinct,
+    known::{Framework, Known},
+    lock,
+    race::{HEAD_START, Race},
+};
+use crate::api_address::ApiAddress;
+use futures::{
+    FutureExt,
+    future::{join_all, maybe_done},
+};
+use std::{
+    pin::pin,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use tokio::time::{sleep, timeout};
+
+/// How long the masters may take before the addresses that are already known are tried without them.
+const MASTERS_PATIENCE: Duration = Duration::from_millis(700);
+
+/// How often an instance is checked while a client waits for it, and how long it may take to answer.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The framework that a client wants.
+#[derive(Debug, Clone, Default)]
+pub struct Wanted {
+    /// `marathon` or `batch`.
+    pub role: &'static str,
+    /// The instances that the user gave. They decide which framework is meant.
+    pub given: Vec<ApiAddress>,
+    /// Without `given`: the instances in the user's login. They count if they belong to the masters' cluster.
+    pub of_login: Vec<ApiAddress>,
+    /// Without either: the framework's name. If the masters list only one framework of the role, any name will do.
+    pub name: String,
+    /// The address to try if the masters list no instance.
+    pub default: Option<ApiAddress>,
+}
+
+impl Wanted {
+    /// What a command wants. `of_login` is a list with commas.
+    #[must_use]
+    pub fn by_user(role: &'static str, given: Vec<ApiAddress>, of_login: &str, default: &str) -> Self {
+        let of_login = of_login.split(',').filter_map(|address| address.parse().ok()).collect();
+        Self { role, given, of_login, name: role.to_owned(), default: default.parse().ok() }
+    }
+}
+
+/// The instances of one framework. Clones share the choice of an instance.
+#[derive(Debug, Clone)]
+pub struct Instances {
+    wanted: Arc<Wanted>,
+    masters: Option<Discovery>,
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    current: Option<ApiAddress>,
+    /// The instances that have failed, the latest last. Others are preferred.
+    failed: Vec<ApiAddress>,
+    /// The name of the framework that this client has used.
+    name: Option<String>,
+}
+
+/// The framework as the masters list it, or did last.
+#[derive(Debug, Default)]
+struct Listing {
+    cluster: Option<String>,
+    name: Option<String>,
+    instances: Vec<ApiAddress>,
+    /// Whether the leading master has just confirmed it.
+    is_fresh: bool,
+    /// The names of all frameworks of the role.
+    names: Vec<String>,
+}
+
+impl Listing {
+    /// Why it has no instance.
+    fn explain(&self) -> String {
+        match (&self.name, &self.names[..]) {
+            (None, several @ [_, _, ..]) => format!("this master lists several: {}", several.join(", ")),
+            _ => "this master lists no instance".to_owned(),
+        }
+    }
+}
+
+impl Instances {
+    /// These instances, and no others.
+    #[must_use]
+    pub fn at(given: Vec<ApiAddress>) -> Self {
+        Self::new(Wanted { given, ..Wanted::default() }, None)
+    }
+
+    /// The wanted framework, whose instances these masters list.
+    #[must_use]
+    pub fn new(mut wanted: Wanted, masters: Option<Discovery>) -> Self {
+        if !wanted.given.is_empty() {
+            (wanted.of_login, wanted.default) = (Vec::new(), None);
+        }
+        Self { wanted: Arc::new(wanted), masters, state: Arc::default() }
+    }
+
+    /// How many instances are known.
+    #[must_use]
+    pub fn count(&self) -> usize {
+        self.candidates(&self.listing(self.masters().as_ref())).len()
+    }
+
+    /// The instance in use, or else one that answers.
+    ///
+    /// # Errors
+    /// None answers.
+    pub async fn find(&self) -> Result<ApiAddress, NotFound> {
+        let current = lock(&self.state).current.clone();
+        if let Some(address) = current.or_else(|| self.only().cloned()) {
+            return Ok(address);
+        }
+        let found = Box::pin(self.search()).await?;
+        lock(&self.state).current = Some(found.clone());
+        Ok(found)
+    }
+
+    /// Says that the instance in use has failed. The next search prefers the others.
+    pub fn give_up(&self) {
+        let mut state = lock(&self.state);
+        if let Some(current) = state.current.take() {
+            state.failed.retain(|address| *address != current);
+            state.failed.push(current);
+        }
+    }
+
+    /// Waits until this instance is silent and another one leads, which is then the one in use. An instance that is
+    /// only slow is not given up.
+    pub async fn replaced(&self, silent: &ApiAddress) {
+        if self.only().is_some() {
+            return std::future::pending().await;
+        }
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            if let Ok(Ok(_)) = timeout(CHECK_INTERVAL, Description::ask(silent)).await {
+                continue;
+            }
+            let masters = self.masters();
+            if let Some(masters) = &masters {
+                let _ = timeout(MASTERS_PATIENCE, masters.connect()).await;
+            }
+            let listing = self.listing(masters.as_ref());
+            let mut others = self.candidates(&listing);
+            others.retain(|other| other.authority() != silent.authority());
+            let answers = join_all(others.iter().map(|other| timeout(CHECK_INTERVAL, Description::ask(other)))).await;
+            for (other, answer) in others.into_iter().zip(answers) {
+                if let Ok(Ok(Some(said @ Description { is_leader: true, .. }))) = answer
+                    && self.check(&other, Some(&said), &listing).is_ok()
+                {
+                    lock(&self.state).current = Some(other);
+                    return;
+                }
+            }
+        }
+    }
+
+    /// The given address, if there can be no other.
+    fn only(&self) -> Option<&ApiAddress> {
+        self.wanted.given.first().filter(|_| self.masters.is_none() && self.wanted.given.len() == 1)
+    }
+
+    /// The masters to ask: those of the given instance's cluster, if that is known.
+    fn masters(&self) -> Option<Discovery> {
+        let masters = self.masters.as_ref()?;
+        let of_given = masters.store.find(|known| self.framework_among(known, &self.wanted.given).is_some());
+        Some(of_given.map_or_else(|| masters.clone(), |known| masters.only_of(known.cluster)))
+    }
+
+    fn framework_among<'a>(&self, known: &'a Known, addresses: &[ApiAddress]) -> Option<&'a Framework> {
+        addresses.iter().find_map(|address| known.framework_at(self.wanted.role, &address.authority()))
+    }
+
+    async fn search(&self) -> Result<ApiAddress, NotFound> {
+        let Some(masters) = self.masters() else { return self.race(&Listing::default()).await };
+        let mut asking = pin!(maybe_done(masters.connect()));
+        let stored = self.listing(Some(&masters));
+        let can_begin =
+            !(self.wanted.given.is_empty() && self.wanted.of_login.is_empty() && stored.instances.is_empty());
+        if can_begin && timeout(MASTERS_PATIENCE, &mut asking).await.is_err() {
+            tokio::select! {
+                Ok(found) = self.race(&stored) => return Ok(found),
+                () = &mut asking => {}
+            }
+        }
+        (&mut asking).await;
+        let leader = asking.take_output().expect("it was awaited");
+        leader.iter().for_each(|leader| masters.learn(leader, &leader.told));
+        let told = leader.as_ref().ok().map(|leader| &leader.told).filter(|told| !told.masters.is_empty());
+        let mut listing = Listing { is_fresh: told.is_some(), ..self.listing(Some(&masters)) };
+        let is_incomplete = told.is_some_and(|told| !told.is_complete);
+        if let ([only], None, false) = (&listing.names[..], &listing.name, is_incomplete)
+            && self.wanted.given.is_empty()
+        {
+            lock(&self.state).name = Some(only.clone());
+            listing = Listing { is_fresh: listing.is_fresh, ..self.listing(Some(&masters)) };
+        }
+        let mut missing = match self.race(&listing).await {
+            Ok(found) => return Ok(found),
+            Err(missing) => missing,
+        };
+        let is_meant = listing.name.is_some() || self.wanted.given.is_empty();
+        missing.patience = match &leader {
+            Ok(_) if listing.name.is_some() || is_meant && is_incomplete => FAILOVER_TIME,
+            Err(masters) if listing.name.is_some() => masters.patience.max(RESTART_TIME),
+            Err(masters) if is_meant => masters.patience,
+            _ => Duration::ZERO,
+        };
+        match leader {
+            Err(masters) if is_meant => missing.failures.extend(masters.failures),
+            Ok(leader) if is_meant && listing.instances.is_empty() => {
+                missing.failures.push((leader.address, listing.explain()));
+            }
+            _ => {}
+        }
+        Err(missing)
+    }
+
+    fn listing(&self, masters: Option<&Discovery>) -> Listing {
+        let Some(known) = masters.and_then(Discovery::known) else { return Listing::default() };
+        let Wanted { role, given, of_login, name, .. } = &*self.wanted;
+        let of_role = || known.frameworks.iter().filter(|framework| framework.role == *role);
+        let named = self.framework_among(&known, given).or_else(|| self.framework_among(&known, of_login));
+        let name = match named {
+            Some(framework) => Some(framework.name.clone()),
+            None if !given.is_empty() => None,
+            None => {
+                lock(&self.state).name.clone().or_else(|| of_role().any(|one| one.name == *name).then(|| name.clone()))
+            }
+        };
+        let listed = of_role().filter(|one| Some(&one.name) == name.as_ref()).flat_map(|one| &one.instances);
+        let address = |authority: &String| match given.first() {
+            Some(given) => given.sibling(authority),
+            None => authority.parse().ok(),
+        };
+        let (instances, names) =
+            (listed.filter_map(address).collect(), of_role().map(|one| one.name.clone()).collect());
+        Listing { cluster: Some(known.cluster.clone()), name, instances, is_fresh: false, names }
+    }
+
+    /// All addresses in order of preference.
+    fn candidates(&self, listing: &Listing) -> Vec<ApiAddress> {
+        let Wanted { given, of_login, default, .. } = &*self.wanted;
+        let default = default.iter().filter(|_| listing.instances.is_empty() && of_login.is_empty());
+        let mut all = distinct(given.iter().chain(of_login).chain(&listing.instances).chain(default).cloned());
+        let failed = &lock(&self.state).failed;
+        all.sort_by_key(|address| failed.iter().position(|other| other == address));
+        all
+    }
+
+    async fn race(&self, listing: &Listing) -> Result<ApiAddress, NotFound> {
+        let mut others = self.candidates(listing);
+        let first = others.drain(..others.len().min(1)).collect();
+        let ask = |address: ApiAddress| async move { Description::ask(&address).await }.boxed();
+        let mut race = Race::new([first, others], HEAD_START, ask);
+        while let Some((address, answer)) = race.next().await {
+            match answer.and_then(|said| self.check(&address, said.as_ref(), listing).map(|()| said)) {
+                Ok(said) => {
+                    self.remember(&address, said, listing);
+                    return Ok(address);
+                }
+                Err(why) => race.fail(address, why),
+            }
+        }
+        let failures = race.failures().map(|(address, why)| (address.to_string(), why)).collect();
+        Err(NotFound { failures, ..NotFound::default() })
+    }
+
+    /// Checks that a server is an instance of the wanted framework, unless the user gave its address.
+    fn check(&self, address: &ApiAddress, said: Option<&Description>, listing: &Listing) -> Result<(), String> {
+        let Wanted { role, given, of_login, .. } = &*self.wanted;
+        let is_listed = listing.instances.contains(address) && !of_login.contains(address);
+        let differs = |wanted: &Option<String>, said: &String| wanted.as_ref().is_some_and(|wanted| wanted != said);
+        let why = match said {
+            _ if given.contains(address) => return Ok(()),
+            Some(said) if !said.cluster.is_empty() && differs(&listing.cluster, &said.cluster) => {
+                "it belongs to another cluster"
+            }
+            Some(said) if is_listed && (said.role != *role || differs(&listing.name, &said.name)) => {
+                "it is another framework"
+            }
+            _ if is_listed && !listing.is_fresh && said.is_none_or(|said| said.cluster.is_empty()) => {
+                "it does not name its cluster, and no master confirms its address"
+            }
+            _ => return Ok(()),
+        };
+        Err(why.to_owned())
+    }
+
+    /// Stores which framework the named addresses stand for, since the masters stop listing an instance that is gone.
+    fn remember(&self, address: &ApiAddress, said: Option<Description>, listing: &Listing) {
+        let (Some(masters), Wanted { role, given, of_login, .. }) = (&self.masters, &*self.wanted) else { return };
+        let said = said.filter(|said| said.role == *role && !said.cluster.is_empty());
+        if let Some(said) = said.filter(|_| given.contains(address) || of_login.contains(address)) {
+            let note = |known: &mut Known| known.add_framework_contact(role, &said.name, &address.authority());
+            return masters.store.change(&said.cluster, note);
+        }
+        let (Some(cluster), Some(name)) = (&listing.cluster, &listing.name) else { return };
+        masters.store.change(cluster, |known| {
+            for address in given.iter().chain(of_login).map(ApiAddress::authority) {
+                if known.framework_at(role, &address).is_some_and(|framework| framework.name == *name) {
+                    known.add_framework_contact(role, name, &address);
+                }
+            }
+        });
+    }
+}

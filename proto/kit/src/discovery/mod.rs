@@ -1,0 +1,41 @@
+//! Finding the servers of a cluster from one address.
+//!
+//! [`Discovery`] finds the leading master, which lists the other masters and the frameworks. The [`Store`] keeps these
+//! lists for the time when the first address no longer answers. [`Instances`] finds an instance of a framework.
+//!
+//! **Architecture invariant:** a stored address is only a hint. It is used if its server names the same cluster, and
+//! credentials are shown to it under the same checks as to an address that the user gave.
+
+mod description;
+mod instances;
+mod known;
+mod masters;
+mod probe;
+mod race;
+mod retry;
+mod search;
+mod store;
+
+pub use description::Description;
+pub use instances::{Instances, Wanted};
+pub use masters::{Discovery, Election};
+pub use probe::{Leader, describe};
+pub use retry::{FAILOVER_TIME, NotFound, RESTART_TIME, Retry};
+pub use store::{Store, VARIABLE};
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The items in their order, each only once.
+fn distinct<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut distinct = Vec::new();
+    for item in items {
+        if !distinct.contains(&item) {
+            distinct.push(item);
+        }
+    }
+    distinct
+}

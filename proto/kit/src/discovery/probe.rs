@@ -1,0 +1,96 @@
+//! Asks one master whether it leads.
+
+use crate::{channel, credentials::Credential};
+use proffer_proto::{
+    convert::status::{Problem, is_unknown_call, read},
+    v1::{
+        ClusterAddresses, DiscoverRequest, GetClusterRequest, discovery_service_client::DiscoveryServiceClient,
+        operator_service_client::OperatorServiceClient,
+    },
+};
+use std::error::Error;
+use tonic::{Code, Status, Streaming, transport::Channel};
+
+/// How much may be on its way in one stream. Less would stop a busy stream for a round trip.
+const STREAM_WINDOW: u32 = 4 << 20;
+
+/// A connection to the leading master.
+#[derive(Debug, Clone)]
+pub struct Leader {
+    /// Where it was reached, as `host:port`.
+    pub address: String,
+    /// The connection.
+    pub channel: Channel,
+    /// The given address that led to it. None: a stored one did.
+    pub(super) contact: Option<String>,
+    /// Its answer. Masters of earlier releases list nothing, and may not even name their cluster.
+    pub(super) told: ClusterAddresses,
+}
+
+/// What an address has answered.
+pub(super) enum Reply {
+    /// It leads, or is of an earlier release and does not say.
+    Leads(Channel, Box<ClusterAddresses>),
+    /// It is a standby, which may know the leader.
+    Standby(Option<String>),
+    /// Its certificate is not accepted.
+    Rejected(String),
+    /// No master answers there.
+    Failed(String),
+}
+
+pub(super) async fn probe(address: &str, credential: Option<Credential>) -> Reply {
+    let channel = match channel::endpoint(address) {
+        Ok(endpoint) => {
+            let endpoint =
+                endpoint.initial_stream_window_size(STREAM_WINDOW).initial_connection_window_size(STREAM_WINDOW);
+            channel::lazy_to_master(&endpoint, credential)
+        }
+        Err(error) => return Reply::Failed(error.to_string()),
+    };
+    let status = match ask(&channel).await {
+        Ok(told) => return Reply::Leads(channel, Box::new(told)),
+        Err(status) => status,
+    };
+    match read(&status) {
+        Some(Problem::NotLeader { leader }) => Reply::Standby(leader),
+        _ if crate::tls::is_rejection(&status) => Reply::Rejected(describe(&status)),
+        _ if is_of_another_server(&status) => Reply::Failed("the server at this address is not a master".to_owned()),
+        // The caller's own request will show what such a master accepts.
+        Some(_) => Reply::Leads(channel, Box::default()),
+        None if status.code() == Code::Unimplemented => Reply::Leads(channel, Box::default()),
+        None => Reply::Failed(describe(&status)),
+    }
+}
+
+async fn ask(channel: &Channel) -> Result<ClusterAddresses, Status> {
+    match discover(channel, false).await {
+        Ok(mut stream) => stream.message().await?.ok_or_else(|| Status::unavailable("the master is stopping")),
+        Err(status) if is_unknown_call(&status) => {
+            let cluster = OperatorServiceClient::new(channel.clone()).get_cluster(GetClusterRequest {}).await?;
+            let cluster = cluster.into_inner();
+            Ok(ClusterAddresses { cluster_id: cluster.cluster_id, epoch: cluster.epoch, ..ClusterAddresses::default() })
+        }
+        Err(status) => Err(status),
+    }
+}
+
+pub(super) async fn discover(channel: &Channel, watch: bool) -> Result<Streaming<ClusterAddresses>, Status> {
+    Ok(DiscoveryServiceClient::new(channel.clone()).discover(DiscoverRequest { watch }).await?.into_inner())
+}
+
+/// Whether a server answered that does not speak the protocol of masters, such as marathon-lite or a web server.
+fn is_of_another_server(status: &Status) -> bool {
+    let message = status.message();
+    message.contains("invalid compression flag") || message.contains("mapped from HTTP status code 404")
+}
+
+/// Describes a failed call by its innermost cause, which names the operating system's reason.
+#[must_use]
+pub fn describe(status: &Status) -> String {
+    match std::iter::successors(status.source(), |cause| (*cause).source()).last() {
+        Some(cause) => cause.to_string().replace("deadline has elapsed", "no answer in time"),
+        None if status.message().is_empty() => format!("{:?}", status.code()),
+        None => status.message().to_owned(),
+    }
+}

@@ -1,0 +1,105 @@
+//! How long a client keeps trying, and what it says when it gives up.
+
+use std::{fmt, time::Duration};
+use tokio::time::{Instant, sleep};
+
+/// How long clients wait while part of the cluster answers. An election takes ZooKeeper's session timeout, 10 seconds
+/// by default, and the new leader then has to read its state.
+pub const FAILOVER_TIME: Duration = Duration::from_secs(30);
+
+/// How long commands wait if a cluster that they have used before does not answer at all.
+pub const RESTART_TIME: Duration = Duration::from_secs(5);
+
+/// The pause between two attempts.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// After this time, people are told why they wait.
+const NOTICE_DELAY: Duration = Duration::from_secs(2);
+
+/// No suitable server has answered.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct NotFound {
+    /// Each address that was tried, and why it did not do.
+    pub failures: Vec<(String, String)>,
+    /// How long it is worth trying again. Zero: nothing shows that there is such a server.
+    pub patience: Duration,
+    /// Whether a server's certificate was not accepted.
+    pub is_rejection: bool,
+}
+
+impl NotFound {
+    /// The addresses that were tried.
+    #[must_use]
+    pub fn addresses(&self) -> String {
+        self.failures.iter().map(|(address, _)| address.as_str()).collect::<Vec<_>>().join(", ")
+    }
+
+    /// The reason, or that of each address if they differ.
+    #[must_use]
+    pub fn why(&self) -> String {
+        match self.failures.as_slice() {
+            [] => "no address is known".to_owned(),
+            [(_, first), others @ ..] if others.iter().all(|(_, why)| why == first) => first.clone(),
+            all => all.iter().map(|(address, why)| format!("{address}: {why}")).collect::<Vec<_>>().join("; "),
+        }
+    }
+}
+
+impl fmt::Display for NotFound {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (addresses, why) = (self.addresses(), self.why());
+        let names_addresses = self.failures.iter().all(|(_, own)| *own != why);
+        if names_addresses { f.write_str(&why) } else { write!(f, "{addresses}: {why}") }
+    }
+}
+
+/// The attempts of one request.
+#[derive(Debug)]
+pub struct Retry {
+    begun: Instant,
+    patience: Duration,
+    on_wait: Option<fn(&str)>,
+}
+
+impl Retry {
+    /// `on_wait` gets the reason once, if the request has to wait noticeably.
+    #[must_use]
+    pub fn new(on_wait: Option<fn(&str)>) -> Self {
+        Self { begun: Instant::now(), patience: Duration::ZERO, on_wait }
+    }
+
+    /// Pauses after a failure. Returns false if the longest patience of all failures so far has run out.
+    pub async fn pause(&mut self, patience: Duration, why: &str) -> bool {
+        self.patience = self.patience.max(patience);
+        if self.begun.elapsed() >= self.patience {
+            return false;
+        }
+        if let Some(tell) = self.on_wait.take_if(|_| self.begun.elapsed() >= NOTICE_DELAY) {
+            tell(why);
+        }
+        sleep(PAUSE).await;
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_name_every_address() {
+        let text = |failures: [(&str, &str); 2]| {
+            let failures = failures.map(|(address, why)| (address.to_owned(), why.to_owned())).into();
+            NotFound { failures, ..NotFound::default() }.to_string()
+        };
+        assert_eq!(text([("a:1", "refused"), ("b:1", "refused")]), "a:1, b:1: refused");
+        assert_eq!(text([("a:1", "refused"), ("b:1", "silent")]), "a:1: refused; b:1: silent");
+    }
+
+    #[tokio::test]
+    async fn only_a_sign_of_the_cluster_is_a_reason_to_wait() {
+        let mut retry = Retry::new(None);
+        assert!(!retry.pause(Duration::ZERO, "").await);
+        assert!(retry.pause(Duration::MAX, "").await && retry.pause(Duration::ZERO, "").await);
+    }
+}
