@@ -1,6 +1,7 @@
 //! One event of the cluster's history, and the limits on its parts.
 
 mod filter;
+mod shares;
 mod table;
 
 use std::collections::BTreeMap;

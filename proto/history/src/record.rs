@@ -8,6 +8,15 @@ use sqlx::any::AnyRow;
 use crate::database::Dialect;
 use crate::schema::Schema;
 
+/// The statements that limit each object's share of a full file.
+pub(crate) struct Shares {
+    /// Creates the index for the selection. It is no step of the schema, because earlier releases refuse a newer schema,
+    /// and a file that is never full needs no such index.
+    pub(crate) index: &'static str,
+    /// Like [`Record::FIRST_TO_GO`], but selects only records of the object that exceeds its share the most.
+    pub(crate) first_to_go: &'static str,
+}
+
 /// A sort of record, and its table. Every table has the columns `source`, `id` and `time_ms`, and in SQLite `position`.
 pub(crate) trait Record: Clone + Default + Send + Sync + 'static {
     /// Its name in messages.
@@ -28,6 +37,8 @@ pub(crate) trait Record: Clone + Default + Send + Sync + 'static {
     const GROWTH: Option<&'static str>;
     /// Selects the positions of the `$2` records that go first when the file is too large, up to the position `$1`.
     const FIRST_TO_GO: &'static str;
+    /// None: objects have no shares.
+    const SHARES: Option<Shares> = None;
 
     /// Inserts new records with the source `$1`. `rows` is a table whose column `value` has their [`Record::to_row`].
     fn insertion(dialect: Dialect, rows: &str) -> String;

@@ -15,7 +15,7 @@ use sqlx::any::AnyRow;
 
 use super::{Event, Subject};
 use crate::database::Dialect;
-use crate::record::Record;
+use crate::record::{Record, Shares};
 use crate::schema::{Migration, Schema};
 
 const MIGRATIONS: &[Migration] = &[Migration {
@@ -75,6 +75,7 @@ impl Record for Event {
     const GROWTH: Option<&'static str> = None;
     // By time, because a peer may send old events again. The plus sign makes SQLite use the index by time.
     const FIRST_TO_GO: &'static str = "SELECT position FROM events WHERE +position <= $1 ORDER BY time_ms LIMIT $2";
+    const SHARES: Option<Shares> = Some(super::shares::SHARES);
 
     fn insertion(dialect: Dialect, rows: &str) -> String {
         let insertion = format!(

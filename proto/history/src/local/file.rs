@@ -75,8 +75,20 @@ impl<R: Record> File<R> {
 
     /// Removes one step of the first entries beyond `size_max`, up to the position `last`. Returns their number.
     pub(crate) async fn remove_excess(&self, size_max: u64, last: u64) -> Result<u64, Error> {
-        let excess = self.size().await?.saturating_sub(size_max).div_ceil(R::USUAL_SIZE).min(REMOVAL_STEP);
-        if excess == 0 { Ok(0) } else { self.remove(R::FIRST_TO_GO, last, excess).await }
+        let mut excess = self.size().await?.saturating_sub(size_max).div_ceil(R::USUAL_SIZE).min(REMOVAL_STEP);
+        if excess == 0 {
+            return Ok(0);
+        }
+        if let Some(shares) = R::SHARES {
+            // Comparing the shares reads a whole index, so each step makes room for a while.
+            excess = (excess + size_max / R::USUAL_SIZE / 200).min(REMOVAL_STEP);
+            self.run(sqlx::query(shares.index).execute(&self.writer)).await?;
+            let removed = self.remove(shares.first_to_go, last, excess).await?;
+            if removed > 0 {
+                return Ok(removed);
+            }
+        }
+        self.remove(R::FIRST_TO_GO, last, excess).await
     }
 
     /// Removes one step of the entries up to the position `last`. Returns their number.

@@ -120,12 +120,75 @@ async fn a_flood_pushes_out_the_oldest_events_with_their_index() {
         events.record(Event { output: "x".repeat(1500), ..event("", number, Event::TASK_ENDED, &subjects) });
     }
     events.flush().await;
-    let pages = "SELECT page_count - freelist_count FROM pragma_page_count(), pragma_freelist_count()";
-    eventually(async || in_file(&file, pages).await * 4096 <= 1 << 20).await;
+    eventually(async || is_within_limit(&file).await).await;
     let left = events.query(&all()).await.unwrap();
     assert!(left.len() > 200 && left.iter().map(|event| event.time_ms).eq((1..=2000).rev().take(left.len())));
     let strays = "SELECT (SELECT count(*) FROM event_subjects) - 3 * (SELECT count(*) FROM events)";
     assert_eq!(in_file(&file, strays).await, 0);
+}
+
+/// Records a few old events of others, and then a crash loop of three times the file's size.
+async fn record_crash_loop(events: &EventLog, parent: Option<Subject>) {
+    let task = |id: &str, parent: Option<Subject>, framework| {
+        let rest = [subject("agent", "A1", "", ""), subject("framework", framework, "", "")];
+        [subject("task", id, framework, "")].into_iter().chain(parent).chain(rest).collect::<Vec<_>>()
+    };
+    let output = |id: &str, time_ms| Event {
+        output: "x".repeat(1500),
+        ..event(&format!("{id}{}", Event::OUTPUT_SUFFIX), time_ms, Event::TASK_OUTPUT, &[])
+    };
+    let [quiet, looping] = ["/quiet", "/loop"].map(|path| subject("app", path, "F1", ""));
+    events.record(event("joined", 1, "agent_state", &[subject("agent", "A1", "", "")]));
+    events.record(event("deployed", 2, "deployment_started", &[subject("deployment", "d", "F1", ""), looping]));
+    events.record(event("quiet", 3, Event::TASK_ENDED, &task("quiet", Some(quiet), "F1")));
+    events.record(output("quiet", 3));
+    for time_ms in 10..1500 {
+        let id = time_ms.to_string();
+        events.record(event(&id, time_ms, Event::TASK_ENDED, &task(&id, parent.clone(), "F1")));
+        events.record(output(&id, time_ms));
+    }
+    events.flush().await;
+}
+
+async fn check_others_have_survived(events: &EventLog) {
+    let old = events.query(&EventFilter { until_ms: Some(9), ..all() }).await.unwrap();
+    let kept: Vec<_> = old.iter().map(|event| (&*event.id, event.output.len())).collect();
+    assert_eq!(kept, [("quiet", 1500), ("deployed", 0), ("joined", 0)]);
+    assert_eq!(events.query(&EventFilter { until_ms: Some(1499), limit: 1, ..all() }).await.unwrap()[0].id, "1499");
+}
+
+async fn is_within_limit(file: &Path) -> bool {
+    let pages = "SELECT page_count - freelist_count FROM pragma_page_count(), pragma_freelist_count()";
+    in_file(file, pages).await * 4096 <= 1 << 20
+}
+
+#[tokio::test]
+async fn a_crash_loop_pushes_out_only_its_own_events() {
+    for parent in [Some(subject("app", "/loop", "F1", "")), Some(subject("job", "7", "F1", "")), None] {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("events");
+        let events = EventLog::start(Settings { size_max: 1 << 20, ..settings(&file) }).unwrap();
+        record_crash_loop(&events, parent).await;
+        eventually(async || is_within_limit(&file).await).await;
+        check_others_have_survived(&events).await;
+        assert_eq!(in_file(&file, "SELECT schema_number FROM events_store").await, 1, "0.2 refuses a higher one");
+    }
+}
+
+#[tokio::test]
+async fn a_crash_loop_pushes_nothing_out_of_postgres_even_if_that_is_down_meanwhile() {
+    let mut server = Server::create().await;
+    server.stop();
+    let directory = tempfile::tempdir().unwrap();
+    let settings = |name| Settings { postgres: Some(server.url()), ..settings(&directory.path().join(name)) };
+    let writer = EventLog::start(Settings { size_max: 1 << 20, ..settings("writer") }).unwrap();
+    let reader = EventLog::start(settings("reader")).unwrap();
+    record_crash_loop(&writer, Some(subject("app", "/loop", "F1", ""))).await;
+    let losses = EventFilter { kinds: vec!["events_lost".into()], ..all() };
+    eventually(async || writer.query(&losses).await.is_ok_and(|found| !found.is_empty())).await;
+    server.start().await;
+    eventually(async || reader.query(&losses).await.is_ok_and(|found| !found.is_empty())).await;
+    check_others_have_survived(&reader).await;
 }
 
 #[tokio::test]
