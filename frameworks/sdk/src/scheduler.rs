@@ -49,7 +49,8 @@ pub trait Scheduler: Send {
     /// An agent or one of its executors is lost. Its tasks get separate updates.
     fn failure(&mut self, context: &mut Context<'_>, agent: AgentId, executor: Option<ExecutorId>, message: &str) {}
 
-    /// Drains or maintenance of agents have changed. The driver only calls this with [`crate::Builder::drain_policy`].
+    /// Drains or maintenance of agents have changed, or an agent with this framework's tasks may have a new hostname or
+    /// new attributes. The driver only calls this with [`crate::Builder::drain_policy`].
     fn agent_notices(&mut self, context: &mut Context<'_>, notices: AgentNotices) {}
 
     /// The master refused a whole call. This indicates a bug in the scheduler.

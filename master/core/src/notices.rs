@@ -1,4 +1,4 @@
-//! Tells schedulers with a drain policy about drains and maintenance.
+//! Tells schedulers with a drain policy about drains and maintenance, and about the agents that run their tasks.
 
 use crate::{Master, agents::Agent, frameworks::Framework};
 use proto_types::{
@@ -22,12 +22,20 @@ impl Master {
         }
     }
 
-    /// Starts a new session with all agents that drain or have maintenance planned.
+    /// Starts a new session with all agents that drain, have maintenance planned, or have had the framework's tasks.
     pub(crate) fn send_notice_snapshot(&mut self, framework: &FrameworkId) {
-        if self.frameworks.get(framework).is_some_and(wants_notices) {
+        if let Some(own) = self.frameworks.get(framework).filter(|one| wants_notices(one)).map(|one| &one.agents) {
             let is_affected = |agent: &Agent| agent.duty.drain().is_some() || agent.unavailability.is_some();
-            let agents = self.agents.iter().filter(|(_, agent)| is_affected(agent));
+            let agents = self.agents.iter().filter(|(id, agent)| is_affected(agent) || own.contains(*id));
             self.notify(framework, &agents.map(|(id, _)| id.clone()).collect::<Vec<_>>(), true);
+        }
+    }
+
+    /// Describes an agent that has registered with the framework's tasks. Its hostname or attributes may have changed,
+    /// also under an earlier leader that could not tell the framework.
+    pub(crate) fn send_registration_notice(&mut self, framework: &FrameworkId, agent: &AgentId) {
+        if self.frameworks.get(framework).is_some_and(wants_notices) {
+            self.notify(framework, std::slice::from_ref(agent), false);
         }
     }
 

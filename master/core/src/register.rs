@@ -213,8 +213,9 @@ impl Master {
         for framework in met {
             if self.is_dead(framework) {
                 self.out.send_agent(self.last_removal, link, ToAgent::ShutdownFramework(framework.clone()));
-            } else if let Some(framework) = self.frameworks.change_on(framework, id) {
-                framework.agents.insert(id.clone());
+            } else if let Some(known) = self.frameworks.change_on(framework, id) {
+                known.agents.insert(id.clone());
+                self.send_registration_notice(framework, id);
             }
         }
     }

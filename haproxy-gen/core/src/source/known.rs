@@ -150,7 +150,8 @@ impl Known {
             if new.ports.is_empty() {
                 new.ports.clone_from(&old.ports);
             }
-            if new.addresses.is_empty() {
+            // The old address may be that of an agent that has moved.
+            if new.addresses.is_empty() && (new.host.is_empty() || new.host == old.host) {
                 new.addresses.clone_from(&old.addresses);
             }
         }

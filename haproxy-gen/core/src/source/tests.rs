@@ -203,6 +203,18 @@ fn networks_and_ports_have_many_forms() {
 }
 
 #[test]
+fn a_task_loses_the_address_of_an_agent_that_has_moved() {
+    let mut known = known(&[app("/a", &[task("a.1", Some(&[true]))])]);
+    for (host, addresses) in [("10.0.0.5", json!([{"ipAddress": "10.0.0.5"}])), ("node6", json!([]))] {
+        let event = json!({"eventType": "status_update_event", "appId": "/a", "taskId": "a.1",
+                           "taskStatus": "TASK_RUNNING", "host": host, "ipAddresses": addresses, "ports": [31000]});
+        known.apply(read_event(event.to_string().as_bytes()).expect("an event"));
+    }
+    let moved = known.apps()[&id("/a")].tasks.values().next().expect("a task");
+    assert_eq!((&*moved.host, moved.addresses.len(), moved.verdict), ("node6", 0, Verdict::Alive));
+}
+
+#[test]
 fn events_are_taken_over_or_say_what_to_ask() {
     let mut known = known(&[app("/a", &[task("a.1", Some(&[true]))])]);
     let event = |value: Value| read_event(value.to_string().as_bytes()).expect("an event");

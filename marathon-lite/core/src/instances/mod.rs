@@ -4,6 +4,7 @@
 //! killed and to be told. Everything in it is stored before anything else of it is done, so a new leader that reads what
 //! was stored ([`Instances::recover`]) and asks for the states of tasks goes on where the old one was.
 
+mod agent;
 mod audit;
 mod checks;
 mod condition;

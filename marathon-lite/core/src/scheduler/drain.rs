@@ -45,6 +45,7 @@ impl Marathon {
             ended.iter().for_each(|agent| self.end_agent_drain(agent));
         }
         for notice in all.notices {
+            self.follow_agent(&notice.agent, &notice.agent_info);
             match notice.drain {
                 Some(drain) => self.begin_agent_drain(&notice.agent, drain),
                 None => self.end_agent_drain(&notice.agent),

@@ -10,7 +10,7 @@ use crate::{
     instances::{Instance, Restarts, Rules, TaskFailure, Transition, TransitionKind},
     run_spec::RunSpec,
 };
-use proto_types::{KillPolicy, TaskId};
+use proto_types::{AgentId, AgentInfo, KillPolicy, TaskId};
 use std::time::Duration;
 
 impl Marathon {
@@ -53,6 +53,17 @@ impl Marathon {
         {
             let ran = instance.started_at.map_or(Duration::ZERO, |started| self.wall().since(started));
             self.queue.failed(&instance.app, instance.config_version, spec.backoff(), ran, self.wall());
+        }
+    }
+
+    /// The master has described an agent. Its instances get its hostname and attributes, and are probed there.
+    pub(super) fn follow_agent(&mut self, agent: &AgentId, info: &AgentInfo) {
+        for before in self.instances.on_agent(agent).cloned().collect::<Vec<_>>() {
+            let needs_probes = before.host != info.hostname && before.runs() && !before.goal_stopped;
+            let Some(transition) = self.instances.follow_agent(before, info, self.wall()) else { continue };
+            let probed = transition.after.clone().filter(|_| needs_probes);
+            self.follow(transition);
+            probed.into_iter().for_each(|instance| self.start_probes(&instance));
         }
     }
 

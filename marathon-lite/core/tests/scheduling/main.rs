@@ -1,5 +1,6 @@
 //! Marathon in a small world: agents with resources, a master that accepts, a store that can lose its tail.
 
+mod addresses;
 mod agent_drains;
 mod applying;
 mod cluster;

@@ -2,7 +2,7 @@
 
 use crate::{MACHINES, Small, agent_machine, join_agent, json, kill, machine, running_task, start_lasting};
 use anyhow::{Context, Result};
-use e2e::site::says;
+use e2e::site::{Site, address, says};
 
 #[tokio::test]
 async fn certificates_are_renewed_and_recovered_after_all_have_expired() -> Result<()> {
@@ -94,4 +94,29 @@ async fn an_agent_cannot_register_under_the_id_of_another() -> Result<()> {
     kill(&mut agent).await?;
     let _agent = site.agent("agent", "")?;
     site.connected(1).await
+}
+
+#[tokio::test]
+async fn an_agent_with_a_new_address_gets_a_certificate_for_it_and_its_instances_follow() -> Result<()> {
+    let (site, marathon) = (Site::new()?, address()?);
+    let _master = site.found("").await?;
+    let token = site.run("token create agent --quiet").await?;
+    let mut agent = site.agent("agent", &format!("--hostname 127.0.0.5 --join {token}"))?;
+    let service = site.run("token create service --quiet").await?;
+    let _marathon = site.start("marathon", &format!("marathon --listen {marathon} --join {service}"))?;
+    site.eventually("status", |status| status.contains("1 connected, 0 away\ntasks")).await?;
+    let app = serde_json::json!({"id": "/web", "cmd": "exec sleep 600", "cpus": 0.1, "mem": 16});
+    std::fs::write(site.home().join("web.json"), app.to_string())?;
+    site.run(&format!("apply web.json --marathon {marathon}")).await?;
+    let task =
+        site.run("tasks --json").await.and_then(|tasks| Ok(serde_json::from_str::<serde_json::Value>(&tasks)?))?;
+    let task = task[0]["id"].as_str().context("the task")?;
+
+    kill(&mut agent).await?;
+    let _agent = site.agent("agent", "--hostname 127.0.0.6")?;
+    let has_moved = |shown: &str| shown.contains("127.0.0.6") && !shown.contains("127.0.0.5");
+    site.eventually("token list --machines --json", has_moved).await?;
+    let shown = site.eventually(&format!("app show /web --json --marathon {marathon}"), has_moved).await?;
+    assert!(shown.contains(task), "{task} was replaced: {shown}");
+    Ok(())
 }
