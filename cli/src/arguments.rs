@@ -2,7 +2,7 @@
 
 use crate::{
     backup, completions, copy, demo, exec, files, generate, history, job, kill, lists, logs, maintenance, map, role,
-    roles, run, security, services, slurm, status, teardown, top, up, why,
+    roles, run, security, server, services, slurm, status, teardown, top, up, why,
 };
 use clap::{CommandFactory, Parser, Subcommand};
 
@@ -76,6 +76,9 @@ pub(crate) enum Command {
     Backup(Box<backup::Action>),
     /// Remove a framework permanently and kill its tasks.
     Teardown(teardown::Options),
+    /// List the cluster's servers, or remove those that will not return.
+    #[command(subcommand)]
+    Server(server::Action),
     /// Create and withdraw tokens for agents, masters, services and users.
     #[command(subcommand)]
     Token(security::token::Action),

@@ -32,6 +32,7 @@ mod role;
 mod roles;
 mod run;
 mod security;
+mod server;
 mod services;
 mod slurm;
 mod status;
@@ -152,6 +153,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Maintenance(options) => maintenance::run(options).await,
         Command::Backup(action) => backup::run(*action).await,
         Command::Teardown(options) => teardown::run(options).await,
+        Command::Server(action) => server::run(action).await,
         Command::Status(options) => status::run(options).await,
         Command::Token(action) => security::token::run(action).await,
         Command::User(action) => security::user::run(*action).await,

@@ -16,6 +16,7 @@
 mod api;
 mod app_metrics;
 mod backup;
+mod balancers;
 mod callbacks;
 mod clock;
 mod console;
@@ -75,7 +76,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
         secrets::store(options.secrets_dir.as_deref(), options.secrets_env.as_deref()).map_err(Error::Secrets)?;
     let Some((instance, listener)) = Instance::start(&options.instance, stop).await? else { return Ok(()) };
     let (metrics, registry) = Metrics::new(&instance.seat);
-    instance.announce(|term: &Term, now| term.view().problems(Timestamp::from_millis(now.wall.0)));
+    instance.announce(|term: &Term, now| term.problems(Timestamp::from_millis(now.wall.0)));
     let api = Api {
         seat: Arc::clone(&instance.seat),
         shown: Arc::new(options.shown(instance.bound, instance.seat.address())),

@@ -3,13 +3,17 @@
 use crate::{
     api::Failure,
     backup::{ORDERS_KEY, Orders},
+    balancers::Balancers,
     callbacks::{Callbacks, Refusal},
     driver::{CALLBACKS_KEY, Message, Notice},
     events::Events,
 };
 use access::Identity;
 use framework_durable::{backup::Release, proxy::Unanswered};
-use marathon_lite_core::scheduler::{Answer, Command, Refused, View};
+use marathon_lite_core::{
+    app::Timestamp,
+    scheduler::{Answer, Command, Refused, View},
+};
 use proto_types::problem::Problem;
 use serde_json::Value;
 use std::{ops::Deref, sync::Arc};
@@ -19,6 +23,7 @@ pub(crate) struct Term {
     common: framework_durable::Term<View, Message>,
     events: Arc<Events>,
     callbacks: Callbacks,
+    pub(crate) balancers: Balancers,
     /// One change of the callbacks at a time.
     changing_callbacks: tokio::sync::Mutex<()>,
 }
@@ -38,7 +43,20 @@ impl Term {
         events: Arc<Events>,
         callbacks: Callbacks,
     ) -> Self {
-        Self { common, events, callbacks, changing_callbacks: tokio::sync::Mutex::new(()) }
+        Self {
+            common,
+            events,
+            callbacks,
+            balancers: Balancers::new(crate::clock::timestamp()),
+            changing_callbacks: tokio::sync::Mutex::new(()),
+        }
+    }
+
+    /// The current problems.
+    pub(crate) fn problems(&self, now: Timestamp) -> Vec<Problem> {
+        let view = self.view();
+        let unrouted = view.unrouted(self.balancers.absent_from(), now);
+        view.problems(now).into_iter().chain(unrouted).collect()
     }
 
     /// The events of this term.

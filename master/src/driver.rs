@@ -135,6 +135,7 @@ impl Driver {
         let (sender, inputs) = mpsc::channel(INPUTS_MAX);
         let start = Instant::now();
         let core = Master::recover(options.core(), term.cluster, term.epoch, term.changes, now(start));
+        model.first_servers.get_or_init(|| core.servers().clone());
         let mut driver = Self {
             core,
             inputs,

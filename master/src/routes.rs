@@ -61,11 +61,12 @@ const OPERATORS: [Route; 21] = [
     call!("Operator", "UnreserveResources", Operate).changes("unreserve"),
 ];
 
-const ACCESS: [Route; 10] = [
+const ACCESS: [Route; 11] = [
     call!("Access", "WhoAmI", Caller),
     call!("Access", "GetAccess", Caller),
     call!("Access", "CreateToken", Caller).changes("create token"),
     call!("Access", "Withdraw", Caller).changes("withdraw token"),
+    call!("Access", "CloseToken", Operate).changes("close token"),
     call!("Access", "AddUser", Operate).changes("add user"),
     call!("Access", "ChangeUser", Operate).changes("change user"),
     call!("Access", "RemoveUser", Operate).changes("remove user"),
@@ -74,9 +75,10 @@ const ACCESS: [Route; 10] = [
     call!("Backup", "ReadBackup", Operate).changes("create backup").stream(),
 ];
 
-const MONITORING: [Route; 12] = [
+const MONITORING: [Route; 13] = [
     call!("Status", "GetStatus", View),
     call!("Status", "Announce", Machine),
+    call!("Status", "RemoveServer", Operate).changes("remove server"),
     call!("Usage", "ReportUsage", Agent),
     call!("Usage", "ListUsage", Caller),
     call!("Usage", "GetUsageSeries", Caller),

@@ -505,9 +505,8 @@ fn executors_and_files() {
 
 #[test]
 fn stored_changes() {
-    let read = |change| {
-        RegistryChange::try_from(storage::v1::RegistryChange { principal: String::new(), change: Some(change) })
-    };
+    let read =
+        |change| RegistryChange::try_from(storage::v1::RegistryChange { change: Some(change), ..Default::default() });
     let nothing = storage::v1::RegistryChange::default();
     refuses(RegistryChange::try_from(nothing), "change", "is required");
     let nameless = storage::v1::FrameworkRegistered { info: Some(framework()), ..Default::default() };

@@ -17,9 +17,11 @@ use proto_types::{
     executing::{FromExecutor, ToExecutor},
     files::OpenData,
     link::FromAgent,
-    registry::RegistryChange,
+    registry::{Fact, RegistryChange},
     scheduling::{Call, NumberedEvent, Reply, Subscribe},
+    server::{ServerKey, ServerState},
     task::{Command, ExecutorInfo},
+    time::Wall,
 };
 
 /// Over the wire: encoded, decoded.
@@ -183,4 +185,21 @@ fn a_master_that_does_not_lead_says_who_does() {
     assert_eq!(status::read(&status::not_leader(None)), Some(Problem::NotLeader { leader: None }));
     assert_eq!(status::read(&status::too_slow()), Some(Problem::TooSlow));
     assert_eq!(status::read(&tonic::Status::unavailable("connection refused")), None);
+}
+
+#[test]
+fn a_change_of_a_server_is_stored_so_that_version_0_2_can_skip_it() {
+    let [role, address, principal, machine] = ["dns", "a:53", "service:a", "10.0.0.1"].map(str::to_owned);
+    let [id, url, version] = ["01", "http://a", "0.3.0"].map(str::to_owned);
+    let framework = "F1-1".parse().ok();
+    let state = ServerState { id, url, version, framework, is_standby: true, silent_since: Some(Wall(7)) };
+    let key = ServerKey { role, address, principal, machine };
+    for state in [Some(state), None] {
+        let fact = Fact::ServerChanged(Box::new((key.clone(), state)));
+        let change = RegistryChange { principal: proto_types::Principal::anonymous(), fact };
+        let stored = sent(&storage::v1::RegistryChange::from(&change));
+        assert_eq!(RegistryChange::try_from(stored.clone()).unwrap(), change);
+        let known_fields = storage::v1::RegistryChange { server_changed: None, ..stored };
+        assert!(matches!(RegistryChange::try_from(known_fields).unwrap().fact, Fact::FrameworkConnected { .. }));
+    }
 }

@@ -7,6 +7,7 @@ pub(crate) mod join_commands;
 pub(crate) mod login;
 pub(crate) mod token;
 pub(crate) mod user;
+mod withdraw;
 
 use crate::master_option::MasterOption;
 use access::{Permission, Permissions};

@@ -1,6 +1,6 @@
 //! `proffer token`: creating, listing and withdrawing tokens.
 
-use super::{account::Grants, call, expiry, join_commands, overview, validity};
+use super::{account::Grants, call, expiry, join_commands, overview, validity, withdraw};
 use crate::{
     master_option::MasterOption,
     output::{self, Listed, Output},
@@ -10,7 +10,7 @@ use anyhow::Result;
 use clap::{Args, Subcommand, ValueEnum};
 use proffer_framework::operator::v1;
 use serde_json::{Value, json};
-use std::process::ExitCode;
+use std::{collections::BTreeMap, process::ExitCode};
 
 /// What `token` does.
 #[derive(Debug, Subcommand)]
@@ -29,14 +29,9 @@ pub(crate) enum Action {
         json: bool,
     },
     /// Withdraw a token or a single machine. Withdrawing a token revokes the certificates of all machines that joined
-    /// with it.
+    /// with it, unless you add --keep-machines.
     #[command(alias = "revoke")]
-    Withdraw {
-        /// The id of a token, or the name of a machine such as agent:0a1b2c3d4e5f.
-        id: String,
-        #[command(flatten)]
-        master: MasterOption,
-    },
+    Withdraw(withdraw::Options),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -85,17 +80,10 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
     match action {
         Action::Create(options) => create(&options).await?,
         Action::List { master, machines, json } => {
-            let access = overview(&mut master.operator(), machines).await?;
-            if machines { Output::new(json).list(&access.machines)? } else { Output::new(json).list(&access.tokens)? }
+            let access = overview(&mut master.operator(), true).await?;
+            if machines { Output::new(json).list(&access.machines)? } else { Output::new(json).list(&rows(&access))? }
         }
-        Action::Withdraw { id, master } => {
-            let is_machine = id.contains(':');
-            let withdrawn = call!(master.operator(), withdraw, v1::WithdrawRequest { id })?;
-            if is_machine {
-                eprintln!("The machine can join again with its token. Withdraw the token too if it is still valid.");
-            }
-            output::text(&format!("withdrawn; machines whose certificates are revoked: {}", withdrawn.machines))?;
-        }
+        Action::Withdraw(options) => withdraw::run(options).await?,
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -151,19 +139,36 @@ pub(super) fn show_for_user(created: &v1::CreatedToken, is_quiet: bool) -> Resul
     Ok(())
 }
 
-impl Listed for v1::TokenRecord {
-    const COLUMNS: &'static [&'static str] = &["id", "kind", "name", "expires", "uses left", "creator", "may"];
+/// A token in the list.
+struct Row<'a> {
+    token: &'a v1::TokenRecord,
+    /// The number of machines that withdrawing it would disconnect.
+    machines: usize,
+}
+
+fn rows(access: &v1::Access) -> Vec<Row<'_>> {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    withdraw::working(&access.machines).for_each(|machine| *counts.entry(&machine.token_id).or_default() += 1);
+    access.tokens.iter().map(|token| Row { token, machines: counts.get(&*token.id).copied().unwrap_or(0) }).collect()
+}
+
+impl Listed for Row<'_> {
+    const COLUMNS: &'static [&'static str] =
+        &["id", "kind", "name", "expires", "uses left", "#machines", "creator", "may"];
 
     fn cells(&self) -> Vec<String> {
-        let uses = self.uses_left.map(|uses| uses.to_string()).unwrap_or_default();
-        let Self { id, kind, name, creator, permissions, .. } = self.clone();
-        vec![id, kind, name, expiry(self.expires_ms), uses, creator, permissions]
+        let v1::TokenRecord { id, kind, name, creator, permissions, expires_ms, uses_left, .. } = self.token.clone();
+        let uses = uses_left.map(|uses| uses.to_string()).unwrap_or_default();
+        let machines = if kind == "user" { String::new() } else { self.machines.to_string() };
+        vec![id, kind, name, expiry(expires_ms), uses, machines, creator, permissions]
     }
 
     fn json(&self) -> Value {
+        let token = self.token;
         json!({
-            "id": self.id, "kind": self.kind, "name": self.name, "permissions": self.permissions, "creator": self.creator,
-            "created_ms": self.created_ms, "expires_ms": self.expires_ms, "uses_left": self.uses_left,
+            "id": token.id, "kind": token.kind, "name": token.name, "permissions": token.permissions,
+            "creator": token.creator, "created_ms": token.created_ms, "expires_ms": token.expires_ms,
+            "uses_left": token.uses_left, "machines": self.machines,
         })
     }
 }

@@ -13,7 +13,7 @@ use v1::status_service_client::StatusServiceClient;
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 
 /// The status. From a master of an earlier release, it has no registry, no servers and only the security warnings.
-pub(super) async fn status(operator: &mut Operator) -> Result<v1::ClusterStatus> {
+pub(crate) async fn status(operator: &mut Operator) -> Result<v1::ClusterStatus> {
     let asked = operator.call(|channel| async move {
         let mut client = StatusServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
         match client.get_status(v1::GetStatusRequest {}).await {

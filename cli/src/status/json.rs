@@ -17,11 +17,12 @@ pub(super) fn status(status: &v1::ClusterStatus) -> Value {
     })
 }
 
-fn server(server: &v1::ServerRecord) -> Option<Value> {
+pub(crate) fn server(server: &v1::ServerRecord) -> Option<Value> {
     let said = server.announcement.as_ref()?;
     Some(json!({
         "role": said.role,
         "address": said.address,
+        "machine": server.machine,
         "url": said.url,
         "version": said.version,
         "standby": said.is_standby,

@@ -1,7 +1,7 @@
 //! `proffer status`: the cluster in a few lines, and its current problems.
 
-mod fetch;
-mod json;
+pub(crate) mod fetch;
+pub(crate) mod json;
 mod text;
 mod watch;
 

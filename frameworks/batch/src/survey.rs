@@ -63,7 +63,9 @@ impl Survey {
     pub(crate) fn problems(&mut self, term: &Term, now: Now) -> Vec<Problem> {
         let Description { cluster, at } =
             Some(self.latest.borrow().clone()).filter(|latest| latest.is_recent(now)).unwrap_or_default();
-        let findings = self.examiner.examine(&term.view(), &cluster, at);
+        let view = term.view();
+        let mut findings = self.examiner.examine(&view, &cluster, at);
+        findings.problems.extend(self.examiner.stuck(&view, now));
         let is_due = |(asked, _): &(Instant, _)| findings.is_in_doubt || asked.elapsed() >= PAUSE;
         if findings.needs_cluster && self.asking.as_ref().is_none_or(|last| last.1.is_finished() && is_due(last)) {
             self.ask(term);

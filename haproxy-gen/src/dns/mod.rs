@@ -110,7 +110,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     let mut registry = Registry::default();
     let metrics = Metrics::register(&mut registry);
     let of_source = SourceMetrics::register(registry.sub_registry_with_prefix("dns"));
-    let source = options.source.locate(member.discovery(), &options.framework_name);
+    let source = options.source.locate(member.discovery(), &options.framework_name).for_dns();
     let snapshots = source::follow(&source, BTreeMap::new(), of_source, stop.child_token());
     let mut zone = Zone::new(names.clone());
     let outward = own.ip().is_unspecified().then(|| kit::listen::outward_address(own.ip())).flatten();

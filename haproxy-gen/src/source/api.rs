@@ -87,7 +87,9 @@ pub(crate) fn no_credential() -> Credential {
 
 impl Api {
     pub(super) fn new(source: &Source) -> Self {
-        let builder = || Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
+        let agent = source.user_agent;
+        let builder =
+            move || Client::builder().user_agent(agent).redirect(reqwest::redirect::Policy::none()).no_proxy();
         let sender = Sender::new(move || builder().connect_timeout(CONNECT_TIMEOUT));
         let foreign = sender.clone().with(no_credential());
         Self { sender, foreign, instances: source.instances() }

@@ -68,6 +68,7 @@ pub struct Source {
     wanted: Wanted,
     masters: Option<Discovery>,
     resync: Duration,
+    user_agent: &'static str,
 }
 
 impl SourceOptions {
@@ -75,11 +76,21 @@ impl SourceOptions {
     #[must_use]
     pub fn locate(&self, masters: Option<Discovery>, name: &str) -> Source {
         let wanted = Wanted::by_user(MARATHON, self.marathon.clone(), "", USUAL_ADDRESS);
-        Source { wanted: Wanted { name: name.to_owned(), ..wanted }, masters, resync: self.resync }
+        Source {
+            wanted: Wanted { name: name.to_owned(), ..wanted },
+            masters,
+            resync: self.resync,
+            user_agent: "haproxy-gen",
+        }
     }
 }
 
 impl Source {
+    /// The same for a DNS server, which marathon-lite must not take for a load balancer.
+    pub(crate) fn for_dns(self) -> Self {
+        Self { user_agent: kit::servers::USER_AGENT, ..self }
+    }
+
     fn instances(&self) -> Instances {
         Instances::new(self.wanted.clone(), self.masters.clone())
     }

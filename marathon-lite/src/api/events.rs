@@ -17,12 +17,16 @@ use axum::{
     response::Response,
 };
 use bytes::Bytes;
-use futures::Stream;
+use futures::{Stream, StreamExt};
 use kit::shutdown::CancellationToken;
 use marathon_lite_core::events::{
     Filter, Frame, HEARTBEAT, Lost, TOO_SLOW, event_stream_attached, event_stream_detached, events_lost,
 };
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 use tokio::time::{Instant, Interval, MissedTickBehavior};
 
 /// Between signs of life. Clients count a stream as broken that is silent for five minutes, proxies for one.
@@ -54,7 +58,14 @@ pub(crate) fn answer(term: &Arc<Term>, call: &Call, version: Version) -> Answere
         is_cut_off: false,
         _attached: attached,
     };
-    let mut response = Response::new(Body::from_stream(stream(subscriber)));
+    // A load balancer with an open stream makes no further request while nothing changes.
+    let balanced = if crate::balancers::may_be_balancer(call) { Arc::downgrade(term) } else { Weak::new() };
+    let pieces = stream(subscriber).inspect(move |_| {
+        if let Some(term) = balanced.upgrade() {
+            term.balancers.note_read(clock::timestamp());
+        }
+    });
+    let mut response = Response::new(Body::from_stream(pieces));
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
     if version < Version::HTTP_2 {

@@ -184,6 +184,9 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
             return Ok(api.proxy.pass_on(&api.seat, &address, is_stream, parts, body).await?);
         }
     };
+    if crate::balancers::may_be_balancer(&call) {
+        term.balancers.note_read(crate::clock::timestamp());
+    }
     call.body = read(body, api.shown.body_bytes_max).await?;
     let version = parts.version;
     match call.segments.get(1).map(String::as_str) {

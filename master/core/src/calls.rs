@@ -259,6 +259,7 @@ impl Master {
             if let Some(agent) = self.agents.change(&agent_id) {
                 let kill = agent.kills.entry(key.clone()).or_default();
                 *kill = kill.and(policy);
+                self.frameworks.touched_tasks.insert(key.clone());
                 by_agent.entry((agent_id, key.framework)).or_default().push(key.task);
             }
         }

@@ -3,8 +3,8 @@
 use crate::input::{CallId, ConnectionId, LinkId, OperatorReply};
 use imbl::OrdSet;
 use proto_types::{
-    AgentId, AgentInfo, Epoch, ExecutorId, FrameworkId, FrameworkInfo, Offer, OfferId, Principal, ReservationInfo,
-    Resources, Role, TaskInfo, TaskKey, TaskStatus,
+    AgentId, AgentInfo, Epoch, ExecutorId, FrameworkId, FrameworkInfo, KillPolicy, Offer, OfferId, Principal,
+    ReservationInfo, Resources, Role, TaskInfo, TaskKey, TaskStatus,
     agent::{Duty, Unavailability},
     drain::DrainPolicy,
     link::ToAgent,
@@ -192,6 +192,8 @@ pub struct FrameworkView {
     pub offered: Quantities,
     /// Tasks that are not over.
     pub tasks: u32,
+    /// How often in a row its offers expired without a word from its scheduler.
+    pub ignored_offers: u32,
     /// Who registered it.
     pub principal: Principal,
     /// When.
@@ -215,6 +217,10 @@ pub struct TaskView {
     pub latest: TaskStatus,
     /// Updates that its scheduler has not acknowledged.
     pub unacknowledged: u32,
+    /// Whether it is a successor that waits for its turn.
+    pub is_waiting: bool,
+    /// The policy with which this leader has asked for its kill. None: it has not.
+    pub kill: Option<KillPolicy>,
     /// For which role.
     pub role: Role,
     /// Who launched it.

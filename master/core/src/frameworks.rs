@@ -194,6 +194,7 @@ impl Framework {
             used: self.used.clone(),
             offered: self.offered.clone(),
             tasks: self.active_tasks + self.lost_tasks,
+            ignored_offers: self.neglect.silences(),
             principal: self.principal.clone(),
             registered: self.registered,
             removed: self.removed,

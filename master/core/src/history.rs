@@ -132,6 +132,8 @@ fn view(mut past: PastTask, agent: &AgentId, hostname: &str, principal: Principa
         executor: past.executor,
         latest: past.latest,
         unacknowledged: 0,
+        is_waiting: false,
+        kill: None,
         role: past.role,
         principal,
     }

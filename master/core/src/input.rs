@@ -6,6 +6,7 @@ use proto_types::{
     link::FromAgent,
     resources::{Limits, Quantities},
     scheduling::{Call, Subscribe},
+    server::ServerChange,
 };
 use std::{sync::Arc, time::Duration};
 
@@ -158,6 +159,8 @@ pub enum OperatorCall {
     CancelMaintenance(Vec<AgentId>),
     /// Stores encrypted records about users, tokens and machines by their keys, and removes those that are none.
     StoreAccess(Vec<(String, Option<Arc<[u8]>>)>),
+    /// Stores changes to the list of servers.
+    StoreServers(Vec<ServerChange>),
     /// Where is this task? So that the shell can ask its agent for files.
     LocateTask {
         /// Whose; none: of the only framework that has it.

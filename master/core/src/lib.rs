@@ -59,6 +59,7 @@ mod removal;
 mod reservations;
 mod roles;
 mod seat;
+mod servers;
 mod session;
 mod strays;
 mod subscribe;
@@ -120,6 +121,7 @@ pub struct Master {
     outranked: Option<Epoch>,
     /// The encrypted records about users, tokens and machines, by key, with who stored them. Only snapshots need them.
     access: BTreeMap<String, (Principal, Arc<[u8]>)>,
+    servers: problems::StoredServers,
 }
 
 impl Master {

@@ -79,6 +79,10 @@ impl Master {
                 let written = self.store_access(principal, records);
                 return self.out.operator_reply(written, call, Ok(OperatorReply::Done));
             }
+            OperatorCall::StoreServers(changes) => {
+                let written = self.store_servers(principal, changes);
+                return self.answer_written(call, Ok(written));
+            }
             OperatorCall::LocateTask { framework, task, agent } => {
                 let found = self.find_task(framework.clone(), task).and_then(|key| self.locate(&key));
                 found.or_else(|refusal| self.locate_as_told(framework, agent).ok_or(refusal))

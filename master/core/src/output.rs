@@ -2,7 +2,7 @@
 
 use crate::{
     Master,
-    effect::{Body, Change, Effect, LogIndex},
+    effect::{Body, Change, Effect, LogIndex, TaskView},
     input::{CallId, LinkId, OperatorReply},
 };
 use proto_types::{
@@ -99,7 +99,8 @@ impl Master {
         let Some(task) = framework.tasks.get(&key.task) else { return };
         let agent = self.agents.get(&task.agent);
         let after = framework.written.max(agent.and_then(|agent| agent.written));
-        let view = task.view(agent.map_or("", |agent| &agent.info.hostname));
+        let kill = agent.and_then(|agent| agent.kills.get(&key)).copied();
+        let view = TaskView { kill, ..task.view(agent.map_or("", |agent| &agent.info.hostname)) };
         self.out.push(after, Body::Changed(Change::Task(key, Arc::new(view))));
     }
 }

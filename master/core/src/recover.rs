@@ -53,6 +53,7 @@ impl Master {
             adoption: None,
             outranked: None,
             access: BTreeMap::new(),
+            servers: BTreeMap::new(),
         };
         let mut remaining = BTreeMap::new();
         for change in registry {
@@ -159,6 +160,7 @@ impl Master {
                 self.remember_dead_framework(&framework);
             }
             Fact::AccessChanged { key, sealed } => self.keep_access(change.principal, key, sealed),
+            Fact::ServerChanged(server) => self.keep_server(*server),
             Fact::RoleUpdated { role, weight_milli, limit, guarantee } => {
                 self.roles.configure(&role, Settings { weight_milli, limit, guarantee }, change.principal);
             }
@@ -214,7 +216,7 @@ impl Master {
         let mut changes = Vec::new();
         let mut push =
             |principal: &Principal, fact| changes.push(RegistryChange { principal: principal.clone(), fact });
-        for fact in self.adoption.iter().flat_map(Adoption::facts) {
+        for fact in self.adoption.iter().flat_map(Adoption::facts).chain(self.server_facts()) {
             push(&Principal::anonymous(), fact);
         }
         for (key, (principal, sealed)) in &self.access {

@@ -107,6 +107,8 @@ impl Task {
             executor: self.executor.clone(),
             latest: self.latest.clone(),
             unacknowledged: u32::try_from(self.tail.len()).unwrap_or(u32::MAX),
+            is_waiting: self.waits,
+            kill: None,
             role: self.role.clone(),
             principal: self.principal.clone(),
         }

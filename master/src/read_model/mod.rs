@@ -18,12 +18,13 @@ use imbl::{OrdMap, OrdSet};
 use master_core::{
     Change,
     effect::{AgentView, FrameworkView, RoleView, TaskView},
+    problems::StoredServers,
 };
 use occurrences::Occurrences;
 use pages::Pins;
 use proto_types::{AgentId, ClusterId, Epoch, FrameworkId, Offer, OfferId, Role, TaskKey};
 use std::{
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, OnceLock, PoisonError},
     time::SystemTime,
 };
 use tokio::sync::{broadcast, watch};
@@ -59,6 +60,8 @@ pub(crate) struct ReadModel {
     pub(crate) epoch: Epoch,
     pub(crate) leader: String,
     pub(crate) elected: SystemTime,
+    /// The servers that the registry had when the term began.
+    pub(crate) first_servers: OnceLock<StoredServers>,
     shown: ArcSwap<Snapshot>,
     writing: Mutex<Writing>,
     pins: Mutex<Pins>,
@@ -83,6 +86,7 @@ impl ReadModel {
             epoch,
             leader,
             elected: SystemTime::now(),
+            first_servers: OnceLock::new(),
             shown: ArcSwap::default(),
             writing: Mutex::default(),
             pins: Mutex::default(),

@@ -75,6 +75,11 @@ fn token_record(id: &str, token: &StoredToken) -> v1::TokenRecord {
     }
 }
 
+/// The id of a token or machine. People also have the token itself at hand.
+fn id_of(text: String) -> String {
+    text.parse::<Token>().map_or(text, |token| token_id(&kit::secrets::hash(token.secret)).to_owned())
+}
+
 fn expiry(valid_ms: u64) -> Option<u64> {
     (valid_ms > 0).then(|| moment::now().saturating_add(valid_ms))
 }
@@ -167,13 +172,20 @@ impl AccessService for Administrators {
     }
 
     async fn withdraw(&self, request: Request<v1::WithdrawRequest>) -> Answer<v1::WithdrawResponse> {
-        let ((caller, by), id) = (caller(&request)?, request.into_inner().id);
-        // People also have the token itself at hand.
-        let id = id.parse::<Token>().map_or(id, |token| token_id(&kit::secrets::hash(token.secret)).to_owned());
+        let ((caller, by), id) = (caller(&request)?, id_of(request.into_inner().id));
         caller.concerns(&id);
         let changes = self.security.keeper().await?.change(&by, |directory| directory.withdraw(&caller, &id)).await?;
         let machines = changes.iter().filter(|change| matches!(change, Change::Machine(..))).count();
         Ok(Response::new(v1::WithdrawResponse { machines: u32::try_from(machines).unwrap_or(u32::MAX) }))
+    }
+
+    async fn close_token(&self, request: Request<v1::CloseTokenRequest>) -> Answer<v1::CloseTokenResponse> {
+        let ((caller, by), id) = (caller(&request)?, id_of(request.into_inner().id));
+        caller.concerns(&id);
+        let keeper = self.security.keeper().await?;
+        keeper.change(&by, |directory| directory.close_token(&caller, &id, moment::now())).await?;
+        let machines = keeper.directory().machines_of(&id).count();
+        Ok(Response::new(v1::CloseTokenResponse { machines: u32::try_from(machines).unwrap_or(u32::MAX) }))
     }
 
     async fn add_user(&self, request: Request<v1::UserRequest>) -> Answer<v1::CreatedToken> {

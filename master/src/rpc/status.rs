@@ -1,5 +1,6 @@
 //! The status for operators, and the announcements of servers.
 
+use super::authorise::caller;
 use crate::shared::Shared;
 use kit::gate::Caller;
 use proffer_proto::v1::{
@@ -30,5 +31,15 @@ impl StatusService for Statuses {
         self.0.security.keeper().await?;
         self.0.board.hear(&Caller::of(request.extensions()), request.into_inner())?;
         Ok(Response::new(v1::AnnounceResponse {}))
+    }
+
+    async fn remove_server(
+        &self,
+        request: Request<v1::RemoveServerRequest>,
+    ) -> Result<Response<v1::RemoveServerResponse>, Status> {
+        let ((caller, by), request) = (caller(&request)?, request.into_inner());
+        caller.concerns(&request.address);
+        self.0.security.keeper().await?;
+        Ok(Response::new(v1::RemoveServerResponse { servers: self.0.board.remove_servers(by, &request).await? }))
     }
 }

@@ -4,7 +4,7 @@ use access::Kind;
 use kit::{gate::Caller, printable};
 use master_core::problems::{SUBJECTS_MAX, ServerKey, ServerReport};
 use proffer_proto::v1;
-use proto_types::{FrameworkId, problem::Severity, time::Wall};
+use proto_types::{FrameworkId, problem::Severity, server::ServerState, time::Wall};
 use tonic::Status;
 
 /// The role under which standby masters announce themselves.
@@ -31,21 +31,47 @@ pub(super) struct Checked {
 /// The caller may not say this, or a field is invalid.
 pub(super) fn check(caller: &Caller, mut announcement: v1::Announcement) -> Result<Checked, Status> {
     authorise(caller, &announcement)?;
-    let v1::Announcement { role, address, url, framework_id, .. } = &announcement;
+    let v1::Announcement { role, address, url, framework_id, server_id, .. } = &announcement;
     require(is_word(role), "role: must be a short word in lower case")?;
     require(!address.is_empty() && is_plain(address), "address: must be HOST:PORT")?;
     require(announcement.framework_name.len() <= TEXT_MAX, "framework_name: is too long")?;
     let is_web = ["http://", "https://"].iter().any(|scheme| url.starts_with(scheme)) && is_plain(url);
     require(url.is_empty() || is_web, "url: must be a short address that begins with http:// or https://")?;
+    require(server_id.is_empty() || is_word(server_id), "server_id: must be a short word in lower case")?;
     let framework = Some(framework_id).filter(|id| !id.is_empty()).map(|id| id.parse::<FrameworkId>()).transpose();
     let framework = framework.map_err(|error| Status::invalid_argument(format!("framework_id: {error}")))?;
     let (principal, machine) = (caller.principal.to_string(), caller.address().to_owned());
     let key = ServerKey { role: role.clone(), address: address.clone(), principal, machine };
-    let report = ServerReport { framework, is_standby: announcement.is_standby, clock: Wall(announcement.now_ms) };
     announcement.version = printable::line(&announcement.version, WORD_MAX).into_owned();
+    let report = report(&announcement, framework);
     let problems = announcement.problems.into_iter().filter(|problem| is_word(&problem.kind));
     announcement.problems = problems.take(PROBLEMS_MAX).map(limited).collect();
     Ok(Checked { key, report, announcement })
+}
+
+pub(super) fn report(announcement: &v1::Announcement, framework: Option<FrameworkId>) -> ServerReport {
+    let v1::Announcement { server_id, url, version, is_standby, now_ms, started_ms, .. } = announcement;
+    let [id, url, version] = [server_id, url, version].map(String::clone);
+    let state = ServerState { id, url, version, framework, is_standby: *is_standby, silent_since: None };
+    ServerReport { state, clock: Wall(*now_ms), started: (*started_ms > 0).then_some(Wall(*started_ms)) }
+}
+
+/// Stands in for the announcement of a server that has not reported to this leader.
+pub(super) fn stored(key: &ServerKey, state: &ServerState) -> v1::Announcement {
+    v1::Announcement {
+        role: key.role.clone(),
+        address: key.address.clone(),
+        url: state.url.clone(),
+        version: state.version.clone(),
+        is_standby: state.is_standby,
+        framework_id: state.framework.as_ref().map(ToString::to_string).unwrap_or_default(),
+        ..v1::Announcement::default()
+    }
+}
+
+/// The announcement without its clock, which differs each time.
+pub(super) fn timeless(announcement: v1::Announcement) -> v1::Announcement {
+    v1::Announcement { now_ms: 0, ..announcement }
 }
 
 fn authorise(caller: &Caller, announcement: &v1::Announcement) -> Result<(), Status> {

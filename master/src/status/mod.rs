@@ -6,6 +6,7 @@ mod addresses;
 mod announcement;
 mod metrics;
 mod observe;
+mod servers;
 mod term;
 
 use crate::{
@@ -45,6 +46,8 @@ pub(crate) struct Board {
     addresses: watch::Sender<Arc<v1::ClusterAddresses>>,
     /// Asks for an update.
     news: Notify,
+    /// Held while changes of servers are stored, so that they keep their order.
+    storing: tokio::sync::Mutex<()>,
     changes: watch::Sender<u64>,
 }
 
@@ -69,6 +72,7 @@ impl Board {
             shown: ArcSwapOption::empty(),
             addresses: watch::Sender::default(),
             news: Notify::new(),
+            storing: tokio::sync::Mutex::default(),
             changes: watch::Sender::default(),
         });
         tokio::spawn(stop.clone().run_until_cancelled_owned(Arc::clone(&board).observe()));
@@ -172,9 +176,8 @@ fn epoch_of(status: &v1::ClusterStatus) -> Option<Epoch> {
 
 /// Whether the term, the problems or the servers differ. The times of announcements don't count.
 fn differ(old: &v1::ClusterStatus, new: &v1::ClusterStatus) -> bool {
-    let timeless = |server: &v1::ServerRecord| {
-        (server.announcement.clone().map(|said| v1::Announcement { now_ms: 0, ..said }), server.down.clone())
-    };
+    let timeless =
+        |server: &v1::ServerRecord| (server.announcement.clone().map(announcement::timeless), server.down.clone());
     epoch_of(old) != epoch_of(new)
         || old.problems != new.problems
         || !old.servers.iter().map(timeless).eq(new.servers.iter().map(timeless))

@@ -54,14 +54,19 @@ impl Board {
         }
     }
 
-    fn as_standby(&self) -> v1::Announcement {
+    pub(super) fn as_standby(&self) -> v1::Announcement {
         let (role, address, url) =
             (MASTER.to_owned(), self.security.member.advertised().to_owned(), self.console_url());
         v1::Announcement { role, address, url, is_standby: true, ..v1::Announcement::default() }
     }
 
     async fn lead(&self, model: &ReadModel, keeper: &Keeper) {
-        tokio::join!(self.follow(model, keeper), self.read_elections(model), self.examine_zookeeper(model));
+        tokio::join!(
+            self.follow(model, keeper),
+            self.read_elections(model),
+            self.examine_zookeeper(model),
+            self.keep_servers_stored(model)
+        );
     }
 
     async fn follow(&self, model: &ReadModel, keeper: &Keeper) {
@@ -86,6 +91,7 @@ impl Board {
 
     /// Looks at clocks, certificates and the history.
     pub(super) fn look(&self, model: &ReadModel, keeper: &Keeper) {
+        self.note_leader(model);
         let snapshot = model.snapshot();
         let clocks = self.usages.clock_differences().into_iter().filter_map(|(id, ahead_ms, since)| {
             let host = snapshot.agents.get(&id)?.info.hostname.clone();

@@ -1,11 +1,11 @@
 //! What the leader knows about problems during one term, and the status that follows from it.
 
-use super::announcement::Checked;
+use super::announcement::{self, Checked};
 use crate::read_model::{ReadModel, Snapshot};
 use imbl::{OrdMap, ordmap::DiffItem};
 use master_core::{
     effect::{AgentStanding, AgentView},
-    problems::{Election, Observations, ServerKey, Survey},
+    problems::{Election, Observations, ServerKey, ServerReport, Survey},
 };
 use proffer_proto::v1;
 use proto_types::{
@@ -15,24 +15,29 @@ use proto_types::{
 };
 use std::{
     cmp::Reverse,
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::{Instant, UNIX_EPOCH},
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 use tonic::Status;
 
 /// The most problems in a status. Critical and new ones come first.
 const PROBLEMS_MAX: usize = 1000;
 
+/// A longer pause between two looks at the clock means that this master stood still. It could not hear anybody then, so
+/// the rest of the pause does not count.
+const STEP_MAX: Duration = Duration::from_secs(2);
+
 /// What the leader knows about problems during one term.
 #[derive(Debug)]
 pub(super) struct Term {
     pub(super) epoch: Epoch,
     pub(super) observations: Observations,
-    began: Instant,
+    /// The term's clock, and when it was last read.
+    clock: (Monotonic, Instant),
     /// The state that the survey has seen.
     seen: Arc<Snapshot>,
-    survey: Survey,
+    pub(super) survey: Survey,
     announcements: BTreeMap<ServerKey, v1::Announcement>,
     agent_versions: BTreeMap<String, u32>,
 }
@@ -45,34 +50,69 @@ pub(super) fn election(model: &ReadModel) -> Election {
 
 impl Term {
     pub(super) fn new(model: &ReadModel) -> Self {
+        let stored = model.first_servers.get().cloned().unwrap_or_default();
+        let announcements = stored.iter().map(|(key, state)| (key.clone(), announcement::stored(key, state))).collect();
+        let now = Now { monotonic: Monotonic::default(), wall: Wall(kit::moment::now()) };
         Self {
             epoch: model.epoch,
             observations: Observations { elections: vec![election(model)], ..Observations::default() },
-            began: Instant::now(),
+            clock: (now.monotonic, Instant::now()),
             seen: Arc::default(),
-            survey: Survey::default(),
-            announcements: BTreeMap::new(),
+            survey: Survey::new(stored, now),
+            announcements,
             agent_versions: BTreeMap::new(),
         }
     }
 
-    fn now(&self) -> Now {
-        Now { monotonic: Monotonic(self.began.elapsed()), wall: Wall(kit::moment::now()) }
+    fn now(&mut self) -> Now {
+        let ((time, read), instant) = (self.clock, Instant::now());
+        self.clock = (time + instant.duration_since(read).min(STEP_MAX), instant);
+        Now { monotonic: self.clock.0, wall: Wall(kit::moment::now()) }
     }
 
     /// Notes an announcement, and says whether it differs from the server's previous one.
     pub(super) fn hear(&mut self, checked: Checked) -> Result<bool, Status> {
-        let Checked { key, report, announcement } = checked;
-        let noted = self.survey.note_server(key.clone(), report, self.now());
+        let (Checked { key, report, announcement }, now) = (checked, self.now());
+        let noted = self.survey.note_server(key.clone(), report, now);
         noted.map_err(|full| Status::resource_exhausted(full.to_string()))?;
-        let previous = self.announcements.remove(&key);
-        let previous = previous.map(|previous| v1::Announcement { now_ms: announcement.now_ms, ..previous });
-        let is_news = previous.as_ref() != Some(&announcement);
-        self.announcements.insert(key, announcement);
-        Ok(is_news)
+        let previous = self.announcements.insert(key, announcement.clone());
+        Ok(previous.map(announcement::timeless) != Some(announcement::timeless(announcement)))
     }
 
-    /// Catches up with the agents and frameworks that have changed.
+    /// Notes the leader itself, so that the next leader expects it. It is not listed among the other servers.
+    pub(super) fn hear_leader(&mut self, key: ServerKey, report: ServerReport) {
+        let now = self.now();
+        self.announcements.remove(&key);
+        if let Err(full) = self.survey.note_server(key, report, now) {
+            tracing::debug!(%full, "the leader is not in the list of servers");
+        }
+    }
+
+    /// Removes the servers with this address that are down, or else all with this address. Returns them.
+    pub(super) fn remove_servers(&mut self, request: &v1::RemoveServerRequest) -> Vec<v1::ServerRecord> {
+        let is_meant = |key: &ServerKey| {
+            key.address.eq_ignore_ascii_case(&request.address)
+                && (request.machine.is_empty() || request.machine == key.machine)
+        };
+        let mut meant: Vec<_> = self.servers().filter(|(key, _)| is_meant(key)).collect();
+        if meant.iter().any(|(_, record)| !record.down.is_empty()) {
+            meant.retain(|(_, record)| !record.down.is_empty());
+        }
+        let (keys, records): (Vec<_>, Vec<_>) = meant.into_iter().map(|(key, record)| (key.clone(), record)).unzip();
+        keys.iter().for_each(|key| self.survey.remove_server(key));
+        records
+    }
+
+    /// The servers other than the leader. Their records still have their problems.
+    fn servers(&self) -> impl Iterator<Item = (&ServerKey, v1::ServerRecord)> {
+        self.survey.servers().filter_map(|(key, heard, down)| {
+            let (announcement, down) =
+                (Some(self.announcements.get(key)?.clone()), down.unwrap_or_default().to_owned());
+            Some((key, v1::ServerRecord { announcement, heard_ms: heard.0, down, machine: key.machine.clone() }))
+        })
+    }
+
+    /// Catches up with the agents, frameworks and tasks that have changed.
     pub(super) fn follow(&mut self, snapshot: Arc<Snapshot>) {
         let (now, seen) = (self.now(), std::mem::replace(&mut self.seen, Arc::clone(&snapshot)));
         for (id, old, new) in changes(&seen.agents, &snapshot.agents) {
@@ -81,6 +121,9 @@ impl Term {
         }
         for (id, old, new) in changes(&seen.frameworks, &snapshot.frameworks) {
             self.survey.note_framework(id, old, new, now);
+        }
+        for (key, _, new) in changes(&seen.tasks, &snapshot.tasks) {
+            self.survey.note_task(key, new, now);
         }
     }
 
@@ -105,17 +148,12 @@ impl Term {
         let now = self.now();
         let own = self.survey.problems(&self.observations, now);
         let mut problems: Vec<v1::Problem> = own.into_iter().map(Into::into).collect();
-        let (mut servers, mut announcements) = (Vec::new(), std::mem::take(&mut self.announcements));
-        for (key, heard, down) in self.survey.servers(now) {
-            let Some((key, announcement)) = announcements.remove_entry(key) else { continue };
-            let mut shown = announcement.clone();
-            let announced = std::mem::take(&mut shown.problems);
-            if down.is_none() {
-                problems.extend(announced);
-            }
-            let down = down.unwrap_or_default().to_owned();
-            servers.push(v1::ServerRecord { announcement: Some(shown), heard_ms: heard.0, down });
-            self.announcements.insert(key, announcement);
+        let known: BTreeSet<&ServerKey> = self.survey.servers().map(|(key, ..)| key).collect();
+        self.announcements.retain(|key, _| known.contains(key));
+        let mut servers: Vec<_> = self.servers().map(|(_, record)| record).collect();
+        for record in &mut servers {
+            let announced = record.announcement.as_mut().map(|said| std::mem::take(&mut said.problems));
+            problems.extend(announced.into_iter().flatten().filter(|_| record.down.is_empty()));
         }
         problems.sort_by_key(|problem| (problem.severity != Severity::Critical.name(), Reverse(problem.since_ms)));
         problems.truncate(PROBLEMS_MAX);

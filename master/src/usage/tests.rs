@@ -69,6 +69,8 @@ impl World {
             executor: ExecutorId::built_in(),
             latest: TaskStatus::new(key.task.clone(), state, Source::Executor, Wall(0)),
             unacknowledged: 0,
+            is_waiting: false,
+            kill: None,
             role: Role::new("shop/web").unwrap(),
             principal: Principal::anonymous(),
         };

@@ -24,6 +24,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long an answer may take: longer than the server waits for its store, or for a leader.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Tells marathon-lite that a client is one of Proffer's own, and no load balancer.
+pub const USER_AGENT: &str = "proffer";
+
 /// Instances of a framework.
 #[derive(Debug, Clone)]
 pub struct Servers {
@@ -265,7 +268,7 @@ impl Servers {
 }
 
 fn builder() -> ClientBuilder {
-    Client::builder().no_proxy().connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT)
+    Client::builder().user_agent(USER_AGENT).no_proxy().connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT)
 }
 
 /// Builds a client that trusts the machine's CA certificates. On a machine without any, it only serves for plain HTTP.

@@ -36,6 +36,7 @@ fn of_master(action: &str, object: &str) -> Vec<Subject> {
         // A scheduler names its session.
         "remove framework" if !object.starts_with("session ") => vec![Subject::new(SubjectKind::Framework, object)],
         "change role" => vec![Subject::new(SubjectKind::Role, object)],
+        "remove server" => vec![Subject::new(SubjectKind::Server, object)],
         "reserve" | "unreserve" => {
             object.rsplit_once(" on ").map(|(_, agent)| Subject::new(SubjectKind::Agent, agent)).into_iter().collect()
         }

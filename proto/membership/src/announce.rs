@@ -1,6 +1,7 @@
 //! Tells the leading master about this server and its problems.
 
 use crate::Member;
+use futures::{StreamExt, stream::FuturesUnordered};
 use kit::{moment, shutdown::CancellationToken};
 use proffer_proto::v1::{Announcement, status_service_client::StatusServiceClient};
 use std::time::Duration;
@@ -11,17 +12,20 @@ use tokio::{
 use tonic::{Code, Status};
 
 /// Between two announcements without a change. A new leader knows every server after this time.
-const INTERVAL: Duration = Duration::from_secs(2);
+const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The least time between two announcements.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// How long an answer may take. A leader that stands still is then looked for again.
+/// After this time without an answer, a further attempt looks for the leader again. The earlier attempts go on.
+const ATTEMPT_DELAY: Duration = Duration::from_secs(1);
+
+/// How long one attempt may take.
 const PATIENCE: Duration = Duration::from_secs(6);
 
 /// The pause while no leader answers. It doubles with each refusal, since a master records those in its audit log, and
 /// a master of an earlier release refuses every announcement.
-const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(500);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
 
 impl Member {
@@ -31,8 +35,8 @@ impl Member {
         &self.0.address
     }
 
-    /// Sends the latest announcement to the leading master on every change and every few seconds, until `stop` or until
-    /// its sender is dropped. Fills in `now_ms` and `version`. Does nothing if no master is named.
+    /// Sends the latest announcement to the leading master on every change and every second, until `stop` or until
+    /// its sender is dropped. Does nothing if no master is named.
     pub fn announce(&self, announcements: watch::Receiver<Announcement>, stop: &CancellationToken) {
         if self.0.leader.is_named() {
             tokio::spawn(stop.clone().run_until_cancelled_owned(self.clone().keep_announcing(announcements)));
@@ -58,16 +62,32 @@ impl Member {
         }
     }
 
+    /// Adds this server's id, version and clock to an announcement.
+    #[must_use]
+    pub fn stamp(&self, announcement: Announcement) -> Announcement {
+        let (now_ms, version) = (moment::now(), env!("CARGO_PKG_VERSION").to_owned());
+        let (server_id, started_ms) = (self.0.server_id.get().to_owned(), self.0.started_ms);
+        Announcement { now_ms, version, server_id, started_ms, ..announcement }
+    }
+
+    /// A new leader soon counts a silent server as down, so no attempt waits for one that went to a dead leader.
     async fn send_announcement(&self, announcement: &Announcement) -> Result<(), Status> {
+        let mut attempts = FuturesUnordered::new();
+        loop {
+            attempts.push(self.attempt_announcement(announcement));
+            if let Ok(Some(answer)) = timeout(ATTEMPT_DELAY, attempts.next()).await {
+                return answer;
+            }
+            self.0.leader.remember(None);
+        }
+    }
+
+    async fn attempt_announcement(&self, announcement: &Announcement) -> Result<(), Status> {
         let answer = self.ask(|channel| {
-            let version = env!("CARGO_PKG_VERSION").to_owned();
-            let announcement = Announcement { now_ms: moment::now(), version, ..announcement.clone() };
+            let announcement = self.stamp(announcement.clone());
             async move { StatusServiceClient::new(channel).announce(announcement).await }
         });
-        let Ok(answer) = timeout(PATIENCE, answer).await else {
-            self.0.leader.remember(None);
-            return Err(Status::deadline_exceeded("the master does not answer"));
-        };
-        answer.map(drop)
+        let late = |_| Status::deadline_exceeded("the master does not answer");
+        timeout(PATIENCE, Box::pin(answer)).await.map_err(late)?.map(drop)
     }
 }

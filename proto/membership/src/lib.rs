@@ -15,6 +15,7 @@ mod leader;
 mod member;
 mod operators;
 mod options;
+mod server_id;
 mod stored;
 mod verifier;
 pub mod wire;

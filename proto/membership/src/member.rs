@@ -4,6 +4,7 @@ use crate::{
     Error, Options, hosts,
     leader::Leader,
     operators::Given,
+    server_id::ServerId,
     stored::{Files, State},
     verifier::Answers,
 };
@@ -63,6 +64,8 @@ pub(crate) struct Inner {
     /// What it advertises. May be empty.
     pub(crate) address: String,
     pub(crate) files: Files,
+    pub(crate) server_id: ServerId,
+    pub(crate) started_ms: u64,
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) leader: Leader,
     addresses: Store,
@@ -149,6 +152,8 @@ impl Member {
             hosts: hosts::of(setup),
             address: setup.advertise.unwrap_or_default().to_owned(),
             files,
+            server_id: ServerId::below(setup.directory),
+            started_ms: kit::moment::now(),
             leader: Leader::new(setup.masters.clone(), addresses.clone(), credential_of(&keyring)),
             keyring,
             addresses,

@@ -9,12 +9,13 @@ use super::{
     readable,
     reservation::reservation_info,
     resources::{bounds, limits_to_wire, quantities, quantities_to_wire},
-    text::{self, framework_id, id, ids, millis, role, texts, to_millis},
+    text::{self, framework_id, id, ids, millis, optional_id, or_empty, role, texts, to_millis},
 };
 use crate::storage::v1::{self, registry_change::Change};
 use proto_types::{
     AgentId, Epoch,
     registry::{Fact, RegistryChange},
+    server::{ServerChange, ServerKey, ServerState},
     time::Wall,
 };
 use std::sync::Arc;
@@ -24,7 +25,41 @@ readable! { v1::RegistryChange => RegistryChange: registry_change; }
 pub(crate) fn registry_change(wire: v1::RegistryChange, at: &At<'_>) -> Result<RegistryChange, Invalid> {
     let at = &at.stored();
     let principal = text::principal(&wire.principal, &at.field("principal"))?;
-    Ok(RegistryChange { principal, fact: fact(required(wire.change, &at.field("change"))?, at)? })
+    let fact = match wire.server_changed {
+        Some(server) => Fact::ServerChanged(Box::new(server_change(server, &at.field("server_changed"))?)),
+        None => fact(required(wire.change, &at.field("change"))?, at)?,
+    };
+    Ok(RegistryChange { principal, fact })
+}
+
+fn server_change(wire: v1::ServerChanged, at: &At<'_>) -> Result<ServerChange, Invalid> {
+    let v1::ServerChanged { role, address, principal, machine, state } = wire;
+    let read = |state: v1::ServerState| {
+        let v1::ServerState { id, url, version, framework_id, is_standby, silent_since_ms } = state;
+        let framework = optional_id(&framework_id, &at.field("state").field("framework_id"))?;
+        Ok::<_, Invalid>(ServerState {
+            id,
+            url,
+            version,
+            framework,
+            is_standby,
+            silent_since: silent_since_ms.map(Wall),
+        })
+    };
+    Ok((ServerKey { role, address, principal, machine }, state.map(read).transpose()?))
+}
+
+fn server_change_to_wire((key, state): ServerChange) -> v1::ServerChanged {
+    let ServerKey { role, address, principal, machine } = key;
+    let state = state.map(|ServerState { id, url, version, framework, is_standby, silent_since }| v1::ServerState {
+        id,
+        url,
+        version,
+        framework_id: or_empty(framework),
+        is_standby,
+        silent_since_ms: silent_since.map(|since| since.0),
+    });
+    v1::ServerChanged { role, address, principal, machine, state }
 }
 
 fn fact(wire: Change, at: &At<'_>) -> Result<Fact, Invalid> {
@@ -132,7 +167,11 @@ fn framework_registered(wire: v1::FrameworkRegistered, at: &At<'_>) -> Result<Fa
 
 impl From<&RegistryChange> for v1::RegistryChange {
     fn from(change: &RegistryChange) -> Self {
-        Self { principal: change.principal.to_string(), change: Some((&change.fact).into()) }
+        let server_changed = match &change.fact {
+            Fact::ServerChanged(server) => Some(server_change_to_wire(ServerChange::clone(server))),
+            _ => None,
+        };
+        Self { principal: change.principal.to_string(), change: Some((&change.fact).into()), server_changed }
     }
 }
 
@@ -208,6 +247,10 @@ impl From<&Fact> for Change {
             }
             Fact::FrameworkRemoved { framework } => {
                 Self::FrameworkRemoved(v1::FrameworkRemoved { framework_id: framework.to_string() })
+            }
+            // A placeholder for version 0.2, which ignores it because no framework has this id.
+            Fact::ServerChanged(_) => {
+                Self::FrameworkConnected(v1::FrameworkConnected { framework_id: "none".to_owned() })
             }
             Fact::AccessChanged { key, sealed } => {
                 Self::AccessChanged(v1::AccessChanged { key: key.clone(), sealed: sealed.as_deref().map(Into::into) })

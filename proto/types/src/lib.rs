@@ -26,6 +26,7 @@ pub mod release;
 mod reservation;
 pub mod resources;
 pub mod scheduling;
+pub mod server;
 mod short_text;
 pub mod status;
 pub mod subject;

@@ -26,6 +26,12 @@ pub enum ProblemKind {
     Restored,
     /// A server or a framework's scheduler is away.
     ServerDown,
+    /// Tasks take too long to start or to stop.
+    TaskStuck,
+    /// A connected scheduler does not acknowledge updates or answer offers.
+    SchedulerStuck,
+    /// The state of a job's tasks is unknown, or the queue does not move.
+    JobStuck,
     /// The instances of an app keep failing.
     CrashLoop,
     /// A deployment makes no progress.
@@ -68,7 +74,7 @@ pub struct Problem {
 
 impl ProblemKind {
     /// Every kind.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 18] = [
         Self::AgentUnreachable,
         Self::DiskFull,
         Self::DrainOverdue,
@@ -79,6 +85,9 @@ impl ProblemKind {
         Self::Storage,
         Self::Restored,
         Self::ServerDown,
+        Self::TaskStuck,
+        Self::SchedulerStuck,
+        Self::JobStuck,
         Self::CrashLoop,
         Self::DeploymentStuck,
         Self::AppWaiting,
@@ -100,6 +109,9 @@ impl ProblemKind {
             Self::Storage => "storage",
             Self::Restored => "restored",
             Self::ServerDown => "server_down",
+            Self::TaskStuck => "task_stuck",
+            Self::SchedulerStuck => "scheduler_stuck",
+            Self::JobStuck => "job_stuck",
             Self::CrashLoop => "crash_loop",
             Self::DeploymentStuck => "deployment_stuck",
             Self::AppWaiting => "app_waiting",

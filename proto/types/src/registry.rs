@@ -5,6 +5,7 @@ use crate::{
     agent::{Drain, Unavailability},
     drain::DrainPolicy,
     resources::{Limits, Quantities},
+    server::ServerChange,
     time::Wall,
 };
 use std::{sync::Arc, time::Duration};
@@ -159,6 +160,8 @@ pub enum Fact {
         /// Empty: none.
         guarantee: Quantities,
     },
+    /// A server other than an agent is new, has changed, or was removed.
+    ServerChanged(Box<ServerChange>),
     /// A record about users, tokens, machines or certificate authorities was stored or removed.
     AccessChanged {
         /// Which.

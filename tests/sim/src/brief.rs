@@ -101,6 +101,7 @@ fn operator_call(body: &OperatorCall) -> impl Display {
         OperatorCall::ScheduleMaintenance { agents, .. } => write!(f, "schedule maintenance of {}", names(agents)),
         OperatorCall::CancelMaintenance(agents) => write!(f, "cancel maintenance of {}", names(agents)),
         OperatorCall::StoreAccess(records) => write!(f, "store {} records of access", records.len()),
+        OperatorCall::StoreServers(changes) => write!(f, "store {} servers", changes.len()),
         OperatorCall::LocateTask { task, .. } => write!(f, "locate {task}"),
     })
 }
@@ -306,6 +307,7 @@ pub fn fact(fact: &Fact) -> impl Display {
         Fact::AgentVolumesDiscarded { agent, volumes } => write!(f, "{} of agent {agent} discarded", names(volumes)),
         Fact::AgentVolumesWiped { agent, volumes } => write!(f, "{} of agent {agent} wiped", names(volumes)),
         Fact::AccessChanged { key, .. } => write!(f, "access {key}"),
+        Fact::ServerChanged(server) => write!(f, "server {}", server.0.address),
         Fact::RoleUpdated { role, weight_milli, limit, guarantee } => {
             write!(f, "role {role} updated, weight {weight_milli}, limit {limit}")?;
             if guarantee.is_empty() { Ok(()) } else { write!(f, ", guarantee {guarantee}") }

@@ -34,6 +34,8 @@ pub(crate) struct Attempt {
 pub(crate) enum RankState {
     /// It is on its way.
     Launched,
+    /// An earlier leader launched it, and nothing has been heard of it since this one took over.
+    Unknown(Monotonic),
     /// It runs.
     Running,
     /// Its agent has not answered since then.

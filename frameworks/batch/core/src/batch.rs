@@ -77,6 +77,8 @@ pub struct View {
     /// What each user has used.
     pub(crate) shares: Shares,
     pub(crate) maintenance: Maintenance,
+    /// The jobs with tasks whose state has been unknown for too long.
+    pub(crate) silent: OrdMap<JobId, crate::problems::Silence>,
 }
 
 /// Everything that the framework knows and does, as one value: what happens goes in with the time, what is to be done
@@ -96,6 +98,8 @@ pub struct Batch {
     pub(crate) nodes: Nodes,
     /// The agents that run something, and others that were offered lately.
     pub(crate) known: BTreeMap<AgentId, Arc<AgentInfo>>,
+    /// The hostnames that the master has sent since the last tick, by the agent's id.
+    pub(crate) hostnames: BTreeMap<String, String>,
     pub(crate) releases: Releases,
     /// When the latest retry in each array was recorded, in milliseconds since 1970.
     pub(crate) retries_recorded: BTreeMap<JobId, u64>,
@@ -193,8 +197,11 @@ impl Machine for Batch {
             }
             Input::Update(status) => self.on_update(status),
             Input::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
-            // Refused offers may suit a waiting job now, or the reservation has to move.
-            Input::AgentNotices(notices) => self.has_news |= self.view.maintenance.note(notices),
+            Input::AgentNotices(notices) => {
+                self.note_hostnames(&notices);
+                // Refused offers may suit a waiting job now, or the reservation has to move.
+                self.has_news |= self.view.maintenance.note(notices);
+            }
             Input::RestoreCheck(check) => self.on_restore_check(check),
             Input::Tick => self.on_tick(),
         }
@@ -226,6 +233,7 @@ impl Batch {
             attempts: BTreeMap::new(),
             nodes: Nodes::default(),
             known: BTreeMap::new(),
+            hostnames: BTreeMap::new(),
             releases: Releases::default(),
             retries_recorded: BTreeMap::new(),
             check: Check::default(),
@@ -259,7 +267,9 @@ impl Batch {
                 self.come_due(element);
             }
         }
+        self.follow_hostnames();
         self.give_up_lost();
+        self.find_silent_jobs();
         self.kill_again();
         if self.now.monotonic >= self.forgot + FORGET_EVERY {
             self.forgot = self.now.monotonic;

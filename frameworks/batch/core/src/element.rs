@@ -86,6 +86,9 @@ pub struct Rank {
     pub agent: String,
     /// The agent's hostname.
     pub host: String,
+    /// The hostname at the launch, if it has changed since. The names of output files contain this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub launch_host: Option<String>,
     /// How many tasks of the job it stands for: more than one if the first starts the others.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     pub slots: u32,

@@ -25,6 +25,7 @@ mod element;
 mod events;
 mod explain;
 mod forget;
+mod hostnames;
 mod ids;
 mod input;
 mod job;

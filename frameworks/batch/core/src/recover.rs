@@ -2,7 +2,7 @@
 
 use crate::{
     Batch, Config, Element, ElementId, Job, JobId, Phase,
-    attempts::Attempt,
+    attempts::{Attempt, RankState},
     stored::{Key, StoredJob},
 };
 use proto_types::{FrameworkId, Now};
@@ -97,6 +97,7 @@ impl Batch {
             Phase::Waiting { not_before_ms } => self.queue.wake_at(not_before_ms, id),
             Phase::Active { ending } => {
                 let mut attempt = Attempt::of(&element, &job.spec);
+                attempt.ranks.fill(RankState::Unknown(self.now.monotonic));
                 // Whoever was asked to end may not have heard it.
                 attempt.killed = ending.map(|_| self.now.monotonic);
                 if !element.waits_on_agent() {

@@ -7,6 +7,7 @@ mod change;
 mod crash_loop;
 mod restore;
 mod stuck;
+mod unrouted;
 mod waiting;
 
 pub use restore::Restore;

@@ -189,3 +189,20 @@ fn a_new_leader_records_deployments_with_the_same_ids_and_without_values() {
     let ids: BTreeSet<&String> = world.records.iter().map(|record| &record.id).collect();
     assert_eq!(ids.len(), records.len());
 }
+
+#[test]
+fn only_running_apps_with_haproxy_labels_miss_a_load_balancer() {
+    let mut world = world();
+    let unrouted = |world: &World, since| world.view().unrouted(since, Timestamp::from_millis(world.now.wall.0));
+    let labels = json!({"HAPROXY_0_VHOST": "shop.test"});
+    world.create(app("one", 1));
+    world.create(json!({"id": "/stopped", "cmd": "x", "instances": 0, "labels": labels}));
+    world.pass(40);
+    world.create(json!({"id": "/shop", "cmd": "x", "cpus": 1, "mem": 10, "labels": labels}));
+    world.pass(20);
+    assert_eq!(unrouted(&world, Timestamp::default()), None);
+    world.pass(20);
+    let problem = unrouted(&world, Timestamp::default()).unwrap();
+    assert_eq!((&*problem.title, problem.subjects.len()), ("No load balancer serves /shop", 1));
+    assert_eq!(unrouted(&world, Timestamp::from_millis(world.now.wall.0 - 5000)), None, "the leader is new");
+}

@@ -80,6 +80,11 @@ impl Agents {
         }
     }
 
+    /// Whether the agent has no connection.
+    pub(super) fn is_away(&self, id: &AgentId) -> bool {
+        self.watched.get(id).is_some_and(|agent| agent.away_since.is_some())
+    }
+
     pub(super) fn problems(&self, now: Wall) -> Vec<Problem> {
         let mut problems = Vec::new();
         let mut report = |since: &dyn Fn(&Watched) -> Option<Wall>, one: fn(&Case<'_>, &str) -> Problem, many: Many| {

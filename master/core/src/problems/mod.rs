@@ -1,21 +1,27 @@
 //! The problems that a leading master can see by itself.
 //!
-//! A [`Survey`] follows the changes of agents and frameworks and keeps only those that need attention, so its cost does
-//! not grow with the cluster. Reasons contain no elapsed times: a problem stays equal to itself while nothing happens.
+//! A [`Survey`] follows the changes of agents, frameworks and tasks. It keeps only the agents and tasks that may need
+//! attention, so its cost does not grow with the cluster.
+//! Reasons contain no elapsed times: a problem stays equal to itself while nothing happens.
 
 mod agents;
 mod clocks;
 mod cluster;
+mod outages;
+mod schedulers;
 mod servers;
+mod tasks;
 
 pub use clocks::Clock;
 pub use cluster::{ELECTION_WINDOW, Election, ZooKeeperServer};
-pub use servers::{ServerKey, ServerReport, TooManyServers};
+pub use proto_types::server::ServerKey;
+pub use servers::{ServerReport, StoredServers, TooManyServers};
 
-use crate::effect::{AgentView, FrameworkView};
+use crate::effect::{AgentView, FrameworkView, TaskView};
 use proto_types::{
-    AgentId, FrameworkId, Now,
+    AgentId, FrameworkId, Now, TaskKey,
     problem::{Problem, ProblemKind},
+    server::ServerChange,
     subject::Subject,
     time::Wall,
     wording::shell_word,
@@ -51,11 +57,26 @@ pub struct Observations {
 pub struct Survey {
     agents: agents::Agents,
     servers: servers::Servers,
+    outages: outages::Outages,
+    schedulers: schedulers::Schedulers,
+    tasks: tasks::Tasks,
     /// The start of each problem in the latest list, by kind, title and main subject.
     starts: BTreeMap<(ProblemKind, String, Option<Subject>), Wall>,
 }
 
 impl Survey {
+    /// The survey of a term that begins now, with the servers in its registry.
+    #[must_use]
+    pub fn new(stored: StoredServers, now: Now) -> Self {
+        Self { servers: servers::Servers::recover(stored, now), ..Self::default() }
+    }
+
+    /// Notes that a task is new, changed or forgotten.
+    pub fn note_task(&mut self, key: &TaskKey, new: Option<&Arc<TaskView>>, now: Now) {
+        self.tasks.note(key, new, now);
+        self.schedulers.note_task(key, new.map(Arc::as_ref), now);
+    }
+
     /// Notes that an agent is new, changed or forgotten.
     pub fn note_agent(&mut self, id: &AgentId, old: Option<&AgentView>, new: Option<&Arc<AgentView>>, now: Now) {
         self.agents.note(id, old, new, now.wall);
@@ -69,7 +90,10 @@ impl Survey {
         new: Option<&Arc<FrameworkView>>,
         now: Now,
     ) {
-        self.servers.note_framework(id, old, new, now);
+        if old.is_some_and(|old| old.connected) && new.is_some_and(|new| !new.connected && !new.removed) {
+            self.servers.note_disconnection(id, now.wall);
+        }
+        self.schedulers.note_framework(id, new, now);
     }
 
     /// Notes that a server has announced itself.
@@ -81,16 +105,34 @@ impl Survey {
     }
 
     /// The known servers by role and address, each with the time of its latest announcement and why it is down.
-    pub fn servers(&self, now: Now) -> impl Iterator<Item = (&ServerKey, Wall, Option<&'static str>)> {
-        self.servers.states(now)
+    pub fn servers(&self) -> impl Iterator<Item = (&ServerKey, Wall, Option<&'static str>)> {
+        self.servers.iter().map(|(key, server)| (key, server.heard(), server.down().map(|(why, _)| why)))
+    }
+
+    /// Removes a server from the list.
+    pub fn remove_server(&mut self, key: &ServerKey) {
+        self.servers.remove(key);
+    }
+
+    /// The changes of servers that the registry lacks.
+    #[must_use]
+    pub fn unstored_servers(&self) -> Vec<ServerChange> {
+        self.servers.unstored()
+    }
+
+    /// Notes that the registry has these changes.
+    pub fn note_stored(&mut self, changes: Vec<ServerChange>) {
+        self.servers.note_stored(changes);
     }
 
     /// The current problems. A problem keeps its earliest start for as long as it lasts.
     pub fn problems(&mut self, observations: &Observations, now: Now) -> Vec<Problem> {
-        self.servers.forget(now);
-        let clocks: Vec<Clock> = observations.clocks.iter().cloned().chain(self.servers.clocks(now)).collect();
+        self.servers.check_silence(now);
+        let clocks: Vec<Clock> = observations.clocks.iter().cloned().chain(self.servers.clocks()).collect();
         let mut problems = self.agents.problems(now.wall);
-        problems.extend(self.servers.problems(now));
+        problems.extend(self.outages.problems(&self.servers, &self.schedulers, now));
+        problems.extend(self.schedulers.problems(now));
+        problems.extend(self.tasks.problems(&self.agents, &self.schedulers, now));
         problems.extend(clocks::problems(&clocks));
         problems.extend(cluster::leader_changes(&observations.elections, now.wall));
         problems.extend(cluster::zookeeper(&observations.zookeeper, now.wall));

@@ -1,27 +1,23 @@
-//! Servers that announce themselves, and the schedulers of frameworks: which of them are away.
+//! The list of servers that announce themselves. A server stays in it until an operator removes it.
 
-use super::{Clock, on_machine};
-use crate::effect::FrameworkView;
+use super::Clock;
 use proto_types::{
     FrameworkId, Now,
-    problem::{Problem, ProblemKind, Severity},
+    server::{ServerChange, ServerKey, ServerState},
     subject::{Subject, SubjectKind},
     time::Wall,
-    wording::{count, shell_word, span},
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+
+/// The role of load balancers.
+pub(super) const BALANCER: &str = "haproxy-gen";
 
 /// A server that is silent for this long is down.
-const SILENCE_MAX: Duration = Duration::from_secs(15);
+const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// A server that is silent for this long is forgotten: it may have been removed on purpose.
-const MEMORY: Duration = Duration::from_secs(10 * 60);
-
-/// A scheduler that restarts, or looks for a new leader, is back within this time.
-const RETURN_PATIENCE: Duration = Duration::from_secs(10);
-
-/// Frameworks with a shorter failover timeout, such as that of `proffer run`, are meant to end with their scheduler.
-const FAILOVER_TIMEOUT_MIN: Duration = Duration::from_secs(60);
+/// The same for a load balancer that has not reported to this leader. It may have died with the previous leader, and
+/// then its requests have been failing for the whole election.
+const FIRST_SILENCE_OF_BALANCER_MAX: Duration = Duration::from_secs(3);
 
 /// The largest difference between clocks that is no problem, in milliseconds.
 const CLOCK_DIFFERENCE_MAX_MS: u64 = 2000;
@@ -30,28 +26,18 @@ const CLOCK_DIFFERENCE_MAX_MS: u64 = 2000;
 const SERVERS_MAX: usize = 1024;
 const SERVERS_OF_SENDER_MAX: usize = 32;
 
-/// Identifies a server.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ServerKey {
-    /// Its subcommand, such as `marathon`.
-    pub role: String,
-    /// `host:port`.
-    pub address: String,
-    /// The principal that announces it. Nobody else can overwrite its announcements.
-    pub principal: String,
-    /// The IP address from which it announces itself. Servers on different machines may have the same loopback address.
-    pub machine: String,
-}
+/// The servers in a registry.
+pub type StoredServers = BTreeMap<ServerKey, ServerState>;
 
 /// What a server says about itself.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServerReport {
-    /// The framework that it runs.
-    pub framework: Option<FrameworkId>,
-    /// Whether another instance leads.
-    pub is_standby: bool,
+    /// Its present state.
+    pub state: ServerState,
     /// Its clock.
     pub clock: Wall,
+    /// When its process started, by that clock. None: it does not say.
+    pub started: Option<Wall>,
 }
 
 /// A server is not noted, because too many are.
@@ -61,170 +47,179 @@ pub struct TooManyServers;
 
 #[derive(Debug, Default)]
 pub(super) struct Servers {
-    known: BTreeMap<ServerKey, Known>,
-    /// Frameworks without a scheduler, and since when.
-    away: BTreeMap<FrameworkId, (Arc<FrameworkView>, Now)>,
+    known: BTreeMap<ServerKey, Server>,
+    stored: StoredServers,
 }
 
 #[derive(Debug)]
-struct Known {
-    report: ServerReport,
-    first_heard: Now,
+pub(super) struct Server {
+    pub(super) state: ServerState,
+    /// When it last reported, or else when the term began.
     heard: Now,
+    /// Its latest report. None: it has not reported to this leader.
+    report: Option<Timing>,
     /// When its framework lost it, unless it has reported since.
     lost: Option<Wall>,
-    /// How far its clock was ahead at the latest report, in milliseconds.
+}
+
+/// What a report says about times.
+#[derive(Debug, Clone, Copy)]
+struct Timing {
+    /// How far its clock is ahead, in milliseconds.
     ahead_ms: i64,
     /// The difference that two reports in a row have shown, and since when. A single report may have been delayed.
     wrong_clock: Option<(i64, Wall)>,
+    started: Option<Wall>,
 }
 
-impl Known {
-    fn leads(&self, framework: &FrameworkId) -> bool {
-        !self.report.is_standby && self.report.framework.as_ref() == Some(framework)
+impl Server {
+    /// Whether it is, or was until it went down, the leading instance of this framework.
+    pub(super) fn leads(&self, framework: &FrameworkId) -> bool {
+        !self.state.is_standby && self.state.framework.as_ref() == Some(framework)
     }
 
     /// Why it is down, and since when.
-    fn down(&self, now: Now) -> Option<(&'static str, Wall)> {
-        let is_silent = now.monotonic.since(self.heard.monotonic) >= SILENCE_MAX;
-        let silent = is_silent.then_some(("It has stopped reporting to the leading master.", self.heard.wall));
+    pub(super) fn down(&self) -> Option<(&'static str, Wall)> {
+        let silent = self.state.silent_since.map(|since| ("It has stopped reporting to the leading master.", since));
         self.lost.map(|since| ("Its scheduler has lost the connection to the leading master.", since)).or(silent)
+    }
+
+    /// Whether it reports to this leader.
+    pub(super) fn is_up(&self) -> bool {
+        self.report.is_some() && self.down().is_none()
+    }
+
+    pub(super) fn heard(&self) -> Wall {
+        self.state.silent_since.unwrap_or(self.heard.wall)
+    }
+
+    /// Whether a server with a new key is this one again. A copy of its directory has the same id, but runs beside it.
+    fn is_continued_by(&self, key: &ServerKey, new_key: &ServerKey, new: &ServerReport, now: Now) -> bool {
+        // Ids are not secret, so the id alone must not replace somebody else's entry.
+        let is_related = key.principal == new_key.principal || key.address == new_key.address;
+        let has_id = is_related && !self.state.id.is_empty() && self.state.id == new.state.id;
+        let is_local = key.address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
+        let has_machine = key.machine == new_key.machine || !is_local && key.principal == new_key.principal;
+        let has_address = key.address == new_key.address && has_machine;
+        let ended_before = self.report.is_none() || now.monotonic.since(self.heard.monotonic) >= new.uptime();
+        let is_same_process = has_id && self.report.is_some_and(|old| old.started == new.started);
+        key.role == new_key.role && (is_same_process || ended_before && (has_id || has_address))
+    }
+}
+
+impl ServerReport {
+    fn uptime(&self) -> Duration {
+        Duration::from_millis(self.started.map_or(0, |started| self.clock.0.saturating_sub(started.0)))
+    }
+
+    fn timing(&self, before: Option<&Server>, now: Now) -> Timing {
+        let ahead_ms = self.clock.0.cast_signed().saturating_sub(now.wall.0.cast_signed());
+        let wrong_clock = before.and_then(|before| {
+            let earlier = before.report?;
+            let least = std::cmp::min_by_key(earlier.ahead_ms, ahead_ms, |ms| ms.unsigned_abs());
+            let since = earlier.wrong_clock.map_or(before.heard.wall, |(_, since)| since);
+            (least.unsigned_abs() > CLOCK_DIFFERENCE_MAX_MS).then_some((least, since))
+        });
+        Timing { ahead_ms, wrong_clock, started: self.started }
     }
 }
 
 impl Servers {
+    pub(super) fn recover(stored: StoredServers, now: Now) -> Self {
+        let expected = |state: &ServerState| Server { state: state.clone(), heard: now, report: None, lost: None };
+        Self { known: stored.iter().map(|(key, state)| (key.clone(), expected(state))).collect(), stored }
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&ServerKey, &Server)> {
+        self.known.iter()
+    }
+
     pub(super) fn note(&mut self, key: ServerKey, report: ServerReport, now: Now) -> Result<(), TooManyServers> {
-        let before = self.known.remove(&key);
+        let before = self.known.remove(&key).or_else(|| self.take_predecessor(&key, &report, now));
         if before.is_none() {
-            let is_sibling = |other: &&ServerKey| other.principal == key.principal && other.machine == key.machine;
-            if self.known.len() >= SERVERS_MAX || self.known.keys().filter(is_sibling).count() >= SERVERS_OF_SENDER_MAX
-            {
-                return Err(TooManyServers);
+            self.make_room(&key)?;
+        }
+        let timing = Some(report.timing(before.as_ref(), now));
+        let mut state = report.state;
+        if let Some(framework) = state.framework.as_ref().filter(|_| !state.is_standby) {
+            self.note_disconnection(framework, now.wall);
+            for server in self.known.values_mut().filter(|server| server.leads(framework)) {
+                server.state.is_standby = true;
             }
         }
-        if let Some(framework) = report.framework.as_ref().filter(|_| !report.is_standby) {
-            self.lose_leader(framework, now.wall);
-        }
-        let ahead_ms = report.clock.0.cast_signed().saturating_sub(now.wall.0.cast_signed());
-        let wrong_clock = before.as_ref().and_then(|before| {
-            let least = std::cmp::min_by_key(before.ahead_ms, ahead_ms, |ms| ms.unsigned_abs());
-            let since = before.wrong_clock.map_or(before.heard.wall, |(_, since)| since);
-            (least.unsigned_abs() > CLOCK_DIFFERENCE_MAX_MS).then_some((least, since))
-        });
-        let first_heard = before.map_or(now, |before| before.first_heard);
-        self.known.insert(key, Known { report, first_heard, heard: now, lost: None, ahead_ms, wrong_clock });
+        // An instance only names its framework while it leads.
+        let remembered = before.filter(|before| before.state.id == state.id).and_then(|before| before.state.framework);
+        state.framework = state.framework.or(remembered);
+        self.known.insert(key, Server { state, heard: now, report: timing, lost: None });
         Ok(())
     }
 
-    pub(super) fn note_framework(
-        &mut self,
-        id: &FrameworkId,
-        old: Option<&FrameworkView>,
-        new: Option<&Arc<FrameworkView>>,
-        now: Now,
-    ) {
-        let since = self.away.remove(id).map_or(now, |(_, since)| since);
-        let Some(view) = new.filter(|view| !view.connected && !view.removed) else { return };
-        if old.is_some_and(|old| old.connected) {
-            self.lose_leader(id, now.wall);
-        }
-        self.away.insert(id.clone(), (Arc::clone(view), since));
+    /// Removes the entry that a server had before its key changed.
+    fn take_predecessor(&mut self, key: &ServerKey, report: &ServerReport, now: Now) -> Option<Server> {
+        let candidates = self.known.iter().filter(|(old, server)| server.is_continued_by(old, key, report, now));
+        let old = candidates.max_by_key(|(old, _)| (old.address == key.address, old.machine == key.machine))?.0.clone();
+        self.known.remove(&old)
     }
 
-    fn lose_leader(&mut self, framework: &FrameworkId, now: Wall) {
+    /// If the list is full, the server that has been silent the longest goes.
+    fn make_room(&mut self, key: &ServerKey) -> Result<(), TooManyServers> {
+        let is_sibling = |other: &ServerKey| other.principal == key.principal && other.machine == key.machine;
+        let has_too_many = self.known.keys().filter(|other| is_sibling(other)).count() >= SERVERS_OF_SENDER_MAX;
+        if has_too_many || self.known.len() >= SERVERS_MAX {
+            let candidates = self.known.iter().filter(|(other, _)| !has_too_many || is_sibling(other));
+            let silent = candidates.filter_map(|(other, server)| Some((server.state.silent_since?, other)));
+            let oldest = silent.min().ok_or(TooManyServers)?.1.clone();
+            self.known.remove(&oldest);
+        }
+        Ok(())
+    }
+
+    /// The framework has lost the scheduler that it had.
+    pub(super) fn note_disconnection(&mut self, framework: &FrameworkId, now: Wall) {
         for server in self.known.values_mut().filter(|server| server.leads(framework)) {
             server.lost.get_or_insert(now);
         }
     }
 
-    /// Forgets servers that have been down for long, and those that a new server of the same role has replaced.
-    pub(super) fn forget(&mut self, now: Now) {
-        let mut newest = BTreeMap::new();
-        for (key, server) in self.known.iter().filter(|(_, server)| server.down(now).is_none()) {
-            let first_heard = newest.entry(key.role.clone()).or_default();
-            *first_heard = server.first_heard.monotonic.max(*first_heard);
+    pub(super) fn remove(&mut self, key: &ServerKey) {
+        self.known.remove(key);
+    }
+
+    /// Marks the servers that have been silent for too long.
+    pub(super) fn check_silence(&mut self, now: Now) {
+        for (key, server) in &mut self.known {
+            // A load balancer without an id has version 0.2, and needs longer to find a new leader.
+            let is_urgent = server.report.is_none() && key.role == BALANCER && !server.state.id.is_empty();
+            let patience = if is_urgent { FIRST_SILENCE_OF_BALANCER_MAX } else { SILENCE_MAX };
+            if now.monotonic.since(server.heard.monotonic) >= patience {
+                server.state.silent_since.get_or_insert(server.heard.wall);
+            }
         }
-        self.known.retain(|key, server| {
-            let is_replaced = newest.get(&key.role).is_some_and(|newest| *newest > server.heard.monotonic);
-            server.down(now).is_none() || !is_replaced && now.monotonic.since(server.heard.monotonic) < MEMORY
-        });
     }
 
-    pub(super) fn states(&self, now: Now) -> impl Iterator<Item = (&ServerKey, Wall, Option<&'static str>)> {
-        self.known.iter().map(move |(key, server)| (key, server.heard.wall, server.down(now).map(|(why, _)| why)))
+    pub(super) fn unstored(&self) -> Vec<ServerChange> {
+        let removed = self.stored.keys().filter(|key| !self.known.contains_key(key)).map(|key| (key.clone(), None));
+        let changed = self.known.iter().filter(|(key, server)| self.stored.get(key) != Some(&server.state));
+        removed.chain(changed.map(|(key, server)| (key.clone(), Some(server.state.clone())))).collect()
     }
 
-    pub(super) fn clocks(&self, now: Now) -> impl Iterator<Item = Clock> {
-        self.known.iter().filter(move |(_, server)| server.down(now).is_none()).filter_map(|(key, server)| {
-            let (ahead_ms, since) = server.wrong_clock?;
-            Some(Clock { subject: key.subject(), host: key.machine.clone(), ahead_ms, since })
+    pub(super) fn note_stored(&mut self, changes: Vec<ServerChange>) {
+        for (key, state) in changes {
+            match state {
+                Some(state) => drop(self.stored.insert(key, state)),
+                None => drop(self.stored.remove(&key)),
+            }
+        }
+    }
+
+    pub(super) fn clocks(&self) -> impl Iterator<Item = Clock> {
+        self.known.iter().filter(|(_, server)| server.is_up()).filter_map(|(key, server)| {
+            let (ahead_ms, since) = server.report?.wrong_clock?;
+            Some(Clock { subject: subject(key), host: key.machine.clone(), ahead_ms, since })
         })
     }
-
-    pub(super) fn problems(&self, now: Now) -> Vec<Problem> {
-        let mut problems = Vec::new();
-        let mut abandoned: BTreeMap<_, _> = self.away.iter().collect();
-        for (key, server) in &self.known {
-            let Some((why, since)) = server.down(now) else { continue };
-            let framework = server.report.framework.as_ref().filter(|_| !server.report.is_standby);
-            let framework = framework.and_then(|id| abandoned.remove_entry(id)).map(|(id, (view, _))| (id, &**view));
-            problems.push(server_down(key, why, since, framework));
-        }
-        let is_missed = |view: &FrameworkView, since: &Now| {
-            view.tasks > 0
-                && view.info.failover_timeout >= FAILOVER_TIMEOUT_MIN
-                && now.monotonic.since(since.monotonic) >= RETURN_PATIENCE
-        };
-        let missed = abandoned.into_iter().filter(|(_, (view, since))| is_missed(view, since));
-        problems.extend(missed.map(|(id, (view, since))| scheduler_away(id, view, since.wall)));
-        problems
-    }
 }
 
-impl ServerKey {
-    fn subject(&self) -> Subject {
-        Subject::new(SubjectKind::Server, &self.address).named(&format!("{} at {}", self.role, self.address))
-    }
-}
-
-fn server_down(key: &ServerKey, why: &str, since: Wall, framework: Option<(&FrameworkId, &FrameworkView)>) -> Problem {
-    let mut subjects = vec![key.subject()];
-    subjects.extend(framework.map(|(id, view)| Subject::new(SubjectKind::Framework, id).named(&view.info.name)));
-    let consequence = match framework {
-        Some((_, view)) if view.tasks > 0 => without_scheduler(view),
-        _ => format!("If you removed it on purpose, this entry disappears after {}.", span(MEMORY)),
-    };
-    Problem {
-        kind: ProblemKind::ServerDown,
-        severity: if framework.is_some() { Severity::Critical } else { Severity::Warning },
-        since,
-        subjects,
-        title: format!("The {} server at {} is down", key.role, key.address),
-        reason: format!("{why} Start `proffer {}` there again. {consequence}", key.role),
-        remedy: on_machine(&key.machine, "pgrep -a proffer"),
-    }
-}
-
-fn scheduler_away(id: &FrameworkId, view: &FrameworkView, since: Wall) -> Problem {
-    Problem {
-        kind: ProblemKind::ServerDown,
-        severity: Severity::Critical,
-        since,
-        subjects: vec![Subject::new(SubjectKind::Framework, id).named(&view.info.name)],
-        title: format!("The scheduler of {} is away", view.info.name),
-        reason: format!(
-            "{} Start the scheduler again, or remove the framework with its tasks.",
-            without_scheduler(view)
-        ),
-        remedy: format!("proffer teardown {}", shell_word(id.as_str())),
-    }
-}
-
-fn without_scheduler(view: &FrameworkView) -> String {
-    format!(
-        "The framework has {}, and failed tasks are not replaced. After {} without a scheduler, the master kills its \
-         tasks.",
-        count(view.tasks.into(), "task"),
-        span(view.info.failover_timeout)
-    )
+pub(super) fn subject(key: &ServerKey) -> Subject {
+    Subject::new(SubjectKind::Server, &key.address).named(&format!("{} at {}", key.role, key.address))
 }

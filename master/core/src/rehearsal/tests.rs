@@ -78,6 +78,8 @@ impl World {
             executor: "e".parse().unwrap(),
             latest: TaskStatus::new(key(task).task, TaskState::Running, Source::Executor, Wall(0)),
             unacknowledged: 0,
+            is_waiting: false,
+            kill: None,
             role: Role::new(role).unwrap(),
             principal: Principal::anonymous(),
         };

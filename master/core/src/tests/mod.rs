@@ -1,6 +1,7 @@
 //! Behaviour of the whole core, one file per concern, in a small world that speaks the domain.
 
 mod accepting;
+mod addresses;
 mod adopting;
 mod agents_away;
 mod anything;
@@ -15,7 +16,9 @@ mod problems;
 mod reconciling;
 mod reference;
 mod reserving;
+mod servers;
 mod straying;
+mod stuck;
 mod succeeding;
 mod superseding;
 mod updating;

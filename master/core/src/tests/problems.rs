@@ -4,34 +4,35 @@ use super::world::{World, framework};
 use crate::{
     Body, Change, Input, OperatorCall,
     effect::{AgentView, FrameworkView},
-    problems::{Clock, Election, Observations, ServerKey, ServerReport, Survey, TooManyServers, ZooKeeperServer},
+    problems::{Clock, Election, Observations, ServerKey, ServerReport, Survey, ZooKeeperServer},
 };
 use proto_types::{
     AgentId, Epoch, FrameworkId, FrameworkInfo, TaskState,
     link::FromAgent,
     problem::{Problem, Severity},
     scheduling::Wants,
+    server::ServerState,
     subject::Subject,
     time::Wall,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// A world, and a survey that follows it.
-struct Surveyed {
-    world: World,
-    survey: Survey,
+pub(super) struct Surveyed {
+    pub(super) world: World,
+    pub(super) survey: Survey,
     observations: Observations,
     agents: BTreeMap<AgentId, Arc<AgentView>>,
     frameworks: BTreeMap<FrameworkId, Arc<FrameworkView>>,
 }
 
 impl Surveyed {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         let (survey, observations, agents, frameworks) = Default::default();
         Self { world: World::new(), survey, observations, agents, frameworks }
     }
 
-    fn problems(&mut self) -> Vec<Problem> {
+    pub(super) fn problems(&mut self) -> Vec<Problem> {
         let now = self.world.now;
         for effect in std::mem::take(&mut self.world.effects) {
             match effect.body {
@@ -43,43 +44,43 @@ impl Surveyed {
                     let old = self.frameworks.insert(id.clone(), Arc::clone(&view));
                     self.survey.note_framework(&id, old.as_deref(), Some(&view), now);
                 }
+                Body::Changed(Change::Task(key, view)) => self.survey.note_task(&key, Some(&view), now),
                 _ => {}
             }
         }
         self.survey.problems(&self.observations, now)
     }
 
-    fn titles(&mut self) -> Vec<String> {
+    pub(super) fn titles(&mut self) -> Vec<String> {
         self.problems().into_iter().map(|problem| problem.title).collect()
     }
 
-    fn only(&mut self) -> Problem {
+    pub(super) fn only(&mut self) -> Problem {
         let [problem] = self.problems().try_into().expect("exactly one problem");
         problem
     }
 
-    fn wait(&mut self, seconds: u64) {
+    pub(super) fn wait(&mut self, seconds: u64) {
         self.problems();
         self.world.advance(Duration::from_secs(seconds));
     }
 
     /// Time passes without the core, whose agents would miss their pings.
-    fn skip(&mut self, seconds: u64) {
+    pub(super) fn skip(&mut self, seconds: u64) {
         self.problems();
         self.world.now.monotonic = self.world.now.monotonic + Duration::from_secs(seconds);
         self.world.now.wall.0 += seconds * 1000;
     }
 
-    fn announce(&mut self, address: &str, framework: Option<&FrameworkId>, ahead_ms: u64) {
-        let clock = Wall(self.world.now.wall.0 + ahead_ms);
-        let report = ServerReport { framework: framework.cloned(), is_standby: false, clock };
-        self.survey.note_server(key(address), report, self.world.now).unwrap();
+    fn announce(&mut self, ahead_ms: u64) {
+        let [role, address, principal, machine] = ["marathon", "a:1", "service:m", "10.0.0.1"].map(str::to_owned);
+        let report = ServerReport {
+            state: ServerState::default(),
+            clock: Wall(self.world.now.wall.0 + ahead_ms),
+            started: None,
+        };
+        self.survey.note_server(ServerKey { role, address, principal, machine }, report, self.world.now).unwrap();
     }
-}
-
-fn key(address: &str) -> ServerKey {
-    let [role, address, principal, machine] = ["marathon", address, "service:m", "10.0.0.1"].map(str::to_owned);
-    ServerKey { role, address, principal, machine }
 }
 
 #[test]
@@ -146,6 +147,7 @@ fn a_drain_that_waits_for_jobs_is_only_overdue_after_its_deadline() {
         let (agent, scheduler) = (surveyed.world.agent("cpus:1;mem:64"), surveyed.world.scheduler("f", &["*"]));
         let key = surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
         surveyed.world.update(&agent, &key, TaskState::Running, 1);
+        surveyed.world.acknowledge(&scheduler, "t", 1);
         let call = OperatorCall::DrainAgent {
             agent: agent.id,
             max_grace: None,
@@ -166,6 +168,7 @@ fn a_drain_is_overdue_after_its_deadline_or_a_quarter_of_an_hour() {
         let (agent, scheduler) = (surveyed.world.agent("cpus:1;mem:64"), surveyed.world.scheduler("f", &["*"]));
         let key = surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
         surveyed.world.update(&agent, &key, TaskState::Running, 1);
+        surveyed.world.acknowledge(&scheduler, "t", 1);
         surveyed.world.operate(drain(&agent.id, deadline.map(Duration::from_secs))).unwrap();
         surveyed.skip(due);
         let since = surveyed.world.now.wall;
@@ -194,53 +197,12 @@ fn only_a_lasting_framework_with_tasks_misses_its_scheduler() {
 }
 
 #[test]
-fn a_server_is_down_as_soon_as_its_framework_disconnects_until_it_is_replaced() {
-    let mut surveyed = Surveyed::new();
-    surveyed.world.agent("cpus:1;mem:64");
-    let scheduler = surveyed.world.scheduler("f", &["*"]);
-    surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
-    surveyed.announce("a:1", Some(&scheduler.id), 0);
-    assert_eq!(surveyed.problems(), []);
-    surveyed.world.give(Input::SchedulerClosed { connection: scheduler.connection, too_slow: false });
-    let down = surveyed.only();
-    assert_eq!((&*down.title, down.severity), ("The marathon server at a:1 is down", Severity::Critical));
-    surveyed.skip(20);
-    assert_eq!(surveyed.only(), down, "the framework gets no entry of its own");
-    surveyed.announce("a:2", None, 0);
-    assert_eq!(surveyed.titles(), ["The scheduler of f is away"]);
-}
-
-#[test]
-fn a_silent_server_is_down_and_later_forgotten() {
-    let mut surveyed = Surveyed::new();
-    surveyed.announce("a:1", None, 0);
-    surveyed.announce("b:1", None, 0);
-    surveyed.skip(14);
-    surveyed.announce("b:1", None, 0);
-    assert_eq!(surveyed.problems(), []);
-    surveyed.skip(1);
-    assert_eq!(surveyed.titles(), ["The marathon server at a:1 is down"]);
-    surveyed.skip(600);
-    assert_eq!((surveyed.problems(), surveyed.survey.servers(surveyed.world.now).count()), (Vec::new(), 0));
-}
-
-#[test]
-fn one_sender_cannot_fill_the_list_of_servers() {
-    let mut surveyed = Surveyed::new();
-    (0..32).for_each(|port| surveyed.announce(&format!("a:{port}"), None, 0));
-    let report = ServerReport { framework: None, is_standby: false, clock: Wall(0) };
-    let mut note = |key| surveyed.survey.note_server(key, report.clone(), surveyed.world.now);
-    let other = ServerKey { principal: "service:other".to_owned(), ..key("a:99") };
-    assert_eq!([note(key("a:99")), note(key("a:0")), note(other)], [Err(TooManyServers), Ok(()), Ok(())]);
-}
-
-#[test]
 fn a_clock_is_wrong_if_two_reports_in_a_row_say_so() {
     let mut surveyed = Surveyed::new();
-    surveyed.announce("a:1", None, 0);
-    surveyed.announce("a:1", None, 29_990);
+    surveyed.announce(0);
+    surveyed.announce(29_990);
     assert_eq!(surveyed.problems(), []);
-    surveyed.announce("a:1", None, 29_980);
+    surveyed.announce(29_980);
     assert!(surveyed.only().reason.starts_with("It is 30 s ahead of"));
     let subject = Subject::agent(&"A".parse().unwrap(), "h");
     surveyed.observations.clocks = vec![Clock { subject, host: "h".to_owned(), ahead_ms: -90_000, since: Wall(1) }; 3];

@@ -189,6 +189,25 @@ fn withdrawing_a_token_revokes_those_who_joined_with_it() {
 }
 
 #[test]
+fn a_closed_token_admits_nobody_and_keeps_its_machines() {
+    let (mut world, agent) = World::with_agent();
+    world.add("ann", "joe", "developer").unwrap();
+    let (ann, joe) = (world.user("ann"), world.user("joe"));
+    assert!(world.run(|directory| directory.close_token(&joe, "h", NOW)).unwrap_err().contains("lacks"));
+    assert!(world.run(|directory| directory.close_token(&ann, "agent:a1", NOW)).unwrap_err().contains("is a machine"));
+    // The next leader's clock is behind.
+    world.run(|directory| directory.close_token(&ann, "h", NOW + 500)).unwrap();
+    assert!(world.join(Kind::Agent, "h", "a2", &[]).unwrap_err().contains("no uses left"));
+    world.renew(&agent, NOW).unwrap();
+    world.run(|directory| directory.withdraw(&ann, "h")).unwrap();
+    assert!(world.renew(&agent, NOW).unwrap_err().contains("was revoked"));
+
+    world.create("ann", new_token(Kind::Agent, "", "unused")).unwrap();
+    world.run(|directory| directory.close_token(&ann, "unused", NOW)).unwrap();
+    assert!(world.0.tokens.is_empty());
+}
+
+#[test]
 fn an_expired_certificate_is_renewed_by_a_token_or_during_a_recovery() {
     let (mut world, agent) = World::with_agent();
     world.add("ann", "joe", "jobs").unwrap();

@@ -141,8 +141,30 @@ impl Directory {
             token if token.kind == Kind::User => drop(self.managed(caller, &token.name)?),
             token => require_manager(caller, &token.account)?,
         }
-        let joined = self.machines.iter().filter(|(_, machine)| machine.token == id && machine.revoked.is_none());
-        Ok(joined.map(revoke).chain([Change::Token(id.to_owned(), None)]).collect())
+        Ok(self.machines_of(id).map(revoke).chain([Change::Token(id.to_owned(), None)]).collect())
+    }
+
+    /// Closes a token: no more machines can join with it, but those that have joined stay. A token with machines stays
+    /// listed, so that it can still be withdrawn.
+    ///
+    /// # Errors
+    /// There is no such token, or the caller could not withdraw it.
+    pub fn close_token(&self, caller: &Identity, id: &str, now_ms: u64) -> Result<Vec<Change>, Refusal> {
+        let withdrawal = self.withdraw(caller, id)?;
+        let no_token =
+            || Refusal::Invalid(format!("{id} is a machine; only a token can be closed and keep its machines"));
+        let token = self.tokens.get(id).ok_or_else(no_token)?;
+        if self.machines_of(id).next().is_none() {
+            return Ok(withdrawal);
+        }
+        // Without uses, it also stays closed for a master whose clock is behind.
+        let expires_ms = Some(token.expires_ms.map_or(now_ms, |expires| expires.min(now_ms)));
+        Ok(vec![Change::Token(id.to_owned(), Some(StoredToken { expires_ms, uses_left: Some(0), ..token.clone() }))])
+    }
+
+    /// The machines that joined with a token and are not revoked, with their principals.
+    pub fn machines_of<'a>(&'a self, token: &'a str) -> impl Iterator<Item = (&'a String, &'a Machine)> {
+        self.machines.iter().filter(move |(_, machine)| machine.token == token && machine.revoked.is_none())
     }
 
     /// The user who holds a token, and when the token expires. `hash` is the SHA-256 of its secret.

@@ -107,7 +107,7 @@ async fn an_agent_with_a_new_address_gets_a_certificate_for_it_and_its_instances
     site.eventually("status", |status| status.contains("1 connected, 0 away\ntasks")).await?;
     let app = serde_json::json!({"id": "/web", "cmd": "exec sleep 600", "cpus": 0.1, "mem": 16});
     std::fs::write(site.home().join("web.json"), app.to_string())?;
-    site.run(&format!("apply web.json --marathon {marathon}")).await?;
+    site.run(&format!("apply -f web.json --marathon {marathon}")).await?;
     let task =
         site.run("tasks --json").await.and_then(|tasks| Ok(serde_json::from_str::<serde_json::Value>(&tasks)?))?;
     let task = task[0]["id"].as_str().context("the task")?;

@@ -1,7 +1,7 @@
 //! Users, their permissions and limits, and what the audit log says of them.
 
 use crate::{Small, json};
-use anyhow::Result;
+use anyhow::{Context, Result};
 use e2e::{
     process::Process,
     site::{Site, address, says},
@@ -108,4 +108,33 @@ async fn serves_only_users(site: &Site, lists: &[String]) -> Result<()> {
     }
     assert_eq!(site.run("run -- echo hello").await?, "hello");
     Ok(())
+}
+
+#[tokio::test]
+async fn a_token_shows_its_machines_and_can_be_closed_without_disconnecting_them() -> Result<()> {
+    let site = Site::new()?;
+    let _master = site.found("").await?;
+    let token = site.run("token create agent --quiet").await?;
+    let _agent = site.agent("agent", &format!("--join {token}"))?;
+    site.connected(1).await?;
+    let tokens: Vec<Value> = serde_json::from_str(&site.run("token list --json").await?)?;
+    let listed = tokens.iter().find(|token| token["kind"] == "agent").context("the token")?;
+    assert_eq!(listed["machines"], 1);
+
+    let withdraw = format!("token withdraw {}", listed["id"].as_str().context("its id")?);
+    let terminal = nix::pty::openpty(None, None)?;
+    let mut keyboard = std::fs::File::from(terminal.master);
+    std::io::Write::write_all(&mut keyboard, b"\n")?;
+    let mut asking = tokio::process::Command::new(site.binary());
+    asking.args(withdraw.split(' ')).envs(site.environment()).stdin(terminal.slave.try_clone()?).stderr(terminal.slave);
+    assert_eq!(asking.status().await?.code(), Some(1), "the default answer is no");
+
+    assert_eq!(site.run(&format!("{withdraw} --keep-machines")).await?, "closed; machines that stay: 1");
+    let late = site.agent("late", &format!("--join {token}"))?;
+    says(&late, "the token has expired").await?;
+    site.connected(1).await?;
+
+    let ran = site.run_as("", &withdraw).await?;
+    assert!(ran.code == Some(0) && ran.errors.contains("disconnects 1 machine:\n  agent:"), "{ran:?}");
+    site.connected(0).await
 }

@@ -80,6 +80,47 @@ async fn a_service_is_listed_and_is_a_problem_while_it_is_down() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_server_that_dies_with_the_master_is_a_problem_until_it_is_removed() -> Result<()> {
+    let site = Site::new()?;
+    let mut master = site.found("").await?;
+    let token = site.run("token create service --quiet").await?;
+    let marathon = address()?;
+    let line = format!("dns --listen 127.0.0.1:0 --http-port 0 --marathon {marathon} --join {token}");
+    let listed = async |is_wanted: &dyn Fn(&[Value]) -> bool| -> Result<Vec<Value>> {
+        let read = |output: &str| serde_json::from_str::<Vec<Value>>(output).unwrap_or_default();
+        Ok(read(&site.eventually("server list --json", |output| is_wanted(&read(output))).await?))
+    };
+    let mut dns = site.start("dns", &line)?;
+    let first = listed(&|servers| servers.len() == 2).await?.remove(1);
+    kill(&mut dns).await?;
+    let mut dns = site.start("dns", &line)?;
+    let is_restarted = |server: &Value| server["role"] == "dns" && server["address"] != first["address"];
+    let mut servers = listed(&|servers| servers.iter().any(is_restarted)).await?;
+    assert_eq!(servers.len(), 2, "another port makes no other server: {servers:?}");
+    let dead = servers.remove(1);
+
+    // A removal is answered when the whole list is stored.
+    let mut spare = site.start("spare", &line)?;
+    let is_spare = |server: &Value| server["role"] == "dns" && server["address"] != dead["address"];
+    let servers = listed(&|servers| servers.iter().any(is_spare)).await?;
+    kill(&mut spare).await?;
+    let spare = servers.iter().find(|server| is_spare(server)).and_then(|server| server["url"].as_str());
+    site.run(&format!("server remove {}", spare.context("the spare server")?)).await?;
+
+    kill(&mut master).await?;
+    kill(&mut dns).await?;
+    let _master = site.found("").await?;
+    let problem = problem(&site, "server_down").await?;
+    assert!(problem["subjects"][0]["id"] == dead["address"] && problem["severity"] == "critical", "{problem}");
+    let remedy = problem["remedy"].as_str().and_then(|remedy| remedy.strip_prefix("proffer ")).context("remedy")?;
+    site.run(remedy).await?;
+    assert!(site.refusal("", remedy).await?.contains("no such server"));
+    assert!(site.refusal("", &format!("server remove {}", site.masters)).await?.contains("leading master"));
+    assert!(site.run("status").await?.ends_with("No problems."));
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_watcher_sees_a_wrong_clock_a_missing_zookeeper_server_and_the_next_leader() -> Result<()> {
     let (ensemble, site, second) = (Ensemble::start(1).await?, Site::new()?, address()?);
     let stopped = address()?;
@@ -102,6 +143,7 @@ async fn a_watcher_sees_a_wrong_clock_a_missing_zookeeper_server_and_the_next_le
     first.signal(Signal::SIGTERM)?;
     first.ended().await?;
     says(&watcher, &format!("leader      {second}")).await?;
+    says(&watcher, &format!("The master server at {} is down", site.masters)).await?;
     watcher.signal(Signal::SIGINT)?;
     watcher.ended().await.map(drop)
 }

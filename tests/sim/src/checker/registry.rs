@@ -77,6 +77,7 @@ impl Facts {
             | Fact::FrameworkDisconnected { .. }
             | Fact::FrameworkConnected { .. }
             | Fact::AccessChanged { .. }
+            | Fact::ServerChanged(_)
             | Fact::RoleUpdated { .. } => {}
         }
     }

@@ -1,11 +1,13 @@
-//! Jobs that can never start.
+//! Jobs that can never start, and in `stuck` those that make no progress.
 //!
 //! A job whose dependency has failed is cancelled at once, so it never becomes a problem.
 
 mod cause;
+mod stuck;
 
 pub use cause::Cluster;
 pub(crate) use cause::amounts;
+pub(crate) use stuck::Silence;
 
 use crate::{
     Job, JobId, View,
@@ -36,6 +38,7 @@ pub struct Examiner {
     /// Counts changes of the cluster.
     generation: u64,
     verdicts: BTreeMap<Arc<Shape>, Verdict>,
+    standstill: Option<stuck::Standstill>,
 }
 
 /// Whether jobs of one shape can start.

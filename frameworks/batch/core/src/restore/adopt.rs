@@ -98,5 +98,5 @@ fn is_whole(job: &Job, ranks: &Ranks) -> bool {
 
 fn rank(task: &SeenTask, slots: u32) -> Rank {
     let agent = task.status.agent.as_ref().map(ToString::to_string).unwrap_or_default();
-    Rank { agent, host: task.host.clone(), slots, port: None, cpus: 0, mem: 0, gpus: 0 }
+    Rank { agent, host: task.host.clone(), launch_host: None, slots, port: None, cpus: 0, mem: 0, gpus: 0 }
 }

@@ -83,7 +83,9 @@ impl Job {
             array: self.spec.array.as_ref().map(|_| (self.id.0, index)),
             name: self.spec.title(),
             user: &self.user,
-            host: element.and_then(|element| element.ranks.first()).map_or("%N", |rank| &rank.host),
+            host: element
+                .and_then(|element| element.ranks.first())
+                .map_or("%N", |rank| rank.launch_host.as_ref().unwrap_or(&rank.host)),
             restarts: element.map_or(0, crate::Element::restarts),
             ..Particulars::default()
         };

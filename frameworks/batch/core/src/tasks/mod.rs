@@ -37,7 +37,7 @@ impl Seat {
     pub(crate) fn rank(&self, agent: String) -> Rank {
         let whole = |name| u32::try_from(self.resources.scalar(&name).milli() / 1000).unwrap_or(u32::MAX);
         let [cpus, mem, gpus] = [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus].map(whole);
-        Rank { agent, host: self.host.clone(), slots: self.slots, port: self.port, cpus, mem, gpus }
+        Rank { agent, host: self.host.clone(), launch_host: None, slots: self.slots, port: self.port, cpus, mem, gpus }
     }
 }
 

@@ -1,8 +1,9 @@
-//! Jobs that can never start.
+//! Jobs that can never start, and jobs that are stuck.
 
 use crate::world::World;
-use batch_core::{Cluster, Examiner};
-use proto_types::{AgentInfo, ResourceName, Role, Scalar, problem::Problem, time::Wall};
+use batch_core::{Batch, Cluster, Config, Examiner, Input};
+use durable_core::Machine;
+use proto_types::{AgentInfo, ResourceName, Role, Scalar, TaskState, problem::Problem, time::Wall};
 use std::sync::Arc;
 
 fn world() -> World {
@@ -96,4 +97,53 @@ fn only_a_description_that_is_newer_than_the_job_proves_anything() {
     world.join("c", "cpus:8;mem:4096");
     assert_eq!(examine(&cluster(&world), now + 5).problems, []);
     assert_eq!(examine(&small, now + 9).problems[0].since, Wall(now + 9), "it began when the large agent was removed");
+}
+
+fn stuck(examiner: &mut Examiner, world: &World) -> Vec<String> {
+    examiner.examine(&world.view(), &Arc::new(cluster(world)), world.now.wall);
+    examiner.stuck(&world.view(), world.now).into_iter().map(|problem| problem.title).collect()
+}
+
+#[test]
+fn a_queue_that_does_not_move_is_a_problem_unless_its_jobs_are_held_or_impossible() {
+    let (mut world, mut examiner) = (World::new(&[("a", "cpus:4;mem:4096")]), Examiner::default());
+    world.occupy("a", "cpus:4");
+    let mut after_a_minute = |world: &mut World| {
+        stuck(&mut examiner, world);
+        world.pass(60);
+        stuck(&mut examiner, world)
+    };
+    world.submit("ann", r#"{"command": ["x"], "held": true}"#);
+    world.submit("ann", r#"{"command": ["x"], "cpus": 64}"#);
+    assert_eq!(after_a_minute(&mut world), [""; 0]);
+    world.submit("ann", r#"{"command": ["x"], "cpus": 4, "array": "1-2"}"#);
+    assert_eq!(after_a_minute(&mut world), ["The job queue does not move"]);
+    world.vacate("a", "cpus:4");
+    assert_eq!(after_a_minute(&mut world), [""; 0], "the second element waits for the first");
+}
+
+#[test]
+fn a_job_whose_task_is_unreachable_is_a_problem_until_the_agent_returns() {
+    let (mut world, mut examiner) = (world(), Examiner::default());
+    world.submit("ann", r#"{"command": ["x"]}"#);
+    let task = world.tasks.keys().next().unwrap().clone();
+    world.update(&task, TaskState::Unreachable, None);
+    world.pass(32);
+    assert_eq!(stuck(&mut examiner, &world), ["Job 1 (x) may no longer be running"]);
+    world.update(&task, TaskState::Running, None);
+    world.pass(2);
+    assert_eq!(stuck(&mut examiner, &world), [""; 0]);
+}
+
+#[test]
+fn a_job_is_a_problem_while_a_new_leader_hears_nothing_of_it() {
+    let (mut world, mut examiner) = (world(), Examiner::default());
+    world.submit("ann", r#"{"command": ["x"]}"#);
+    let mut unanswered = Batch::recover(Config::default(), &world.store, world.now).unwrap();
+    world.crash();
+    world.pass(31);
+    assert_eq!(stuck(&mut examiner, &world), [""; 0], "the master has answered");
+    unanswered.handle(world.now, Input::Tick, &mut Vec::new());
+    let [problem] = examiner.stuck(&unanswered.view(), world.now).try_into().unwrap();
+    assert!(problem.reason.starts_with("The state of 1 task has been unknown"), "{problem:?}");
 }

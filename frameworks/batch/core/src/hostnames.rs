@@ -1,0 +1,37 @@
+//! The node names of running jobs follow the hostnames of their agents.
+
+use crate::{Batch, Element, ElementId, Rank};
+use proto_types::drain::AgentNotices;
+use std::sync::Arc;
+
+impl Batch {
+    /// Notes the agents' descriptions. Jobs follow at the next tick, because every agent is described after an election.
+    pub(crate) fn note_hostnames(&mut self, all: &AgentNotices) {
+        for notice in &all.notices {
+            self.hostnames.insert(notice.agent.to_string(), notice.agent_info.hostname.clone());
+            if let Some(known) = self.known.get_mut(&notice.agent) {
+                *known = Arc::clone(&notice.agent_info);
+            }
+        }
+    }
+
+    /// Gives running jobs the hostnames that were noted.
+    pub(crate) fn follow_hostnames(&mut self) {
+        let hostnames = std::mem::take(&mut self.hostnames);
+        if hostnames.is_empty() {
+            return;
+        }
+        let new_name = |rank: &Rank| hostnames.get(&rank.agent).filter(|hostname| **hostname != rank.host);
+        let is_outdated = |element: &&Element| element.ranks.iter().any(|rank| new_name(rank).is_some());
+        let outdated = |id: &ElementId| Some((*id, self.element(*id).filter(is_outdated)?.clone()));
+        for (id, mut element) in self.attempts.keys().filter_map(outdated).collect::<Vec<_>>() {
+            for rank in &mut element.ranks {
+                if let Some(hostname) = new_name(rank) {
+                    let former = std::mem::replace(&mut rank.host, hostname.clone());
+                    rank.launch_host.get_or_insert(former);
+                }
+            }
+            self.put_element(id, element);
+        }
+    }
+}

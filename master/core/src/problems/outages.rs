@@ -1,0 +1,130 @@
+//! Servers that are down, frameworks whose instances have no leader, and frameworks without a scheduler.
+
+use super::{
+    SUBJECTS_MAX, names, on_machine,
+    schedulers::{Scheduler, Schedulers},
+    servers::{BALANCER, Server, Servers, subject},
+};
+use proto_types::{
+    FrameworkId, Now,
+    problem::{Problem, ProblemKind, Severity},
+    server::ServerKey,
+    wording::{count, shell_word, span},
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// A scheduler that restarts, or looks for a new leader, is back within this time.
+const RETURN_PATIENCE: Duration = Duration::from_secs(10);
+
+/// The roles whose instances run a framework.
+const FRAMEWORK_ROLES: [&str; 2] = ["marathon", "batch"];
+
+const DNS: &str = "dns";
+
+#[derive(Debug, Default)]
+pub(super) struct Outages {
+    /// The roles that have instances without a leader, and since when.
+    leaderless: BTreeMap<&'static str, Now>,
+}
+
+impl Outages {
+    pub(super) fn problems(&mut self, servers: &Servers, schedulers: &Schedulers, now: Now) -> Vec<Problem> {
+        let down = servers.iter().filter_map(|(key, server)| server_down(key, server, servers, schedulers));
+        let mut problems: Vec<Problem> = down.collect();
+        problems.extend(FRAMEWORK_ROLES.into_iter().filter_map(|role| self.no_leader(role, servers, schedulers, now)));
+        // A framework whose instance is listed gets no entry of its own.
+        let is_listed = |id: &FrameworkId| {
+            servers.iter().any(|(key, server)| match server.is_up() {
+                true => FRAMEWORK_ROLES.contains(&&*key.role) && server.state.framework.as_ref() == Some(id),
+                false => server.leads(id),
+            })
+        };
+        let missed = schedulers.iter().filter(|(id, scheduler)| is_missed(scheduler, now) && !is_listed(id));
+        problems.extend(missed.map(|(id, scheduler)| scheduler_away(id, scheduler)));
+        problems
+    }
+
+    fn no_leader(&mut self, role: &'static str, servers: &Servers, all: &Schedulers, now: Now) -> Option<Problem> {
+        let running = || servers.iter().filter(move |(key, server)| key.role == role && server.is_up());
+        let is_led = |server: &Server| Some(all.get(server.state.framework.as_ref()?)?.view.connected);
+        // An instance that has never led does not know its framework.
+        let is_any_led = running().any(|(_, server)| is_led(server) == Some(true));
+        let waiting: Vec<&ServerKey> =
+            running().filter(|(_, server)| !is_led(server).unwrap_or(is_any_led)).map(|(key, _)| key).collect();
+        let since = self.leaderless.remove(role).unwrap_or(now);
+        let first = waiting.first()?;
+        self.leaderless.insert(role, since);
+        (now.monotonic.since(since.monotonic) >= RETURN_PATIENCE).then(|| Problem {
+            kind: ProblemKind::ServerDown,
+            severity: Severity::Critical,
+            since: since.wall,
+            subjects: waiting.iter().copied().take(SUBJECTS_MAX).map(subject).collect(),
+            title: format!("The {role} framework has no leader"),
+            reason: format!(
+                "It runs at {}, but no instance leads and is connected to the master. No new work starts, and failed \
+                 tasks are not replaced. Read the logs, and check the ZooKeeper servers in the instances' --zk.",
+                names(waiting.iter().map(|key| key.address.as_str()))
+            ),
+            remedy: on_machine(&first.machine, &format!("journalctl -u proffer-{role}")),
+        })
+    }
+}
+
+fn server_down(key: &ServerKey, server: &Server, servers: &Servers, schedulers: &Schedulers) -> Option<Problem> {
+    let (why, since) = server.down()?;
+    let led = server.state.framework.as_ref().filter(|id| server.leads(id));
+    let led = led.and_then(|id| Some((id, schedulers.get(id)?)));
+    let is_last = || !servers.iter().any(|(other, one)| other.role == key.role && one.down().is_none());
+    let (severity, consequence) = match led {
+        Some((_, scheduler)) if scheduler.view.tasks > 0 => (Severity::Critical, without_scheduler(scheduler) + " "),
+        Some(_) => (Severity::Critical, "Its framework starts no work. ".to_owned()),
+        None if key.role == BALANCER => {
+            (Severity::Critical, "Requests to it fail, or go to outdated instances. ".to_owned())
+        }
+        None if key.role == DNS && is_last() => (Severity::Critical, "No other DNS server is running. ".to_owned()),
+        None => (Severity::Warning, String::new()),
+    };
+    let is_ambiguous = servers.iter().any(|(other, _)| other.address == key.address && other.machine != key.machine);
+    let machine = if is_ambiguous { format!(" --machine {}", shell_word(&key.machine)) } else { String::new() };
+    Some(Problem {
+        kind: ProblemKind::ServerDown,
+        severity,
+        since,
+        subjects: [subject(key)].into_iter().chain(led.map(|(id, scheduler)| scheduler.subject(id))).collect(),
+        title: format!("The {} server at {} is down", key.role, key.address),
+        reason: format!(
+            "{why} {consequence}Start `proffer {}` on {} again, or remove the server if it will not return.",
+            key.role, key.machine
+        ),
+        remedy: format!("proffer server remove {}{machine}", shell_word(&key.address)),
+    })
+}
+
+fn is_missed(scheduler: &Scheduler, now: Now) -> bool {
+    let is_away = !scheduler.view.connected && now.monotonic.since(scheduler.since.monotonic) >= RETURN_PATIENCE;
+    is_away && scheduler.view.tasks > 0 && scheduler.is_lasting()
+}
+
+fn scheduler_away(id: &FrameworkId, scheduler: &Scheduler) -> Problem {
+    Problem {
+        kind: ProblemKind::ServerDown,
+        severity: Severity::Critical,
+        since: scheduler.since.wall,
+        subjects: vec![scheduler.subject(id)],
+        title: format!("The scheduler of {} is away", scheduler.view.info.name),
+        reason: format!(
+            "{} Start the scheduler again, or remove the framework with its tasks.",
+            without_scheduler(scheduler)
+        ),
+        remedy: format!("proffer teardown {}", shell_word(id.as_str())),
+    }
+}
+
+fn without_scheduler(scheduler: &Scheduler) -> String {
+    format!(
+        "The framework has {}, and failed tasks are not replaced. After {} without a scheduler, the master kills its \
+         tasks.",
+        count(scheduler.view.tasks.into(), "task"),
+        span(scheduler.view.info.failover_timeout)
+    )
+}

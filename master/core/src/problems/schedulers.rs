@@ -1,0 +1,123 @@
+//! The schedulers of frameworks, and those that are connected but do not answer.
+
+use crate::effect::{FrameworkView, TaskView};
+use proto_types::{
+    FrameworkId, Now, TaskKey,
+    problem::{Problem, ProblemKind, Severity},
+    subject::{Subject, SubjectKind},
+    task::JOB_LABEL,
+    time::Wall,
+    wording::{count, shell_word, span},
+};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// Frameworks with a shorter failover timeout, such as that of `proffer run`, are meant to end with their scheduler.
+const FAILOVER_TIMEOUT_MIN: Duration = Duration::from_secs(60);
+
+/// A working scheduler acknowledges an update within this time.
+const ACKNOWLEDGEMENT_PATIENCE: Duration = Duration::from_secs(15);
+
+/// A scheduler may hold an offer until it expires, but not more often in a row without any answer.
+const IGNORED_OFFERS_MAX: u32 = 1;
+
+#[derive(Debug, Default)]
+pub(super) struct Schedulers {
+    frameworks: BTreeMap<FrameworkId, Scheduler>,
+    unacknowledged: BTreeMap<TaskKey, Backlog>,
+}
+
+/// The scheduler of a framework that is not removed.
+#[derive(Debug)]
+pub(super) struct Scheduler {
+    pub(super) view: Arc<FrameworkView>,
+    /// Since when it is connected, or away.
+    pub(super) since: Now,
+}
+
+/// The unacknowledged updates of a task.
+#[derive(Debug)]
+struct Backlog {
+    updates: u32,
+    /// The number of the latest update.
+    sequence: u64,
+    /// Since when none was acknowledged.
+    since: Now,
+}
+
+impl Scheduler {
+    pub(super) fn is_lasting(&self) -> bool {
+        self.view.info.failover_timeout >= FAILOVER_TIMEOUT_MIN
+    }
+
+    pub(super) fn subject(&self, id: &FrameworkId) -> Subject {
+        Subject::new(SubjectKind::Framework, id).named(&self.view.info.name)
+    }
+
+    fn stuck(&self, id: &FrameworkId, severity: Severity, since: Wall, symptom: &str) -> Problem {
+        Problem {
+            kind: ProblemKind::SchedulerStuck,
+            severity,
+            since,
+            subjects: vec![self.subject(id)],
+            title: format!("The scheduler of {} does not answer", self.view.info.name),
+            reason: format!(
+                "It is connected, but {symptom}. It may be frozen or overloaded. Read its log, or restart it."
+            ),
+            remedy: format!("proffer why {}", shell_word(id.as_str())),
+        }
+    }
+}
+
+impl Schedulers {
+    pub(super) fn get(&self, id: &FrameworkId) -> Option<&Scheduler> {
+        self.frameworks.get(id)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&FrameworkId, &Scheduler)> {
+        self.frameworks.iter()
+    }
+
+    pub(super) fn note_framework(&mut self, id: &FrameworkId, new: Option<&Arc<FrameworkView>>, now: Now) {
+        let old = self.frameworks.remove(id);
+        let Some(view) = new.filter(|view| !view.removed) else { return };
+        let is_same =
+            |old: &Scheduler| (old.view.connected, old.view.incarnation) == (view.connected, view.incarnation);
+        let since = old.filter(is_same).map_or(now, |old| old.since);
+        self.frameworks.insert(id.clone(), Scheduler { view: Arc::clone(view), since });
+    }
+
+    pub(super) fn note_task(&mut self, key: &TaskKey, new: Option<&TaskView>, now: Now) {
+        let old = self.unacknowledged.remove(key);
+        let Some(task) = new.filter(|task| task.unacknowledged > 0 && !is_ended_part_of_job(task)) else { return };
+        let (updates, sequence) = (task.unacknowledged, task.latest.sequence);
+        let is_stalled = |old: &Backlog| updates > old.updates || (updates, sequence) == (old.updates, old.sequence);
+        let since = old.filter(is_stalled).map_or(now, |old| old.since);
+        self.unacknowledged.insert(key.clone(), Backlog { updates, sequence, since });
+    }
+
+    pub(super) fn problems(&self, now: Now) -> Vec<Problem> {
+        let is_long_ago = |since: Now| now.monotonic.since(since.monotonic) >= ACKNOWLEDGEMENT_PATIENCE;
+        let mut overdue: BTreeMap<&FrameworkId, (u64, Wall)> = BTreeMap::new();
+        for (key, backlog) in self.unacknowledged.iter().filter(|(_, backlog)| is_long_ago(backlog.since)) {
+            let (tasks, since) = overdue.entry(&key.framework).or_insert((0, backlog.since.wall));
+            (*tasks, *since) = (*tasks + 1, backlog.since.wall.min(*since));
+        }
+        let problem = |(id, scheduler): (&FrameworkId, &Scheduler)| {
+            if let Some((tasks, since)) = overdue.get(id).filter(|_| is_long_ago(scheduler.since)) {
+                let severity = if scheduler.is_lasting() { Severity::Critical } else { Severity::Warning };
+                let (tasks, patience) = (count(*tasks, "task"), span(ACKNOWLEDGEMENT_PATIENCE));
+                let symptom = format!("has not acknowledged the updates of {tasks} for more than {patience}");
+                return Some(scheduler.stuck(id, severity, scheduler.since.wall.max(*since), &symptom));
+            }
+            let symptom = "lets its offers expire without an answer";
+            (scheduler.view.ignored_offers > IGNORED_OFFERS_MAX)
+                .then(|| scheduler.stuck(id, Severity::Warning, now.wall, symptom))
+        };
+        self.frameworks.iter().filter(|(_, scheduler)| scheduler.view.connected).filter_map(problem).collect()
+    }
+}
+
+/// The batch framework acknowledges the end of a task only when all tasks of its job have ended.
+fn is_ended_part_of_job(task: &TaskView) -> bool {
+    task.latest.state.is_terminal() && task.info.as_ref().is_some_and(|info| info.labels.contains_key(JOB_LABEL))
+}

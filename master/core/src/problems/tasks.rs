@@ -1,0 +1,114 @@
+//! Tasks that take too long to start or to stop.
+
+use super::{SUBJECTS_MAX, agents::Agents, names, schedulers::Schedulers};
+use crate::effect::TaskView;
+use proto_types::{
+    FrameworkId, Now, TaskKey, TaskState,
+    problem::{Problem, ProblemKind, Severity},
+    subject::Subject,
+    wording::{count, shell_word, span},
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+/// A task starts within this time. A killed task ends within this time after its drain time and grace period.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A task that may have to download an image or files starts within this time.
+const DOWNLOAD_PATIENCE: Duration = Duration::from_secs(5 * 60);
+
+/// The tasks that are starting or stopping.
+#[derive(Debug, Default)]
+pub(super) struct Tasks(BTreeMap<TaskKey, Watched>);
+
+#[derive(Debug)]
+struct Watched {
+    view: Arc<TaskView>,
+    phase: Phase,
+    since: Now,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    Starting,
+    Stopping,
+}
+
+impl Phase {
+    fn of(task: &TaskView) -> Option<Self> {
+        match task.latest.state {
+            state if state.is_terminal() || state == TaskState::Unreachable || task.is_waiting => None,
+            state if state == TaskState::Killing || task.kill.is_some() => Some(Self::Stopping),
+            TaskState::Staging | TaskState::Starting => Some(Self::Starting),
+            _ => None,
+        }
+    }
+}
+
+impl Watched {
+    fn patience(&self) -> Duration {
+        let info = self.view.info.as_deref();
+        match self.phase {
+            Phase::Starting => {
+                let has_downloads = info.is_none_or(|info| info.container.is_some() || !info.command.uris.is_empty());
+                if has_downloads || !self.view.executor.is_built_in() { DOWNLOAD_PATIENCE } else { PATIENCE }
+            }
+            Phase::Stopping => {
+                let policy =
+                    self.view.kill.unwrap_or_default().or(info.map(|info| info.kill_policy).unwrap_or_default());
+                [policy.drain, policy.grace].into_iter().flatten().fold(PATIENCE, Duration::saturating_add)
+            }
+        }
+    }
+}
+
+impl Tasks {
+    pub(super) fn note(&mut self, key: &TaskKey, new: Option<&Arc<TaskView>>, now: Now) {
+        let old = self.0.remove(key);
+        let Some((view, phase)) = new.and_then(|view| Some((view, Phase::of(view)?))) else { return };
+        // A shorter policy counts from the kill that has set it.
+        let since = old.filter(|old| old.phase == phase && old.view.kill == view.kill).map_or(now, |old| old.since);
+        self.0.insert(key.clone(), Watched { view: Arc::clone(view), phase, since });
+    }
+
+    /// One problem per framework and phase. An agent that is away is a problem of its own, so its tasks are left out.
+    pub(super) fn problems(&self, agents: &Agents, schedulers: &Schedulers, now: Now) -> Vec<Problem> {
+        let mut groups: BTreeMap<(&FrameworkId, Phase), Vec<(&TaskKey, &Watched)>> = BTreeMap::new();
+        for (key, task) in &self.0 {
+            if now.monotonic.since(task.since.monotonic) >= task.patience() && !agents.is_away(&task.view.agent) {
+                groups.entry((&key.framework, task.phase)).or_default().push((key, task));
+            }
+        }
+        let name = |id| schedulers.get(id).map_or(FrameworkId::as_str(id), |scheduler| &scheduler.view.info.name);
+        groups.into_iter().filter_map(|((framework, _), tasks)| problem(name(framework), &tasks)).collect()
+    }
+}
+
+fn problem(framework: &str, tasks: &[(&TaskKey, &Watched)]) -> Option<Problem> {
+    let (key, oldest) = tasks.iter().min_by_key(|(_, task)| task.since.monotonic)?;
+    let (verb, state, advice) = match oldest.phase {
+        Phase::Starting => ("start", "has been starting", "A download, the Docker engine or the executor may hang."),
+        Phase::Stopping => ("stop", "has been stopping", "Its processes, the Docker engine or the executor may hang."),
+    };
+    let hosts: BTreeSet<&str> = tasks.iter().map(|(_, task)| task.view.hostname.as_str()).collect();
+    let (title, others) = match tasks.len() as u64 {
+        1 => (format!("Task {} of {framework} does not {verb}", key.task), String::new()),
+        all => (
+            format!("{} of {framework} do not {verb}", count(all, "task")),
+            format!(" The tasks are on {}.", names(hosts.into_iter())),
+        ),
+    };
+    let (task, host, patience) = (&key.task, &oldest.view.hostname, span(oldest.patience()));
+    Some(Problem {
+        kind: ProblemKind::TaskStuck,
+        severity: Severity::Warning,
+        since: oldest.since.wall,
+        subjects: tasks.iter().take(SUBJECTS_MAX).map(|(key, _)| Subject::task(key)).collect(),
+        title,
+        reason: format!("{task} {state} on {host} for more than {patience}. {advice}{others}"),
+        remedy: format!("proffer why {}", shell_word(&key.to_string())),
+    })
+}
