@@ -1,6 +1,7 @@
 //! What breaks, and when.
 
 use crate::{
+    behaviour::Behaviour,
     hosts::{AgentIndex, FrameworkIndex, Host, MasterIndex, SchedulerIndex},
     kernel::Event,
     masters::MasterState,
@@ -58,6 +59,10 @@ pub enum Fault {
     Balancer,
     /// An operator drains an agent without a deadline, lets its jobs finish, and reactivates it later.
     Drain(AgentIndex),
+    /// An agent process restarts with another hostname. Its tasks keep running.
+    NewAddress(AgentIndex),
+    /// The batch framework's store is backed up, and restored when the fault is over.
+    Restore(FrameworkIndex),
 }
 
 macro_rules! kinds {
@@ -128,11 +133,16 @@ kinds! {
     Balancer = "balancer",
     /// Operators drain agents without a deadline. The last two agents always stay in use.
     Drain = "drain",
+    /// Agents restart with other addresses.
+    Address = "address",
+    /// The batch framework's store is restored from a backup.
+    Restore = "restore",
 }
 
 impl FaultKind {
     /// The kinds that end no task by themselves.
-    pub const GENTLE: [Self; 5] = [Self::Network, Self::Master, Self::Failover, Self::Balancer, Self::Drain];
+    pub const GENTLE: [Self; 6] =
+        [Self::Network, Self::Master, Self::Failover, Self::Balancer, Self::Drain, Self::Address];
 }
 
 impl fmt::Display for FaultKind {
@@ -238,6 +248,8 @@ impl World {
                 let durable: Vec<_> = all.filter(|(_, one)| one.behaviour.is_durable()).collect();
                 Fault::Failover(chance.pick(&durable)?.0)
             }
+            FaultKind::Address => Fault::NewAddress(agent),
+            FaultKind::Restore => Fault::Restore(self.framework_with(&Behaviour::Jobs)?),
             FaultKind::Balancer => self.balancer.as_ref().map(|_| Fault::Balancer)?,
             FaultKind::Drain => {
                 Fault::Drain(AgentIndex(agent.0.checked_rem((self.agents.len() as u32).checked_sub(2)?)?))
@@ -361,6 +373,15 @@ impl World {
                 let length = self.draw_length(5_000, 90_000);
                 self.kernel.after(length, Event::FaultOver(fault));
             }
+            Fault::NewAddress(index) => {
+                self.strike(Fault::AgentCrash(index));
+                self.agent_mut(index).info.hostname = format!("host{}", self.agents.len() as u64 + self.faults);
+            }
+            Fault::Restore(framework) => {
+                self.back_up(framework);
+                let length = self.draw_length(1_000, 20_000);
+                self.kernel.after(length, Event::FaultOver(fault));
+            }
             Fault::Balancer => self.disturb_balancer(),
             Fault::SlowDisk => {
                 self.slow_disk = true;
@@ -458,6 +479,7 @@ impl World {
             Fault::MasterCut(index) => {
                 self.clients().into_iter().for_each(|host| self.heal_between(host, Host::Master(index)));
             }
+            Fault::Restore(framework) => self.restore(framework),
             Fault::EnsembleLost(_) => self.restore_ensemble(),
             _ => {}
         }
@@ -504,6 +526,8 @@ impl Fault {
             Self::Failover(_) => FaultKind::Failover,
             Self::Balancer => FaultKind::Balancer,
             Self::Drain(_) => FaultKind::Drain,
+            Self::NewAddress(_) => FaultKind::Address,
+            Self::Restore(_) => FaultKind::Restore,
         }
     }
 }

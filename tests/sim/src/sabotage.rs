@@ -129,22 +129,32 @@ switches! {
     DrainPolicyIgnored = "drain-policy-ignored" found by DrainsLeaveTasksToTheirFrameworks,
     /// marathon-lite takes the deadline of every drain for reached.
     DrainHurried = "drain-hurried" found by MinimumHealthCapacityIsKept,
+    /// marathon-lite does not learn that an agent has a new address.
+    NewAddressIgnored = "new-address-ignored" found by EveryAppHasItsInstances | HaproxyServesTheHealthyInstances,
     /// The batch framework answers before the job is stored.
     JobAcknowledgedBeforePersist = "job-acknowledged-before-persist" found by NoAcknowledgedJobIsLost,
     /// The batch framework launches an attempt before it is stored.
-    JobLaunchedBeforePersist = "job-launched-before-persist" found by TaskIdsNeverRepeat,
+    JobLaunchedBeforePersist = "job-launched-before-persist"
+        found by TaskIdsNeverRepeat | OnlyARestoreHoldsTheQueue,
     /// A new leader of the batch framework does not read the last job number.
     JobNumberForgotten = "job-number-forgotten" found by JobNumbersNeverRepeat | NoAcknowledgedJobIsLost,
     /// The batch framework takes some finished tasks for lost.
     FinishedTakenForLost = "finished-taken-for-lost" found by EveryElementRunsOnce,
     /// The batch framework never learns that a task has finished.
     JobEndIgnored = "job-end-ignored" found by EveryJobEnds,
+    /// The batch framework is not told that its store was restored.
+    RestoreUnnoticed = "restore-unnoticed"
+        found by TheQueueWaitsAfterARestore | JobNumbersNeverRepeat | TaskIdsNeverRepeat | EveryElementRunsOnce,
+    /// After a restore, the batch framework does not learn which tasks have run since the backup.
+    RestoreEvidenceLost = "restore-evidence-lost" found by EveryElementRunsOnce,
     /// haproxy-gen ignores health checks.
     UnhealthyInstanceServed = "unhealthy-instance-served" found by OnlyHealthyInstancesGetTraffic,
     /// haproxy-gen lets instances stop without waiting for their sessions.
     InstanceReleasedInUse = "instance-released-in-use" found by NoInstanceIsReleasedInUse,
     /// haproxy-gen leaves the servers of ended instances in HAProxy.
     ServerNotRemoved = "server-not-removed" found by HaproxyServesTheHealthyInstances,
+    /// haproxy-gen does not remember which app had a port first.
+    PortOwnerForgotten = "port-owner-forgotten" found by AnAppKeepsItsPort,
 }
 
 impl fmt::Display for Switch {
@@ -174,36 +184,6 @@ impl Switch {
         settings.sabotage = Some(self);
         settings.rest_within = Duration::from_secs(120);
         settings
-    }
-
-    /// The world for a rule of marathon-lite, haproxy-gen or the batch framework.
-    fn durable_world(self, seed: u64) -> Option<Settings> {
-        let (marathon, batch) = (("marathon", "services", Behaviour::Marathon), ("jobs", "jobs", Behaviour::Jobs));
-        let (framework, faults): (_, &[FaultKind]) = match self {
-            Self::AppAcknowledgedBeforePersist | Self::InstanceIdsRepeat => (marathon, &[FaultKind::Failover]),
-            Self::DrainPolicyIgnored | Self::DrainHurried => (marathon, &[FaultKind::Drain]),
-            Self::MinimumHealthIgnored
-            | Self::InstanceEndIgnored
-            | Self::UnhealthyInstanceServed
-            | Self::InstanceReleasedInUse
-            | Self::ServerNotRemoved => (marathon, &[]),
-            Self::JobAcknowledgedBeforePersist | Self::JobLaunchedBeforePersist | Self::JobNumberForgotten => {
-                (batch, &[FaultKind::Failover])
-            }
-            Self::FinishedTakenForLost | Self::JobEndIgnored => (batch, &[]),
-            _ => return None,
-        };
-        let mut settings =
-            Settings::small(seed, vec![framework], Duration::from_secs(60), faults.iter().copied().collect());
-        (settings.masters, settings.agents) = (1, 4);
-        settings.fault_mean = Duration::from_secs(15);
-        if matches!(
-            self,
-            Self::AppAcknowledgedBeforePersist | Self::JobAcknowledgedBeforePersist | Self::JobLaunchedBeforePersist
-        ) {
-            settings.fatal_write_one_in = 3;
-        }
-        Some(settings)
     }
 
     fn basic_world(self, seed: u64) -> Settings {

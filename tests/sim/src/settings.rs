@@ -45,6 +45,8 @@ pub struct Settings {
     pub session_timeout: Duration,
     /// Between two faults of a kind, in the mean, in a world of one.
     pub fault_mean: Duration,
+    /// The mean time between two requests to marathon-lite, and between two to the batch framework.
+    pub request_mean: Duration,
     /// A framework's leader dies in one of so many writes, which is then stored or not; 0: in none.
     pub fatal_write_one_in: u32,
     /// Whether frameworks that are removed come again as new ones.
@@ -164,6 +166,7 @@ impl Settings {
             think_time: (Duration::from_millis(1), Duration::from_millis(300)),
             session_timeout: Duration::from_secs(10),
             fault_mean: Duration::from_secs(40),
+            request_mean: Duration::from_secs(5),
             fatal_write_one_in,
             frameworks_return: true,
             compacts: true,
@@ -195,8 +198,15 @@ impl Settings {
     /// Between two faults of a kind, in the mean.
     pub(crate) fn fault_interval(&self, kind: FaultKind) -> Duration {
         let per_agent = matches!(kind, FaultKind::Agent | FaultKind::Reboot | FaultKind::Cut | FaultKind::Executor);
-        let rare =
-            matches!(kind, FaultKind::Mass | FaultKind::Lost | FaultKind::Log | FaultKind::Clock | FaultKind::Ensemble);
+        let rare = matches!(
+            kind,
+            FaultKind::Mass
+                | FaultKind::Lost
+                | FaultKind::Log
+                | FaultKind::Clock
+                | FaultKind::Ensemble
+                | FaultKind::Restore
+        );
         let mean = self.fault_mean;
         if per_agent && self.agents > 10 {
             return (mean * 4 / self.agents).max(Duration::from_millis(500));

@@ -128,6 +128,10 @@ invariants! {
     JobNumbersNeverRepeat = "job_numbers_never_repeat",
     /// Every element of a job runs exactly once, unless it is lost, retried, requeued or cancelled.
     EveryElementRunsOnce = "every_element_runs_once",
+    /// After a restore, no job starts until an operator releases the queue.
+    TheQueueWaitsAfterARestore = "the_queue_waits_after_a_restore",
+    /// The batch framework takes no failover for a restore.
+    OnlyARestoreHoldsTheQueue = "only_a_restore_holds_the_queue",
     /// haproxy-gen can read marathon-lite's events and answers, and HAProxy accepts its commands.
     HaproxyGenUnderstandsItsPeers = "haproxy_gen_understands_its_peers",
     /// An instance gets traffic only after it has passed a health check.

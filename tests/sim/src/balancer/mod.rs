@@ -121,6 +121,9 @@ impl World {
         process.source.follow(self.marathon())?;
         let Some(apps) = process.source.apps() else { return Ok(BTreeSet::new()) };
         memory.options.healthy_only = !self.sabotages(Switch::UnhealthyInstanceServed);
+        if self.sabotages(Switch::PortOwnerForgotten) {
+            memory.options.owners = Default::default();
+        }
         let Process { drains, departures, composed, .. } = process;
         let next = compose(apps, &mut memory.options, composed.take())?;
         let Composed { apps, model, rendered } = &*composed.insert(next);
@@ -192,6 +195,7 @@ fn compose(apps: Apps, options: &mut Options, last: Option<Composed>) -> Result<
     options.hosts = hosts_named(&apps).into_iter().filter_map(|host| Some((host.to_owned(), resolve(host)?))).collect();
     let model = build(&apps, options).model;
     options.assigned.clone_from(&model.assigned);
+    options.owners.clone_from(&model.owners);
     let render = || Renderer::new(BTreeMap::new())?.render(&model, &Params::default());
     let rendered = last.filter(|last| last.model == model).map_or_else(render, |last| Ok(last.rendered));
     Ok(Composed { apps, model, rendered: rendered.map_err(|error| error.to_string())? })

@@ -2,7 +2,9 @@
 
 use super::Checker;
 use crate::{executors::PLAN_VARIABLE, violation::Invariant, world::World};
-use batch_core::{Answer, Body, Command, ElementId, Input, JobId, Outcome, RankId, RequestId, Spec, View};
+use batch_core::{
+    Answer, Body, Command, ElementId, Input, JobId, Outcome, RankId, RequestId, RestoreCheck, Spec, View,
+};
 use proto_types::{TaskId, TaskState, status::Reason};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,10 +13,24 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct JobBook {
     /// The jobs whose submission was acknowledged.
     pub submitted: BTreeMap<JobId, Spec>,
+    /// The numbers of all jobs that were acknowledged, also of those that a restore has removed.
+    numbers: BTreeSet<JobId>,
+    queue: Queue,
     unanswered: BTreeMap<RequestId, Spec>,
     cancelled: BTreeSet<JobId>,
     requeues: BTreeMap<JobId, u32>,
     attempts: BTreeMap<ElementId, BTreeMap<u32, Attempt>>,
+}
+
+/// Where the queue stands with restores.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Queue {
+    #[default]
+    NeverRestored,
+    /// The store is restored, and no leader has read it yet.
+    Restored,
+    Held,
+    Released,
 }
 
 /// One attempt at an element, with the ranks of its tasks.
@@ -63,13 +79,30 @@ impl Checker {
         match command {
             Command::Submit { spec, .. } => drop(self.jobs.unanswered.insert(request, Spec::clone(spec))),
             Command::Cancel { job, .. } => drop(self.jobs.cancelled.insert(*job)),
+            Command::ReleaseQueue if self.jobs.queue == Queue::NeverRestored => {
+                let detail = "the queue is held, and there was no restore".to_owned();
+                self.violate(Invariant::OnlyARestoreHoldsTheQueue, detail);
+            }
+            Command::ReleaseQueue => self.jobs.queue = Queue::Released,
             Command::Requeue { job, .. } => *self.jobs.requeues.entry(*job).or_default() += 1,
             _ => {}
         }
     }
 
+    /// The store was replaced by a backup. If results may be lost with it, every element may run once more.
+    pub fn batch_restored(&mut self, may_lose_results: bool) {
+        self.jobs.queue = Queue::Restored;
+        for attempt in self.jobs.attempts.values_mut().flat_map(BTreeMap::values_mut) {
+            attempt.is_lost |= may_lose_results;
+        }
+    }
+
     /// A new leader has read the store.
     pub fn batch_recovered(&mut self, view: &View) {
+        if self.jobs.queue == Queue::Restored {
+            self.jobs.queue = Queue::Held;
+            self.jobs.submitted.retain(|id, _| view.jobs.contains_key(id));
+        }
         if let Some(detail) = self.jobs.first_lost(view) {
             self.violate(Invariant::NoAcknowledgedJobIsLost, detail);
         }
@@ -77,11 +110,19 @@ impl Checker {
 
     /// The session reports something to the batch framework. Other invariants check that these reports are true.
     pub fn batch_hears(&mut self, input: &Input) {
-        let (task, state, reason) = match input {
-            Input::Update(status) => (&status.task, status.state, status.reason),
-            Input::Rejected { task, .. } => (task, TaskState::Dropped, None),
-            _ => return,
-        };
+        match input {
+            Input::Update(status) => self.note_report(&status.task, status.state, status.reason),
+            Input::Rejected { task, .. } => self.note_report(task, TaskState::Dropped, None),
+            Input::RestoreCheck(RestoreCheck::Evidence(evidence)) => {
+                for status in evidence.tasks.iter().map(|task| &task.status) {
+                    self.note_report(&status.task, status.state, status.reason);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn note_report(&mut self, task: &TaskId, state: TaskState, reason: Option<Reason>) {
         let Some((id, attempt)) = self.jobs.attempt(task) else { return };
         match (state, reason) {
             (TaskState::Staging | TaskState::Starting | TaskState::Running | TaskState::Killing, _) => {}
@@ -104,9 +145,10 @@ impl Checker {
             }
             Body::Reply(request, Ok(Answer::Submitted(id))) => {
                 let Some(spec) = self.jobs.unanswered.remove(request) else { return };
-                if let Some(other) = self.jobs.submitted.insert(*id, spec) {
-                    self.violate(Invariant::JobNumbersNeverRepeat, format!("{id} is the number of {} too", other.name));
+                if !self.jobs.numbers.insert(*id) {
+                    self.violate(Invariant::JobNumbersNeverRepeat, format!("{} gets {id} again", spec.name));
                 }
+                self.jobs.submitted.insert(*id, spec);
             }
             _ => {}
         }
@@ -116,6 +158,10 @@ impl Checker {
         let Some((id, attempt)) = self.jobs.attempt(task) else { return };
         if !attempt.launched.insert(id.rank) {
             self.violate(Invariant::TaskIdsNeverRepeat, format!("{task} is launched again"));
+        }
+        if self.jobs.queue == Queue::Held {
+            let detail = format!("{task} is launched before the queue is released");
+            self.violate(Invariant::TheQueueWaitsAfterARestore, detail);
         }
         if let Some(why) = self.jobs.judge_launch(id) {
             self.violate(Invariant::EveryElementRunsOnce, format!("{task} is launched {why}"));

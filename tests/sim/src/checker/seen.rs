@@ -12,8 +12,20 @@ impl Checker {
         self.registry.gone().any(|agent| self.identities.get(agent) == Some(&started))
     }
 
-    /// A scheduler sees a report on a task.
-    pub fn scheduler_sees(&mut self, index: SchedulerIndex, framework: &FrameworkId, update: &TaskStatus) {
+    /// A scheduler acknowledges an update explicitly.
+    pub fn scheduler_acknowledges(&mut self, key: &TaskKey, sequence: u64) {
+        let Some(record) = self.evidence.tasks.get_mut(key) else { return };
+        record.end_acknowledged |= record.over.is_some_and(|over| over.sequence == 0 || over.sequence == sequence);
+    }
+
+    /// A scheduler sees a report on a task. `is_durable`: its framework has stored state.
+    pub fn scheduler_sees(
+        &mut self,
+        index: SchedulerIndex,
+        framework: &FrameworkId,
+        update: &TaskStatus,
+        is_durable: bool,
+    ) {
         let key = TaskKey { framework: framework.clone(), task: update.task.clone() };
         let given_up = self.is_given_up(&key);
         let record = self.evidence.tasks.entry(key.clone()).or_default();
@@ -32,7 +44,14 @@ impl Checker {
         // knowing it told it so; to the next scheduler it is unknown.
         let forgotten =
             state == TaskState::Unknown && record.over.is_some_and(|over| over.by != index) && !record.runs();
-        if again || forgotten {
+        // A scheduler with stored state also asks about ends that an earlier one saw: those of a pod's containers, those
+        // that were not stored, and all after a restore. The master can only repeat an end that an agent still holds.
+        let is_masters = update.sequence == 0 || update.sequence >= MASTER_SEQUENCES;
+        let is_held = record.end_made.is_some() && !record.end_acknowledged && !given_up;
+        let is_away = matches!(state, TaskState::Unreachable | TaskState::GoneByOperator);
+        let is_asked_again =
+            is_durable && is_masters && record.over.is_some_and(|over| over.by != index) && (!is_held || is_away);
+        if again || forgotten || is_asked_again {
             return;
         }
         if let Some(over) = record.over

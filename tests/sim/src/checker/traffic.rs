@@ -77,22 +77,26 @@ impl Checker {
     }
 }
 
-/// HAProxy has a backend for each app and no other. Its name leads there, and its servers are the running instances.
+/// HAProxy has a backend for each app and no other; apps that want the same port count as one. The app's host name
+/// leads there, and its servers are the running instances.
 pub(super) fn haproxy_serves_the_healthy_instances(world: &World) -> Option<String> {
     let (haproxy, (_, view)) = (&world.balancer.as_ref()?.haproxy, world.marathon()?);
     let backends = &haproxy.running.backends;
-    if backends.len() != view.root.apps_len() {
-        return Some(format!("HAProxy has {backends:?} for {} apps", view.root.apps_len()));
+    let claims = view.root.apps().map(|app| app.labels.get("HAPROXY_0_PORT").map_or(app.id.as_str(), String::as_str));
+    let claims: BTreeSet<&str> = claims.collect();
+    let served =
+        view.root.apps().filter_map(|app| Some((app, backend_of(haproxy, &AppId::new(app.id.as_str()).ok()?)?.0)));
+    let served: Vec<_> = served.collect();
+    if backends.len() != claims.len() || served.len() != claims.len() {
+        return Some(format!("HAProxy has {backends:?} for {claims:?}"));
     }
     let running = running_by_app(world);
-    view.root.apps().find_map(|app| {
-        let Some((backend, _)) = backend_of(haproxy, &AppId::new(app.id.as_str()).ok()?) else {
-            return Some(format!("{} has no backend among {backends:?}", app.id));
-        };
-        let name = app.labels.get("HAPROXY_0_VHOST")?;
-        let routed = haproxy.running.maps.get(&Map::Domains).and_then(|domains| domains.get(name)?.first());
-        if routed != Some(backend) {
-            return Some(format!("{name} leads to {routed:?}, not to {backend}"));
+    served.into_iter().find_map(|(app, backend)| {
+        if let Some(name) = app.labels.get("HAPROXY_0_VHOST") {
+            let routed = haproxy.running.maps.get(&Map::Domains).and_then(|domains| domains.get(name)?.first());
+            if routed != Some(backend) {
+                return Some(format!("{name} leads to {routed:?}, not to {backend}"));
+            }
         }
         let tasks = running.get(&app.id).into_iter().flatten();
         let mut wanted: Vec<_> = tasks

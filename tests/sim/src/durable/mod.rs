@@ -7,6 +7,7 @@
 mod batch;
 mod marathon;
 mod probes;
+mod restore;
 mod sabotage;
 mod term;
 
@@ -80,6 +81,7 @@ impl World {
             Ok(core) => self.scheduler_mut(index).term = Some(Box::new(Term::new(core))),
             Err(why) => return self.checker.violate(Invariant::StoredStateCanBeRead, format!("{index}: {why}")),
         }
+        self.give_batch(index, batch_core::Input::RestoreCheck(batch_core::RestoreCheck::Begin));
         self.kernel.after(TICK, Event::Term(index, self.scheduler(index).life, TermEvent::Tick));
     }
 
@@ -102,6 +104,7 @@ impl World {
                 self.give_marathon(index, marathon_lite_core::scheduler::Input::Tick);
                 self.give_batch(index, batch_core::Input::Tick);
                 self.run_probes(index);
+                self.send_evidence(index);
             }
         }
         self.settle_term(index);

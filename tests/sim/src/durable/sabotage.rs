@@ -1,14 +1,55 @@
-//! The sabotage switches of marathon-lite and the batch framework.
+//! The sabotage switches of marathon-lite and the batch framework, and the worlds in which they matter.
 
-use crate::{sabotage::Switch, schedulers::Objects, world::World};
-use durable_core::Effect;
+use crate::{
+    behaviour::Behaviour, faults::FaultKind, sabotage::Switch, schedulers::Objects, settings::Settings, world::World,
+};
+use batch_core::RestoreCheck;
+use durable_core::{Effect, RESTORED_KEY};
 use marathon_lite_core::scheduler::{self as marathon, Command, Edit};
 use proto_types::{TaskState, time::Wall};
+use std::time::Duration;
+
+impl Switch {
+    /// The world for a rule of marathon-lite, haproxy-gen or the batch framework.
+    pub(crate) fn durable_world(self, seed: u64) -> Option<Settings> {
+        let (marathon, batch) = (("marathon", "services", Behaviour::Marathon), ("jobs", "jobs", Behaviour::Jobs));
+        let (framework, fault) = match self {
+            Self::AppAcknowledgedBeforePersist | Self::InstanceIdsRepeat => (marathon, Some(FaultKind::Failover)),
+            Self::DrainPolicyIgnored | Self::DrainHurried => (marathon, Some(FaultKind::Drain)),
+            Self::NewAddressIgnored => (marathon, Some(FaultKind::Address)),
+            Self::MinimumHealthIgnored
+            | Self::InstanceEndIgnored
+            | Self::UnhealthyInstanceServed
+            | Self::InstanceReleasedInUse
+            | Self::ServerNotRemoved
+            | Self::PortOwnerForgotten => (marathon, None),
+            Self::JobAcknowledgedBeforePersist | Self::JobLaunchedBeforePersist | Self::JobNumberForgotten => {
+                (batch, Some(FaultKind::Failover))
+            }
+            Self::RestoreUnnoticed | Self::RestoreEvidenceLost => (batch, Some(FaultKind::Restore)),
+            Self::FinishedTakenForLost | Self::JobEndIgnored => (batch, None),
+            _ => return None,
+        };
+        let mut settings = Settings::small(seed, vec![framework], Duration::from_secs(60), fault.into_iter().collect());
+        (settings.masters, settings.agents) = (1, 4);
+        settings.fault_mean = Duration::from_secs(if fault == Some(FaultKind::Restore) { 4 } else { 15 });
+        settings.request_mean = Duration::from_secs(3);
+        if matches!(
+            self,
+            Self::AppAcknowledgedBeforePersist | Self::JobAcknowledgedBeforePersist | Self::JobLaunchedBeforePersist
+        ) {
+            settings.fatal_write_one_in = 3;
+        }
+        Some(settings)
+    }
+}
 
 impl World {
     pub(super) fn tamper_objects(&self, mut objects: Objects) -> Objects {
         if self.sabotages(Switch::JobNumberForgotten) {
             objects.remove("last");
+        } else if self.sabotages(Switch::RestoreUnnoticed) {
+            objects.remove(RESTORED_KEY);
         }
         objects
     }
@@ -31,6 +72,9 @@ impl World {
                 let drains = all.notices.iter_mut().filter_map(|notice| notice.drain.as_mut());
                 drains.for_each(|drain| drain.deadline = Some(Wall(0)));
             }
+            (Some(Switch::NewAddressIgnored), marathon::Input::AgentNotices(all)) => {
+                all.notices.retain(|notice| notice.drain.is_some());
+            }
             _ => {}
         }
         input
@@ -43,6 +87,11 @@ impl World {
     }
 
     pub(super) fn tamper_batch_input(&mut self, mut input: batch_core::Input) -> batch_core::Input {
+        if let batch_core::Input::RestoreCheck(RestoreCheck::Evidence(evidence)) = &mut input
+            && matches!(self.settings.sabotage, Some(Switch::RestoreUnnoticed | Switch::RestoreEvidenceLost))
+        {
+            evidence.tasks.clear();
+        }
         if let batch_core::Input::Update(status) = &mut input
             && status.state == TaskState::Finished
         {

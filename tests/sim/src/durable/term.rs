@@ -1,6 +1,7 @@
 //! A core with its pending writes. Deeds and views wait until the commits before them are stored.
 
 use super::probes::Probes;
+use crate::time::Time;
 use batch_core::Batch;
 use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
 use marathon_lite_core::scheduler::{self as marathon, Marathon};
@@ -34,6 +35,8 @@ pub struct Term {
     pub shown: View,
     pub(super) core: Core,
     pub(super) probes: Probes,
+    /// Since when the batch framework has waited for evidence about a restore.
+    pub(super) checks_since: Option<Time>,
     views: VecDeque<(CommitNumber, View)>,
     held: VecDeque<(Option<CommitNumber>, Deed)>,
     unsent: Vec<ObjectWrite>,
@@ -57,6 +60,7 @@ impl Term {
             shown: core.view(),
             core,
             probes: Probes::default(),
+            checks_since: None,
             views: VecDeque::new(),
             held: VecDeque::new(),
             unsent: Vec::new(),

@@ -11,7 +11,7 @@ use crate::{
     world::World,
 };
 use framework_core::{CallEnd, CallId, Input, UserCall};
-use proto_types::{KillPolicy, SessionId, TaskId, TaskState, reconcile::Query, scheduling::Call};
+use proto_types::{KillPolicy, SessionId, TaskId, TaskKey, TaskState, reconcile::Query, scheduling::Call};
 use std::time::Duration;
 
 impl World {
@@ -92,6 +92,11 @@ impl World {
             UserCall::Decline { offers, .. } => {
                 for offer in offers {
                     host.offers.remove(offer);
+                }
+            }
+            UserCall::Acknowledge { task, sequence } => {
+                if let Some(framework) = self.frameworks[host.framework.0 as usize].id.clone() {
+                    self.checker.scheduler_acknowledges(&TaskKey { framework, task: task.clone() }, *sequence);
                 }
             }
             UserCall::Suppress(_) => host.suppressed = true,

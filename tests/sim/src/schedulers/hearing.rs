@@ -144,7 +144,7 @@ impl World {
         let reason = update.reason.map_or(String::new(), |reason| format!(" ({reason:?})"));
         self.kernel.note(format_args!("{index} sees {}{reason}", brief::status(update)));
         let Some(id) = self.framework(owner).id.clone() else { return };
-        self.checker.scheduler_sees(index, &id, update);
+        self.checker.scheduler_sees(index, &id, update, self.frameworks[owner.0 as usize].behaviour.is_durable());
         self.framework_mut(owner).see(&update.task, update.state, now);
     }
 }

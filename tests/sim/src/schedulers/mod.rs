@@ -51,6 +51,8 @@ pub struct FrameworkHost {
     pub over: bool,
     /// Its stored state.
     pub objects: Objects,
+    /// A copy of its stored state that is about to be restored.
+    pub backup: Option<Objects>,
 }
 
 /// A task as its framework knows it.
@@ -115,6 +117,7 @@ impl FrameworkHost {
             active: 0,
             over: false,
             objects: Objects::new(),
+            backup: None,
         }
     }
 

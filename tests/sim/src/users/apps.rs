@@ -15,13 +15,29 @@ struct Template {
     minimum_health: f64,
     over_capacity: f64,
     drain_seconds: u32,
+    /// An instance is killed after so many failed probes; 0: never.
+    failures_max: u32,
+    /// The port that it asks of HAProxy, in conflict with another app. Without one, it has a host name.
+    port: Option<u16>,
 }
 
-const TEMPLATES: [Template; 4] = [
-    Template { id: "/web", is_pod: false, minimum_health: 1.0, over_capacity: 1.0, drain_seconds: 30 },
-    Template { id: "/shop/api", is_pod: false, minimum_health: 0.5, over_capacity: 0.0, drain_seconds: 10 },
-    Template { id: "/shop/cart", is_pod: false, minimum_health: 1.0, over_capacity: 0.0, drain_seconds: 0 },
-    Template { id: "/pod", is_pod: true, minimum_health: 1.0, over_capacity: 0.5, drain_seconds: 0 },
+const APP: Template = Template {
+    id: "/web",
+    is_pod: false,
+    minimum_health: 1.0,
+    over_capacity: 1.0,
+    drain_seconds: 30,
+    failures_max: 3,
+    port: None,
+};
+
+const TEMPLATES: [Template; 6] = [
+    APP,
+    Template { id: "/shop/api", minimum_health: 0.5, over_capacity: 0.0, drain_seconds: 10, ..APP },
+    Template { id: "/shop/cart", over_capacity: 0.0, drain_seconds: 0, failures_max: 0, ..APP },
+    Template { id: "/left", port: Some(9000), failures_max: 0, ..APP },
+    Template { id: "/right", port: Some(9000), ..APP },
+    Template { id: "/pod", is_pod: true, over_capacity: 0.5, ..APP },
 ];
 
 const INSTANCES_MAX: u64 = 4;
@@ -70,16 +86,23 @@ impl Template {
     }
 
     fn app(&self, Definition { command, instances }: &Definition) -> Value {
+        let (label, value) = match self.port {
+            Some(port) => ("HAPROXY_0_PORT", port.to_string()),
+            None => ("HAPROXY_0_VHOST", format!("{}.test", self.id[1..].replace('/', "-"))),
+        };
         json!({
             "id": self.id, "cmd": command, "instances": instances, "cpus": 0.25, "mem": 64,
             "portDefinitions": [{"port": 0}],
             "labels": {
                 "command": command,
                 "HAPROXY_GROUP": "external",
-                "HAPROXY_0_VHOST": format!("{}.test", self.id[1..].replace('/', "-")),
+                label: value,
                 "PROFFER_DRAIN_SECONDS": self.drain_seconds.to_string(),
             },
-            "healthChecks": [{"protocol": "TCP", "intervalSeconds": 2, "timeoutSeconds": 1, "gracePeriodSeconds": 20}],
+            "healthChecks": [{
+                "protocol": "TCP", "intervalSeconds": 2, "timeoutSeconds": 1, "gracePeriodSeconds": 20,
+                "maxConsecutiveFailures": self.failures_max,
+            }],
             "maxLaunchDelaySeconds": 10,
             "upgradeStrategy": self.upgrade_strategy(),
             "unreachableStrategy": unreachable_strategy(),

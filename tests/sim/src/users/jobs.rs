@@ -1,4 +1,4 @@
-//! A user who submits, cancels and requeues jobs.
+//! A user who submits, cancels and requeues jobs, and releases the queue after a restore.
 
 use crate::{chance::Chance, executors::PLAN_VARIABLE, kernel::Event, world::World};
 use batch_core::{ANONYMOUS, Command, JobId, RequestId, Spec};
@@ -8,15 +8,17 @@ const UNENDED_MAX: usize = 12;
 
 impl World {
     pub(crate) fn on_job_user_acts(&mut self) {
-        if self.behaving {
-            return;
-        }
         self.plan_request(Event::JobUserActs);
         let Some((_, view)) = self.batch() else { return };
-        let unended: Vec<JobId> = view.unended().map(|job| job.id).collect();
+        let (unended, is_held): (Vec<JobId>, _) = (view.unended().map(|job| job.id).collect(), view.restore.is_held());
         let request = self.next_request();
         let chance = &mut self.kernel.chances.users;
         let command = match (chance.pick(&unended).copied(), chance.below(8)) {
+            _ if is_held => {
+                self.kernel.note(format_args!("request {request}: release the queue"));
+                Command::ReleaseQueue
+            }
+            _ if self.behaving => return,
             (Some(job), 0) => {
                 self.kernel.note(format_args!("request {request}: cancel job {job}"));
                 Command::Cancel { job, elements: None }

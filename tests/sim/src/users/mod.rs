@@ -6,10 +6,6 @@ mod jobs;
 pub use apps::Definition;
 
 use crate::{behaviour::Behaviour, kernel::Event, world::World};
-use std::time::Duration;
-
-/// The mean time between two requests to one framework.
-const PAUSE: Duration = Duration::from_secs(6);
 
 impl World {
     /// Plans the first requests to the frameworks that this world has.
@@ -23,7 +19,7 @@ impl World {
     }
 
     fn plan_request(&mut self, event: Event) {
-        let pause = self.kernel.chances.users.waiting(PAUSE);
+        let pause = self.kernel.chances.users.waiting(self.settings.request_mean);
         self.kernel.after(pause, event);
     }
 

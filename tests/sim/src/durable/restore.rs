@@ -1,0 +1,68 @@
+//! Backups and restores of the batch framework's store, and the evidence from which its core learns of a restore.
+
+use super::View;
+use crate::{
+    hosts::{FrameworkIndex, SchedulerIndex},
+    world::World,
+};
+use batch_core::{Evidence, Input, RestoreCheck, SeenTask};
+use durable_core::RESTORED_KEY;
+use master_core::effect::AgentStanding;
+use proto_types::TaskStatus;
+use std::time::Duration;
+
+/// How long evidence waits for agents that have not returned to a new master, as in the real shell.
+const PATIENCE: Duration = Duration::from_secs(15);
+
+impl World {
+    /// Copies a framework's store. A backup needs a leader, which has dealt with the previous restore.
+    pub(crate) fn back_up(&mut self, framework: FrameworkIndex) {
+        let host = self.framework_mut(framework);
+        if !host.objects.is_empty() && !host.objects.contains_key(RESTORED_KEY) {
+            host.backup = Some(host.objects.clone());
+        }
+    }
+
+    /// Stops all schedulers of a framework, replaces its store by the backup, and starts a new scheduler.
+    pub(crate) fn restore(&mut self, framework: FrameworkIndex) {
+        let backup = self.framework_mut(framework).backup.take();
+        let Some(mut objects) = backup.filter(|_| !self.behaving) else { return };
+        for index in (0..self.schedulers.len() as u32).map(SchedulerIndex) {
+            if self.scheduler(index).framework == framework {
+                self.crash_scheduler(index);
+            }
+        }
+        self.kernel.note(format_args!("the store of {framework} is restored"));
+        objects.insert(RESTORED_KEY.to_owned(), self.kernel.now.now(0).wall.0.to_string().into_bytes());
+        self.framework_mut(framework).objects = objects;
+        // Other faults may make the master forget the results since the backup.
+        self.checker.batch_restored(self.settings.faults.len() > 1);
+        self.on_scheduler_takes_over(framework);
+    }
+
+    /// Hands the master's list of tasks to a core that waits for it.
+    pub(super) fn send_evidence(&mut self, index: SchedulerIndex) {
+        let now = self.kernel.now;
+        let Some(term) = self.term_mut(index) else { return };
+        let View::Batch(view) = &term.shown else { return };
+        let Some(framework) = view.framework.clone().filter(|_| view.subscribed && view.restore.is_checking()) else {
+            term.checks_since = None;
+            return;
+        };
+        let waited = now - *term.checks_since.get_or_insert(now);
+        let is_complete = self.model.agents.values().all(|agent| agent.standing != AgentStanding::Recovered);
+        if self.leading().is_none() || (!is_complete && waited < PATIENCE) {
+            return;
+        }
+        let own = self.model.tasks.iter().filter(|(key, _)| key.framework == framework);
+        let tasks = own.map(|(_, task)| SeenTask {
+            status: TaskStatus { agent: Some(task.agent.clone()), ..task.latest.clone() },
+            host: self.model.agents.get(&task.agent).map(|agent| agent.info.hostname.clone()).unwrap_or_default(),
+        });
+        let evidence = Evidence { tasks: tasks.collect(), ..Evidence::default() };
+        self.kernel.note(format_args!("{index} compares its store with {} tasks", evidence.tasks.len()));
+        let input = Input::RestoreCheck(RestoreCheck::Evidence(evidence));
+        self.checker.batch_hears(&input);
+        self.give_batch(index, input);
+    }
+}
