@@ -1,0 +1,171 @@
+//! The cluster under test with its apps, and the state to which it has to return after each operation.
+
+use crate::{
+    jobs::Jobs,
+    machine::Machine,
+    record::Record,
+    setup,
+    shell::{Shell, eventually},
+    visitors::{self, Visitors},
+};
+use anyhow::{Context, Result, ensure};
+use kit::moment::now;
+use rustls::pki_types::{CertificateDer, pem::PemObject};
+use serde_json::Value;
+use std::{
+    cell::RefCell,
+    fs,
+    os::unix::fs::{PermissionsExt, symlink},
+    path::{Path, PathBuf},
+    rc::Rc,
+};
+
+const HEALTH_CHECK: &str = r#"'healthChecks=[{"protocol":"HTTP","path":"/","intervalSeconds":1,"timeoutSeconds":10}]'"#;
+
+pub(crate) struct Cluster {
+    pub(crate) machines: Vec<Machine>,
+    /// A user on a machine of their own, who knows one master's address.
+    pub(crate) user: Shell,
+    pub(crate) visitors: Rc<Visitors>,
+    pub(crate) record: Rc<RefCell<Record>>,
+    pub(crate) jobs: Jobs,
+    /// A directory in which tasks leave their evidence.
+    pub(crate) evidence: PathBuf,
+    /// The site's last good certificate, with its key, as PEM.
+    pub(crate) certificate: String,
+    /// The number of instances that the site should have.
+    pub(crate) instances: usize,
+    pub(crate) has_extra_app: bool,
+}
+
+/// Puts `proffer` and the suite's programs where tasks of every Unix user can read them.
+fn install_programs(directory: &Path) -> Result<PathBuf> {
+    let programs = directory.join("bin");
+    fs::create_dir(&programs)?;
+    for source in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/operations/programs"))? {
+        let source = source?;
+        fs::copy(source.path(), programs.join(source.file_name()))?;
+        fs::set_permissions(programs.join(source.file_name()), PermissionsExt::from_mode(0o755))?;
+    }
+    symlink(e2e::binary::proffer(e2e::binary::Profile::Dev)?, programs.join("proffer"))?;
+    Ok(programs)
+}
+
+impl Cluster {
+    /// Sets it up in this directory, and deploys the site and the stream.
+    pub(crate) async fn start(directory: &Path) -> Result<Self> {
+        let user = Shell { home: directory.join("user"), programs: install_programs(directory)?, machine: None };
+        let evidence = directory.join("evidence");
+        for (path, mode) in [(directory, 0o755), (&user.home, 0o755), (&evidence, 0o777)] {
+            fs::create_dir_all(path)?;
+            fs::set_permissions(path, PermissionsExt::from_mode(mode))?;
+        }
+        crate::machine::create_network(&user).await?;
+        let machines = setup::follow_the_manual(&user).await?;
+        let balancer = machines.iter().find(|machine| machine.runs("haproxy-gen")).context("no load balancer")?;
+        let mut cluster = Self {
+            visitors: Rc::new(Visitors::of(&balancer.address)?),
+            jobs: Jobs::new(&user, evidence.join("elements")),
+            record: Rc::default(),
+            certificate: String::new(),
+            instances: 2,
+            has_extra_app: false,
+            machines,
+            user,
+            evidence,
+        };
+        eventually(async || cluster.expect_all_servers().await).await?;
+        cluster.certificate = cluster.new_certificate().await?;
+        cluster.install_certificate(&cluster.certificate)?;
+        cluster.add_app("web", "instances=2 labels.HAPROXY_0_SSL_CERT=/etc/ssl/private/web.pem").await?;
+        // Its connection never ends by itself, so each stop takes the whole drain time.
+        cluster.add_app("stream", "labels.PROFFER_DRAIN_SECONDS=1").await?;
+        Ok(cluster)
+    }
+
+    /// Deploys an app, and waits until the load balancer serves it.
+    pub(crate) async fn add_app(&self, name: &str, fields: &str) -> Result<()> {
+        let (program, stopped) = (self.user.programs.join("web.py"), self.evidence.display());
+        let app = format!("cmd='exec /usr/bin/python3 -I {} {stopped}' cpus=0.1 mem=64", program.display());
+        let label = format!("labels.HAPROXY_0_VHOST={name}.test");
+        self.user.run(&format!("proffer app add /{name} {app} {HEALTH_CHECK} {label} {fields}")).await?;
+        eventually(async || self.visitors.get(&format!("http://{name}.test/")).await).await.map(drop)
+    }
+
+    /// A new key and its certificate, in this order.
+    pub(crate) async fn new_certificate(&self) -> Result<String> {
+        let key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout -";
+        Ok(self.user.run(&format!("openssl req -x509 {key} -subj /CN=web.test -days 90")).await? + "\n")
+    }
+
+    /// Writes the site's certificate file in place, as simple renewal scripts do.
+    pub(crate) fn install_certificate(&self, text: &str) -> Result<()> {
+        let mut balancers = self.machines.iter().filter(|machine| machine.runs("haproxy-gen"));
+        Ok(balancers.try_for_each(|machine| fs::write(machine.shell.home.join("certificates/web.pem"), text))?)
+    }
+
+    pub(crate) async fn expect_certificate(&self) -> Result<()> {
+        self.visitors.expect_certificate(&CertificateDer::from_pem_slice(self.certificate.as_bytes())?).await
+    }
+
+    pub(crate) async fn json(&self, command: &str) -> Result<Value> {
+        Ok(serde_json::from_str(&self.user.run(&format!("proffer {command} --json")).await?)?)
+    }
+
+    /// The id and the host of each running instance of the site.
+    pub(crate) async fn site_instances(&self) -> Result<Vec<[String; 2]>> {
+        let app = self.json("app show /web").await?;
+        let running = app["tasks"].as_array().into_iter().flatten().filter(|task| task["state"] == "TASK_RUNNING");
+        Ok(running.map(|task| ["id", "host"].map(|key| task[key].as_str().unwrap_or_default().to_owned())).collect())
+    }
+
+    /// Waits until every instance of the site answers through the load balancer, and no request fails any more.
+    pub(crate) async fn wait_for_site(&self) -> Result<()> {
+        eventually(async || {
+            let (instances, recently) = (self.site_instances().await?, now() - 2_000);
+            ensure!(instances.len() == self.instances, "{} instances should run, not {instances:?}", self.instances);
+            let record = self.record.borrow();
+            let answers = |[id, _]: &[String; 2]| record.answers.get(id).is_some_and(|time| *time > recently);
+            ensure!(instances.iter().all(answers), "not all of {instances:?} answer: {:?}", record.failures.last());
+            let failure = record.failures.iter().chain(&record.cuts).find(|(time, _)| time.end > recently);
+            ensure!(failure.is_none(), "requests fail: {failure:?}");
+            Ok(())
+        })
+        .await
+    }
+
+    /// Fails unless every agent is connected, and every other server has reported.
+    pub(crate) async fn expect_all_servers(&self) -> Result<()> {
+        let status = self.user.attempt("proffer status --json").await?;
+        let status: Value = serde_json::from_str(&status.output).with_context(|| format!("{status:?}"))?;
+        let servers = status["servers"].as_array().into_iter().flatten().filter(|server| server["down"].is_null());
+        // The leading master is not in the list.
+        let present = 1 + servers.count() as u64 + status["cluster"]["agents"]["connected"].as_u64().unwrap_or(0);
+        let started = self.machines.iter().map(|machine| machine.servers.len() as u64).sum::<u64>();
+        ensure!(present == started, "{present} of {started} servers are there: {status}");
+        Ok(())
+    }
+
+    /// Waits until all servers are back, `proffer status` lists no problem, and the site works.
+    pub(crate) async fn wait_for_recovery(&self) -> Result<()> {
+        eventually(async || {
+            self.expect_all_servers().await?;
+            let problems = visitors::problems(&self.user).await?;
+            ensure!(problems.is_empty(), "status lists {}", Value::from(problems));
+            self.visitors.get("http://stream.test/").await?;
+            self.expect_certificate().await
+        })
+        .await?;
+        self.wait_for_site().await
+    }
+
+    /// Waits until `proffer status` lists a problem whose JSON contains this text.
+    pub(crate) async fn wait_for_problem(&self, text: &str) -> Result<()> {
+        eventually(async || {
+            let problems = Value::from(visitors::problems(&self.user).await?).to_string();
+            ensure!(problems.contains(text), "status does not mention {text}: {problems}");
+            Ok(())
+        })
+        .await
+    }
+}

@@ -1,0 +1,79 @@
+//! Unplanned events. Requests may fail only if the machine carries traffic, and the cluster has to keep working.
+
+use crate::{cluster::Cluster, shell::eventually};
+use anyhow::{Result, ensure};
+use kit::moment::now;
+use nix::sys::signal::Signal;
+
+/// How long a load balancer stays away: long enough for `proffer status` to have to show it.
+const BALANCER_AWAY_MS: u64 = 22_000;
+
+/// How a machine fails.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Failure {
+    /// Its power is cut, and it boots again later.
+    Lost,
+    /// Its processes stand still, while its kernel still accepts connections.
+    Frozen,
+}
+
+impl Cluster {
+    /// Takes a machine away, deploys a new version and submits a job without it, and brings it back.
+    pub(crate) async fn fail_machine(&mut self, index: usize, failure: Failure) -> Result<()> {
+        let (began, machine) = (now(), &mut self.machines[index]);
+        let (is_balancer, is_agent) = (machine.runs("haproxy-gen"), machine.runs("agent"));
+        println!("  {}", machine.address);
+        let fault = (is_balancer || is_agent).then(|| self.record.borrow_mut().begin_fault(began));
+        match failure {
+            Failure::Lost => machine.power_off().await?,
+            Failure::Frozen => machine.signal(Signal::SIGSTOP)?,
+        }
+        // Neither command is repeated: each has to wait for the failover by itself.
+        let (apps, job) = tokio::join!(self.user.run("proffer app list"), self.jobs.submit("-- true"));
+        apps.and(job)?;
+        println!("  commands work after {:.1} s", (now() - began) as f64 / 1000.0);
+        if is_balancer {
+            self.wait_for_failures_until(began + BALANCER_AWAY_MS).await?;
+            self.wait_for_problem("haproxy-gen").await?;
+        } else {
+            self.deploy().await?;
+        }
+        self.wait_for_problem(&self.machines[index].address).await?;
+        let machine = &mut self.machines[index];
+        match failure {
+            Failure::Lost => machine.boot().await?,
+            Failure::Frozen => machine.signal(Signal::SIGCONT)?,
+        }
+        let number = machine.number;
+        self.wait_for_recovery().await?;
+        let mut record = self.record.borrow_mut();
+        record.reruns.extend((failure == Failure::Lost).then(|| (number, began..now())));
+        fault.into_iter().for_each(|fault| record.faults[fault].end = now());
+        Ok(())
+    }
+
+    async fn wait_for_failures_until(&self, time: u64) -> Result<()> {
+        eventually(async || {
+            ensure!(self.record.borrow().failures.iter().any(|(sent, _)| sent.end > time), "no request has failed");
+            Ok(())
+        })
+        .await
+    }
+
+    /// Restarts an agent of the site with a new address. Its instances keep running, and have to get requests again.
+    pub(crate) async fn change_address(&mut self) -> Result<()> {
+        let hosts: Vec<String> = self.site_instances().await?.into_iter().map(|[_, host]| host).collect();
+        let fault = self.record.borrow_mut().begin_fault(now());
+        for machine in self.machines.iter_mut().filter(|machine| hosts.first() == Some(&machine.address)) {
+            let first = format!("10.0.0.{}", machine.number);
+            let address = if machine.address == first { format!("10.0.0.{}", machine.number + 100) } else { first };
+            println!("  {} becomes {address}", machine.address);
+            machine.stop("agent").await?;
+            machine.set_address(address).await?;
+            machine.start("agent").await?;
+        }
+        self.wait_for_recovery().await?;
+        self.record.borrow_mut().faults[fault].end = now();
+        Ok(())
+    }
+}

@@ -1,0 +1,155 @@
+//! Operates a secured cluster of six machines under load, and checks what its users see.
+//!
+//! The cluster is set up with the manual's commands. Each round performs every kind of operation once, in a seeded
+//! random order. `PROFFER_OPERATIONS_SEED` chooses the seed, and `PROFFER_OPERATIONS_MINUTES` adds rounds until that
+//! time is over. A failed run keeps its directory, with the logs of all machines.
+
+mod cluster;
+mod faults;
+mod jobs;
+mod machine;
+mod planned;
+mod record;
+mod setup;
+mod shell;
+mod visitors;
+
+use anyhow::{Context, Result, bail, ensure};
+use cluster::Cluster;
+use faults::Failure;
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::SliceRandom};
+use std::{
+    path::Path,
+    rc::Rc,
+    time::{Duration, Instant},
+};
+use tokio::time::{Interval, MissedTickBehavior};
+
+#[derive(Debug, Clone, Copy)]
+enum Operation {
+    Deploy,
+    Scale,
+    AddOrRemoveApp,
+    Drain,
+    Maintenance,
+    RenewCertificate,
+    BreakCertificate,
+    RestartRole,
+    Restore,
+    LoseMachine,
+    FreezeMachine,
+    ChangeAddress,
+}
+
+impl Operation {
+    const ALL: [Self; 12] = [
+        Self::Deploy,
+        Self::Scale,
+        Self::AddOrRemoveApp,
+        Self::Drain,
+        Self::Maintenance,
+        Self::RenewCertificate,
+        Self::BreakCertificate,
+        Self::RestartRole,
+        Self::Restore,
+        Self::LoseMachine,
+        Self::FreezeMachine,
+        Self::ChangeAddress,
+    ];
+
+    async fn perform(self, cluster: &mut Cluster, random: &mut StdRng) -> Result<()> {
+        let machine = random.random_range(0..cluster.machines.len());
+        match self {
+            Self::Deploy => cluster.deploy().await,
+            Self::Scale => cluster.scale((cluster.instances + random.random_range(0..3)) % 4 + 1).await,
+            Self::AddOrRemoveApp => cluster.add_or_remove_app().await,
+            Self::Drain => cluster.empty_agents(false).await,
+            Self::Maintenance => cluster.empty_agents(true).await,
+            Self::RenewCertificate => cluster.renew_certificate().await,
+            Self::BreakCertificate => cluster.break_certificate(random).await,
+            Self::RestartRole => cluster.restart_role(random).await,
+            Self::Restore => cluster.restore().await,
+            Self::LoseMachine => cluster.fail_machine(machine, Failure::Lost).await,
+            Self::FreezeMachine => cluster.fail_machine(machine, Failure::Frozen).await,
+            Self::ChangeAddress => cluster.change_address().await,
+        }
+    }
+}
+
+/// Ticks at this distance, and does not catch up after a delay.
+fn pace(milliseconds: u64) -> Interval {
+    let mut pace = tokio::time::interval(Duration::from_millis(milliseconds));
+    pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    pace
+}
+
+fn setting(name: &str, default: u64) -> Result<u64> {
+    std::env::var(name).map_or(Ok(default), |text| text.trim().parse().with_context(|| format!("{name} is no number")))
+}
+
+async fn operate(cluster: &mut Cluster, seed: u64, duration: Duration) -> Result<()> {
+    let (start, mut random) = (Instant::now(), StdRng::seed_from_u64(seed));
+    cluster.wait_for_recovery().await?;
+    // Every other machine and the user were given only this machine's address.
+    println!("   0 s  the first machine is lost");
+    cluster.jobs.keep_busy().await?;
+    cluster.fail_machine(0, Failure::Lost).await.context("the first machine is lost")?;
+    println!("  failed requests: {}", cluster.record.borrow().failures.len());
+    for round in 0.. {
+        let mut operations = Operation::ALL;
+        operations.shuffle(&mut random);
+        for operation in operations {
+            let violations = cluster.record.borrow().traffic_violations();
+            ensure!(violations.is_empty(), "{}", violations.join("\n"));
+            if round > 0 && start.elapsed() >= duration {
+                return cluster.jobs.wait_for_all().await;
+            }
+            println!("{:4} s  {operation:?} at {}", start.elapsed().as_secs(), kit::moment::now());
+            cluster.jobs.keep_busy().await?;
+            operation.perform(cluster, &mut random).await.with_context(|| format!("{operation:?}"))?;
+            cluster.wait_for_recovery().await.with_context(|| format!("after {operation:?}"))?;
+        }
+    }
+    Ok(())
+}
+
+async fn run(directory: &Path, seed: u64, duration: Duration) -> Result<()> {
+    let mut cluster = Cluster::start(directory).await.context("set up the cluster")?;
+    let (visitors, record) = (Rc::clone(&cluster.visitors), Rc::clone(&cluster.record));
+    let (user, evidence) = (cluster.user.clone(), cluster.evidence.clone());
+    let load = async {
+        tokio::join!(
+            visitors.send_requests(&record),
+            visitors.hold_connection(&record, &evidence),
+            visitors::watch_status(&user, &record),
+        )
+    };
+    tokio::select! {
+        operated = Box::pin(operate(&mut cluster, seed, duration)) => operated?,
+        _ = Box::pin(load) => bail!("the load has ended"),
+    }
+    let record = record.borrow();
+    let violations = record.traffic_violations();
+    ensure!(violations.is_empty(), "{}", violations.join("\n"));
+    let elements = cluster.jobs.check(&record)?;
+    println!("{} requests, {} failed during faults; {elements} elements", record.requests, record.failures.len());
+    Ok(())
+}
+
+#[test]
+fn services_and_jobs_stay_safe_through_operations() -> Result<()> {
+    e2e::require!(Root, NetworkNamespaces, Mounts);
+    let seed = setting("PROFFER_OPERATIONS_SEED", 1)?;
+    let duration = Duration::from_secs(60 * setting("PROFFER_OPERATIONS_MINUTES", 0)?);
+    let directory = tempfile::Builder::new().prefix("proffer-operations-").tempdir()?;
+    let path = directory.path().to_owned();
+    // The run moves its thread to another network.
+    let thread = std::thread::spawn(move || {
+        tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?
+            .block_on(Box::pin(run(&path, seed, duration)))
+    });
+    let result = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+    result.with_context(|| format!("seed {seed}; the logs are in {}", directory.keep().display()))
+}

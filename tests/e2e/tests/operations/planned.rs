@@ -1,0 +1,123 @@
+//! Operations that an operator plans. None of them may lose a request.
+
+use crate::{cluster::Cluster, machine::Machine, shell::eventually};
+use anyhow::{Context, Result, ensure};
+use kit::moment::now;
+use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};
+
+const CERTIFICATE_START: &str = "-----BEGIN CERTIFICATE";
+
+impl Cluster {
+    pub(crate) async fn deploy(&self) -> Result<()> {
+        self.user.run(&format!("proffer app update /web env.VERSION=v{}", now())).await?;
+        self.wait_for_site().await
+    }
+
+    pub(crate) async fn scale(&mut self, instances: usize) -> Result<()> {
+        self.instances = instances;
+        self.user.run(&format!("proffer app scale /web {instances}")).await?;
+        self.wait_for_site().await
+    }
+
+    /// A new host name makes HAProxy reload.
+    pub(crate) async fn add_or_remove_app(&mut self) -> Result<()> {
+        self.has_extra_app = !self.has_extra_app;
+        match self.has_extra_app {
+            true => self.add_app("extra", "").await,
+            false => self.user.run("proffer app rm /extra").await.map(drop),
+        }
+    }
+
+    /// Takes all agents of the site out of service at once, by a drain or by maintenance.
+    pub(crate) async fn empty_agents(&mut self, is_maintenance: bool) -> Result<()> {
+        // One of the three agents has to stay.
+        self.scale(self.instances.min(2)).await?;
+        let hosts: Vec<String> = self.site_instances().await?.into_iter().map(|[_, host]| host).collect();
+        let agents = self.machines.iter().filter(|machine| hosts.contains(&machine.address));
+        let (numbers, hosts): (Vec<u8>, Vec<&str>) = agents.map(|one| (one.number, one.address.as_str())).unzip();
+        let (start, end) = match is_maintenance {
+            true => ("maintenance schedule --in 5s --for 1h", "maintenance cancel"),
+            false => ("agent drain", "agent reactivate"),
+        };
+        let began = now();
+        self.user.run(&format!("proffer {start} {}", hosts.join(" "))).await?;
+        eventually(async || {
+            let agents = self.json("agents").await?;
+            let drained = agents.as_array().into_iter().flatten().filter(|agent| agent["duty"] == "DRAINED");
+            ensure!(drained.count() == hosts.len(), "{hosts:?} are not drained: {agents}");
+            Ok(())
+        })
+        .await?;
+        self.wait_for_site().await?;
+        self.user.run(&format!("proffer {end} {}", hosts.join(" "))).await?;
+        self.record.borrow_mut().reruns.extend(numbers.into_iter().map(|number| (number, began..now())));
+        Ok(())
+    }
+
+    pub(crate) async fn renew_certificate(&mut self) -> Result<()> {
+        self.certificate = self.new_certificate().await?;
+        self.install_certificate(&self.certificate)?;
+        eventually(async || self.expect_certificate().await).await
+    }
+
+    /// The last good certificate has to stay, also through a reload, until the file is repaired.
+    pub(crate) async fn break_certificate(&mut self, random: &mut StdRng) -> Result<()> {
+        let new = self.new_certificate().await?;
+        let (key, _) = self.certificate.split_once(CERTIFICATE_START).context("no certificate")?;
+        let (_, certificate) = new.split_once(CERTIFICATE_START).context("no certificate")?;
+        let broken = [&format!("{key}{CERTIFICATE_START}{certificate}"), "", &new[..new.len() / 2]];
+        self.install_certificate(broken[random.random_range(0..broken.len())])?;
+        self.wait_for_problem("web.pem").await?;
+        self.add_or_remove_app().await?;
+        self.wait_for_site().await?;
+        self.expect_certificate().await?;
+        self.renew_certificate().await
+    }
+
+    /// Restarts every server of one role, one after the other.
+    pub(crate) async fn restart_role(&self, random: &mut StdRng) -> Result<()> {
+        let roles = ["zookeeper", "master", "agent", "marathon", "batch", "haproxy-gen"];
+        let role = *roles.choose(random).context("no role")?;
+        println!("  {role}");
+        for machine in &self.machines {
+            if machine.runs(role) {
+                machine.stop(role).await?;
+                machine.start(role).await?;
+            } else if role == "zookeeper" && machine.has_zookeeper {
+                machine.shell.run("service zookeeper restart").await?;
+                let serves = "echo srvr | busybox nc 127.0.0.1 2181 | grep Mode";
+                eventually(async || machine.shell.run(serves).await).await?;
+            } else {
+                continue;
+            }
+            self.wait_for_recovery().await?;
+        }
+        Ok(())
+    }
+
+    /// Takes a backup, lets work go on, and restores the backup as `docs/backup.md` says.
+    pub(crate) async fn restore(&mut self) -> Result<()> {
+        let file = self.user.home.join(format!("backup-{}", now()));
+        self.user.run(&format!("proffer backup create {}", file.display())).await?;
+        self.jobs.submit("-- sleep 1000").await?;
+        self.jobs.wait_for_progress().await?;
+        let with_state = ["master", "marathon", "batch"];
+        let of_role = |role| self.machines.iter().filter(move |machine| machine.runs(role)).map(move |one| (one, role));
+        let servers: Vec<(&Machine, &str)> = with_state.into_iter().flat_map(of_role).collect();
+        for (machine, role) in servers.iter().rev() {
+            machine.stop(role).await?;
+        }
+        let first = &self.machines[0];
+        let [master, marathon, batch] = with_state.map(|role| first.zookeeper_address(role).unwrap_or_default());
+        let stores = format!("--zk {master} --marathon-zk {marathon} --batch-zk {batch}");
+        let restore = format!("proffer backup restore {} --master-dir /var/lib/proffer/master", file.display());
+        first.shell.run(&format!("{restore} {stores}")).await?;
+        for (machine, role) in servers {
+            machine.start(role).await?;
+        }
+        self.wait_for_problem("proffer backup release").await?;
+        eventually(async || self.expect_all_servers().await).await?;
+        self.user.run("proffer backup release").await?;
+        self.jobs.submit("-- true").await
+    }
+}

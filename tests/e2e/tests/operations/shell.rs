@@ -1,0 +1,59 @@
+//! Runs command lines as a person at a machine would type them.
+
+use anyhow::{Context, Result, ensure};
+use e2e::{site::Ran, wait::PATIENCE};
+use std::{path::PathBuf, process::Stdio};
+use tokio::process::Command;
+
+/// A shell with a home directory and no settings of Proffer's commands.
+#[derive(Clone)]
+pub(crate) struct Shell {
+    pub(crate) home: PathBuf,
+    /// The directory with `proffer` and the suite's programs.
+    pub(crate) programs: PathBuf,
+    /// The process whose namespaces it enters. None: it stays in the test's network namespace.
+    pub(crate) machine: Option<i32>,
+}
+
+impl Shell {
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(if self.machine.is_some() { "nsenter" } else { "env" });
+        if let Some(pid) = self.machine {
+            command.args([format!("--target={pid}"), format!("--pid=/proc/{pid}/ns/pid_for_children")]);
+            command.args(["--net", "--mount", "--uts"]);
+        }
+        command.args(["sh", "-c", &format!("cd; {line}")]).env_clear().env("HOME", &self.home);
+        command.env("PATH", format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", self.programs.display()));
+        // The engine and the control groups belong to the real machine, and would outlast a lost one.
+        command.env("PROFFER_DOCKER_SOCKET", self.home.join("no-engine")).env("PROFFER_AGENT_ISOLATION", "posix");
+        command.stdin(Stdio::null()).kill_on_drop(true);
+        command
+    }
+
+    /// What a line printed, whether it failed or not.
+    pub(crate) async fn attempt(&self, line: &str) -> Result<Ran> {
+        let ended = tokio::time::timeout(2 * PATIENCE, self.command(line).output()).await;
+        let ended = ended.with_context(|| format!("`{line}` does not end"))??;
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
+        Ok(Ran { code: ended.status.code(), output: text(&ended.stdout), errors: text(&ended.stderr) })
+    }
+
+    /// The output of a line that has to succeed.
+    pub(crate) async fn run(&self, line: &str) -> Result<String> {
+        let ran = self.attempt(line).await?;
+        ensure!(ran.code == Some(0), "`{line}` in {}: {ran:?}", self.home.display());
+        Ok(ran.output)
+    }
+}
+
+/// Checks twice a second until the check succeeds. After [`PATIENCE`], it returns the last error.
+pub(crate) async fn eventually<T>(mut check: impl AsyncFnMut() -> Result<T>) -> Result<T> {
+    let (start, mut pace) = (std::time::Instant::now(), crate::pace(500));
+    loop {
+        pace.tick().await;
+        match check().await {
+            Err(_) if start.elapsed() < PATIENCE => {}
+            checked => return checked.with_context(|| format!("still so after {} s", start.elapsed().as_secs())),
+        }
+    }
+}
