@@ -27,7 +27,10 @@ impl Master {
         if let Some(own) = self.frameworks.get(framework).filter(|one| wants_notices(one)).map(|one| &one.agents) {
             let is_affected = |agent: &Agent| agent.duty.drain().is_some() || agent.unavailability.is_some();
             let agents = self.agents.iter().filter(|(id, agent)| is_affected(agent) || own.contains(*id));
-            self.notify(framework, &agents.map(|(id, _)| id.clone()).collect::<Vec<_>>(), true);
+            // A scheduler forgets the drains that the first event does not name.
+            let mut agents: Vec<_> = agents.collect();
+            agents.sort_by_key(|(_, agent)| (agent.duty.drain().is_none(), agent.unavailability.is_none()));
+            self.notify(framework, &agents.into_iter().map(|(id, _)| id.clone()).collect::<Vec<_>>(), true);
         }
     }
 

@@ -22,6 +22,9 @@ const FORGET_EVERY: Duration = Duration::from_secs(60);
 /// How often offers that are held are looked at without any other reason.
 const HELD_LOOK: Duration = Duration::from_secs(1);
 
+/// For so long after the start of a drain no offers are held, because services need them for their replacements.
+const HOLD_PAUSE: Duration = Duration::from_secs(10);
+
 /// So many commands between two ticks may be served from offers that are held.
 const COMMANDS_PROMPT: u32 = 5;
 
@@ -112,6 +115,8 @@ pub struct Batch {
     /// Whether something may begin for which refused offers could do.
     pub(crate) has_news: bool,
     pub(crate) refused: bool,
+    /// No offers are held for a waiting job before this time.
+    pub(crate) holds_from: Monotonic,
     pace: Pace,
     pub(crate) reconciled: Monotonic,
     forgot: Monotonic,
@@ -199,6 +204,9 @@ impl Machine for Batch {
             Input::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
             Input::AgentNotices(notices) => {
                 self.note_hostnames(&notices);
+                if notices.notices.iter().any(|notice| notice.drain.is_some()) {
+                    self.holds_from = now.monotonic + HOLD_PAUSE;
+                }
                 // Refused offers may suit a waiting job now, or the reservation has to move.
                 self.has_news |= self.view.maintenance.note(notices);
             }
@@ -243,6 +251,7 @@ impl Batch {
             asking: None,
             has_news: false,
             refused: false,
+            holds_from: Monotonic::default(),
             pace: Pace::default(),
             reconciled: now.monotonic,
             forgot: now.monotonic,

@@ -182,7 +182,7 @@ impl Batch {
         for node in nodes.into_iter().flatten() {
             if !node.launched.is_empty() {
                 self.outbox.push(Body::Accept { acceptances: vec![accept(node)], all_or_nothing: false });
-            } else if needs(&node.agent) && self.now.monotonic < node.since + HOLD {
+            } else if needs(&node.agent) && (self.holds_from..node.since + HOLD).contains(&self.now.monotonic) {
                 self.nodes.keep(node);
                 continue;
             } else {

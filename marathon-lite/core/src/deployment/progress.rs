@@ -148,10 +148,10 @@ impl Deployment {
     }
 
     /// An app or pod that made no progress for too long. Its deployment is to end, and to be set back if it says so. The
-    /// pause of a careful step is no lack of progress.
+    /// pause of a careful step is no lack of progress, and neither is the wait of those for which `waits` is true.
     #[must_use]
-    pub fn overdue(&self, now: Timestamp) -> Option<Overdue> {
-        self.progress.open.iter().find_map(|(id, open)| {
+    pub fn overdue(&self, now: Timestamp, waits: impl Fn(&PathId) -> bool) -> Option<Overdue> {
+        self.progress.open.iter().filter(|(id, _)| !waits(id)).find_map(|(id, open)| {
             let wanted = RunSpec::find(&self.target, id)?;
             let strategy = wanted.upgrade_strategy();
             // While an instance is drained nothing moves, and nothing is wrong.

@@ -37,8 +37,8 @@ const VALID_FOR: Duration = Duration::from_secs(5);
 
 /// After this time without a launch there is no room, if every known agent was offered and did not fit.
 const NO_ROOM_AFTER: Duration = Duration::from_secs(5);
-/// The same if some were not offered. They may be full, or another framework holds their offers for a while.
-const NO_OFFER_AFTER: Duration = Duration::from_secs(20);
+/// The same if some were not offered. They may be full, or another framework holds their offers, which expire after 30 s.
+const NO_OFFER_AFTER: Duration = Duration::from_secs(35);
 
 /// The old instances of an app or pod that is being updated.
 #[derive(Debug, Clone, Copy)]

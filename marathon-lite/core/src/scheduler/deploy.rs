@@ -152,11 +152,11 @@ impl Marathon {
             };
             let careful = deployment.progress.all_open().map(|(id, _)| id).filter(|id| careful(id));
             self.dirty.extend(careful.cloned());
-            let overdue = deployment.overdue(self.wall());
-            let Some(overdue) = overdue.filter(|overdue| !self.view.awaited.contains_key(&overdue.id)) else {
+            let Some(overdue) = deployment.overdue(self.wall(), |id| self.view.awaited.contains_key(id)) else {
                 continue;
             };
             if !overdue.rollback {
+                // If its dependents cannot be set back, it goes on, because its end would let them start.
                 self.fail(&deployment, &overdue.reason, &self.view.held_back(&deployment));
                 continue;
             }

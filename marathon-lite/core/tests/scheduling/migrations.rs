@@ -140,3 +140,15 @@ fn a_migration_that_misses_its_own_deadline_releases_no_dependent() {
     assert!(failure(&world, &id).contains("made no progress"));
     assert_eq!(world.view().root.app(&path("/shop/web")).unwrap().cmd.as_deref(), Some("web1"));
 }
+
+#[test]
+fn a_waiting_app_does_not_hide_the_progress_deadline_of_another() {
+    let mut world = world();
+    world.create(migration(1));
+    let strategy = json!({"progressDeadlineSeconds": 20});
+    let huge = json!({"id": "/z", "cmd": "z", "cpus": 100, "dependencies": ["/y"], "upgradeStrategy": strategy});
+    let id = world.deploy(Edit::Apply(json!({"apps": [web(1), {"id": "/y", "cmd": "y"}, huge]})));
+    world.pass(30);
+    assert!(failure(&world, &id).starts_with("/z made no progress"), "{}", failure(&world, &id));
+    assert_eq!(launched(&world), ["migrate1", "y"]);
+}

@@ -93,3 +93,19 @@ fn no_room_is_reserved_where_the_job_could_not_start() {
         assert_eq!(world.job(later).tally.active, 0, "it would delay the large job");
     }
 }
+
+#[test]
+fn held_offers_are_returned_when_a_drain_starts() {
+    let mut world = World::new(&[("a", SIZE)]);
+    submit(&mut world, r#""cpus": 1, "time_limit_seconds": 300"#);
+    submit(&mut world, r#""cpus": 2, "time_limit_seconds": 300"#);
+    world.join("small", "cpus:1;mem:4096");
+    let is_held = |world: &World| world.agents().next().unwrap().1.is_empty();
+    world.pass(2);
+    assert!(is_held(&world));
+    world.plan("small", None, Some(Drain::default()));
+    for _ in 0..5 {
+        world.pass(1);
+        assert!(!is_held(&world));
+    }
+}

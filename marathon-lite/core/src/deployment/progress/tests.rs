@@ -68,8 +68,8 @@ fn without_progress_the_deadline_passes() {
     let seconds = |seconds: u64| 1000 + seconds * 1000;
     let (stored, decision) = decide(&mut deployment, "/a", &mixed("RRRR", ""), seconds(0));
     assert!(stored && decision.launch == 4);
-    assert!(deployment.overdue(at(seconds(99))).is_none());
-    let overdue = deployment.overdue(at(seconds(100))).unwrap();
+    assert!(deployment.overdue(at(seconds(99)), |_| false).is_none());
+    let overdue = deployment.overdue(at(seconds(100)), |_| false).unwrap();
     assert_eq!(
         overdue.reason,
         "/a made no progress for 100 s, and its progress deadline is 100 s; 8 instances must still \
@@ -77,23 +77,29 @@ fn without_progress_the_deadline_passes() {
     );
     assert!(overdue.rollback && overdue.id == path("/a"));
     let rollback = Deployment { is_rollback: true, ..deployment.clone() };
-    assert!(!rollback.overdue(at(seconds(100))).unwrap().rollback);
+    assert!(!rollback.overdue(at(seconds(100)), |_| false).unwrap().rollback);
 
     // A new instance that takes over is progress; that it falls back and comes again is none.
     assert!(decide(&mut deployment, "/a", &mixed("RRRR", "Rsss"), seconds(90)).0);
     assert!(!decide(&mut deployment, "/a", &mixed("RRRR", "ssss"), seconds(150)).0);
     assert!(!decide(&mut deployment, "/a", &mixed("RRRR", "Rsss"), seconds(180)).0);
-    assert!(deployment.overdue(at(seconds(189))).is_none() && deployment.overdue(at(seconds(190))).is_some());
+    assert!(
+        deployment.overdue(at(seconds(189)), |_| false).is_none()
+            && deployment.overdue(at(seconds(190)), |_| false).is_some()
+    );
 
     // The time without a leader does not count.
     deployment.resume(at(seconds(185)));
-    assert!(deployment.overdue(at(seconds(284))).is_none() && deployment.overdue(at(seconds(285))).is_some());
+    assert!(
+        deployment.overdue(at(seconds(284)), |_| false).is_none()
+            && deployment.overdue(at(seconds(285)), |_| false).is_some()
+    );
 }
 
 #[test]
 fn apps_without_a_deadline_wait_for_ever() {
     let deployment = deployment("d", &tree(&["/a*4@1", "/b"]), &tree(&["/a*4@2"]));
-    assert!(deployment.overdue(at(u64::MAX)).is_none());
+    assert!(deployment.overdue(at(u64::MAX), |_| false).is_none());
 }
 
 #[test]
@@ -105,16 +111,22 @@ fn the_pause_of_a_careful_step_is_no_lack_of_progress() {
     assert!(decide(&mut deployment, "/a", &mixed("RRRR", "R"), seconds(10)).0);
     assert!(decide(&mut deployment, "/a", &mixed("RRR", "R"), seconds(20)).0);
     assert!(!decide(&mut deployment, "/a", &mixed("RRR", "R"), seconds(800)).0);
-    assert!(deployment.overdue(at(seconds(900))).is_none());
+    assert!(deployment.overdue(at(seconds(900)), |_| false).is_none());
     // It falls ill after 880 seconds of pause: of the deadline, nothing was used before.
     assert!(decide(&mut deployment, "/a", &mixed("RRR", "s"), seconds(900)).0);
-    assert!(deployment.overdue(at(seconds(999))).is_none() && deployment.overdue(at(seconds(1000))).is_some());
+    assert!(
+        deployment.overdue(at(seconds(999)), |_| false).is_none()
+            && deployment.overdue(at(seconds(1000)), |_| false).is_some()
+    );
     // It is well again, and the pause begins anew.
     assert!(decide(&mut deployment, "/a", &mixed("RRR", "R"), seconds(950)).0);
-    assert!(deployment.overdue(at(seconds(1900))).is_none());
+    assert!(deployment.overdue(at(seconds(1900)), |_| false).is_none());
     let (stored, decision) = decide(&mut deployment, "/a", &mixed("RRR", "R"), seconds(1950));
     assert!(stored && decision.launch == 3 && decision.canary.step == 1);
-    assert!(deployment.overdue(at(seconds(2049))).is_none() && deployment.overdue(at(seconds(2050))).is_some());
+    assert!(
+        deployment.overdue(at(seconds(2049)), |_| false).is_none()
+            && deployment.overdue(at(seconds(2050)), |_| false).is_some()
+    );
 }
 
 #[test]
