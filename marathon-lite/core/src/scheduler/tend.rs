@@ -129,10 +129,7 @@ impl Marathon {
         let missing = count.saturating_sub(self.placed(&spec) - counts.leaving).min(self.launch_limit(&spec));
         let extra = (counts.wanted() - counts.leaving).saturating_sub(count) as usize;
         if extra > 0 && !self.may_have_too_few(id, Some(&spec)) {
-            // After a cancelled drain, the replacement that does not serve yet is the one to go.
-            let mut going = surplus(&spec, self.staying(id).filter(|one| !one.serves()), extra);
-            going.extend(surplus(&spec, self.staying(id).filter(|one| one.serves()), extra - going.len()));
-            going.iter().for_each(|instance| self.stop(instance));
+            self.surplus(&spec, extra).iter().for_each(|instance| self.stop(instance));
         }
         self.queue.want(&spec, missing, self.wall());
     }
@@ -187,12 +184,15 @@ impl View {
     }
 }
 
-/// The instances that go first if `count` of them have to.
+/// The instances that go first if `count` of them have to. Those that do not serve go before all others.
 pub(super) fn surplus<'a>(
     spec: &RunSpec,
     staying: impl Iterator<Item = &'a Arc<Instance>>,
     count: usize,
 ) -> Vec<TaskId> {
     let balanced = |others: &[&Instance], missing| constraints::surplus(spec.constraints(), others, missing);
-    kill::select(staying, count, spec.kill_selection(), balanced).iter().map(|instance| instance.id.clone()).collect()
+    let (serving, others): (Vec<_>, Vec<_>) = staying.partition(|instance| instance.serves());
+    let mut going = kill::select(others, count, spec.kill_selection(), balanced);
+    going.extend(kill::select(serving, count - going.len(), spec.kill_selection(), balanced));
+    going.iter().map(|instance| instance.id.clone()).collect()
 }

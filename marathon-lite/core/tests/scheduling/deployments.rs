@@ -87,6 +87,23 @@ fn new_ones_take_over_only_when_they_are_healthy() {
 }
 
 #[test]
+fn scaling_down_keeps_the_healthy_instance() {
+    for healthy in 0..3 {
+        let mut world = world();
+        let mut body = app("/web", "one", 3);
+        body["healthChecks"] = json!([{"protocol": "TCP", "maxConsecutiveFailures": 0}]);
+        world.create(body);
+        world.pass(5);
+        world.answer_health(|_| ProbeResult::Passed);
+        let kept = world.instances()[healthy].id.clone();
+        world.answer_health(|one| if one.id == kept { ProbeResult::Passed } else { ProbeResult::Failed("no".into()) });
+        world.update("/web", json!({"instances": 1}));
+        world.pass(5);
+        assert_eq!(world.instances().iter().map(|one| &one.id).collect::<Vec<_>>(), [&kept]);
+    }
+}
+
+#[test]
 fn readiness_is_waited_for() {
     let mut world = world();
     let mut body = app("/web", "one", 1);
