@@ -5,20 +5,20 @@ use crate::output;
 use proffer_framework::operator::v1;
 use std::{borrow::Cow, io};
 
-/// Prints the commands on standard output, and their explanation on standard error.
-pub(super) fn print(created: &v1::CreatedToken) -> io::Result<()> {
+/// Prints the commands on standard output, and their explanation on standard error. `known` are the cluster's servers.
+pub(super) fn print(created: &v1::CreatedToken, known: &[v1::Announcement]) -> io::Result<()> {
     let record = created.record.clone().unwrap_or_default();
     let machines = match record.uses_left {
         Some(uses) => proto_types::wording::count(u64::from(uses), "machine"),
         None => "any number of machines".to_owned(),
     };
-    let (advice, commands) = commands(created);
+    let (advice, commands) = commands(created, known);
     eprintln!("# Token {} admits {machines} (expires: {}). {advice}", record.id, expiry(record.expires_ms));
     output::text(&commands.join("\n"))
 }
 
 /// A sentence that says where to run the commands, and one command for each role that may use the token.
-fn commands(created: &v1::CreatedToken) -> (&'static str, Vec<String>) {
+fn commands(created: &v1::CreatedToken, known: &[v1::Announcement]) -> (&'static str, Vec<String>) {
     let record = created.record.clone().unwrap_or_default();
     let (token, zookeeper) = (&created.token, created.zookeeper.as_str());
     let masters = created.masters.join(",");
@@ -31,7 +31,7 @@ fn commands(created: &v1::CreatedToken) -> (&'static str, Vec<String>) {
     };
     let framework = |role: &str, port: u16| match zookeeper {
         "" => server(role, role, port),
-        _ => format!("{} --zk {}", server(role, role, port), quoted(&format!("{zookeeper}-{role}"))),
+        _ => format!("{} --zk {}", server(role, role, port), framework_address(zookeeper, role, known)),
     };
     let frameworks = || vec![framework("marathon", 8080) + " --drain 30s", framework("batch", 8081)];
     let master = |zookeeper: &str| {
@@ -45,14 +45,26 @@ fn commands(created: &v1::CreatedToken) -> (&'static str, Vec<String>) {
         }
         ("master", _, _) => ("Run this on each further master:", master(&quoted(zookeeper))),
         ("service", true, "") => ("Run each command on one machine:", frameworks()),
-        ("service", true, _) => {
-            ("Run each command on one or more machines. A standby needs the same --zk as its leader:", frameworks())
-        }
+        ("service", true, _) => ("Run each command on one machine, and on more for standbys:", frameworks()),
         ("service", false, _) => (
             "Run these on machines that route traffic or serve names:",
             vec![server("haproxy-gen", "haproxy", 9092), join("dns") + " --dir /var/lib/proffer/dns"],
         ),
         _ => ("Run this on each agent:", vec![join("agent")]),
+    }
+}
+
+/// A framework's ZooKeeper address as a word of a shell. With another path than its running instances have, the command
+/// would start a second, empty framework instead of a standby.
+fn framework_address(of_masters: &str, role: &str, known: &[v1::Announcement]) -> String {
+    let is_instance = |one: &&v1::Announcement| one.role == role && ["", role].contains(&one.framework_name.as_str());
+    // A password may contain a slash.
+    let servers = of_masters.rfind('@').unwrap_or("zk://".len());
+    let path = of_masters[servers..].find('/').map_or(of_masters.len(), |offset| servers + offset);
+    match known.iter().filter(is_instance).map(|one| one.zookeeper_path.as_str()).max() {
+        None => quoted(&format!("{of_masters}-{role}")).into_owned(),
+        Some("") => format!("\"${{PROFFER_{}_ZK:?set it to the --zk of the running {role}}}\"", role.to_uppercase()),
+        Some(own) => quoted(&format!("{}{own}", &of_masters[..path])).into_owned(),
     }
 }
 
@@ -81,7 +93,7 @@ mod tests {
             zookeeper: zookeeper.to_owned(),
             ..Default::default()
         };
-        commands(&created).1.iter().map(|line| shlex::split(line).unwrap()).collect()
+        commands(&created, &[]).1.iter().map(|line| shlex::split(line).unwrap()).collect()
     }
 
     fn value<'a>(words: &'a [String], flag: &str) -> Option<&'a str> {
@@ -95,6 +107,16 @@ mod tests {
         let frameworks = words("service", "framework:*", "m:5050", zookeeper);
         let paths: Vec<_> = frameworks.iter().map(|words| value(words, "--zk").unwrap()).collect();
         assert_eq!(paths, [format!("{zookeeper}-marathon"), format!("{zookeeper}-batch")]);
+    }
+
+    #[test]
+    fn a_standby_gets_the_path_of_the_running_framework_and_never_a_guess() {
+        let address = |path: &str| {
+            let running = v1::Announcement { role: "batch".into(), zookeeper_path: path.into(), ..Default::default() };
+            framework_address("zk://ann:a/b@zk1,zk2/proffer/east", "batch", &[running])
+        };
+        assert_eq!(address("/batch"), "zk://ann:a/b@zk1,zk2/batch");
+        assert!(address("").starts_with("\"${PROFFER_BATCH_ZK:?"));
     }
 
     #[test]

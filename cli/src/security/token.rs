@@ -97,7 +97,12 @@ async fn create(options: &Create) -> Result<()> {
     if options.quiet || options.kind == Kind::User {
         return tokens.iter().try_for_each(|created| show_for_user(created, options.quiet));
     }
-    Ok(tokens.iter().try_for_each(join_commands::print)?)
+    let mut known = Vec::new();
+    if tokens.iter().any(|created| !created.zookeeper.is_empty()) {
+        let status = crate::status::fetch::status(&mut options.master.operator()).await?;
+        known.extend(status.servers.into_iter().filter_map(|server| server.announcement));
+    }
+    Ok(tokens.iter().try_for_each(|created| join_commands::print(created, &known))?)
 }
 
 async fn create_all(options: &Create, account: &v1::AccountChange) -> Result<Vec<v1::CreatedToken>> {

@@ -37,6 +37,7 @@ impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Send + Sync + 'stat
             address: self.seat.address().to_owned(),
             url: self.url(),
             framework_name: self.name.clone(),
+            zookeeper_path: self.zookeeper_path.clone(),
             is_standby: self.seat.is_elected(),
             ..v1::Announcement::default()
         });

@@ -28,6 +28,8 @@ pub struct Instance<T> {
     pub(crate) role: &'static str,
     /// The framework's name.
     pub(crate) name: String,
+    /// Empty without ZooKeeper.
+    pub(crate) zookeeper_path: String,
     pub(crate) store: Box<dyn Store<ObjectChange>>,
     pub(crate) id_file: IdFile,
     /// Is cancelled when the process is asked to stop.
@@ -72,7 +74,8 @@ impl<T> Instance<T> {
         let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
         let seat = Arc::new(Seat::new(address, store.leader()));
         let name = options.framework_name.clone();
-        Ok(Some((Self { member, seat, bound, role: D::NAME, name, store, id_file, stop }, listener)))
+        let zookeeper_path = options.zk.as_ref().map(Address::path).unwrap_or_default().to_owned();
+        Ok(Some((Self { member, seat, bound, role: D::NAME, name, zookeeper_path, store, id_file, stop }, listener)))
     }
 
     /// The address of its pages.
