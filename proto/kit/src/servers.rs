@@ -3,7 +3,7 @@
 use crate::{
     api_address::ApiAddress,
     credentials::Credential,
-    discovery::{FAILOVER_TIME, Instances, NotFound, Retry},
+    discovery::{FAILOVER_TIME, Instances, NotFound, RESTART_TIME, Retry},
     requests::{Failure, Sender, last_cause},
 };
 use access::Kind;
@@ -170,7 +170,12 @@ impl Servers {
                     unsent.failures.clear();
                     (Err(missing.clone().into()), missing.patience)
                 }
-                Ok(server) if unsent.failures.iter().any(|(address, _)| *address == server.to_string()) => {
+                // One failure may have been a restart. After two, waiting does not help.
+                Ok(server)
+                    if unsent.failures.iter().filter(|(address, _)| *address == server.to_string()).count() > 1 =>
+                {
+                    unsent.failures.sort();
+                    unsent.failures.dedup();
                     (Err(std::mem::take(&mut unsent).into()), Duration::ZERO)
                 }
                 Ok(server) => match self.attempt(&server, method, &url(&server), body, is_idempotent).await {
@@ -187,7 +192,7 @@ impl Servers {
                     }
                     Err(broken) if is_idempotent => {
                         is_repeated = true;
-                        (Err(broken), FAILOVER_TIME)
+                        (Err(broken), RESTART_TIME)
                     }
                     Err(broken) => return Err(broken),
                 },

@@ -182,6 +182,7 @@ impl Instances {
         let Some(masters) = self.masters() else { return self.race(&Listing::default()).await };
         let mut asking = pin!(maybe_done(masters.connect()));
         let stored = self.listing(Some(&masters));
+        self.remember_listed(&stored);
         let can_begin =
             !(self.wanted.given.is_empty() && self.wanted.of_login.is_empty() && stored.instances.is_empty());
         if can_begin && timeout(MASTERS_PATIENCE, &mut asking).await.is_err() {
@@ -302,6 +303,12 @@ impl Instances {
             let note = |known: &mut Known| known.add_framework_contact(role, &said.name, &address.authority());
             return masters.store.change(&said.cluster, note);
         }
+        self.remember_listed(listing);
+    }
+
+    /// The same for those that the masters list.
+    fn remember_listed(&self, listing: &Listing) {
+        let (Some(masters), Wanted { role, given, of_login, .. }) = (&self.masters, &*self.wanted) else { return };
         let (Some(cluster), Some(name)) = (&listing.cluster, &listing.name) else { return };
         masters.store.change(cluster, |known| {
             for address in given.iter().chain(of_login).map(ApiAddress::authority) {

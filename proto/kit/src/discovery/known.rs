@@ -64,6 +64,14 @@ impl Known {
         self.frameworks.truncate(ENTRIES_MAX);
     }
 
+    /// Adds the masters and the framework that a job was told. Either may be the newer knowledge.
+    pub(super) fn merge(&mut self, of_job: Self) {
+        self.masters = latest(std::mem::take(&mut self.masters).into_iter().chain(of_job.masters));
+        for Framework { role, name, instances } in &of_job.framework_contacts {
+            instances.iter().for_each(|address| self.add_framework_contact(role, name, address));
+        }
+    }
+
     pub(super) fn add_contact(&mut self, address: &String) {
         if !self.contacts.contains(address) {
             self.contacts = latest([address].into_iter().chain(&self.contacts).cloned());
@@ -126,6 +134,16 @@ mod tests {
         assert_eq!(known.frameworks[0].instances, ["b:8081", "a:8081"]);
         known.update(&told("b", true));
         assert_eq!([known.masters, known.frameworks[0].instances.clone()], [["b:5050"], ["b:8081"]]);
+    }
+
+    #[test]
+    fn a_job_knows_its_framework_after_the_masters_have_dropped_the_address() {
+        let (mut of_user, mut of_job, first) = (Known::default(), Known::default(), "a:8081".to_owned());
+        of_user.update(&told("b", true));
+        of_job.add_framework_contact("batch", "batch", &first);
+        of_user.merge(of_job);
+        of_user.update(&told("b", true));
+        assert_eq!(of_user.framework_at("batch", &first).map(|framework| &*framework.name), Some("batch"));
     }
 
     #[test]

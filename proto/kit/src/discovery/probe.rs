@@ -64,8 +64,9 @@ pub(super) async fn probe(address: &str, credential: Option<Credential>) -> Repl
 }
 
 async fn ask(channel: &Channel) -> Result<ClusterAddresses, Status> {
-    match discover(channel, false).await {
-        Ok(mut stream) => stream.message().await?.ok_or_else(|| Status::unavailable("the master is stopping")),
+    // An HTTP error only shows when the first message is read.
+    match async { discover(channel, false).await?.message().await }.await {
+        Ok(told) => told.ok_or_else(|| Status::unavailable("the master is stopping")),
         Err(status) if is_unknown_call(&status) => {
             let cluster = OperatorServiceClient::new(channel.clone()).get_cluster(GetClusterRequest {}).await?;
             let cluster = cluster.into_inner();

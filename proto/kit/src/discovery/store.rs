@@ -20,8 +20,13 @@ static OWN: Mutex<Option<Store>> = Mutex::new(None);
 
 static OF_USER: LazyLock<Store> = LazyLock::new(|| {
     let store = Store::open(crate::credentials::logins::configuration().map(|home| home.join(FILE)), false);
-    // The user's file comes first, because it may be newer than a long job.
-    lock(&store.0.clusters).extend(of_job());
+    if let Some(of_job) = of_job() {
+        let mut clusters = lock(&store.0.clusters);
+        match clusters.iter_mut().find(|known| known.cluster == of_job.cluster) {
+            Some(known) => known.merge(of_job),
+            None => clusters.push(of_job),
+        }
+    }
     store
 });
 

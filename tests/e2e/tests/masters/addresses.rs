@@ -9,7 +9,7 @@ use e2e::{
 };
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
-use std::os::unix::process::ExitStatusExt;
+use std::os::unix::{fs::PermissionsExt, process::ExitStatusExt};
 use tokio::process::Command;
 
 /// Starts a command without waiting for it.
@@ -78,6 +78,8 @@ async fn everybody_finds_the_standbys_when_the_first_machine_freezes() -> Result
          unset PROFFER_MASTER; XDG_CONFIG_HOME=/dev/null squeue -h -j $SLURM_JOB_ID -o %T > {home}/seen 2>&1\n"
     );
     std::fs::write(site.home().join("job.sh"), script)?;
+    // It runs as another user.
+    std::fs::set_permissions(site.home(), PermissionsExt::from_mode(0o777))?;
     let mut sbatch = Command::new("sh");
     sbatch.args(["-c", &format!("{binary} slurm link bin && bin/sbatch --mem 64 job.sh")]);
     let submitted = sbatch.envs(site.environment()).current_dir(site.home()).output().await?;
