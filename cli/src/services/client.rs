@@ -70,7 +70,8 @@ impl MarathonOption {
             Err(_) if !self.addresses.is_empty() => None,
             Err(error) => return Err(Refusal::Other { status: 400, message: format!("--master: {error}") }),
         };
-        let wanted = Wanted::by_user("marathon", self.addresses.clone(), &LOGIN.marathon, USUAL_ADDRESS);
+        let wanted =
+            Wanted::usual("marathon", self.addresses.clone(), USUAL_ADDRESS).with_login(self.master.as_deref());
         let servers = Servers::of(Instances::new(wanted, masters));
         Ok(Marathon(servers.on_wait(|why| eprintln!("proffer: waiting for marathon-lite: {why}"))))
     }

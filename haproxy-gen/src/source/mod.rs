@@ -75,7 +75,7 @@ impl SourceOptions {
     /// The source at the given addresses, or else the marathon-lite of this name.
     #[must_use]
     pub fn locate(&self, masters: Option<Discovery>, name: &str) -> Source {
-        let wanted = Wanted::by_user(MARATHON, self.marathon.clone(), "", USUAL_ADDRESS);
+        let wanted = Wanted::usual(MARATHON, self.marathon.clone(), USUAL_ADDRESS);
         Source {
             wanted: Wanted { name: name.to_owned(), ..wanted },
             masters,

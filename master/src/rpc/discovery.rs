@@ -18,6 +18,9 @@ use tonic::{Request, Response, Status, service::Routes};
 /// The bounds of the heartbeat interval, in milliseconds. Between them, it grows by one for each connected agent.
 const HEARTBEAT_MS: (u32, u32) = (2000, 10_000);
 
+/// After so many messages, the client has to ask again, so that a withdrawn credential stops working.
+const MESSAGES_MAX: usize = 30;
+
 /// Adds the service.
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
     routes.add_service(DiscoveryServiceServer::new(Addresses(shared.clone())))
@@ -51,7 +54,7 @@ impl DiscoveryService for Addresses {
         let count = match (request.get_ref().watch, is_stranger) {
             (false, _) => 1,
             (true, true) => 2,
-            (true, false) => usize::MAX,
+            (true, false) => MESSAGES_MAX,
         };
         Ok(Response::new(messages.take(count).take_until(ended.cancelled_owned()).boxed()))
     }

@@ -51,7 +51,7 @@ fn list<'a>(status: &'a v1::ClusterStatus, registered: &[(&'a str, &'a str)], no
     // Clients wait for a registered framework, even if none of its instances has reported.
     let usual = registered.iter().copied().filter(|(_, name)| FRAMEWORKS.contains(name));
     let mut frameworks: BTreeMap<_, _> = usual.map(|(_, name)| ((name, name), Vec::new())).collect();
-    for (_, server) in servers {
+    for &(_, server) in &servers {
         // Instances of earlier releases only name the id, and only while they lead.
         let by_id = || registered.iter().copied().find(|(id, _)| *id == server.framework_id).map(|(_, name)| name);
         let list = match server.role.as_str() {
@@ -59,6 +59,8 @@ fn list<'a>(status: &'a v1::ClusterStatus, registered: &[(&'a str, &'a str)], no
             role if FRAMEWORKS.contains(&role) => {
                 let name = Some(server.framework_name.as_str()).filter(|name| !name.is_empty());
                 let Some(name) = name.or_else(by_id) else { continue };
+                let name =
+                    if is_duplicate(server, name, &servers, registered) { server.framework_id.as_str() } else { name };
                 frameworks.entry((role, name)).or_default()
             }
             _ => continue,
@@ -83,6 +85,26 @@ fn list<'a>(status: &'a v1::ClusterStatus, registered: &[(&'a str, &'a str)], no
     }
 }
 
+/// Whether a server leads a later framework of a name whose first framework is still in use. The two have different
+/// apps or jobs, so clients must not move between them. `servers` says of each whether it is down.
+fn is_duplicate(
+    server: &v1::Announcement,
+    name: &str,
+    servers: &[(bool, &v1::Announcement)],
+    registered: &[(&str, &str)],
+) -> bool {
+    // An id has the epoch and a counter.
+    let age = |id: &&str| id.split('-').map(|part| (part.len(), part.to_owned())).collect::<Vec<_>>();
+    let first = registered.iter().filter(|(_, other)| *other == name).map(|(id, _)| *id).min_by_key(age);
+    let Some(first) = first.filter(|first| !server.framework_id.is_empty() && *first != server.framework_id) else {
+        return false;
+    };
+    servers.iter().any(|(is_down, other)| {
+        let is_starting = !is_down && !other.is_standby && other.framework_id.is_empty();
+        other.role == server.role && (other.framework_id == first || is_starting && other.framework_name == name)
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -93,6 +115,20 @@ mod tests {
         let mut said = v1::Announcement { role: role.into(), address: address.into(), ..Default::default() };
         change(&mut said);
         v1::ServerRecord { announcement: Some(said), heard_ms: NOW_MS, ..Default::default() }
+    }
+
+    #[test]
+    fn a_second_framework_of_the_same_name_is_kept_apart() {
+        let leading = |address: &str, id: &str| {
+            server("batch", address, |said| (said.framework_name, said.framework_id) = ("batch".into(), id.into()))
+        };
+        let listed = |servers: Vec<v1::ServerRecord>| -> Vec<String> {
+            let status = v1::ClusterStatus { servers, ..Default::default() };
+            let frameworks = list(&status, &[("F10-1", "batch"), ("F9-1", "batch")], NOW_MS).frameworks;
+            frameworks.iter().map(|one| format!("{} {}", one.name, one.instances.join(","))).collect()
+        };
+        assert_eq!(listed(vec![leading("a:1", "F9-1"), leading("b:1", "F10-1")]), ["F10-1 b:1", "batch a:1"]);
+        assert_eq!(listed(vec![leading("b:1", "F10-1")]), ["batch b:1"], "the first one is no longer in use");
     }
 
     #[test]

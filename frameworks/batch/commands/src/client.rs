@@ -121,7 +121,7 @@ impl BatchOption {
             Err(_) if !self.addresses.is_empty() => None,
             masters => Some(Operator::of(masters?).discovery().clone()),
         };
-        let wanted = Wanted::by_user("batch", self.addresses.clone(), &logins::addresses().batch, USUAL_ADDRESS);
+        let wanted = Wanted::usual("batch", self.addresses.clone(), USUAL_ADDRESS).with_login(self.master.as_deref());
         Ok(Servers::of(Instances::new(wanted, masters)))
     }
 }

@@ -33,18 +33,31 @@ pub struct Wanted {
     pub given: Vec<ApiAddress>,
     /// Without `given`: the instances in the user's login. They count if they belong to the masters' cluster.
     pub of_login: Vec<ApiAddress>,
-    /// Without either: the framework's name. If the masters list only one framework of the role, any name will do.
+    /// Without either: the framework's name. If it is that of the role, the masters' only framework of the role will do.
     pub name: String,
     /// The address to try if the masters list no instance.
     pub default: Option<ApiAddress>,
+    /// Whether the user has named other masters than those of the login. Then `of_login` and `default` may belong to
+    /// another cluster, and only count once the masters have named theirs.
+    pub needs_cluster: bool,
 }
 
 impl Wanted {
-    /// What a command wants. `of_login` is a list with commas.
+    /// The framework with the role's name, unless addresses are given.
     #[must_use]
-    pub fn by_user(role: &'static str, given: Vec<ApiAddress>, of_login: &str, default: &str) -> Self {
-        let of_login = of_login.split(',').filter_map(|address| address.parse().ok()).collect();
-        Self { role, given, of_login, name: role.to_owned(), default: default.parse().ok() }
+    pub fn usual(role: &'static str, given: Vec<ApiAddress>, default: &str) -> Self {
+        Self { role, given, name: role.to_owned(), default: default.parse().ok(), ..Self::default() }
+    }
+
+    /// The same with the user's login. `masters` is the list that the user has named, if any.
+    #[must_use]
+    pub fn with_login(self, masters: Option<&str>) -> Self {
+        let login = crate::credentials::logins::addresses();
+        let list = if self.role == "batch" { &login.batch } else { &login.marathon };
+        let of_login = list.split(',').filter_map(|address| address.parse().ok()).collect();
+        let is_of_login = |master: &str| login.master.split(',').any(|known| known == master.trim());
+        let needs_cluster = masters.is_some_and(|list| !list.is_empty() && !list.split(',').any(is_of_login));
+        Self { of_login, needs_cluster, ..self }
     }
 }
 
@@ -199,6 +212,7 @@ impl Instances {
         let is_incomplete = told.is_some_and(|told| !told.is_complete);
         if let ([only], None, false) = (&listing.names[..], &listing.name, is_incomplete)
             && self.wanted.given.is_empty()
+            && self.wanted.name == self.wanted.role
         {
             lock(&self.state).name = Some(only.clone());
             listing = Listing { is_fresh: listing.is_fresh, ..self.listing(Some(&masters)) };
@@ -225,7 +239,9 @@ impl Instances {
     }
 
     fn listing(&self, masters: Option<&Discovery>) -> Listing {
-        let Some(known) = masters.and_then(Discovery::known) else { return Listing::default() };
+        let Some(known) = masters.and_then(Discovery::known) else {
+            return Listing { cluster: masters.and_then(Discovery::cluster), ..Listing::default() };
+        };
         let Wanted { role, given, of_login, name, .. } = &*self.wanted;
         let of_role = || known.frameworks.iter().filter(|framework| framework.role == *role);
         let named = self.framework_among(&known, given).or_else(|| self.framework_among(&known, of_login));
@@ -281,6 +297,9 @@ impl Instances {
         let differs = |wanted: &Option<String>, said: &String| wanted.as_ref().is_some_and(|wanted| wanted != said);
         let why = match said {
             _ if given.contains(address) => return Ok(()),
+            _ if self.wanted.needs_cluster && listing.cluster.is_none() => {
+                "no master confirms that it is of this cluster"
+            }
             Some(said) if !said.cluster.is_empty() && differs(&listing.cluster, &said.cluster) => {
                 "it belongs to another cluster"
             }
@@ -317,5 +336,23 @@ impl Instances {
                 }
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_address_only_counts_for_the_cluster_of_the_named_masters() {
+        let address: ApiAddress = "127.0.0.1:8081".parse().unwrap();
+        let said = Description { cluster: "local".to_owned(), ..Description::default() };
+        let counts = |needs_cluster: bool, cluster: Option<&str>| {
+            let wanted = Wanted { needs_cluster, ..Wanted::usual("batch", Vec::new(), "127.0.0.1:8081") };
+            let listing = Listing { cluster: cluster.map(str::to_owned), ..Listing::default() };
+            Instances::new(wanted, None).check(&address, Some(&said), &listing).is_ok()
+        };
+        assert!(counts(false, None) && counts(true, Some("local")));
+        assert!(!counts(true, None) && !counts(true, Some("other")));
     }
 }

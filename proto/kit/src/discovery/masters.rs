@@ -16,7 +16,7 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient};
 
 /// How late a heartbeat or an answer may be before the other masters are asked who leads.
@@ -129,9 +129,17 @@ impl Discovery {
     /// Keeps the stored addresses current until another term has begun, and returns its leader. A leader that is only
     /// slow or cut off is not given up while no other one leads.
     pub async fn replaced(&self, leader: &Leader) -> Leader {
-        let mut watched = leader.clone();
+        let (mut watched, mut backoff) = (leader.clone(), Duration::ZERO);
         loop {
+            let begun = Instant::now();
             Box::pin(self.listen(&watched)).await;
+            // New connections would only add to the load of a leader that is late again and again.
+            if begun.elapsed() > (heartbeat(&watched.told) + LATENESS_MAX) * 3 {
+                backoff = Duration::ZERO;
+            }
+            sleep(backoff).await;
+            let pause = self.pause();
+            backoff = (backoff * 2).clamp(pause, pause * 8);
             watched = loop {
                 sleep(self.pause().mul_f64(f64::from(crate::secrets::random::<1>()[0]) / 128.0)).await;
                 if let Ok(found) = self.connect().await {
@@ -213,15 +221,20 @@ impl Discovery {
         if leader.told.heartbeat_interval_ms == 0 {
             return poll_health(leader).await;
         }
-        while let Ok(Ok(mut stream)) = timeout(LATENESS_MAX, discover(&leader.channel, true)).await {
-            let mut silence = LATENESS_MAX;
+        let mut silence = heartbeat(&leader.told) + LATENESS_MAX;
+        // The leader ends a stream from time to time, to check the credential again. This connection's may have expired.
+        let is_as_before = |told: &ClusterAddresses| {
+            told.epoch == leader.told.epoch && told.masters.is_empty() == leader.told.masters.is_empty()
+        };
+        while let Ok(Ok(mut stream)) = timeout(silence, discover(&leader.channel, true)).await {
+            let mut has_spoken = false;
             loop {
                 match timeout(silence, stream.message()).await {
-                    Ok(Ok(Some(told))) if told.epoch == leader.told.epoch => {
+                    Ok(Ok(Some(told))) if is_as_before(&told) => {
                         self.learn(leader, &told);
-                        silence = heartbeat(&told) + LATENESS_MAX;
+                        (silence, has_spoken) = (heartbeat(&told) + LATENESS_MAX, true);
                     }
-                    Ok(Ok(None)) if silence > LATENESS_MAX => break,
+                    Ok(Ok(None)) if has_spoken => break,
                     _ => return,
                 }
             }
