@@ -239,7 +239,7 @@ fn sabotage(seeds: u64, only: Option<Switch>) -> ExitCode {
 
 /// The worlds that a soak takes in turn. With fewer frameworks and faults, more deployments and jobs run to their end.
 const SOAK_WORLDS: [(Frameworks, &str); 4] = [
-    (Frameworks::Marathon, "gentle"),
+    (Frameworks::Marathon, "drain,failover,balancer"),
     (Frameworks::All, "all"),
     (Frameworks::Durable, "all"),
     (Frameworks::Durable, "gentle"),

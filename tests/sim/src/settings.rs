@@ -184,9 +184,12 @@ impl Settings {
         !self.faults.is_empty() && self.faults.iter().all(|kind| FaultKind::GENTLE.contains(kind))
     }
 
-    /// Whether marathon-lite always finds room for a replacement, because nothing else takes it.
+    /// Whether marathon-lite is always offered room for a replacement, because nothing takes it or delays the offers.
     pub(crate) fn always_has_room(&self) -> bool {
-        self.loses_no_tasks() && self.frameworks.iter().all(|framework| framework.behaviour == Behaviour::Marathon)
+        let is_harmless =
+            |kind: &FaultKind| matches!(kind, FaultKind::Drain | FaultKind::Failover | FaultKind::Balancer);
+        self.faults.iter().all(is_harmless)
+            && self.frameworks.iter().all(|framework| framework.behaviour == Behaviour::Marathon)
     }
 
     /// How long a write takes now.

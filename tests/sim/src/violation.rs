@@ -118,7 +118,7 @@ invariants! {
     TaskIdsNeverRepeat = "task_ids_never_repeat",
     /// An acknowledged change of an app or pod survives every failover.
     NoAcknowledgedAppIsLost = "no_acknowledged_app_is_lost",
-    /// marathon-lite stops a healthy instance only if enough healthy ones remain, or if there is no room.
+    /// marathon-lite stops a healthy instance only if enough healthy ones remain, or if it is offered no room.
     MinimumHealthCapacityIsKept = "minimum_health_capacity_is_kept",
     /// In a drain without a deadline that lets jobs finish, only marathon-lite and the batch framework stop their tasks.
     DrainsLeaveTasksToTheirFrameworks = "drains_leave_tasks_to_their_frameworks",
@@ -136,7 +136,7 @@ invariants! {
     HaproxyGenUnderstandsItsPeers = "haproxy_gen_understands_its_peers",
     /// An instance gets traffic only after it has passed a health check.
     OnlyHealthyInstancesGetTraffic = "only_healthy_instances_get_traffic",
-    /// haproxy-gen lets an instance stop only when its server is out of use and has no sessions.
+    /// haproxy-gen lets a healthy instance stop only when its server is out of use and has no sessions.
     NoInstanceIsReleasedInUse = "no_instance_is_released_in_use",
     /// HAProxy serves an app at the same port until the app is deleted.
     AnAppKeepsItsPort = "an_app_keeps_its_port",

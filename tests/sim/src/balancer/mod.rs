@@ -105,7 +105,6 @@ impl World {
                 Err(why) => self.checker.violate(Invariant::HaproxyGenUnderstandsItsPeers, why),
             }
         }
-        self.checker.balancer_releases(&balancer.haproxy, &released);
         self.balancer = Some(balancer);
         for task in released.into_iter().filter_map(|task| proto_types::TaskId::new(task.0).ok()) {
             let request = self.next_request();
@@ -148,6 +147,7 @@ impl World {
             memory.loaded = Some(rendered.topology.clone());
         }
         self.checker.balancer_updated(haproxy, apps);
+        self.checker.balancer_releases(haproxy, apps, &unused);
         memory.note(apps, departures);
         Ok(self.forget_unknown(departures, unused))
     }

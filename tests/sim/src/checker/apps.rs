@@ -97,7 +97,7 @@ impl Checker {
     }
 
     /// marathon-lite has reacted to an input. If it kills a healthy instance, enough healthy ones must remain.
-    /// Unless the world always has room, deployments and drains may stop an instance before it is replaced.
+    /// A deployment that finds no room may stop an instance first. So may a drain, unless the world always has room.
     pub fn marathon_decides(
         &mut self,
         index: SchedulerIndex,
@@ -114,18 +114,20 @@ impl Checker {
             let (Some(spec), Some(instances)) = (RunSpec::find(&after.root, &id), after.instances.get(&id)) else {
                 continue;
             };
-            let was_staying = |one: &&Instance| {
-                before.instances.get(&id).and_then(|all| all.get(&one.id)).is_some_and(|one| !one.is_going())
-            };
+            let earlier = |one: &Instance| before.instances.get(&id).and_then(|all| all.get(&one.id)).cloned();
+            let was_staying = |one: &&Instance| earlier(one).is_some_and(|one| !one.is_going());
             let running = instances.values().map(|one| &**one).filter(|one| one.runs()).filter(was_staying);
             let (victims, others): (Vec<_>, Vec<_>) =
                 running.partition(|one| one.tasks().any(|task| killed.contains(task)));
-            let is_passing = |one: &&&Instance| spec.is_pod() || self.apps.passing.contains(&(index, one.id.clone()));
+            let served = |one: &Instance| earlier(one).is_some_and(|one| one.serves());
+            let is_passing = |one: &&&Instance| {
+                served(one) && (spec.is_pod() || self.apps.passing.contains(&(index, one.id.clone())))
+            };
             let Some(victim) = victims.iter().find(is_passing) else { continue };
             let left = others.iter().filter(|one| spec.is_pod() || self.apps.has_passed(&one.id)).count();
             let minimum = Definition::healthy_minimum(&id, spec.instances());
             let may_lack_room =
-                !has_room && (makes_room(after, &id) || victims.iter().any(|one| one.on_draining_agent));
+                makes_room(after, &id) || (!has_room && victims.iter().any(|one| one.on_draining_agent));
             if left < minimum && !may_lack_room {
                 let detail = format!("{index} kills {}, which leaves {left} healthy of at least {minimum}", victim.id);
                 self.violate(Invariant::MinimumHealthCapacityIsKept, detail);
@@ -174,8 +176,8 @@ pub(super) fn every_app_has_its_instances(world: &World) -> Option<String> {
         let found: Vec<_> =
             running.get(id).into_iter().flatten().map(|(_, key)| book.commands.get(&key.task)).collect();
         let shown = view.instances.get(id).into_iter().flat_map(|all| all.values());
-        let serving: usize = shown.filter(|one| one.serves()).map(|one| one.tasks().count()).sum();
-        (found != wanted || serving != tasks)
-            .then(|| format!("{id} is {definition:?}; {found:?} run, and {serving} tasks are shown as healthy"))
+        let shown: Vec<bool> = shown.flat_map(|one| one.tasks().map(move |_| one.serves())).collect();
+        (found != wanted || shown != vec![true; tasks])
+            .then(|| format!("{id} is {definition:?}; {found:?} run, and the health of those shown is {shown:?}"))
     })
 }

@@ -116,6 +116,10 @@ fn every_accepted_task_ends_or_runs(world: &World) -> Option<String> {
             record.seen,
             Some(TaskState::Staging | TaskState::Starting | TaskState::Running | TaskState::Killing)
         );
+        // A framework with stored state forgets the tasks that it gives up. Its own invariants cover all others.
+        if !record.runs() && world.framework(scheduler.framework).behaviour.is_durable() {
+            return None;
+        }
         // An agent that nobody knows any more may hold it for all the master knows.
         if record.started.is_none() && ghosts(world) {
             return None;

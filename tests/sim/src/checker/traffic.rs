@@ -9,7 +9,7 @@ use crate::{
 use haproxy_gen_core::{
     model::ServerState,
     render::Map,
-    source::{AppId, Apps, TaskId},
+    source::{AppId, Apps, TaskId, Verdict},
 };
 use marathon_lite_core::app::PathId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,9 +66,12 @@ impl Checker {
         }
     }
 
-    /// haproxy-gen tells marathon-lite that nobody uses these tasks any more.
-    pub fn balancer_releases(&mut self, haproxy: &Haproxy, tasks: &BTreeSet<TaskId>) {
-        for (key, task) in haproxy.tasks.iter().filter(|(_, task)| tasks.contains(task)) {
+    /// haproxy-gen tells marathon-lite that nobody uses these tasks any more. After a restart, it does not wait for the
+    /// sessions of unhealthy ones.
+    pub fn balancer_releases(&mut self, haproxy: &Haproxy, apps: &Apps, tasks: &BTreeSet<TaskId>) {
+        let is_unhealthy =
+            |id: &TaskId| apps.values().filter_map(|app| app.tasks.get(id)).any(|task| task.verdict != Verdict::Alive);
+        for (key, task) in haproxy.tasks.iter().filter(|(_, task)| tasks.contains(task) && !is_unhealthy(task)) {
             let server = haproxy.running.servers.get(key);
             if server.is_some_and(|server| server.state == ServerState::Ready || server.sessions > 0) {
                 self.violate(Invariant::NoInstanceIsReleasedInUse, format!("{task} is released; {key} is {server:?}"));

@@ -66,7 +66,9 @@ impl World {
         let (before, mut effects) = (core.view(), Vec::new());
         core.handle(now, input, &mut effects);
         let after = core.view();
-        if !is_users_kill {
+        // The decisions of a replaced leader are never stored.
+        let leads = self.marathon().is_some_and(|(leader, _)| leader == index);
+        if leads && !is_users_kill {
             self.checker.marathon_decides(index, (&before, &after), &effects, self.settings.always_has_room());
         }
         self.tamper_marathon_effects(&mut effects);
