@@ -181,7 +181,7 @@ impl Settings {
 
     /// Whether all its faults leave tasks running and agents in use, apart from planned drains.
     pub(crate) fn loses_no_tasks(&self) -> bool {
-        !self.faults.is_empty() && self.faults.iter().all(|kind| FaultKind::GENTLE.contains(kind))
+        self.faults.iter().all(|kind| FaultKind::GENTLE.contains(kind))
     }
 
     /// Whether marathon-lite is always offered room for a replacement, because nothing takes it or delays the offers.

@@ -19,6 +19,8 @@ pub fn state(world: &World) -> String {
     text.push_str(&schedulers(world));
     text.push_str(&tasks(world));
     text.push_str(&offers(world));
+    text.push_str(&servers(world));
+    text.push_str(&jobs(world));
     text
 }
 
@@ -142,6 +144,28 @@ pub fn offers(world: &World) -> String {
     let held = world.schedulers.iter().flat_map(|scheduler| scheduler.offers.keys());
     for offer in held.filter(|offer| !world.model.offers.contains_key(*offer)) {
         let _ = writeln!(text, "{offer} is held and not outstanding");
+    }
+    text
+}
+
+/// HAProxy's servers.
+#[must_use]
+pub fn servers(world: &World) -> String {
+    let mut text = String::new();
+    for (key, server) in world.balancer.iter().flat_map(|balancer| &balancer.haproxy.running.servers) {
+        let _ = writeln!(text, "{key} {:?}", server.state);
+    }
+    text
+}
+
+/// The batch framework's jobs.
+#[must_use]
+pub fn jobs(world: &World) -> String {
+    let mut text = String::new();
+    for job in world.batch().into_iter().flat_map(|(_, view)| view.jobs.values()) {
+        let (ended, total) = (job.tally.over(), job.tally.total);
+        let _ =
+            writeln!(text, "{} {}: {ended} of {total} ended, {} completed", job.id, job.spec.name, job.tally.completed);
     }
     text
 }

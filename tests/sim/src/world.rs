@@ -147,8 +147,6 @@ impl World {
             let pause = self.kernel.chances.backoff.between(Duration::from_millis(200), Duration::from_secs(3));
             self.kernel.after(pause, Event::SchedulerTakesOver(index));
         }
-        self.plan_users();
-        self.plan_balancer();
         if !self.settings.faults.is_empty() {
             self.plan_faults();
         }

@@ -5,7 +5,7 @@ mod source;
 
 pub use haproxy::Haproxy;
 
-use crate::{behaviour::Behaviour, kernel::Event, sabotage::Switch, time::Time, violation::Invariant, world::World};
+use crate::{kernel::Event, sabotage::Switch, time::Time, violation::Invariant, world::World};
 use haproxy_gen_core::{
     apply::{Applied, Command, Departures, Drains, Running, busy_servers, plan},
     model::{Model, Options, build, hosts_named},
@@ -63,20 +63,18 @@ struct Composed {
     rendered: Rendered,
 }
 
-/// The address of an agent: `host7` has 10.0.0.7.
+/// The address of an agent: `host7` and `a7` have 10.0.0.7.
 #[must_use]
 pub fn resolve(hostname: &str) -> Option<IpAddr> {
-    let number: u32 = hostname.strip_prefix("host")?.parse().ok()?;
+    let number: u32 = hostname.trim_start_matches(char::is_alphabetic).parse().ok()?;
     Some(Ipv4Addr::from((10 << 24) + number).into())
 }
 
 impl World {
-    /// A world with marathon-lite gets a load balancer.
-    pub(crate) fn plan_balancer(&mut self) {
-        if self.framework_with(&Behaviour::Marathon).is_some() {
-            self.balancer = Some(Box::default());
-            self.kernel.after(ROUND, Event::BalancerTicks);
-        }
+    /// Starts the load balancer.
+    pub(crate) fn add_balancer(&mut self) {
+        self.balancer = Some(Box::default());
+        self.kernel.after(ROUND, Event::BalancerTicks);
     }
 
     /// haproxy-gen crashes, its event stream breaks, or HAProxy restarts with its last configuration.

@@ -60,10 +60,11 @@ impl World {
 
     pub(super) fn tamper_marathon_input(&self, mut input: marathon::Input) -> marathon::Input {
         match (self.settings.sabotage, &mut input) {
-            (Some(Switch::MinimumHealthIgnored), marathon::Input::Command { command, .. }) => {
-                if let Command::Edit { edit: Edit::UpdateApp { body, .. }, .. } = command {
-                    body["upgradeStrategy"]["minimumHealthCapacity"] = 0.into();
-                }
+            (
+                Some(Switch::MinimumHealthIgnored),
+                marathon::Input::Command { command: Command::Edit { edit: Edit::UpdateApp { body, .. }, .. }, .. },
+            ) => {
+                body["upgradeStrategy"]["minimumHealthCapacity"] = 0.into();
             }
             (Some(Switch::InstanceEndIgnored), marathon::Input::Update(status)) if status.state.is_terminal() => {
                 status.state = TaskState::Killing;

@@ -218,6 +218,7 @@ impl World {
     /// One more framework joins the world. It has no scheduler yet.
     pub fn add_framework(&mut self, framework: FrameworkSettings) -> FrameworkIndex {
         let FrameworkSettings { name, role, behaviour, failover_timeout } = framework;
+        self.add_clients(&behaviour);
         self.frameworks.push(FrameworkHost::new(name, behaviour, role, failover_timeout));
         FrameworkIndex(self.frameworks.len() as u32 - 1)
     }

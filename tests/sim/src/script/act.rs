@@ -30,6 +30,20 @@ impl Stage {
                 let agent = self.agent(words.word("an agent")?)?;
                 self.world.agent_mut(agent).info.resources = words.value("resources")?;
             }
+            "rename" => {
+                let agent = self.agent(words.word("an agent")?)?;
+                self.world.agent_mut(agent).info.hostname = words.word("a hostname")?.to_owned();
+            }
+            "backup" | "restore" => {
+                let framework = self.framework(words.word("a framework")?)?;
+                if verb == "backup" { self.world.back_up(framework) } else { self.world.restore(framework) }
+            }
+            "stop" => {
+                if !words.skip("users") {
+                    return Err(Wrong::Missing("\"users\""));
+                }
+                self.world.behaving = true;
+            }
             "cut" | "heal" => self.cut_or_heal(verb == "cut", words)?,
             "stall" => {
                 let master = self.master(words.word("a master")?)?;

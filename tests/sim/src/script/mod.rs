@@ -31,6 +31,9 @@
 //! | `world masters=2 offer_timeout=30s event_ring=4 compacts` | builds the world otherwise than by default; first of all |
 //! | `agent a1 cpus:4;mem:4096 [rack:r1]` | one more machine; its agent starts |
 //! | `framework alpha [role=prod] [failover=120s] [minimum=cpus:3] [behaviour=greedy:4] [suppressed]` | one more framework; its scheduler starts |
+//! | `framework beta behaviour=marathon`, `behaviour=jobs` | marathon-lite with a load balancer, or the batch framework; a user sends it random requests |
+//! | `stop users` | users only replace broken versions and release the queue from now on |
+//! | `backup beta`, `restore beta` | the batch framework's store is copied, and replaced by the copy |
 //! | `run 5s` | time passes |
 //! | `rest` | time passes until everything has found its place |
 //! | `crash m1`, `a1`, `alpha`, `executors a1` | a process dies |
@@ -38,6 +41,7 @@
 //! | `takeover alpha` | another scheduler comes for the framework |
 //! | `reboot a1` | the machine loses its memory; `start a1` afterwards |
 //! | `resize a1 cpus:2` | the agent describes itself so from its next start on |
+//! | `rename a1 host21` | the agent has this hostname from its next start on |
 //! | `cut a1 [m1]`, `heal a1`, `heal all` | nothing passes between a host and the masters, or another; a scheduler's host is `s1` or its framework; ZooKeeper is one |
 //! | `stall m1 20s` | a master does nothing, and nobody notices |
 //! | `depose 20s` | ZooKeeper ends the leader's session, and the leader is cut off from it for so long |
@@ -54,7 +58,7 @@
 //! | `alpha declines a1 [for=5s]`, `suppresses`, `revives [role]`, `kills t1 [drain=9s] [grace=1s]`, `reconciles [t1]`, `quits`, `stops` | other calls, all of them also `raw` |
 //! | `alpha explains itself`, `task t1`, `shape cpus:8` | asks why |
 //! | `operator limits prod cpus:2`, `weighs prod 2000`, `kills t1`, `removes alpha`, `locates t1`, `explains alpha` | what operators ask |
-//! | `show masters`, `agents`, `schedulers`, `tasks`, `offers`, `log`, `state` | prints how things stand |
+//! | `show masters`, `agents`, `schedulers`, `tasks`, `offers`, `servers`, `jobs`, `log`, `state` | prints how things stand |
 //! | `trace updates offers ...` | prints what happened since the last `trace`, of these topics ([`trace::Topic`]) |
 
 mod act;

@@ -190,6 +190,8 @@ impl Stage {
             "schedulers" => show::schedulers(&self.world),
             "tasks" => show::tasks(&self.world),
             "offers" => show::offers(&self.world),
+            "servers" => show::servers(&self.world),
+            "jobs" => show::jobs(&self.world),
             "log" => show::log(&self.world),
             "state" => show::state(&self.world),
             other => return Err(Wrong::Excess(other.to_owned())),
@@ -248,6 +250,8 @@ fn behaviour(text: &str) -> Result<Behaviour, Wrong> {
     let number: usize = number.parse().map_err(|_| wrong())?;
     Ok(match name {
         "greedy" => Behaviour::Greedy { tasks: number },
+        "marathon" => Behaviour::Marathon,
+        "jobs" => Behaviour::Jobs,
         "picky" => Behaviour::Picky,
         "declining" => Behaviour::Declining,
         "batch" => Behaviour::Batch { burst: number },

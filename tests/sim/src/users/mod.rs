@@ -8,12 +8,12 @@ pub use apps::Definition;
 use crate::{behaviour::Behaviour, kernel::Event, world::World};
 
 impl World {
-    /// Plans the first requests to the frameworks that this world has.
-    pub(crate) fn plan_users(&mut self) {
-        if self.framework_with(&Behaviour::Marathon).is_some() {
+    /// A new framework gets its user, and marathon-lite also its load balancer.
+    pub(crate) fn add_clients(&mut self, behaviour: &Behaviour) {
+        if *behaviour == Behaviour::Marathon {
             self.plan_request(Event::AppUserActs);
-        }
-        if self.framework_with(&Behaviour::Jobs).is_some() {
+            self.add_balancer();
+        } else if *behaviour == Behaviour::Jobs {
             self.plan_request(Event::JobUserActs);
         }
     }
