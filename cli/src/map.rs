@@ -55,13 +55,9 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let (command, inputs) = split(options.words)?;
-    if !inputs.is_empty() {
-        options.master.await_leader().await?;
-    }
-    let role = crate::security::role_or_own(options.role, &options.master).await;
-    let job = Job {
+    let mut job = Job {
         name: format!("map {}", command.join(" ").chars().take(60).collect::<String>()),
-        role,
+        role: None,
         command,
         inputs: inputs.into_iter().map(input).collect(),
         docker: options.docker,
@@ -70,6 +66,11 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         retries: options.retries,
         environment: options.environment.into_iter().map(|variable| (variable.name, variable.value)).collect(),
     };
+    job.check().map_err(|error| wrong(&error))?;
+    if !job.inputs.is_empty() {
+        options.master.await_leader().await?;
+    }
+    job.role = crate::security::role_or_own(options.role, &options.master).await;
     let mut shown = Shown::new(job.inputs.len());
     let masters = options.master.masters;
     let interrupts = Interrupts::listen()?;

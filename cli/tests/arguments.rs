@@ -107,7 +107,7 @@ fn no_master_is_one_clear_line() {
 fn no_marathon_is_one_clear_line() {
     for command in [&["app", "list"][..], &["app", "rm", "/web"], &["group", "show", "/"], &["deployment", "list"]] {
         let arguments: Vec<&str> = command.iter().copied().chain(["--marathon", "127.0.0.1:1,127.0.0.1:2"]).collect();
-        misused(&arguments, "http://127.0.0.1:1,http://127.0.0.1:2");
+        misused(&arguments, "http://127.0.0.1:1, http://127.0.0.1:2");
     }
 }
 

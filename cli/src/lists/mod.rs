@@ -62,8 +62,9 @@ pub(crate) async fn show<T: Listed>(
                 eprintln!("proffer: lost the connection to the master ({error:#}); reconnecting");
             }
             away = true;
-            operator = options.master.operator();
         }
+        // This loop waits for the master itself, and says so.
+        operator = Operator::of(options.master.masters.to_vec());
         sleep(REFRESH_MIN).await;
     }
 }

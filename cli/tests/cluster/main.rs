@@ -297,6 +297,7 @@ fn tasks_that_are_over_are_known_after_another_master_leads() {
     lists.next().expect("another master answers").unwrap();
     watching.kill().unwrap();
     watching.wait().unwrap();
+    wait_until("the agent is back", || cluster.json(&["agents", "--json"])[0]["state"] == "CONNECTED");
     cluster.proffer(&["logs", "broken"]).success().stdout("last words\n");
     // The history may know the task before its agent is back.
     let listed = || cluster.json(&["tasks", "--json"]).as_array()?.iter().find(|task| task["id"] == "broken").cloned();

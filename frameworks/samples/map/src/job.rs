@@ -57,6 +57,14 @@ impl Input {
 }
 
 impl Job {
+    /// Validates the job without a cluster.
+    ///
+    /// # Errors
+    /// The task definition is invalid.
+    pub fn check(&self) -> Result<(), InvalidTask> {
+        if self.inputs.is_empty() { Ok(()) } else { self.task(0, 1).map(drop) }
+    }
+
     /// The task for one attempt at one input.
     pub(crate) fn task(&self, index: usize, attempt: u32) -> Result<TaskInfo, InvalidTask> {
         let input = &self.inputs[index];
