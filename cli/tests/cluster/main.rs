@@ -297,6 +297,9 @@ fn tasks_that_are_over_are_known_after_another_master_leads() {
     lists.next().expect("another master answers").unwrap();
     watching.kill().unwrap();
     watching.wait().unwrap();
+    // That list may still have been the old master's.
+    let status = || String::from_utf8_lossy(&cluster.proffer(&["status"]).get_output().stdout).into_owned();
+    wait_until("another master leads", || status().contains("epoch 2"));
     wait_until("the agent is back", || cluster.json(&["agents", "--json"])[0]["state"] == "CONNECTED");
     cluster.proffer(&["logs", "broken"]).success().stdout("last words\n");
     // The history may know the task before its agent is back.
