@@ -241,6 +241,10 @@ fn start_master(binary: &Path, directory: &TempDir, address: &str, plan: &Plan) 
         Security::Open => {}
         Security::Insecure => arguments.push("--insecure".to_owned()),
     }
+    if plan.proxied {
+        // Agents would learn the master's own address, and use it when their proxy fails.
+        arguments.extend(["--advertise".to_owned(), format!("127.0.0.1:{}", free_port()?)]);
+    }
     arguments.extend(plan.master.iter().cloned());
     let environment = [&plan.master_environment[..], &[logins_below(directory.path())]].concat();
     Process::start_with("master", directory.path(), binary, &arguments, &environment)
