@@ -7,7 +7,7 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 32] = [
+const EXAMPLES: [(&str, &str); 34] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
     ("allowed-hosts", "*.example.com"),
     ("attributes", "rack:r1;zone:a"),
@@ -22,10 +22,12 @@ const EXAMPLES: [(&str, &str); 32] = [
     ("events-keep", "30days"),
     ("events-size", "512MiB"),
     ("gpu-devices", "0,1"),
+    ("hard-stop-after", "30m"),
     ("history", "postgres://proffer@db.example.com/proffer"),
     ("history-keep", "400days"),
     ("hostname", "node1.example.com"),
     ("key", "/etc/proffer/key.pem"),
+    ("marathon", "marathon1.example.com:8080"),
     ("master", "master1.example.com:5050"),
     ("master-socket", "/run/haproxy.sock"),
     ("maxconn", "10000"),
