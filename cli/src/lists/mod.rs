@@ -53,13 +53,16 @@ pub(crate) async fn show<T: Listed>(
         let watched = watch(&mut operator, kind, &fetch, &output, &mut shown).await;
         seen |= shown;
         away &= !shown;
-        if let Err(error) = watched {
+        let loss = match watched {
+            Ok(StreamEnd::TooSlow) => None,
+            Ok(StreamEnd::MasterLost) => Some(String::new()),
             // Who has seen the list once waits for a master that is away.
-            if !seen || !is_passing(&error) {
-                return Err(error);
-            }
+            Err(error) if seen && is_passing(&error) => Some(format!(" ({error:#})")),
+            Err(error) => return Err(error),
+        };
+        if let Some(cause) = loss {
             if !away {
-                eprintln!("proffer: lost the connection to the master ({error:#}); reconnecting");
+                eprintln!("proffer: lost the connection to the master{cause}; reconnecting");
             }
             away = true;
         }
@@ -73,6 +76,21 @@ fn is_passing(error: &anyhow::Error) -> bool {
     error.downcast_ref::<OperatorError>().is_some_and(OperatorError::is_passing)
 }
 
+/// Why a stream of changes has ended.
+enum StreamEnd {
+    TooSlow,
+    MasterLost,
+}
+
+impl StreamEnd {
+    fn of(status: Option<tonic::Status>) -> Self {
+        match status.map(|status| status.code()) {
+            Some(tonic::Code::ResourceExhausted) => Self::TooSlow,
+            _ => Self::MasterLost,
+        }
+    }
+}
+
 /// Shows a list whenever it changes, until the master ends the stream of changes.
 async fn watch<T: Listed>(
     operator: &mut Operator,
@@ -80,7 +98,7 @@ async fn watch<T: Listed>(
     fetch: &impl AsyncFn(&mut Operator) -> Result<Vec<T>, OperatorError>,
     output: &Output,
     shown: &mut bool,
-) -> Result<()> {
+) -> Result<StreamEnd> {
     let mut changes = operator.watch(&[kind]).await?;
     let watched = operator.clone();
     let mut replaced = Box::pin(watched.leader_changed());
@@ -90,18 +108,20 @@ async fn watch<T: Listed>(
         // Changes come in flocks; the list is shown once for each flock.
         let change = tokio::select! {
             change = timeout(REFRESH_MAX, changes.message()) => change,
-            () = &mut replaced => return Ok(()),
+            () = &mut replaced => return Ok(StreamEnd::MasterLost),
         };
         match change {
             Ok(Ok(Some(_))) | Err(_) => {}
-            Ok(Ok(None) | Err(_)) => return Ok(()),
+            Ok(end) => return Ok(StreamEnd::of(end.err())),
         }
         let calm = sleep(REFRESH_MIN);
         tokio::pin!(calm);
         loop {
             tokio::select! {
                 () = &mut calm => break,
-                change = changes.message() => if !matches!(change, Ok(Some(_))) { break },
+                change = changes.message() => if !matches!(change, Ok(Some(_))) {
+                    return Ok(StreamEnd::of(change.err()));
+                },
             }
         }
     }
