@@ -118,6 +118,8 @@ pub(crate) struct Reserved {
 pub(crate) struct Liveness {
     pub(crate) number: u64,
     pub(crate) unanswered: u32,
+    /// When the next ping was due although the last one had no answer.
+    pub(crate) silent_since: Option<Wall>,
     pub(crate) timer: Option<TimerKey>,
 }
 
@@ -247,6 +249,7 @@ impl Agent {
             reservations: self.reservations.values().map(|reserved| Arc::clone(&reserved.info)).collect(),
             duty: self.duty,
             disk_full: self.disk_full,
+            silent_since: self.liveness.silent_since,
             unavailability: self.unavailability,
             used: self.used.clone(),
             offered: self.offered.clone(),

@@ -159,6 +159,8 @@ pub struct AgentView {
     pub duty: Duty,
     /// Whether its disk is full.
     pub disk_full: bool,
+    /// Since when it is known not to answer a ping, although it is connected.
+    pub silent_since: Option<Wall>,
     /// When it will not be there; none: nothing is planned.
     pub unavailability: Option<Unavailability>,
     /// Used by tasks and executors.

@@ -92,7 +92,7 @@ impl Master {
                 AgentStanding::Unreachable | AgentStanding::Gone => continue,
             };
             if let Some(agent) = self.agents.change(&id) {
-                agent.liveness.unanswered = 0;
+                (agent.liveness.unanswered, agent.liveness.silent_since) = (0, None);
                 self.timers.cancel(agent.liveness.timer.replace(timer));
             }
         }
@@ -104,11 +104,12 @@ impl Master {
         let Some(agent) = self.agents.change_unseen(id) else { return };
         agent.liveness.timer = None;
         let Some(link) = agent.link else { return };
-        let silent = agent.liveness.unanswered >= misses;
+        let (silent, is_late) = (agent.liveness.unanswered >= misses, agent.liveness.unanswered > 0);
         if silent && self.may_mark_now() {
             self.mark_unreachable(id);
             return;
         }
+        self.note_silence(id, is_late);
         // An agent that may not be marked yet is asked on: it may answer meanwhile.
         let Some(agent) = self.agents.change_unseen(id) else { return };
         agent.liveness.number += 1;
@@ -120,11 +121,21 @@ impl Master {
 
     pub(crate) fn on_pong(&mut self, id: &AgentId, number: u64, disk_full: bool) {
         self.note_disk(id, disk_full);
+        self.note_silence(id, false);
         if let Some(agent) = self.agents.change_unseen(id)
             && let Some(later) = agent.liveness.number.checked_sub(number)
         {
             // A late answer counts too: pings can wait behind large launches for longer than their interval.
             agent.liveness.unanswered = agent.liveness.unanswered.min(u32::try_from(later).unwrap_or(u32::MAX));
+        }
+    }
+
+    /// Shows a frozen agent long before it counts as unreachable, because requests to its tasks fail meanwhile.
+    fn note_silence(&mut self, id: &AgentId, is_silent: bool) {
+        if self.agents.get(id).is_some_and(|agent| agent.liveness.silent_since.is_some() != is_silent)
+            && let Some(agent) = self.agents.change(id)
+        {
+            agent.liveness.silent_since = is_silent.then_some(self.now.wall);
         }
     }
 

@@ -193,7 +193,7 @@ impl Master {
         let ping = self.timers.set(due, Timer::Ping(id.clone()));
         let Some(agent) = self.agents.change(id) else { return };
         self.timers.cancel(agent.liveness.timer.replace(ping));
-        agent.liveness.unanswered = 0;
+        (agent.liveness.unanswered, agent.liveness.silent_since) = (0, None);
         let old = agent.link.replace(link).filter(|old| *old != link);
         let offers: Vec<_> = agent.offers.iter().cloned().collect();
         if let Some(old) = old {

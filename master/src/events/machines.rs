@@ -129,6 +129,7 @@ pub(super) mod tests {
             reservations: Vec::new(),
             duty: Duty::Active,
             disk_full: false,
+            silent_since: None,
             unavailability: None,
             used: Resources::default(),
             offered: Resources::default(),

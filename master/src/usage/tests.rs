@@ -34,6 +34,7 @@ impl World {
                 reservations: Vec::new(),
                 duty: Duty::Active,
                 disk_full: false,
+                silent_since: None,
                 unavailability: None,
                 used: Default::default(),
                 offered: Default::default(),

@@ -15,6 +15,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 /// An agent that restarts is back within this time.
 const RESTART_PATIENCE: Duration = Duration::from_secs(10);
 
+/// A busy agent answers a ping within this time after the next one is due.
+const PING_PATIENCE: Duration = Duration::from_secs(3);
+
 /// Agents find a new leader within this time.
 const RETURN_PATIENCE: Duration = Duration::from_secs(30);
 
@@ -61,7 +64,7 @@ impl Agents {
         let full_since = (is_connected && view.disk_full).then(|| before.and_then(|old| old.full_since).unwrap_or(now));
         let is_draining = matches!(view.duty, Duty::Draining(_));
         let draining_since = is_draining.then(|| before.and_then(|old| old.draining_since).unwrap_or(now));
-        if away_since.or(full_since).or(draining_since).is_some() {
+        if away_since.or(full_since).or(draining_since).or(view.silent_since).is_some() {
             self.watched.insert(id.clone(), Watched { view: Arc::clone(view), away_since, full_since, draining_since });
         }
     }
@@ -113,6 +116,10 @@ impl Agents {
 
 impl Watched {
     fn unreachable_since(&self, now: Wall) -> Option<Wall> {
+        let silent_since = self.view.silent_since.filter(|_| self.view.tasks > 0);
+        if let Some(since) = silent_since.filter(|since| after(*since, PING_PATIENCE) <= now) {
+            return Some(since);
+        }
         let patience = match self.view.standing {
             AgentStanding::Disconnected => RESTART_PATIENCE,
             AgentStanding::Recovered => RETURN_PATIENCE,

@@ -43,6 +43,7 @@ impl World {
             reservations: Vec::new(),
             duty: Duty::Active,
             disk_full: false,
+            silent_since: None,
             unavailability: None,
             used: Resources::default(),
             offered: resources(all),

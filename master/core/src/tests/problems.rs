@@ -237,3 +237,20 @@ fn storage_problems_keep_the_time_at_which_they_were_noticed() {
     surveyed.skip(5);
     assert_eq!(surveyed.problems(), first);
 }
+
+#[test]
+fn a_frozen_agent_with_tasks_is_critical_within_15_seconds_until_it_answers() {
+    let mut surveyed = Surveyed::new();
+    let agent = surveyed.world.agent("cpus:1;mem:64");
+    let scheduler = surveyed.world.scheduler("web", &["*"]);
+    let key = surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
+    surveyed.world.update(&agent, &key, TaskState::Running, 1);
+    surveyed.world.acknowledge(&scheduler, "t", 1);
+    surveyed.wait(9);
+    assert_eq!(surveyed.problems(), []);
+    surveyed.wait(5);
+    let problem = surveyed.only();
+    assert!(problem.severity == Severity::Critical && problem.title.ends_with("is unreachable"), "{problem:?}");
+    surveyed.world.advance_alive(Duration::from_secs(5), &[&agent]);
+    assert_eq!(surveyed.problems(), []);
+}
