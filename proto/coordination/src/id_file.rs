@@ -6,6 +6,7 @@ use proto_types::ClusterId;
 use std::{
     fs::{self, File},
     io::{self, ErrorKind, Write},
+    os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
 };
 
@@ -69,7 +70,7 @@ impl IdFile {
         let directory = self.0.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         fs::create_dir_all(directory)?;
         let draft = self.0.with_extension(format!("new-{}", std::process::id()));
-        let mut file = File::create(&draft)?;
+        let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
         let written = writeln!(file, "{id}").and_then(|()| file.sync_all()).and_then(|()| fs::rename(&draft, &self.0));
         written.inspect_err(|_| drop(fs::remove_file(&draft)))?;
         File::open(directory)?.sync_all()
