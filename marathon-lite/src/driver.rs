@@ -1,6 +1,6 @@
 //! marathon-lite's part of the driver: inputs for the core, and what its deeds mean.
 
-use crate::{api::Call, clock, history, homes, metrics::Metrics, probes::Probes, term::Term};
+use crate::{api::Call, clock, history, homes, metrics::Metrics, probes::Probes, term::Term, vacancies};
 use access::Identity;
 use framework_durable::{Keeper, Report, Requests, Shell, Ticket};
 use marathon_lite_core::{
@@ -10,7 +10,7 @@ use marathon_lite_core::{
     scheduler::{Answer, Body, Command, Input, Marathon, Refused, RequestId, View},
 };
 use membership::Member;
-use proffer_framework::{Context, TaskId};
+use proffer_framework::{Context, MasterAddress, TaskId};
 use serde_json::Value;
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 use tokio::sync::oneshot;
@@ -115,6 +115,7 @@ pub(crate) struct MarathonShell {
     term: Arc<Term>,
     probes: Probes,
     metrics: Arc<Metrics>,
+    masters: Vec<MasterAddress>,
     requests: Requests<Waiting>,
     /// Shell writes that somebody waits for.
     kept: VecDeque<(Ticket, oneshot::Sender<()>)>,
@@ -122,8 +123,8 @@ pub(crate) struct MarathonShell {
 
 impl MarathonShell {
     /// The shell of this term.
-    pub(crate) fn new(term: Arc<Term>, probes: Probes, metrics: Arc<Metrics>) -> Self {
-        Self { term, probes, metrics, requests: Requests::default(), kept: VecDeque::new() }
+    pub(crate) fn new(term: Arc<Term>, probes: Probes, metrics: Arc<Metrics>, masters: Vec<MasterAddress>) -> Self {
+        Self { term, probes, metrics, masters, requests: Requests::default(), kept: VecDeque::new() }
     }
 
     /// Whoever is ready stays so, and is asked no more.
@@ -234,6 +235,7 @@ impl Shell for MarathonShell {
             Body::Revive => context.revive(),
             Body::SetRoles(roles) => context.set_roles(roles),
             Body::Reconcile(queries) => context.reconcile(queries),
+            Body::ListVacancies { asked, roles } => vacancies::list(&self.masters, self.term.inbox(), asked, roles),
             Body::StartHealthProbe(task, check, probe) => self.probes.start_health(&task, check, probe),
             Body::StartReadinessProbe(task, probe) => self.probes.start_readiness(&task, probe),
             Body::StopProbes(task) => self.probes.stop(&task),

@@ -30,6 +30,7 @@ mod options;
 mod probes;
 mod secrets;
 mod term;
+mod vacancies;
 
 pub use api::routes;
 pub use options::{EventSubscriber, Options};

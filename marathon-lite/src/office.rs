@@ -74,7 +74,9 @@ impl Office for MarathonOffice {
         let term = Arc::new(Term::new(common, events, callbacks));
         let mut keeper = Keeper::new(core, objects, framework.handle());
         keeper.change(changes);
-        let shell = MarathonShell::new(Arc::clone(&term), probes, Arc::clone(&self.metrics));
+        // The framework has accepted this address already.
+        let masters = proffer_framework::MasterAddress::list(&self.options.instance.master).unwrap_or_default();
+        let shell = MarathonShell::new(Arc::clone(&term), probes, Arc::clone(&self.metrics), masters);
         Ok((Taken { shell, keeper, term, messages }, framework))
     }
 

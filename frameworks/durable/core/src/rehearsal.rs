@@ -9,7 +9,7 @@ use std::{
 };
 
 /// An imagined cluster.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Scenario {
     /// The agents that are taken away. Their tasks end as in a drain.
     pub without: BTreeSet<AgentId>,
@@ -22,7 +22,7 @@ pub struct Scenario {
 }
 
 /// What one agent has free.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Vacancy {
     /// The agent's description.
     pub info: Arc<AgentInfo>,

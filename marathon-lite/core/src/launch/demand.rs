@@ -12,7 +12,16 @@ pub(super) struct Demand {
     pub(super) searching_since: Timestamp,
     /// When all agents were last asked for offers again, to find out whether old instances are in the way.
     pub(super) asked_again: Option<Timestamp>,
+    pub(super) inquiry: Inquiry,
     patience: Patience,
+}
+
+/// What the master was asked about free resources during this search.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Inquiry {
+    NotAsked,
+    Unanswered { since: Timestamp },
+    Answered { at: Timestamp, is_full: bool },
 }
 
 /// Whether agents are taken that are not the best that there are.
@@ -29,12 +38,12 @@ enum Patience {
 impl Demand {
     pub(super) fn new(spec: &RunSpec, settings: &Settings, now: Timestamp) -> Self {
         let needs = Needs::new(spec, settings);
-        Self { needs, searching_since: now, asked_again: None, patience: Patience::Whole }
+        Self { needs, searching_since: now, asked_again: None, inquiry: Inquiry::NotAsked, patience: Patience::Whole }
     }
 
     /// The search for a place begins anew.
     pub(super) fn searches(&mut self, now: Timestamp) {
-        (self.searching_since, self.asked_again) = (now, None);
+        (self.searching_since, self.asked_again, self.inquiry) = (now, None, Inquiry::NotAsked);
     }
 
     /// The best there is can be had.

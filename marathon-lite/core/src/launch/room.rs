@@ -6,6 +6,7 @@
 
 use super::{
     LaunchQueue, QueueItem, Secrets, Shortage,
+    demand::Inquiry,
     known_agents::KnownAgents,
     lot::is_usable,
     needs::{Needs, amounts_of},
@@ -35,10 +36,12 @@ const LIKELY_AFTER: Duration = Duration::from_secs(3);
 /// After this time an offer no longer says what is free. If that matters, all agents are asked for offers again.
 const VALID_FOR: Duration = Duration::from_secs(5);
 
-/// After this time without a launch there is no room, if every known agent was offered and did not fit.
+/// After this time without a launch, the master is asked whether there is any room.
 const NO_ROOM_AFTER: Duration = Duration::from_secs(5);
-/// The same if some were not offered. They may be full, or another framework holds their offers, which expire after 30 s.
-const NO_OFFER_AFTER: Duration = Duration::from_secs(35);
+/// The master's answer is used for this long.
+const ANSWER_VALID_FOR: Duration = Duration::from_secs(2);
+/// The longest wait for that answer, and for a known agent that is away.
+const WAIT_MAX: Duration = Duration::from_secs(35);
 
 /// The old instances of an app or pod that is being updated.
 #[derive(Debug, Clone, Copy)]
@@ -59,13 +62,44 @@ impl LaunchQueue {
         item.delayed_until.is_none() && item.blocked.is_none() && self.searched_for(id, now) >= SURE_AFTER
     }
 
-    /// Whether the search for a place has lasted long enough to conclude that no agent has room.
+    /// Whether the search for a place has lasted long enough to suspect that no agent has room.
     #[must_use]
     pub fn finds_no_room(&self, id: &PathId, now: Timestamp) -> bool {
-        let Some(item) = self.items.get(id).filter(|_| self.is_stuck(id, now)) else { return false };
-        let saw_all = || self.agents.iter().all(|(agent, _)| item.last_unused_offers.contains_key(agent));
-        let searched = self.searched_for(id, now);
-        searched >= NO_OFFER_AFTER || (searched >= NO_ROOM_AFTER && saw_all())
+        self.is_stuck(id, now) && self.searched_for(id, now) >= NO_ROOM_AFTER
+    }
+
+    /// Whether the master's accounts have no room for another instance. None: the master has to be asked.
+    pub fn is_full(&mut self, id: &PathId, now: Timestamp) -> Option<bool> {
+        let Some(demand) = self.demands.get_mut(id) else { return Some(false) };
+        match demand.inquiry {
+            Inquiry::Answered { at, is_full } if now.since(at) < ANSWER_VALID_FOR => Some(is_full),
+            Inquiry::Unanswered { since } => (now.since(since) >= WAIT_MAX).then_some(true),
+            Inquiry::Answered { .. } | Inquiry::NotAsked => {
+                demand.inquiry = Inquiry::Unanswered { since: now };
+                None
+            }
+        }
+    }
+
+    /// Whether an app or pod waits for the answer to a question that was sent at this time.
+    #[must_use]
+    pub fn awaits_answer(&self, id: &PathId, asked: Timestamp) -> bool {
+        let inquiry = self.demands.get(id).map(|demand| demand.inquiry);
+        matches!(inquiry, Some(Inquiry::Unanswered { since }) if since <= asked)
+    }
+
+    /// Whether an agent that was offered lately is not among these.
+    #[must_use]
+    pub fn misses_agent(&self, is_present: impl Fn(&AgentId) -> bool) -> bool {
+        self.agents.iter().any(|(agent, _)| !is_present(agent))
+    }
+
+    /// Notes the master's answer. An agent that is missing may only be restarting, so it is waited for.
+    pub fn note_room(&mut self, id: &PathId, has_room: bool, misses_agent: bool, now: Timestamp) {
+        let waits = misses_agent && self.searched_for(id, now) < WAIT_MAX;
+        if let Some(demand) = self.demands.get_mut(id) {
+            demand.inquiry = Inquiry::Answered { at: now, is_full: !has_room && !waits };
+        }
     }
 
     /// How long all agents with room could have been offered to this app, and none was good enough.

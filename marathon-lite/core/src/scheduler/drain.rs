@@ -112,7 +112,7 @@ impl Marathon {
     }
 
     /// How many of the serving instances on draining agents can stop now.
-    fn dispensable(&self, spec: &RunSpec) -> u32 {
+    fn dispensable(&mut self, spec: &RunSpec) -> u32 {
         let (wanted, counts) = (self.needed(spec), self.instances.counts(spec.id()));
         let (minimum, maximum) = spec.drain_bounds(wanted);
         let starting = self.instances.of_app(spec.id()).filter(|one| is_starting(one)).count() as u32;
@@ -121,7 +121,7 @@ impl Marathon {
         let is_settled = counts.stopping == 0 && starting == 0;
         if spec.is_exclusive() {
             counts.leaving
-        } else if spare > 0 || !is_settled || !self.subscribed || !self.queue.finds_no_room(spec.id(), self.wall()) {
+        } else if spare > 0 || !is_settled || !self.has_no_room(spec.id()) {
             spare
         } else if counts.wanted() >= wanted {
             // The instance itself may be in the way, through a constraint on its rack or the limit of its role.

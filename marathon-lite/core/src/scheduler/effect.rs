@@ -15,7 +15,7 @@ use proto_types::{
     AgentId, KillPolicy, OfferId, ReservationId, ReservationInfo, Role, TaskId, TaskStatus, reconcile::Query,
     scheduling::Acceptance,
 };
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// What is to be done.
 #[derive(Debug, Clone, PartialEq)]
@@ -40,6 +40,13 @@ pub enum Body {
     SetRoles(Vec<Role>),
     /// Ask what became of tasks; of none: of all.
     Reconcile(Vec<Query>),
+    /// Ask the master for the free resources of all agents. It answers with [`super::Input::Vacancies`], or not at all.
+    ListVacancies {
+        /// The current time.
+        asked: Timestamp,
+        /// The roles whose limits matter.
+        roles: BTreeSet<Role>,
+    },
     /// Ask an instance again and again, until told to stop.
     StartHealthProbe(TaskId, usize, Probe),
     /// As long as it is not ready.
@@ -116,6 +123,7 @@ impl Deed for Body {
             | Self::Suppress
             | Self::Revive
             | Self::SetRoles(_)
+            | Self::ListVacancies { .. }
             | Self::StartHealthProbe(..)
             | Self::StartReadinessProbe(..)
             | Self::StopProbes(_) => false,

@@ -1,7 +1,13 @@
 //! What marathon-lite reacts to.
 
-use crate::{app::PathId, deployment::DeploymentId, health::ProbeResult, homes::Word};
+use crate::{
+    app::{PathId, Timestamp},
+    deployment::DeploymentId,
+    health::ProbeResult,
+    homes::Word,
+};
 use access::Identity;
+use durable_core::rehearsal::Scenario;
 use proto_types::{
     AgentId, FrameworkId, Offer, OfferId, Rejection, ReservationId, TaskId, TaskStatus, drain::AgentNotices,
 };
@@ -83,6 +89,13 @@ pub enum Input {
         instance: TaskId,
         /// The answer.
         response: Result<(u16, String, String), String>,
+    },
+    /// The master has answered [`super::Body::ListVacancies`].
+    Vacancies {
+        /// When it was asked.
+        asked: Timestamp,
+        /// The free resources, including those in offers.
+        scenario: Box<Scenario>,
     },
     /// Time passes; several times a second.
     Tick,

@@ -5,6 +5,7 @@ use super::{
     drain::Drains,
     ids::Ids,
     unheard::{Unheard, Word},
+    vacancies::Question,
 };
 use crate::{
     app::{PathId, Timestamp},
@@ -40,6 +41,7 @@ pub struct Marathon {
     pub(super) queue: LaunchQueue,
     pub(super) homes: Homes,
     pub(super) drains: Drains,
+    pub(super) question: Question,
     pub(super) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
     pub(super) now: Now,
@@ -85,10 +87,12 @@ impl Machine for Marathon {
             Input::Home { agent, home, word } => self.on_home(agent, home, word),
             Input::Health { instance, check, result } => self.on_health(&instance, check, &result),
             Input::Readiness { instance, response } => self.on_readiness(&instance, response),
+            Input::Vacancies { asked, scenario } => self.on_vacancies(asked, *scenario),
             Input::Tick => self.on_tick(),
         }
         self.work(is_tick);
         self.tell_interest();
+        self.ask_for_vacancies();
         self.keep_delays();
         self.view.instances = self.instances.by_app().clone();
         self.view.homes = self.homes.clone();
@@ -119,6 +123,7 @@ impl Marathon {
             queue,
             homes,
             drains: Drains::default(),
+            question: Question::default(),
             outbox: Outbox::default(),
             now,
             dirty: BTreeSet::new(),

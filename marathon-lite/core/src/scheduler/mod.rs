@@ -36,6 +36,7 @@ mod stored;
 mod subscription;
 mod tend;
 mod unheard;
+mod vacancies;
 mod view;
 
 pub use crate::problems::Restore;

@@ -117,6 +117,14 @@ impl Rehearsal<'_> {
         missing_of_each.into_iter().map(placement).collect()
     }
 
+    /// Those apps and pods for which one more instance finds a place.
+    pub(super) fn with_room(&self, specs: &[RunSpec], scenario: Scenario) -> BTreeSet<PathId> {
+        let secrets = |source: &str| self.config.secrets.get(source);
+        let wanted: Vec<(RunSpec, u32)> = specs.iter().map(|spec| (spec.clone(), 1)).collect();
+        let outcomes = launch(&mut self.stage(scenario, &secrets), &wanted);
+        outcomes.into_iter().filter(|(_, outcome)| !outcome.placed.is_empty()).map(|(id, _)| id).collect()
+    }
+
     /// Ends the instances that the new definition replaces or doesn't need. Returns how many new ones it needs.
     fn end_unwanted(&self, stage: &mut Stage<'_>, id: &PathId, spec: Option<&RunSpec>) -> u32 {
         let active = || {

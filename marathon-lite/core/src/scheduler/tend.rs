@@ -92,7 +92,11 @@ impl Marathon {
         }
         let old = Old { order: &order, instances, specs: &specs };
         let secrets = |source: &str| self.config.secrets.get(source);
-        decision.making_room(self.queue.in_the_way(id, old, &secrets, now))
+        let in_the_way = self.queue.in_the_way(id, old, &secrets, now);
+        if in_the_way.is_empty() || !self.is_cluster_full(id) {
+            return decision;
+        }
+        decision.making_room(in_the_way)
     }
 
     fn carry_out(&mut self, id: &PathId, spec: Option<&RunSpec>, decision: &Decision) {

@@ -175,7 +175,7 @@ fn offers_that_another_framework_holds_for_a_while_are_waited_for() {
     world.watch = Some(serving::<1>);
     world.cluster.takes_what_is_free = true;
     drain(&mut world, &host);
-    serve(&mut world, 31);
+    serve(&mut world, 90);
     world.cluster.takes_what_is_free = false;
     serve(&mut world, 5);
     assert!(hosts(&world).len() == 1 && hosts(&world)[0] != host);

@@ -73,6 +73,8 @@ pub(crate) struct Cluster {
     pub(crate) suppressed: bool,
     /// Whether another framework takes everything as soon as it is free.
     pub(crate) takes_what_is_free: bool,
+    /// Whether questions about free resources get no answer.
+    pub(crate) hides_vacancies: bool,
     /// The next offer that could contain these resources lacks them, as if they were still in an earlier one.
     pub(crate) withheld: Option<Resources>,
     /// Whether kills come through to no agent.
@@ -165,6 +167,13 @@ impl Cluster {
         };
         let vacancies = self.agents.iter().filter(|(id, _)| !without.contains(*id)).map(vacancy).collect();
         Scenario { without, vacancies, ..Scenario::default() }
+    }
+
+    /// What is free on the agents that take tasks.
+    pub(crate) fn vacancies(&self) -> Scenario {
+        let mut scenario = self.scenario(&[]);
+        scenario.vacancies.retain(|id, _| self.agents[id].reachable && self.agents[id].drain.is_none());
+        scenario
     }
 
     fn free(&self, agent: &AgentId) -> Resources {

@@ -206,3 +206,46 @@ fn an_app_that_waited_after_failures_first_looks_for_room() {
     assert_eq!(world.view().queue[&path("/web")].delayed_until, None, "the delay is over");
     assert_eq!(world.running(), ["one"]);
 }
+
+#[test]
+fn no_room_is_made_while_another_framework_only_holds_the_offers() {
+    let mut world = World::new(&AGENTS);
+    world.create(app(3, json!({})));
+    world.pass(20);
+    world.left_by_kills = 3;
+    world.cluster.takes_what_is_free = true;
+    world.update("/web", json!({"cmd": "two"}));
+    world.pass(90);
+    assert_eq!(world.running(), ["one"; 3]);
+    world.cluster.takes_what_is_free = false;
+    world.pass(10);
+    assert_eq!((world.running().join(" ").as_str(), world.deployments()), ("two two two", 0));
+}
+
+#[test]
+fn an_agent_that_restarts_is_waited_for() {
+    let mut world = World::new(&AGENTS[..2]);
+    world.create(app(1, json!({"cpus": 4})));
+    world.pass(20);
+    let other = if world.instances()[0].host == "a1" { "a2" } else { "a1" };
+    world.left_by_kills = 1;
+    world.cluster.reach(other, false, world.now.wall);
+    world.update("/web", json!({"cmd": "two"}));
+    world.pass(20);
+    world.cluster.reach(other, true, world.now.wall);
+    world.pass(10);
+    assert_eq!((world.running().join(" ").as_str(), world.deployments()), ("two", 0));
+}
+
+#[test]
+fn room_is_made_later_if_the_master_does_not_say_what_is_free() {
+    let mut world = World::new(&AGENTS[..1]);
+    world.create(app(1, json!({"cpus": 4})));
+    world.pass(20);
+    world.cluster.hides_vacancies = true;
+    world.update("/web", json!({"cmd": "two"}));
+    world.pass(30);
+    assert_eq!(world.running(), ["one"]);
+    world.pass(15);
+    assert_eq!(world.running(), ["two"]);
+}

@@ -227,6 +227,11 @@ impl World {
             Body::Revive => self.cluster.revive(),
             Body::SetRoles(roles) => self.cluster.roles = roles,
             Body::Reconcile(queries) => self.cluster.reconcile(&queries, wall),
+            Body::ListVacancies { asked, .. } => {
+                if !self.cluster.hides_vacancies {
+                    self.input(Input::Vacancies { asked, scenario: Box::new(self.cluster.vacancies()) });
+                }
+            }
             Body::StartHealthProbe(task, check, _) => drop(self.probes.insert((task, Some(check)), ())),
             Body::StartReadinessProbe(task, _) => drop(self.probes.insert((task, None), ())),
             Body::StopProbes(task) => self.probes.retain(|(probed, _), ()| *probed != task),

@@ -97,7 +97,7 @@ impl Checker {
     }
 
     /// marathon-lite has reacted to an input. If it kills a healthy instance, enough healthy ones must remain.
-    /// A deployment that finds no room may stop an instance first. So may a drain, unless the world always has room.
+    /// A deployment or a drain that finds no room may stop an instance first, unless the world always has room.
     pub fn marathon_decides(
         &mut self,
         index: SchedulerIndex,
@@ -127,7 +127,7 @@ impl Checker {
             let left = others.iter().filter(|one| spec.is_pod() || self.apps.has_passed(&one.id)).count();
             let minimum = Definition::healthy_minimum(&id, spec.instances());
             let may_lack_room =
-                makes_room(after, &id) || (!has_room && victims.iter().any(|one| one.on_draining_agent));
+                !has_room && (makes_room(after, &id) || victims.iter().any(|one| one.on_draining_agent));
             if left < minimum && !may_lack_room {
                 let detail = format!("{index} kills {}, which leaves {left} healthy of at least {minimum}", victim.id);
                 self.violate(Invariant::MinimumHealthCapacityIsKept, detail);

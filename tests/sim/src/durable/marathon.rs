@@ -2,14 +2,19 @@
 
 use super::term::{Core, Deed, View};
 use crate::{behaviour::Behaviour, hosts::SchedulerIndex, schedulers::Objects, world::World};
-use durable_core::Machine;
+use durable_core::{
+    Machine,
+    rehearsal::{Scenario, Vacancy},
+};
 use framework_core::{Notice, UserCall};
 use marathon_lite_core::{
     launch,
     scheduler::{self, Body, Command, Config, Input, Marathon, RequestId},
     support::Support,
 };
-use proto_types::Filters;
+use master_core::rehearsal::{Cluster, Imagined};
+use proto_types::{AgentId, Filters, Resources, Role};
+use std::{collections::BTreeSet, sync::Arc};
 
 impl World {
     /// The leader of marathon-lite and what it shows.
@@ -76,6 +81,28 @@ impl World {
         term.hold(effects, Deed::Marathon);
     }
 
+    /// The free resources according to the leading master, if there is one.
+    fn vacancies(&self, roles: &BTreeSet<Role>) -> Option<Scenario> {
+        self.leading()?;
+        let model = &self.model;
+        let cluster = Cluster {
+            agents: &model.agents.clone().into(),
+            tasks: &model.tasks.clone().into(),
+            roles: &model.roles.clone().into(),
+        };
+        let imagined = Imagined::new(cluster, &BTreeSet::new());
+        let vacancy = |(id, free): (&AgentId, &Resources)| {
+            let agent = &model.agents[id];
+            let info = Arc::clone(&agent.info);
+            (id.clone(), Vacancy { info, free: free.clone(), unavailability: agent.unavailability })
+        };
+        Some(Scenario {
+            vacancies: imagined.free().iter().map(vacancy).collect(),
+            headrooms: roles.iter().map(|role| (role.clone(), imagined.headroom(role))).collect(),
+            ..Scenario::default()
+        })
+    }
+
     pub(super) fn carry_out_marathon(&mut self, index: SchedulerIndex, body: Body) {
         let call = match body {
             Body::Accept(acceptance) => {
@@ -89,6 +116,10 @@ impl World {
             Body::Revive => UserCall::Revive(Vec::new()),
             Body::SetRoles(roles) => UserCall::SetRoles(roles),
             Body::Reconcile(queries) => UserCall::Reconcile(queries),
+            Body::ListVacancies { asked, roles } => {
+                let Some(scenario) = self.vacancies(&roles) else { return };
+                return self.give_marathon(index, Input::Vacancies { asked, scenario: Box::new(scenario) });
+            }
             Body::StartHealthProbe(task, check, probe) => return self.start_probe(index, task, check, probe),
             Body::StopProbes(task) => return self.stop_probes(index, &task),
             Body::Reply(request, answer) => return self.on_marathon_answer(request, &answer),
