@@ -5,6 +5,7 @@
 
 use crate::api::Call;
 use axum::http::{Method, header::USER_AGENT};
+use kit::servers::{BALANCER_USER_AGENT, DNS_USER_AGENT};
 use marathon_lite_core::app::Timestamp;
 use std::{
     sync::atomic::{AtomicU64, Ordering},
@@ -37,9 +38,21 @@ impl Balancers {
 
 /// Whether this request may come from a load balancer.
 pub(crate) fn may_be_balancer(call: &Call) -> bool {
+    reads_tasks(call) && !is_from(call, [kit::servers::USER_AGENT, DNS_USER_AGENT])
+}
+
+/// Whether haproxy-gen or a DNS server asks where to send clients.
+pub(crate) fn asks_for_routes(call: &Call) -> bool {
+    reads_tasks(call) && is_from(call, [BALANCER_USER_AGENT, DNS_USER_AGENT])
+}
+
+fn reads_tasks(call: &Call) -> bool {
     call.method == Method::GET
         && call.segments.get(1).is_some_and(|name| ["apps", "groups", "tasks", "events"].contains(&name.as_str()))
-        && call.headers.get(USER_AGENT).is_none_or(|agent| agent != kit::servers::USER_AGENT)
+}
+
+fn is_from(call: &Call, programs: [&str; 2]) -> bool {
+    call.headers.get(USER_AGENT).is_some_and(|agent| programs.iter().any(|program| agent == program))
 }
 
 #[cfg(test)]
@@ -52,6 +65,7 @@ mod tests {
             ("GET", "/v2/events", "python-requests/2.31", true),
             ("GET", "/v2/apps?embed=apps.tasks", "", true),
             ("GET", "/v2/apps", kit::servers::USER_AGENT, false),
+            ("GET", "/v2/apps", DNS_USER_AGENT, false),
             ("POST", "/v2/apps", "curl/8", false),
             ("GET", "/v2/info", "curl/8", false),
         ] {

@@ -80,7 +80,7 @@ impl SourceOptions {
             wanted: Wanted { name: name.to_owned(), ..wanted },
             masters,
             resync: self.resync,
-            user_agent: "haproxy-gen",
+            user_agent: kit::servers::BALANCER_USER_AGENT,
         }
     }
 }
@@ -88,7 +88,7 @@ impl SourceOptions {
 impl Source {
     /// The same for a DNS server, which marathon-lite must not take for a load balancer.
     pub(crate) fn for_dns(self) -> Self {
-        Self { user_agent: kit::servers::USER_AGENT, ..self }
+        Self { user_agent: kit::servers::DNS_USER_AGENT, ..self }
     }
 
     fn instances(&self) -> Instances {

@@ -187,6 +187,9 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
     if crate::balancers::may_be_balancer(&call) {
         term.balancers.note_read(crate::clock::timestamp());
     }
+    if crate::balancers::asks_for_routes(&call) && term.view().restore.holds_balancers() {
+        return Err(Failure::unavailable("the apps were restored from a backup, and their instances do not serve yet"));
+    }
     call.body = read(body, api.shown.body_bytes_max).await?;
     let version = parts.version;
     match call.segments.get(1).map(String::as_str) {

@@ -26,6 +26,10 @@ const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Tells marathon-lite that a client is one of Proffer's own, and no load balancer.
 pub const USER_AGENT: &str = "proffer";
+/// That of haproxy-gen, when it reads the apps.
+pub const BALANCER_USER_AGENT: &str = "haproxy-gen";
+/// That of a DNS server, when it reads the apps.
+pub const DNS_USER_AGENT: &str = "proffer-dns";
 
 /// Instances of a framework.
 #[derive(Debug, Clone)]

@@ -55,6 +55,11 @@ impl Instances {
         going.map(|instance| self.kills.end_drain(&instance, now)).unwrap_or_default()
     }
 
+    /// Kills a task that is in no table, and repeats that a few times.
+    pub fn kill_unknown(&mut self, task: &TaskId, policy: KillPolicy, now: Timestamp) -> Vec<(TaskId, KillPolicy)> {
+        self.kills.of_unknown(task, policy, now)
+    }
+
     /// The kills that are due again. Costs nothing while none is.
     pub fn kills_due(&mut self, now: Timestamp) -> Vec<(TaskId, KillPolicy)> {
         self.kills.due(now)

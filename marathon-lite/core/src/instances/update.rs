@@ -12,7 +12,7 @@ use crate::{
     events::{Event, instance_changed, instance_health_changed, status_update, unknown_instance_terminated},
 };
 use proto_types::{
-    Rejection, RejectionKind, TaskId, TaskState, TaskStatus,
+    KillPolicy, Rejection, RejectionKind, TaskId, TaskState, TaskStatus,
     status::{Reason, Source},
     time::Wall,
 };
@@ -187,7 +187,7 @@ impl Instances {
         }
         match status.state {
             TaskState::Staging | TaskState::Starting | TaskState::Running => {
-                transition.kills = self.kills.of_unknown(task, now);
+                transition.kills = self.kill_unknown(task, KillPolicy::UNDRAINED, now);
             }
             // Nothing can be done, or is to be done.
             TaskState::Killing | TaskState::Unreachable => {}

@@ -71,11 +71,11 @@ impl PendingKills {
     }
 
     /// A task that nobody knows is killed.
-    pub(crate) fn of_unknown(&mut self, task: &TaskId, now: Timestamp) -> Vec<Kill> {
+    pub(crate) fn of_unknown(&mut self, task: &TaskId, policy: KillPolicy, now: Timestamp) -> Vec<Kill> {
         if self.pending.contains_key(task) {
             return Vec::new();
         }
-        vec![self.kill(task.clone(), KillPolicy::UNDRAINED, ATTEMPTS_OF_UNKNOWN_MAX, now)]
+        vec![self.kill(task.clone(), policy, ATTEMPTS_OF_UNKNOWN_MAX, now)]
     }
 
     /// The end of a task was told, or nobody can hold it any more.
@@ -159,8 +159,8 @@ mod tests {
     #[test]
     fn a_task_that_nobody_knows_is_not_killed_for_ever() {
         let mut kills = PendingKills::default();
-        assert_eq!(kills.of_unknown(&task(), at(0)), [(task(), KillPolicy::UNDRAINED)]);
-        assert_eq!(kills.of_unknown(&task(), at(1)), []);
+        assert_eq!(kills.of_unknown(&task(), KillPolicy::UNDRAINED, at(0)), [(task(), KillPolicy::UNDRAINED)]);
+        assert_eq!(kills.of_unknown(&task(), KillPolicy::UNDRAINED, at(1)), []);
         assert_eq!(sent(&mut kills).len(), 7);
         assert!(!kills.has(&task()));
     }

@@ -22,11 +22,24 @@ const UNKNOWN_TASKS_MS: u64 = 3_600_000;
 pub struct Restore {
     /// When the store was restored. None: no restore is known.
     pub(crate) restored: Option<Wall>,
+    pub(crate) holds_balancers: bool,
     killed: OrdSet<TaskId>,
     last_kill: Wall,
 }
 
 impl Restore {
+    /// Whether load balancers and DNS servers have to keep what they know, because it may serve better than the instances
+    /// of the backup.
+    #[must_use]
+    pub const fn holds_balancers(&self) -> bool {
+        self.holds_balancers
+    }
+
+    /// Ends the report. Returns whether the store was marked as restored.
+    pub(crate) fn confirm(&mut self) -> bool {
+        std::mem::replace(self, Self { holds_balancers: self.holds_balancers, ..Self::default() }).restored.is_some()
+    }
+
     /// Notes a running task that is not in the store.
     pub(crate) fn note_killed(&mut self, task: &TaskId, now: Wall) {
         if self.problem(now).is_none() {
@@ -44,7 +57,7 @@ impl Restore {
         let (title, cause) = match self.restored {
             Some(_) => (
                 "The apps were restored from a backup",
-                "Changes of apps and pods since the backup are lost, and run-once apps that ended since then run again.",
+                "Changes of apps and pods since the backup are lost. Run-once apps that had not ended wait for the release.",
             ),
             None if !self.killed.is_empty() && now.0 < self.last_kill.0 + UNKNOWN_TASKS_MS => (
                 "marathon-lite killed tasks that it does not know",
@@ -70,6 +83,6 @@ impl Restore {
         let named: Vec<&str> = self.killed.iter().take(NAMED_MAX).map(TaskId::as_str).collect();
         let among = if self.killed.len() > NAMED_MAX { ", among them" } else { ":" };
         let tasks = count(self.killed.len() as u64, "task");
-        format!(" marathon-lite killed {tasks} that its state lacks{among} {}.", named.join(", "))
+        format!(" marathon-lite stops {tasks} that its state lacks{among} {}.", named.join(", "))
     }
 }

@@ -152,9 +152,10 @@ impl Marathon {
             };
             let careful = deployment.progress.all_open().map(|(id, _)| id).filter(|id| careful(id));
             self.dirty.extend(careful.cloned());
-            let Some(overdue) = deployment.overdue(self.wall(), |id| self.view.awaited.contains_key(id)) else {
-                continue;
-            };
+            let is_held =
+                |id: &PathId| RunSpec::find(&self.view.root, id).is_some_and(|spec| self.view.awaits_release(&spec));
+            let waits = |id: &PathId| self.view.awaited.contains_key(id) || is_held(id);
+            let Some(overdue) = deployment.overdue(self.wall(), waits) else { continue };
             if !overdue.rollback {
                 // If its dependents cannot be set back, it goes on, because its end would let them start.
                 self.fail(&deployment, &overdue.reason, &self.view.held_back(&deployment));

@@ -100,7 +100,7 @@ impl Marathon {
         }
         self.drains.moving.insert(id.clone());
         // A new leader does not trust the stored health until it has heard from the instances.
-        let is_informed = !self.unheard.has(id);
+        let is_informed = !self.is_uninformed(id);
         let leaving = self.instances.of_app(id).filter(|one| one.is_leaving()).cloned();
         let (at_once, others): (Vec<_>, Vec<_>) =
             leaving.partition(|one| self.drains.is_due(&one.agent, now) || (is_informed && !one.serves()));

@@ -44,6 +44,10 @@ impl View {
         let mut reasons: Vec<String> = cause.into_iter().collect();
         reasons
             .extend(self.awaited.get(id).map(|other| format!("waiting until the run-once app {other} has succeeded")));
+        let is_held = all.is_empty() && self.awaits_release(&spec);
+        reasons.extend(
+            is_held.then(|| "it was restored from a backup, and waits for `proffer backup release`".to_owned()),
+        );
         reasons.extend(waiting.into_iter().flat_map(|item| launch::explain(item, now)));
         reasons.extend(unhealthy(&all));
         reasons.extend(unproven(&all));
@@ -54,7 +58,7 @@ impl View {
         if let Some((_, failed @ 1..)) = runs {
             reasons.push(format!("{failed} of {} failed permanently", count(wanted.into(), "run")));
         }
-        let is_over = runs.is_some() && all.is_empty() && waiting.is_none();
+        let is_over = runs.is_some() && all.is_empty() && waiting.is_none() && !is_held;
         let restarted = restarts.zip(failure.clone()).map(|(restarts, failure)| {
             let times = times(restarts.count);
             if reasons.contains(&failure) { times } else { format!("{times}; {failure}") }

@@ -4,6 +4,7 @@ use super::{
     Body, Config, Input, View,
     drain::Drains,
     ids::Ids,
+    restore::Handover,
     unheard::{Unheard, Word},
     vacancies::Question,
 };
@@ -42,6 +43,7 @@ pub struct Marathon {
     pub(super) homes: Homes,
     pub(super) drains: Drains,
     pub(super) question: Question,
+    pub(super) handover: Option<Handover>,
     pub(super) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
     pub(super) now: Now,
@@ -124,6 +126,7 @@ impl Marathon {
             homes,
             drains: Drains::default(),
             question: Question::default(),
+            handover: None,
             outbox: Outbox::default(),
             now,
             dirty: BTreeSet::new(),
@@ -163,6 +166,7 @@ impl Marathon {
             self.follow(transition);
         }
         self.watch_drains();
+        self.watch_handover();
         self.watch_deployments();
         if self.subscribed && self.now.monotonic >= self.reconciled + HEARD_WITHIN {
             self.dirty.extend(self.unheard.give_up());
@@ -178,6 +182,7 @@ impl Marathon {
     /// A new leader takes up everything where it is.
     fn take_up(&mut self) {
         self.record_again();
+        self.begin_handover();
         self.dirty_deployments.extend(self.view.deployments.keys().cloned());
         self.dirty.extend(self.view.root.apps().map(|app| app.id.clone()));
         self.dirty.extend(self.view.root.pods().map(|pod| pod.id.clone()));

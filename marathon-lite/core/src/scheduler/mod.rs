@@ -30,6 +30,7 @@ mod offers;
 mod recover;
 mod rehearsal;
 mod reports;
+mod restore;
 mod root;
 mod runs;
 mod stored;

@@ -124,6 +124,7 @@ impl Found {
                 let id = std::str::from_utf8(bytes).ok().and_then(|text| FrameworkId::new(text).ok());
                 self.view.framework = Some(id.ok_or_else(|| Wrong("must be a framework id".into()))?);
             }
+            Key::Handover => self.view.restore.holds_balancers = true,
             Key::Restored => {
                 let at = serde_json::from_slice(bytes).map_err(|error| Wrong(error.to_string()))?;
                 self.view.restore.restored = Some(Wall(at));

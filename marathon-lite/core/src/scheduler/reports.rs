@@ -1,6 +1,6 @@
 //! What is told of tasks: by agents, by the master, and by those who ask instances how they do.
 
-use super::{Body, Marathon, follow::rules, stored::Key, unheard::Word};
+use super::{Body, Marathon, follow::rules, unheard::Word};
 use crate::{
     app::{PathId, UnreachableStrategy},
     health::{Probe, ProbeResult, probe, readiness_probe},
@@ -14,13 +14,23 @@ use std::time::Duration;
 
 impl Marathon {
     pub(super) fn on_update(&mut self, status: TaskStatus) {
+        if self.instances.of_task(&status.task).is_some() || !self.spare(&status) {
+            self.take_update(&status);
+        }
+        // What reconciliation answers has no number, and nobody waits for its acknowledgement.
+        if status.sequence != 0 {
+            self.outbox.push(Body::Acknowledge(status));
+        }
+    }
+
+    fn take_update(&mut self, status: &TaskStatus) {
         let instance = self.instances.of_task(&status.task).cloned();
         let spec = instance.as_ref().and_then(|instance| self.spec_of(instance));
         let mut rules = rules(spec.as_ref());
         if instance.as_ref().is_some_and(|instance| self.is_wiped(instance)) {
             rules.unreachable = UnreachableStrategy::default();
         }
-        let transition = self.instances.update(&status, &rules, self.wall());
+        let transition = self.instances.update(status, &rules, self.wall());
         // A task that was given up is expected when its unreachable agent returns.
         let is_expected = status.reason != Some(Reason::Reconciliation) && self.view.restore.restored.is_none();
         if instance.is_none() && !transition.kills.is_empty() && !is_expected {
@@ -29,16 +39,6 @@ impl Marathon {
         self.follow(transition);
         if let Some(instance) = instance {
             self.hear(&instance.app, [Word::OfTask(status.task.clone())]);
-        }
-        // What reconciliation answers has no number, and nobody waits for its acknowledgement.
-        if status.sequence != 0 {
-            self.outbox.push(Body::Acknowledge(status));
-        }
-    }
-
-    pub(super) fn confirm_restore(&mut self) {
-        if std::mem::take(&mut self.view.restore).restored.is_some() {
-            self.outbox.remove(&Key::Restored);
         }
     }
 

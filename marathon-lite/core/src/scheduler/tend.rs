@@ -109,7 +109,7 @@ impl Marathon {
             self.stop(instance);
         }
         match spec {
-            Some(spec) => self.queue.want(spec, decision.launch, self.wall()),
+            Some(spec) => self.want(spec, decision.launch),
             None => self.queue.unwant(id),
         }
     }
@@ -135,7 +135,12 @@ impl Marathon {
         if extra > 0 && !self.may_have_too_few(id, Some(&spec)) {
             self.surplus(&spec, extra).iter().for_each(|instance| self.stop(instance));
         }
-        self.queue.want(&spec, missing, self.wall());
+        self.want(&spec, missing);
+    }
+
+    fn want(&mut self, spec: &RunSpec, count: u32) {
+        let count = if self.view.awaits_release(spec) { 0 } else { count };
+        self.queue.want(spec, count, self.wall());
     }
 
     /// How many instances an app or pod needs now.
@@ -156,7 +161,7 @@ impl Marathon {
 
     /// Whether an app or pod may have fewer instances than it seems: then none of them is killed because there are others.
     fn may_have_too_few(&self, id: &PathId, spec: Option<&RunSpec>) -> bool {
-        self.unheard.has(id) && spec.is_some_and(|spec| spec.instances() > 0)
+        self.is_uninformed(id) && spec.is_some_and(|spec| spec.instances() > 0)
     }
 
     /// Those that go first.

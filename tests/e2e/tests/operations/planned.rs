@@ -100,6 +100,7 @@ impl Cluster {
         let file = self.user.home.join(format!("backup-{}", now()));
         self.user.run(&format!("proffer backup create {}", file.display())).await?;
         self.jobs.submit("-- sleep 1000").await?;
+        self.deploy().await?;
         self.jobs.wait_for_progress().await?;
         let with_state = ["master", "marathon", "batch"];
         let of_role = |role| self.machines.iter().filter(move |machine| machine.runs(role)).map(move |one| (one, role));

@@ -13,6 +13,8 @@ use std::fmt;
 pub(in crate::scheduler) enum Key {
     Framework,
     Restored,
+    /// Exists while tasks that a backup lacks may still serve, also after the operator has confirmed the restore.
+    Handover,
     App(PathId),
     Pod(PathId),
     Group(PathId),
@@ -36,6 +38,7 @@ impl fmt::Display for Key {
         match self {
             Self::Framework => f.write_str("framework"),
             Self::Restored => f.write_str(RESTORED_KEY),
+            Self::Handover => f.write_str("handover"),
             Self::App(id) => write!(f, "apps{id}"),
             Self::Pod(id) => write!(f, "pods{id}"),
             Self::Group(id) => write!(f, "groups{id}"),
@@ -61,6 +64,9 @@ impl Key {
     pub(in crate::scheduler) fn parse(text: &str) -> Option<Self> {
         if text == "framework" {
             return Some(Self::Framework);
+        }
+        if text == "handover" {
+            return Some(Self::Handover);
         }
         if text == RESTORED_KEY {
             return Some(Self::Restored);
