@@ -23,7 +23,7 @@ pub use old_workers::{OldWorker, PILED_UP, Redirect, reload_pause};
 pub use plan::{Applied, Plan, Reason, plan};
 pub use processes::{Process, Processes, parse_processes};
 pub use state::{
-    Running, RunningServer, Stats, Unreadable, parse_map_dump, parse_servers, parse_stats, state_question,
+    Responses, Running, RunningServer, Stats, Unreadable, parse_map_dump, parse_servers, parse_stats, state_question,
 };
 
 #[cfg(test)]

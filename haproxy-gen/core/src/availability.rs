@@ -3,6 +3,8 @@
 //! HAProxy's own health checks may be a minute apart, and many apps have none. So haproxy-gen also probes servers: it
 //! opens a connection to each one, and passes the failures in as [`Unreachable`].
 
+mod silence;
+
 use crate::{
     apply::{Running, ServerKey},
     labels::Effect,
@@ -10,6 +12,7 @@ use crate::{
     source::{AppId, Apps},
 };
 use proto_types::time::Monotonic;
+use silence::Silence;
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
@@ -51,6 +54,7 @@ pub struct Availability {
     counted: Option<(u32, BTreeMap<String, u64>)>,
     /// When a connection last failed, by backend. Only recent failures are kept.
     failed_at: BTreeMap<String, Monotonic>,
+    silence: Silence,
     servers_since: BTreeMap<ServerKey, Monotonic>,
     services_since: BTreeMap<String, Monotonic>,
 }
@@ -66,6 +70,7 @@ impl Availability {
         now: Monotonic,
     ) -> Vec<Outage> {
         self.count_failures(running, now);
+        self.silence.update(running, now);
         let servers_before = std::mem::take(&mut self.servers_since);
         let services_before = std::mem::take(&mut self.services_since);
         let unplaced = built.reports.iter().filter(|report| report.effect == Effect::TaskLeftOut);
@@ -76,7 +81,8 @@ impl Availability {
             let mut why = None;
             for server in ready(service) {
                 let key = ServerKey { backend: service.name.clone(), server: server.name.clone() };
-                let Some(fault) = fault(&key, server, running, unreachable) else {
+                let silent = || self.silence.is_silent(&key).then(|| format!("{} answers no request", address(server)));
+                let Some(fault) = fault(&key, server, running, unreachable).or_else(silent) else {
                     working += 1;
                     continue;
                 };

@@ -8,6 +8,7 @@ use crate::{model::ServerState, render::Map};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
+    ops::Range,
 };
 
 /// A text of HAProxy that is not what it should be.
@@ -37,6 +38,17 @@ pub struct Running {
     pub down: BTreeSet<ServerKey>,
     /// For each backend, the number of failed or repeated attempts to connect to a server.
     pub failures: BTreeMap<String, u64>,
+    /// What became of the requests of each HTTP server.
+    pub responses: BTreeMap<ServerKey, Responses>,
+}
+
+/// The counters of an HTTP server.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Responses {
+    /// Responses with any status.
+    pub received: u64,
+    /// Requests that timed out, or that the server broke off.
+    pub failed: u64,
 }
 
 /// A server as HAProxy has it.
@@ -81,9 +93,9 @@ impl Running {
         let mut next = || answers.next().unwrap_or_default();
         let pid = next().lines().find_map(|line| line.strip_prefix("Pid: ")?.parse().ok());
         let servers = parse_servers(next())?;
-        let Stats { frontends, backends, sessions, down, failures } = parse_stats(next())?;
+        let Stats { frontends, backends, sessions, down, failures, responses } = parse_stats(next())?;
         let (pid, maps) = (pid.unwrap_or(0), BTreeMap::new());
-        let mut running = Self { pid, frontends, backends, servers, maps, down, failures };
+        let mut running = Self { pid, frontends, backends, servers, maps, down, failures, responses };
         for (key, number) in sessions {
             if let Some(server) = running.servers.get_mut(&key) {
                 server.sessions = number;
@@ -159,6 +171,9 @@ const QUEUED: usize = 2;
 const CURRENT: usize = 4;
 const FAILURES: [usize; 3] = [13, 15, 16];
 const STATUS: usize = 17;
+/// Those of `eresp`, and of `hrsp_1xx` to `hrsp_other`, which are empty for TCP.
+const FAILED_RESPONSES: usize = 14;
+const RESPONSES: Range<usize> = 39..45;
 
 /// What `show stat` says.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -173,6 +188,8 @@ pub struct Stats {
     pub down: BTreeSet<ServerKey>,
     /// For each backend, the number of failed or repeated attempts to connect to a server.
     pub failures: BTreeMap<String, u64>,
+    /// What became of the requests of each HTTP server.
+    pub responses: BTreeMap<ServerKey, Responses>,
 }
 
 /// Reads the answer to `show stat`.
@@ -187,7 +204,7 @@ pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
     }
     let mut stats = Stats::default();
     for line in lines {
-        let fields: Vec<&str> = line.split(',').take(STATUS + 1).collect();
+        let fields: Vec<&str> = line.split(',').take(RESPONSES.end).collect();
         let [proxy, name, ..] = fields[..] else {
             continue;
         };
@@ -203,6 +220,10 @@ pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
                 let key = ServerKey { backend: proxy.to_owned(), server: server.to_owned() };
                 if fields.get(STATUS).is_some_and(|status| status.starts_with("DOWN")) {
                     stats.down.insert(key.clone());
+                }
+                if fields.get(RESPONSES.start).is_some_and(|field| !field.is_empty()) {
+                    let (received, failed) = (RESPONSES.map(number).sum(), number(FAILED_RESPONSES));
+                    stats.responses.insert(key.clone(), Responses { received, failed });
                 }
                 stats.sessions.insert(key, number(QUEUED) + number(CURRENT));
             }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    apply::RunningServer,
+    apply::{RunningServer, parse_stats},
     model::{Options, build},
     source::{Known, read_apps},
 };
@@ -149,4 +149,19 @@ fn unreachable_servers_are_avoided_unless_all_are() {
     };
     assert_eq!(states(&[2]), [ServerState::Ready, ServerState::Drain]);
     assert_eq!(states(&[1, 2]), [ServerState::Ready; 2]);
+}
+
+#[test]
+fn a_server_that_accepts_connections_but_never_answers_is_an_outage() {
+    let mut world = World::site(&["10.0.0.1"]);
+    let mut at = |seconds, received: u64, failed: u64| {
+        let row =
+            format!("{BACKEND},{}{},{failed}{},0,{received},0,0,0,0", key(1).server, ",".repeat(12), ",".repeat(24));
+        world.running.responses = parse_stats(&format!("# pxname,svname,qcur,qmax,scur,\n{row}")).unwrap().responses;
+        world.at(seconds)
+    };
+    assert_eq!((at(0, 5, 0), at(10, 6, 4), at(20, 6, 5), at(30, 6, 5)), (None, None, None, None));
+    assert_eq!(at(40, 6, 6), None);
+    assert_eq!(at(46, 6, 6), Some((0, "10.0.0.1:31000 answers no request".to_owned())));
+    assert_eq!(at(47, 7, 6), None);
 }
