@@ -12,7 +12,7 @@ use nix::{
     mount::{MsFlags, mount},
     sched::{CloneFlags, unshare},
     sys::{prctl, stat::Mode},
-    unistd::{Gid, Uid, execvpe, fchdir, fchown, setfsgid, setfsuid, setgroups},
+    unistd::{Gid, Uid, execvpe, fchdir, setfsgid, setfsuid, setgroups},
 };
 use proffer_proto::storage::v1::{ProcessSpec, ProcessUser};
 use proto_types::{executing::TaskLaunch, ipc::PRIVATE_IPC, task::Directory};
@@ -122,9 +122,6 @@ pub fn mounted(arguments: &[String]) -> io::Result<std::convert::Infallible> {
     account.as_ref().map_or(Ok(()), enter_again_as)?;
     mount_all(mounts)?;
     if let Some(account) = account {
-        // The user may open its output again, for example as /dev/stderr.
-        fchown(io::stdout(), Some(account.user), Some(account.group))?;
-        fchown(io::stderr(), Some(account.user), Some(account.group))?;
         account.assume()?;
     }
     if std::env::var_os(UNPRIVILEGED).is_some() {

@@ -1,8 +1,8 @@
 //! The output of process tasks, kept from filling the disk.
 //!
-//! A task writes to `stdout` and `stderr` itself: nobody copies what it says, and nothing that ends takes its output
-//! away. When a file has grown too large, its beginning is put aside as `stdout.1` and cut off the file underneath the
-//! task, which goes on appending. Ext4 and XFS can do that. Elsewhere the beginning becomes a hole, which takes no room.
+//! A task's nursery or guardian appends its output to `stdout` and `stderr`, whatever becomes of the executor.
+//! When a file has grown too large, its beginning is put aside as `stdout.1` and cut off the file underneath the
+//! writer, which goes on appending. Ext4 and XFS can do that. Elsewhere the beginning becomes a hole, which takes no room.
 //! Only on file systems without holes, such as NFS version 3, the file is emptied instead, and what is written in the
 //! instant between the last copy and that is lost.
 

@@ -21,6 +21,7 @@ pub mod moment;
 pub mod passwords;
 pub mod printable;
 pub mod program;
+pub mod relay;
 pub mod requests;
 pub mod secrets;
 pub mod serve;

@@ -1,24 +1,27 @@
 //! A process that stands between the launcher and a task where there are no cgroups.
 //!
 //! It adopts whatever the task starts, so that nothing of the task escapes. When the task's first process has ended, and
-//! the launcher wants no more of the task or is gone, it kills the rest and ends.
+//! the launcher wants no more of the task or is gone, it kills the rest and ends. It also copies the task's output.
 
 use super::{
     Frames,
     children::{self, exited},
-    nursery::{only, receive},
+    nursery::{only, receive, tell},
+    output,
     spawn::{self, Parent},
 };
 use crate::{descendants, kernel::Parents};
 use nix::{
     errno::Errno,
-    poll::{PollFd, PollFlags, PollTimeout, poll},
-    sys::{prctl, signal::Signal},
+    sys::{
+        prctl,
+        signal::{SigSet, Signal},
+    },
     unistd::{ForkResult, Pid, fork, getpid, getppid},
 };
 use proffer_proto::storage::v1::{LauncherRecord, ProcessFailed, ProcessSpec, ProcessStarted, launcher_record::Record};
 use std::{
-    io::{self, Write},
+    io,
     os::{
         fd::{AsFd, BorrowedFd},
         unix::net::UnixStream,
@@ -82,8 +85,10 @@ fn live(stream: UnixStream, spec: &ProcessSpec, launcher: Pid) -> io::Result<()>
     prctl::set_child_subreaper(true)?;
     let mut stream = only(stream)?;
     let children = children::watch()?;
-    let started = match spawn::start(spec, Parent::Starter) {
-        Ok(started) => ProcessStarted { guardian_pid: getpid().as_raw(), ..started },
+    // The task could not write any more if a signal ended this process.
+    SigSet::all().thread_block()?;
+    let (started, mut relay) = match spawn::start(spec, Parent::Starter) {
+        Ok((started, relay)) => (ProcessStarted { guardian_pid: getpid().as_raw(), ..started }, relay),
         Err(message) => {
             let failed = ProcessFailed { task_id: spec.task_id.clone(), message };
             return tell(&mut stream, Record::Failed(failed));
@@ -96,31 +101,23 @@ fn live(stream: UnixStream, spec: &ProcessSpec, launcher: Pid) -> io::Result<()>
     let mut wanted = told.is_ok();
     let mut runs = true;
     while runs || (wanted && descendants::are_left()) {
-        let mut watched = vec![PollFd::new(children.as_fd(), PollFlags::POLLIN)];
-        if !runs {
-            watched.push(PollFd::new(stream.as_fd(), PollFlags::POLLIN));
-        }
-        match poll(&mut watched, PollTimeout::NONE) {
-            Ok(_) | Err(Errno::EINTR) => {}
-            Err(error) => return Err(error.into()),
-        }
+        let watched = [children.as_fd(), stream.as_fd()];
+        let ready = relay.copy(&watched[..if runs { 1 } else { 2 }])?;
         // The launcher says nothing: what comes from it is the end of the stream.
-        wanted &= !watched.get(1).is_some_and(|stream| stream.any().unwrap_or(false));
+        wanted &= ready.get(1) != Some(&true);
+        if !ready[0] {
+            continue;
+        }
         // However many ended, the signal is pending once.
         let _ = children.read_signal();
-        while let Some((pid, ended)) = children::next_ended() {
+        while let Some((pid, mut ended)) = children::next_ended() {
             if pid == task {
                 runs = false;
+                ended.output_error = output::flush(&mut relay);
                 wanted &= tell(&mut stream, Record::Exited(exited(spec.task_id.clone(), ended))).is_ok();
             }
         }
     }
     descendants::end_all();
-    Ok(())
-}
-
-fn tell(stream: &mut UnixStream, record: Record) -> io::Result<()> {
-    let mut bytes = Vec::new();
-    Frames::write(&LauncherRecord { record: Some(record) }, &mut bytes);
-    stream.write_all(&bytes)
+    relay.flush()
 }

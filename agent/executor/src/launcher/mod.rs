@@ -13,6 +13,7 @@ mod meter;
 mod nursery;
 mod optional;
 mod orphans;
+mod output;
 mod pace;
 mod pool;
 mod process;

@@ -2,24 +2,30 @@
 //!
 //! Entering a cgroup takes a lock of the whole kernel and a millisecond of waiting; being born in one takes nothing. So
 //! each cgroup keeps one process that entered it once. What it bears are the launcher's children, not its own
-//! (`CLONE_PARENT`), so that the launcher waits for them.
+//! (`CLONE_PARENT`), so that the launcher waits for them. While a task runs, its nursery copies its output, also after the
+//! launcher's end.
 
 use super::{
     Frames,
+    output::{self, OomExemption},
     spawn::{self, Parent},
 };
 use crate::descriptors;
+use kit::relay::Relay;
 use nix::{
     libc,
     sched::{sched_getaffinity, sched_setaffinity},
     sys::{
         prctl,
-        signal::{Signal, kill},
+        signal::{SigSet, Signal, kill},
         wait::waitpid,
     },
     unistd::{ForkResult, Pid, fork},
 };
-use proffer_proto::storage::v1::{LauncherRecord, ProcessFailed, ProcessSpec, ProcessStarted, launcher_record::Record};
+use proffer_proto::storage::v1::{
+    LauncherRecord, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSpec, ProcessStarted,
+    launcher_record::Record,
+};
 use std::{
     fs::File,
     io::{self, Read, Write},
@@ -84,9 +90,35 @@ impl Nursery {
 
     /// Asks for a process.
     pub(super) fn ask(&mut self, spec: &ProcessSpec) -> io::Result<()> {
+        self.send(spec)
+    }
+
+    /// Asks it to copy the rest of its task's output, and to close the pipes.
+    pub(super) fn ask_to_flush(&mut self) -> io::Result<()> {
+        self.send(&ProcessForgotten::default())
+    }
+
+    fn send(&mut self, message: &impl prost::Message) -> io::Result<()> {
         let mut bytes = Vec::new();
-        Frames::write(spec, &mut bytes);
+        Frames::write(message, &mut bytes);
         self.stream.write_all(&bytes).inspect_err(|_| self.alive = false)
+    }
+
+    /// Why output is missing, or an empty text, once the stream is readable.
+    pub(super) fn flushed(&mut self) -> String {
+        let record = receive::<LauncherRecord>(&mut self.stream, &mut self.frames);
+        if let Ok(LauncherRecord { record: Some(Record::Exited(exited)) }) = record {
+            return exited.output_error;
+        }
+        self.alive = false;
+        output::COPIER_KILLED.to_owned()
+    }
+
+    /// Lets it go on if its task has stopped it.
+    pub(super) fn resume(&self) {
+        if !self.reaped {
+            let _ = kill(self.pid, Signal::SIGCONT);
+        }
     }
 
     /// What came of it, once the stream is readable.
@@ -125,8 +157,11 @@ pub(crate) fn receive<M: prost::Message + Default>(stream: &mut UnixStream, fram
     }
 }
 
-/// The life of a nursery: enters, then bears one process for each request, and ends with its launcher.
+/// The life of a nursery: enters, then bears one process for each request, and ends with its launcher or, if later, its
+/// task.
 fn live(stream: UnixStream, doors: &[File]) -> io::Result<()> {
+    // Signals to a whole cgroup are meant for the task.
+    SigSet::all().thread_block()?;
     prctl::set_pdeathsig(Signal::SIGKILL)?;
     let affinity = sched_getaffinity(Pid::this());
     for door in doors {
@@ -136,16 +171,42 @@ fn live(stream: UnixStream, doors: &[File]) -> io::Result<()> {
     let _ = affinity.and_then(|affinity| sched_setaffinity(Pid::this(), &affinity));
     let mut stream = only(stream)?;
     let mut frames = Frames::default();
+    let exemption = OomExemption::prepare();
     loop {
         let spec: ProcessSpec = receive(&mut stream, &mut frames)?;
-        let record = match spawn::start(&spec, Parent::Launcher) {
-            Ok(started) => Record::Started(started),
+        exemption.iter().for_each(|exemption| exemption.set(false));
+        let last = match spawn::start(&spec, Parent::Launcher) {
+            Ok((started, mut relay)) => {
+                exemption.iter().for_each(|exemption| exemption.set(true));
+                prctl::set_pdeathsig(None::<Signal>)?;
+                // Without a launcher, the next read fails too.
+                let _ =
+                    tell(&mut stream, Record::Started(ProcessStarted { nursery_pid: Pid::this().as_raw(), ..started }));
+                copy_output(&mut relay, &mut stream, &mut frames)?;
+                prctl::set_pdeathsig(Signal::SIGKILL)?;
+                Record::Exited(ProcessExited { output_error: output::flush(&mut relay), ..ProcessExited::default() })
+            }
             Err(message) => Record::Failed(ProcessFailed { task_id: spec.task_id, message }),
         };
-        let mut bytes = Vec::new();
-        Frames::write(&LauncherRecord { record: Some(record) }, &mut bytes);
-        stream.write_all(&bytes)?;
+        tell(&mut stream, last)?;
     }
+}
+
+/// Copies until the launcher says that the task is over. Without a launcher, it copies to the end and then fails.
+fn copy_output(relay: &mut Relay, stream: &mut UnixStream, frames: &mut Frames) -> io::Result<()> {
+    while !relay.copy(&[stream.as_fd()])?[0] {}
+    let Err(gone) = receive::<ProcessForgotten>(stream, frames) else { return Ok(()) };
+    while relay.is_open() {
+        relay.copy(&[])?;
+    }
+    Err(gone)
+}
+
+/// Sends a record to the launcher.
+pub(super) fn tell(stream: &mut UnixStream, record: Record) -> io::Result<()> {
+    let mut bytes = Vec::new();
+    Frames::write(&LauncherRecord { record: Some(record) }, &mut bytes);
+    stream.write_all(&bytes)
 }
 
 /// Closes everything but standard files and this stream: what the launcher holds open must end with the launcher.

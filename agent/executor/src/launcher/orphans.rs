@@ -3,9 +3,13 @@
 use super::{
     optional::remove_everywhere,
     records::{Contents, Recorded},
-    spawn::is_running,
+    spawn::{TICKS_APART, is_running},
 };
-use crate::{cgroup::Hierarchy, descendants::parent_of, kernel::Parents};
+use crate::{
+    cgroup::Hierarchy,
+    descendants::parent_of,
+    kernel::{Parents, Stat},
+};
 use nix::{
     sys::signal::{Signal, kill, killpg},
     unistd::{Pid, getpgid},
@@ -14,7 +18,11 @@ use std::{
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
+    time::{Duration, Instant},
 };
+
+/// How long the rest of a task's output is waited for. A process outside of the task may hold its pipes open.
+const OUTPUT_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The processes of an earlier launcher.
 #[derive(Debug)]
@@ -35,6 +43,10 @@ struct Orphan {
     guardian: Option<i32>,
     /// Whether it ran when it was taken over. If not, its number may be another's by now.
     ran: bool,
+    /// Its nursery or guardian, which copies its output and ends after that.
+    copier: Pid,
+    /// When its end was noticed.
+    ended: Option<Instant>,
 }
 
 impl Orphans {
@@ -49,7 +61,9 @@ impl Orphans {
                 let (pid, start_ticks) = (Pid::from_raw(started.pid), started.start_ticks);
                 let ran = is_running(started.pid, start_ticks);
                 let guardian = Some(started.guardian_pid).filter(|guardian| *guardian > 0);
-                orphans.tasks.insert(task.clone(), Orphan { pid, start_ticks, cgroup: None, guardian, ran });
+                let copier = Pid::from_raw(guardian.unwrap_or(started.nursery_pid));
+                let orphan = Orphan { pid, start_ticks, cgroup: None, guardian, ran, copier, ended: None };
+                orphans.tasks.insert(task.clone(), orphan);
             }
         }
         for name in orphans.cgroups() {
@@ -80,12 +94,19 @@ impl Orphans {
     /// The tasks that have ended since this was last asked. Nothing of them runs on.
     pub(super) fn take_ended(&mut self) -> Vec<String> {
         let ended = self.tasks.extract_if(.., |_, orphan| !orphan.is_running()).collect::<Vec<_>>();
-        let parents = Parents::default();
-        for (_, orphan) in &ended {
-            self.signal_all(orphan, Signal::SIGKILL, &parents);
+        let (parents, mut over) = (Parents::default(), Vec::new());
+        for (task, mut orphan) in ended {
+            self.signal_all(&orphan, Signal::SIGKILL, &parents);
+            orphan.ran = false;
+            if orphan.is_copying() && orphan.ended.get_or_insert_with(Instant::now).elapsed() < OUTPUT_PATIENCE {
+                self.tasks.insert(task, orphan);
+            } else {
+                send(orphan.cgroup.iter().flat_map(|name| self.processes(name)), Signal::SIGKILL);
+                over.push(task);
+            }
         }
         self.remove_cgroups();
-        ended.into_iter().map(|(task, _)| task).collect()
+        over
     }
 
     fn signal_all(&self, orphan: &Orphan, signal: Signal, parents: &Parents) {
@@ -93,7 +114,7 @@ impl Orphans {
         if orphan.ran {
             let _ = killpg(orphan.pid, signal);
         }
-        let cgroup = orphan.cgroup.iter().flat_map(|name| self.processes(name));
+        let cgroup = orphan.cgroup.iter().flat_map(|name| self.processes(name)).filter(|pid| *pid != orphan.copier);
         signal_others(cgroup.chain(orphan.guarded(parents)), orphan.pid, signal);
     }
 
@@ -149,6 +170,12 @@ impl Orphans {
 impl Orphan {
     fn is_running(&self) -> bool {
         is_running(self.pid.as_raw(), self.start_ticks)
+    }
+
+    fn is_copying(&self) -> bool {
+        // Another process with this number would have started after the task.
+        Stat::of(self.copier.as_raw())
+            .is_some_and(|stat| !stat.ended && stat.start_ticks <= self.start_ticks + TICKS_APART)
     }
 
     /// All its processes, if it has a guardian. It is that one only as long as it is the parent of the first process.

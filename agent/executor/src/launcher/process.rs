@@ -23,22 +23,32 @@ pub(super) struct Process {
     pub(super) asked: bool,
     /// How the first one ended, while others still take the time that they have.
     pub(super) ended: Option<ProcessExited>,
+    /// How it ended, while its nursery copies the rest of its output.
+    pub(super) flushing: Option<ProcessExited>,
 }
 
 impl Process {
     /// One that is being started in its cgroup.
     pub(super) fn in_cgroup(slot: Slot, memory_bytes: u64) -> Self {
-        Self { pid: None, slot: Some(slot), guardian: None, memory_bytes, asked: false, ended: None }
+        Self { pid: None, slot: Some(slot), guardian: None, memory_bytes, asked: false, ended: None, flushing: None }
     }
 
     /// One that its guardian is starting.
     pub(super) fn guarded(guardian: Guardian) -> Self {
-        Self { pid: None, slot: None, guardian: Some(guardian), memory_bytes: 0, asked: false, ended: None }
+        Self {
+            pid: None,
+            slot: None,
+            guardian: Some(guardian),
+            memory_bytes: 0,
+            asked: false,
+            ended: None,
+            flushing: None,
+        }
     }
 
     /// Where news of it will come from; none if only the end of a child is still to come.
     pub(super) fn news(&self) -> Option<BorrowedFd<'_>> {
-        let slot = self.slot.as_ref().filter(|_| self.pid.is_none());
+        let slot = self.slot.as_ref().filter(|_| self.pid.is_none() || self.flushing.is_some());
         slot.map(|slot| slot.nursery.stream()).or_else(|| self.guardian.as_ref().map(Guardian::stream))
     }
 

@@ -182,7 +182,7 @@ mod tests {
     }
 
     fn started(task: &str, pid: i32) -> LauncherRecord {
-        let started = ProcessStarted { task_id: task.to_owned(), pid, start_ticks: 1, guardian_pid: 0 };
+        let started = ProcessStarted { task_id: task.to_owned(), pid, start_ticks: 1, ..ProcessStarted::default() };
         LauncherRecord { record: Some(Record::Started(started)) }
     }
 

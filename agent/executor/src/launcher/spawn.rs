@@ -1,11 +1,12 @@
 //! From a description to a process.
 
+use super::output;
 use crate::{
-    beneath::open_regular,
     fetch::Owner,
     kernel::{Stat, boot_ticks},
     sandbox::{self, Access},
 };
+use kit::relay::Relay;
 use nix::{
     errno::Errno,
     libc,
@@ -16,8 +17,8 @@ use nix::{
 use proffer_proto::storage::v1::{ProcessSpec, ProcessStarted};
 use std::{
     ffi::{CString, NulError},
-    fs::{File, OpenOptions},
-    os::{fd::AsRawFd, unix::fs::fchown},
+    fs::File,
+    os::fd::AsRawFd,
     path::Path,
 };
 
@@ -62,7 +63,7 @@ struct Birth<'a> {
 }
 
 /// Between a look at the clock and the start that follows it at most, in hundredths of a second.
-const TICKS_APART: u64 = 2;
+pub(super) const TICKS_APART: u64 = 2;
 
 /// The stack of a child until its program runs: a few frames of system calls need far less.
 const STACK_BYTES: usize = 64 * 1024;
@@ -77,9 +78,11 @@ pub(super) fn prepare_signals() {
     }
 }
 
-/// Starts a process for the description; it runs its program when this returns.
-pub(super) fn start(spec: &ProcessSpec, parent: Parent) -> Result<ProcessStarted, String> {
-    let prepared = prepare(spec)?;
+/// Starts a process for the description; it runs its program when this returns. The caller runs the relay of its output.
+pub(super) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarted, Relay), String> {
+    make_sandbox(spec)?;
+    let (relay, streams) = output::open(spec)?;
+    let prepared = prepare(spec, streams)?;
     let mut birth = Birth { prepared: &prepared, failure: None };
     let mut stack = Vec::<u8>::with_capacity(STACK_BYTES);
     let parentage = if parent == Parent::Launcher { libc::CLONE_PARENT } else { 0 };
@@ -99,7 +102,7 @@ pub(super) fn start(spec: &ProcessSpec, parent: Parent) -> Result<ProcessStarted
     match birth.failure {
         None => {
             let start_ticks = started_at(pid, before);
-            Ok(ProcessStarted { task_id: spec.task_id.clone(), pid, start_ticks, guardian_pid: 0 })
+            Ok((ProcessStarted { task_id: spec.task_id.clone(), pid, start_ticks, ..ProcessStarted::default() }, relay))
         }
         Some((stage, error)) => {
             if parent == Parent::Starter {
@@ -131,21 +134,7 @@ fn explain(spec: &ProcessSpec, stage: Stage, error: Errno) -> String {
     }
 }
 
-fn prepare(spec: &ProcessSpec) -> Result<Prepared, String> {
-    make_sandbox(spec)?;
-    let sandbox = Path::new(&spec.sandbox);
-    let open = |name: &str| {
-        // What was fetched into the sandbox may be a link.
-        let file = open_regular(&sandbox.join(name), OpenOptions::new().create(true).append(true)).and_then(|file| {
-            // Its user may open its output anew, such as by /dev/stderr.
-            if let Some(user) = &spec.user {
-                fchown(&file, Some(user.uid), Some(user.gid))?;
-            }
-            Ok(file)
-        });
-        file.map_err(|error| format!("cannot write {}: {error}", sandbox.join(name).display()))
-    };
-    let (output, errors) = (open("stdout")?, open("stderr")?);
+fn prepare(spec: &ProcessSpec, [output, errors]: [File; 2]) -> Result<Prepared, String> {
     let input = File::open("/dev/null").map_err(|error| format!("cannot read /dev/null: {error}"))?;
     // The text itself may be a secret.
     let text = |text: &str, what: &str| CString::new(text).map_err(|_: NulError| format!("{what} has a zero byte"));
@@ -283,7 +272,7 @@ mod tests {
             sandbox,
             ..ProcessSpec::default()
         };
-        let started = start(&spec, Parent::Starter).unwrap();
+        let (started, _relay) = start(&spec, Parent::Starter).unwrap();
         let found = is_running(started.pid, started.start_ticks);
         kill(Pid::from_raw(started.pid), Signal::SIGKILL).unwrap();
         waitpid(Pid::from_raw(started.pid), None).unwrap();

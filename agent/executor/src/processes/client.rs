@@ -324,7 +324,23 @@ pub(super) fn usage(exited: &ProcessExited) -> Option<Usage> {
     })
 }
 
+/// The end of a task that has lost output. It fails as a program does that cannot write, unless it has its own failure.
+fn without_output(exited: &ProcessExited) -> Option<Exit> {
+    if exited.output_error.is_empty() || !exited.out_of_memory.is_empty() {
+        return None;
+    }
+    let code = match (exited.code, exited.signal) {
+        // 141 is how a shell reports SIGPIPE.
+        (Some(0 | 141), _) | (None, Some(nix::libc::SIGPIPE)) => 1,
+        (code, _) => code?,
+    };
+    Some(Exit::Explained { code, why: format!("cannot write its output: {}", exited.output_error) })
+}
+
 pub(super) fn exit(exited: &ProcessExited) -> Exit {
+    if let Some(exit) = without_output(exited) {
+        return exit;
+    }
     let out_of_memory = exited.out_of_memory.as_str();
     match (exited.code, exited.signal) {
         // A shell ends with 128 + 9 if what it ran was killed.

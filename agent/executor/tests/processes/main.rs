@@ -2,6 +2,7 @@
 
 mod harness;
 mod metering;
+mod output;
 mod secured;
 mod taking_over;
 mod tasks;
@@ -29,7 +30,7 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
         _ => {
             return Ok(harness::run(
                 &words,
-                &[tasks::TESTS, taking_over::TESTS, metering::TESTS, secured::TESTS].concat(),
+                &[tasks::TESTS, taking_over::TESTS, metering::TESTS, output::TESTS, secured::TESTS].concat(),
             ));
         }
     }

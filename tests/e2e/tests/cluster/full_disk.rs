@@ -175,7 +175,7 @@ async fn a_full_disk_is_shown_and_not_offered() -> Result<()> {
 }
 
 /// A task fills the disk; its neighbour does not notice.
-async fn a_glutton_fails_alone(line: &str, file: &str) -> Result<()> {
+async fn a_glutton_fails_alone(line: &str, file: &str, message: &str) -> Result<()> {
     let mut world = World::start("1h").await?;
     world.launch(vec![world.waiting("neighbour")]).await?;
     world.scheduler.run(glutton(line)).await?;
@@ -188,6 +188,7 @@ async fn a_glutton_fails_alone(line: &str, file: &str) -> Result<()> {
     std::fs::write(sandbox.join(file), "")?;
     let status = world.scheduler.reaches("glutton", TaskState::TaskFailed).await?;
     assert_eq!((status.reason(), status.exit_code), (Reason::CommandExecutorFailed, Some(1)), "{status:?}");
+    assert!(status.message.contains(message), "{status:?}");
     assert!(relatives::is_alive(world.cluster.agents[0].pid()), "the agent lives");
     world.open_gate();
     world.scheduler.reaches("neighbour", TaskState::TaskFinished).await?;
@@ -197,13 +198,13 @@ async fn a_glutton_fails_alone(line: &str, file: &str) -> Result<()> {
 #[tokio::test]
 async fn a_task_that_fills_the_disk_with_a_file_fails_alone() -> Result<()> {
     e2e::require!(Mounts);
-    a_glutton_fails_alone("cat /dev/zero > big", "big").await
+    a_glutton_fails_alone("cat /dev/zero > big", "big", "exited with code 1").await
 }
 
 #[tokio::test]
 async fn a_task_that_fills_the_disk_with_its_output_fails_alone() -> Result<()> {
     e2e::require!(Mounts);
-    a_glutton_fails_alone("cat /dev/zero", "stdout").await
+    a_glutton_fails_alone("cat /dev/zero", "stdout", "cannot write its output: No space left on device").await
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@ use super::{
     connection::Connection,
     guardian::Guardian,
     orphans::{Orphans, send, signal_others},
+    output::COPIER_KILLED,
     pace::Pace,
     pool::{Limits, Pool, Slot},
     process::Process,
@@ -206,6 +207,9 @@ impl Server {
         self.orphans.signal(task, signal, parents);
         let Some(process) = self.processes.get_mut(task) else { return };
         let Some(pid) = process.pid else { return };
+        if process.flushing.is_some() {
+            return process.slot.iter().for_each(|slot| slot.nursery.resume());
+        }
         process.asked |= signal == Signal::SIGTERM;
         let all = process.all(self.pool.as_ref(), parents).into_iter().map(Pid::from_raw);
         if process.ended.is_some() && (process.slot.is_some() || process.guardian.is_some()) {
@@ -218,7 +222,7 @@ impl Server {
         if signal == Signal::SIGKILL
             && let Some(ended) = process.ended.take()
         {
-            self.finish(task, ended);
+            self.flush(task, ended);
         }
     }
 
@@ -226,6 +230,10 @@ impl Server {
     fn hear_of(&mut self, task: &str) {
         let Some(process) = self.processes.get_mut(task) else { return };
         if let Some(slot) = &mut process.slot {
+            if let Some(ended) = process.flushing.take() {
+                let output_error = slot.nursery.flushed();
+                return self.finish(task, ProcessExited { output_error, ..ended });
+            }
             match slot.nursery.answer() {
                 Ok(started) => self.on_born(task, started),
                 Err(message) => self.on_unborn(task, message),
@@ -299,7 +307,7 @@ impl Server {
             if process.has_others(self.pool.as_ref()) {
                 self.leaving.push(task);
             } else if let Some(ended) = process.ended.take() {
-                self.finish(&task, ended);
+                self.flush(&task, ended);
             }
         }
     }
@@ -328,7 +336,17 @@ impl Server {
         if process.guardian.is_none() {
             let _ = killpg(pid, Signal::SIGKILL);
         }
-        self.finish(task, ended);
+        self.flush(task, ended);
+    }
+
+    /// Finishes a task once its output is in its files: whoever hears of its end must find all of it.
+    fn flush(&mut self, task: &str, ended: ProcessExited) {
+        let Some(process) = self.processes.get_mut(task) else { return };
+        match process.slot.as_mut().map(|slot| slot.nursery.ask_to_flush()) {
+            Some(Ok(())) => process.flushing = Some(ended),
+            Some(Err(_)) => self.finish(task, ProcessExited { output_error: COPIER_KILLED.to_owned(), ..ended }),
+            None => self.finish(task, ended),
+        }
     }
 
     /// A task is over; whatever is left of it in its cgroup or with its guardian is killed.

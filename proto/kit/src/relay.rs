@@ -1,0 +1,236 @@
+//! Copies the output of programs from pipes to files.
+//!
+//! A program that is given the file itself empties it with `echo x > /dev/stdout`, because Linux opens the file again.
+
+use nix::{
+    errno::Errno,
+    fcntl::{FcntlArg, OFlag, fcntl},
+    poll::{PollFd, PollFlags, PollTimeout, poll},
+};
+use std::{
+    fs::{File, Permissions},
+    io::{self, ErrorKind, PipeReader, PipeWriter, Read, Write},
+    os::{
+        fd::{AsFd, BorrowedFd, OwnedFd},
+        unix::fs::{MetadataExt, PermissionsExt},
+    },
+};
+use tokio::sync::oneshot;
+
+/// What a pipe usually holds. Reading it all at once keeps each write of a program in one piece.
+const READ_BYTES: usize = 64 << 10;
+
+/// The most that a pipe can hold, and the most that is kept while a file cannot be written.
+const BACKLOG_MAX: usize = 1 << 20;
+
+/// Between tries to write to a file that has failed.
+const RETRY_MS: u16 = 500;
+
+/// Pipes and the files to which they lead.
+#[derive(Debug, Default)]
+pub struct Relay {
+    streams: Vec<Stream>,
+    buffer: Vec<u8>,
+}
+
+#[derive(Debug)]
+struct Stream {
+    /// None: all writers have closed it, or the backlog grew too large.
+    pipe: Option<PipeReader>,
+    file: File,
+    backlog: Vec<u8>,
+    /// Why output is missing in the file.
+    error: Option<io::Error>,
+    has_overflowed: bool,
+}
+
+/// A relay on its own thread. Dropping this stops it.
+#[derive(Debug)]
+pub struct Background {
+    stop: PipeWriter,
+    done: oneshot::Receiver<io::Result<()>>,
+}
+
+impl Relay {
+    /// Replaces each regular file with a pipe that leads to it. Handles of one file share a pipe, which keeps the order.
+    ///
+    /// # Errors
+    /// No pipe can be created.
+    pub fn insert<'a>(files: impl IntoIterator<Item = &'a mut File>) -> io::Result<Self> {
+        let mut relay = Self::default();
+        let mut writers: Vec<((u64, u64), &File)> = Vec::new();
+        for file in files {
+            let metadata = file.metadata()?;
+            let identity = (metadata.dev(), metadata.ino());
+            if let Some((_, writer)) = writers.iter().find(|(of, _)| *of == identity) {
+                *file = writer.try_clone()?;
+            } else if metadata.is_file() {
+                let (pipe, writer) = pipe()?;
+                let target = std::mem::replace(file, writer);
+                let stream =
+                    Stream { pipe: Some(pipe), file: target, backlog: Vec::new(), error: None, has_overflowed: false };
+                relay.streams.push(stream);
+                writers.push((identity, &*file));
+            }
+        }
+        Ok(relay)
+    }
+
+    /// Whether more output can come.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.streams.iter().any(|stream| stream.pipe.is_some())
+    }
+
+    /// Waits for output or for one of `others`, and copies the output. Returns which of `others` are readable.
+    ///
+    /// # Errors
+    /// The kernel cannot wait.
+    pub fn copy(&mut self, others: &[BorrowedFd<'_>]) -> io::Result<Vec<bool>> {
+        let pipes = self.streams.iter().filter_map(|stream| Some(stream.pipe.as_ref()?.as_fd()));
+        let mut watched: Vec<_> = others.iter().map(|fd| PollFd::new(*fd, PollFlags::POLLIN)).collect();
+        watched.extend(pipes.map(|fd| PollFd::new(fd, PollFlags::POLLIN)));
+        let is_behind = self.streams.iter().any(|stream| !stream.backlog.is_empty());
+        match poll(&mut watched, if is_behind { PollTimeout::from(RETRY_MS) } else { PollTimeout::NONE }) {
+            Ok(_) | Err(Errno::EINTR) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let mut ready: Vec<bool> = watched.iter().map(|watched| watched.any().unwrap_or(false)).collect();
+        let mut pipes = ready.split_off(others.len()).into_iter();
+        for stream in &mut self.streams {
+            if stream.pipe.is_some() && pipes.next() == Some(true) {
+                stream.read(&mut self.buffer);
+            }
+            stream.write();
+        }
+        Ok(ready)
+    }
+
+    /// Copies everything that was written so far. It does not wait for more.
+    ///
+    /// # Errors
+    /// Why output is missing in a file.
+    pub fn flush(&mut self) -> io::Result<()> {
+        for stream in &mut self.streams {
+            let mut left = BACKLOG_MAX;
+            while left > 0 {
+                let count = stream.read(&mut self.buffer);
+                stream.write();
+                left = if count == 0 { 0 } else { left.saturating_sub(count) };
+            }
+        }
+        let error = self.streams.iter().find_map(|stream| stream.error.as_ref());
+        error.map_or(Ok(()), |error| Err(io::Error::new(error.kind(), error.to_string())))
+    }
+
+    /// Goes on copying on a new thread.
+    ///
+    /// # Errors
+    /// No thread can be started.
+    pub fn spawn(mut self) -> io::Result<Background> {
+        let ((stopped, stop), (report, done)) = (io::pipe()?, oneshot::channel());
+        if !self.is_open() {
+            return Ok(Background { stop, done });
+        }
+        let mut run = move || {
+            while self.is_open() && !self.copy(&[stopped.as_fd()])?[0] {}
+            self.flush()
+        };
+        std::thread::Builder::new().name("relay".to_owned()).spawn(move || drop(report.send(run())))?;
+        Ok(Background { stop, done })
+    }
+}
+
+impl Background {
+    /// Copies the rest and closes the pipes. With `waits`, it first waits until all writers have closed them.
+    ///
+    /// # Errors
+    /// Why output is missing in a file.
+    pub async fn finish(self, waits: bool) -> io::Result<()> {
+        let _kept = waits.then_some(self.stop);
+        self.done.await.unwrap_or(Ok(()))
+    }
+}
+
+impl Stream {
+    /// Reads once without waiting, and returns the number of bytes.
+    fn read(&mut self, buffer: &mut Vec<u8>) -> usize {
+        let Some(pipe) = &mut self.pipe else { return 0 };
+        buffer.resize(READ_BYTES, 0);
+        match pipe.read(buffer) {
+            Ok(count @ 1..) => {
+                self.backlog.extend_from_slice(&buffer[..count]);
+                return count;
+            }
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+            Ok(_) | Err(_) => self.pipe = None,
+        }
+        0
+    }
+
+    /// Writes the backlog. If that keeps failing, the pipe is closed, so that the program's writes fail too.
+    fn write(&mut self) {
+        while !self.backlog.is_empty() {
+            match self.file.write(&self.backlog) {
+                Ok(count @ 1..) => drop(self.backlog.drain(..count)),
+                failed => {
+                    self.error = Some(failed.err().unwrap_or_else(|| ErrorKind::WriteZero.into()));
+                    if self.backlog.len() > BACKLOG_MAX {
+                        (self.pipe, self.has_overflowed) = (None, true);
+                    }
+                    return;
+                }
+            }
+        }
+        if !self.has_overflowed {
+            self.error = None;
+        }
+    }
+}
+
+fn pipe() -> io::Result<(PipeReader, File)> {
+    let (reader, writer) = io::pipe()?;
+    fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+    let writer = File::from(OwnedFd::from(writer));
+    // A program may change its user and then open /dev/stdout. Only those who may trace it can reach the pipe.
+    let _ = writer.set_permissions(Permissions::from_mode(0o666));
+    Ok((reader, writer))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::{fs, process::Command};
+
+    #[tokio::test]
+    async fn output_is_complete_and_in_order_however_it_is_opened() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        let [mut output, mut errors] = [(); 2].map(|()| File::options().append(true).open(&path).unwrap());
+        let relay = Relay::insert([&mut output, &mut errors]).unwrap().spawn().unwrap();
+        // This stands for a process that the program leaves behind.
+        let _left = output.try_clone().unwrap();
+        let line = "echo 1; echo 2 >/dev/stderr; echo 3 >/proc/self/fd/1; seq 4 50000 >/dev/stdout";
+        assert!(Command::new("sh").args(["-c", line]).stdout(output).stderr(errors).status().unwrap().success());
+        relay.finish(false).await.unwrap();
+        let expected: String = (1..=50_000).map(|number| format!("{number}\n")).collect();
+        assert!(fs::read_to_string(&path).unwrap() == expected);
+    }
+
+    #[test]
+    fn output_waits_while_its_file_fails_but_not_without_limit() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        let mut output = File::open(&path).unwrap();
+        let mut relay = Relay::insert([&mut output]).unwrap();
+        output.write_all(b"kept").unwrap();
+        relay.flush().unwrap_err();
+        let read_only = std::mem::replace(&mut relay.streams[0].file, File::create(&path).unwrap());
+        relay.flush().unwrap();
+        assert_eq!(fs::read(&path).unwrap(), b"kept");
+        let writable = std::mem::replace(&mut relay.streams[0].file, read_only);
+        while output.write_all(&[0; 4096]).is_ok() {
+            relay.flush().unwrap_err();
+        }
+        relay.streams[0].file = writable;
+        assert!(relay.flush().is_err(), "what came after the overflow is missing");
+    }
+}
