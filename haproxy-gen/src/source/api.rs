@@ -110,7 +110,7 @@ impl Api {
         // A fingerprint is given to those only who name one.
         let known = last.as_ref().and_then(|last| last.tag.as_deref()).unwrap_or("\"\"");
         let headers = [(header::IF_NONE_MATCH.as_str(), known)];
-        let answer = self.get("/v2/apps?embed=apps.tasks", Some(ANSWER_TIMEOUT), &headers).await;
+        let answer = self.get("/v2/apps?embed=apps.tasks&embed=apps.readiness", Some(ANSWER_TIMEOUT), &headers).await;
         let answer = match (answer, &last) {
             (Err(Error::Refused { status: StatusCode::NOT_MODIFIED, .. }), Some(last)) => return Ok(Arc::clone(last)),
             (answer, _) => answer?,
@@ -124,7 +124,8 @@ impl Api {
 
     /// One app with its tasks; none if there is no such app.
     pub(super) async fn app(&self, id: &AppId) -> Result<Option<Reading>, Error> {
-        let answer = self.get(&format!("/v2/apps{id}?embed=app.tasks"), Some(ANSWER_TIMEOUT), &[]).await;
+        let answer =
+            self.get(&format!("/v2/apps{id}?embed=app.tasks&embed=app.readiness"), Some(ANSWER_TIMEOUT), &[]).await;
         let answer = match answer {
             Err(Error::Refused { status: StatusCode::NOT_FOUND, why: Some(_), .. }) => return Ok(None),
             answer => answer?,

@@ -25,6 +25,9 @@ const POLL: Duration = Duration::from_secs(5);
 /// How long a stream may be closed before that matters: usually the next one goes on where it ended.
 const GAP: Duration = Duration::from_secs(1);
 
+/// How often apps are asked for while some of their instances are not ready.
+const READINESS_POLL: Duration = Duration::from_secs(1);
+
 /// Events that are kept to be taken in again behind an answer. With more, everything is asked for again.
 const RECENT_MAX: usize = 10_000;
 
@@ -100,6 +103,7 @@ impl Follower {
     /// Follows until nobody watches or nothing is heard any more.
     pub(super) async fn run(mut self) {
         let mut asking: Option<BoxFuture<'static, Answered>> = None;
+        let mut readiness_at = Instant::now();
         loop {
             if asking.is_none() {
                 asking = self.questions.next(Instant::now()).map(|question| self.ask(question));
@@ -119,6 +123,10 @@ impl Follower {
                 () = sleep_until(self.resync_at) => {
                     self.resync_at = Instant::now() + self.resync;
                     self.questions.want_all();
+                }
+                () = sleep_until(readiness_at) => {
+                    readiness_at = Instant::now() + READINESS_POLL;
+                    self.questions.want(self.known.unready_apps().cloned());
                 }
                 () = self.snapshots.closed() => return,
             }

@@ -81,13 +81,13 @@ pub(crate) fn all(instances: Option<&OrdMap<TaskId, Arc<Instance>>>) -> impl Ite
     instances.into_iter().flat_map(|instances| instances.values()).map(|instance| &**instance)
 }
 
-/// What readiness checks say of the instances of an app that is being deployed.
+/// What readiness checks say of the instances of an app that is being deployed. Those that are not ready are always
+/// listed, because load balancers must also skip them after a drain or a failure.
 pub(crate) fn readiness_results(app: &AppDefinition, view: &View) -> Vec<Value> {
-    if !view.locks.contains_key(&app.id) {
-        return Vec::new();
-    }
     let Some(check) = app.readiness_checks.first() else { return Vec::new() };
     let now = app.version_info.last_config_change_at;
-    let asked = all(view.instances.get(&app.id)).filter(|one| one.config_version == now && one.runs());
+    let is_deployed = view.locks.contains_key(&app.id);
+    let is_shown = |one: &Instance| !one.readiness.ready || (is_deployed && one.config_version == now);
+    let asked = all(view.instances.get(&app.id)).filter(|one| one.runs() && is_shown(one));
     asked.map(|instance| readiness_result(check, instance)).collect()
 }

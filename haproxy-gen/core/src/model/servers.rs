@@ -24,7 +24,7 @@ pub(super) fn servers_of(
 ) -> BTreeMap<String, Server> {
     let mut servers: BTreeMap<String, Server> = BTreeMap::new();
     for app in candidate.former.iter().map(|former| &former.app).chain([&candidate.current.app]) {
-        for task in app.tasks.values().filter(|task| is_served(app, task, common.options)) {
+        for task in served(app, common.options) {
             let place = match place_of(app, task, common) {
                 Ok(Some(place)) => place,
                 Ok(None) => continue,
@@ -55,8 +55,14 @@ struct Place {
     check_port: Option<u16>,
 }
 
-fn is_served(app: &App, task: &Task, options: &Options) -> bool {
-    !options.healthy_only || app.checks.is_empty() || task.verdict == Verdict::Alive
+/// The tasks that get traffic. Those that are not ready only do if no other one runs.
+fn served<'a>(app: &'a App, options: &'a Options) -> impl Iterator<Item = &'a Task> {
+    let is_healthy =
+        move |task: &&Task| !options.healthy_only || app.checks.is_empty() || task.verdict == Verdict::Alive;
+    let is_ready = move |task: &Task| app.unready.as_ref().is_none_or(|unready| !unready.contains(&task.id));
+    let healthy = move || app.tasks.values().map(|task| &**task).filter(is_healthy);
+    let has_ready = healthy().any(|task| task.state == TaskState::Running && is_ready(task));
+    healthy().filter(move |task| !has_ready || is_ready(task))
 }
 
 fn server_at(task: &Task, place: Place, common: &Common<'_>) -> Server {

@@ -1,7 +1,7 @@
 //! An app as far as traffic goes.
 
 use super::task::{Task, TaskId};
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
 /// Apps by id. Copies share their unchanged parts, so copying and comparing cost only what changed.
@@ -72,6 +72,8 @@ pub struct App {
     pub checks: Vec<HealthCheck>,
     /// Its tasks that may get traffic.
     pub tasks: OrdMap<TaskId, Arc<Task>>,
+    /// Those that have not passed its readiness check yet. None: it has no such check.
+    pub unready: Option<OrdSet<TaskId>>,
 }
 
 /// How the tasks of an app are reached.

@@ -73,6 +73,12 @@ impl Known {
         self.away = Some(why);
     }
 
+    /// The apps with instances that are not ready. No event tells when they are, so the source has to be asked.
+    pub fn unready_apps(&self) -> impl Iterator<Item = &AppId> {
+        let waits = |app: &&Arc<App>| app.unready.iter().flatten().any(|task| app.tasks.contains_key(task));
+        self.apps.values().filter(waits).map(|app| &app.id)
+    }
+
     /// The fingerprint of all that is known.
     #[must_use]
     pub fn digest(&self) -> Digest {
@@ -158,7 +164,16 @@ impl Known {
         if old == new.as_ref() {
             return (Merge::default(), Next::Nothing);
         }
-        self.put_task(id, task.clone(), new)
+        let (is_new, has_readiness) = (old.is_none(), app.unready.is_some());
+        if is_new
+            && has_readiness
+            && let Some(unready) = self.apps.get_mut(id).and_then(|app| Arc::make_mut(app).unready.as_mut())
+        {
+            unready.insert(task.clone());
+        }
+        let (merge, next) = self.put_task(id, task.clone(), new);
+        // No event tells of readiness. If an old instance stops, its replacement has probably become ready.
+        (merge, if has_readiness { Next::Apps([id.clone()].into()) } else { next })
     }
 
     /// Such an event tells of one check alone: of a task with several, only an answer says whether any is passed.

@@ -1,13 +1,13 @@
 //! One app of an answer.
 
 use super::{
-    App, AppId, CheckProtocol, HealthCheck, Refused,
+    App, AppId, CheckProtocol, HealthCheck, Refused, TaskId,
     json::{At, Malformed},
     read::AppReading,
     read_ports::{network_at, ports_at},
     read_task::task_at,
 };
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Ports, health checks or labels beyond this are a mistake or an attack.
@@ -25,6 +25,7 @@ pub(super) fn app_at(place: &At<'_>, id: AppId, refused: &mut Vec<Refused>) -> R
         ports: ports_at(place, network)?,
         checks: checks_at(place)?,
         tasks: OrdMap::new(),
+        unready: unready_at(place)?,
         id,
     };
     for (what, number) in [("labels", app.labels.len()), ("ports", app.ports.len()), ("checks", app.checks.len())] {
@@ -49,6 +50,22 @@ pub(super) fn app_at(place: &At<'_>, id: AppId, refused: &mut Vec<Refused>) -> R
         }
     }
     Ok(AppReading { app: Arc::new(app), with_tasks })
+}
+
+fn unready_at(place: &At<'_>) -> Result<Option<OrdSet<TaskId>>, Malformed> {
+    if place.list("readinessChecks")?.is_empty() {
+        return Ok(None);
+    }
+    let mut unready = OrdSet::new();
+    if let Some(results) = place.get("readinessCheckResults") {
+        for (index, value) in place.list("readinessCheckResults")? {
+            let result = results.element(index, value);
+            if !result.need("ready")?.as_bool()? {
+                unready.insert(TaskId(result.need("taskId")?.as_text()?.to_owned()));
+            }
+        }
+    }
+    Ok(Some(unready))
 }
 
 fn labels_at(place: &At<'_>) -> Result<BTreeMap<String, String>, Malformed> {

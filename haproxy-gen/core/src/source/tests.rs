@@ -339,3 +339,34 @@ proptest! {
         prop_assert_eq!(known.digest(), digest);
     }
 }
+
+#[test]
+fn an_instance_gets_traffic_when_it_is_ready_or_the_only_one() {
+    let place =
+        |name: &str, port: u16| json!({"id": name, "host": "10.0.0.1", "ports": [port], "state": "TASK_RUNNING"});
+    let web = |tasks: &[Value], results: Value| {
+        let mut web = app("/web", tasks);
+        (web["readinessChecks"], web["readinessCheckResults"]) = (json!([{}]), results);
+        web
+    };
+    let event = |task: &str, port: u16, state: &str| {
+        let event = json!({"eventType": "status_update_event", "appId": "/web", "taskId": task, "taskStatus": state,
+                           "host": "10.0.0.1", "ports": [port]});
+        read_event(event.to_string().as_bytes()).unwrap()
+    };
+    let served = |known: &Known| -> Vec<u16> {
+        let model = crate::model::build(known.apps(), &crate::model::Options::default()).model;
+        model.services["web_10000"].servers.values().map(|server| server.port).collect()
+    };
+    let mut known = known(&[web(&[place("old", 1)], json!([]))]);
+    let (_, next) = known.apply(event("new", 2, "TASK_RUNNING"));
+    assert_eq!((next, served(&known)), (Next::Apps([id("/web")].into()), vec![1]));
+    let both = [place("old", 1), place("new", 2)];
+    known.merge(answer(&[web(&both, json!([{"taskId": "new", "ready": false}]))]));
+    assert_eq!((known.unready_apps().count(), served(&known)), (1, vec![1]));
+    let mut alone = known.clone();
+    alone.apply(event("old", 1, "TASK_KILLED"));
+    assert_eq!(served(&alone), [2]);
+    known.merge(answer(&[web(&both, json!([{"taskId": "new", "ready": true}]))]));
+    assert_eq!((known.unready_apps().count(), served(&known)), (0, vec![1, 2]));
+}

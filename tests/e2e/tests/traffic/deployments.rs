@@ -6,6 +6,7 @@ use e2e::{
     cluster::Plan,
     load::{CLIENTS, Load, Outcome},
     marathon::Marathon,
+    ports::Ports,
     running::Running,
     wait::until,
 };
@@ -90,4 +91,33 @@ async fn no_request_fails_while_everything_changes() -> Result<()> {
     let Outcome { failures, .. } = load.outcome().await?;
     ensure!(failures.len() <= CLIENTS, "more than it was just doing: {failures:?}");
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_gets_no_request_before_it_is_ready() -> Result<()> {
+    let ports = Ports::claim()?;
+    let resources = format!("cpus:4;mem:1024;ports:[{}]", ports.range());
+    let mut plan = Plan::agents(1, &resources);
+    plan.agents[0].extend(["--hostname", "127.0.0.1"].map(str::to_owned));
+    let cluster = plan.start().await?;
+    let directory = cluster.directory.path();
+    let marathon = Marathon::start("marathon", directory, cluster.binary(), &cluster.address, &[]).await?;
+    let balancer = Balancer::start(directory, cluster.binary(), &marathon.api.address).await?;
+    let slow = |version| {
+        let mut app = web("web", version, 1);
+        // It listens at once, but answers 404 until it has warmed up.
+        app["cmd"] = json!("(sleep 3; echo $VERSION > index.html) & exec /bin/busybox httpd -f -p $PORT0");
+        app["portDefinitions"] = json!([{"port": 0, "name": "http-api"}]);
+        app["healthChecks"] = json!([]);
+        app["readinessChecks"] = json!([{"intervalSeconds": 2, "timeoutSeconds": 1}]);
+        app
+    };
+    marathon.api.post("/v2/apps", &slow("1")).await?;
+    marathon.api.settles().await?;
+    balancer.served_by("/web", 1).await?;
+    let load = Load::start(balancer.http, "web.org")?;
+    marathon.api.put("/v2/apps/web", &slow("2")).await?;
+    marathon.api.settles().await?;
+    load.goes_on().await?;
+    load.end().await.map(drop)
 }
