@@ -3,19 +3,19 @@
 //! business.
 
 use arc_swap::ArcSwap;
-use marathon_lite_core::scheduler::SecretStore;
+use marathon_lite_core::scheduler::{SecretStore, Unavailable};
 use std::{
     collections::BTreeMap,
     fs::{self, OpenOptions},
-    io::{self, Read},
-    os::unix::fs::OpenOptionsExt,
+    io::{self, ErrorKind, Read},
+    os::unix::{ffi::OsStringExt, fs::OpenOptionsExt},
     path::{Path, PathBuf},
     sync::{Arc, Weak},
     thread,
     time::Duration,
 };
 
-/// The largest secret, in bytes: it becomes a variable of an environment.
+/// The largest secret, in bytes: it may become a variable of an environment.
 const SECRET_BYTES_MAX: u64 = 64 * 1024;
 
 /// The most files that are read.
@@ -27,93 +27,148 @@ const DEPTH_MAX: usize = 8;
 /// How often the files are read again.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// What files hold, by their path below the directory.
-type Texts = BTreeMap<String, String>;
-
-/// What apps may look up: `file:NAME`, `file:/DIRECTORY/NAME` or only the path, without the line break at its end; and
-/// `env:NAME`. Files are read in the background, as often as they may have changed.
+/// What apps may look up: `file:NAME`, `file:/DIRECTORY/NAME` or only the path; and `env:NAME`. Files are read in the
+/// background, as often as they may have changed.
 ///
 /// # Errors
 /// If the directory cannot be read.
 pub(crate) fn store(directory: Option<&Path>, prefix: Option<&str>) -> io::Result<SecretStore> {
     let prefix = prefix.map(str::to_owned);
-    let mut files = None;
-    if let Some(directory) = directory {
-        let directory = directory.canonicalize()?;
-        let texts = Arc::new(ArcSwap::from_pointee(read_all(&directory)?));
-        let (root, watched) = (directory.clone(), Arc::downgrade(&texts));
-        thread::Builder::new().name("secrets".to_owned()).spawn(move || keep_reading(&root, &watched))?;
-        files = Some((directory.display().to_string(), texts));
-    }
+    let files = directory.map(watch).transpose()?;
     Ok(SecretStore::new(move |source| {
         if let Some(name) = source.strip_prefix("env:") {
             let is_open = prefix.as_ref().is_some_and(|prefix| name.starts_with(prefix.as_str()));
-            return if is_open { std::env::var(name).ok() } else { None };
+            let value = is_open.then(|| std::env::var_os(name)).flatten();
+            return value.map(|value| value.into_vec().into()).ok_or(Unavailable::NotFound);
         }
-        let (directory, texts) = files.as_ref()?;
         let path = source.strip_prefix("file:").unwrap_or(source);
-        let path = path.strip_prefix("//").map_or(path, |path| path);
-        let name = path.strip_prefix(directory.as_str()).unwrap_or(path).trim_start_matches('/');
-        texts.load().get(name).cloned()
+        files.as_ref().ok_or(Unavailable::NotFound)?.load().get(path.strip_prefix("//").unwrap_or(path))
     }))
 }
 
+fn watch(directory: &Path) -> io::Result<Arc<ArcSwap<Files>>> {
+    // Not its real path: a link on the way may be pointed elsewhere.
+    let directory = std::path::absolute(directory)?;
+    let files = Arc::new(ArcSwap::from_pointee(Files::read(&directory)?));
+    let watched = Arc::downgrade(&files);
+    thread::Builder::new().name("secrets".to_owned()).spawn(move || keep_reading(&directory, &watched))?;
+    Ok(files)
+}
+
 /// Reads the files again and again, until nobody asks for them any more.
-fn keep_reading(directory: &Path, texts: &Weak<ArcSwap<Texts>>) {
+fn keep_reading(directory: &Path, files: &Weak<ArcSwap<Files>>) {
+    let mut has_warned = false;
     loop {
         thread::sleep(LOOK);
-        // While they cannot be read, what they held is still right.
-        let read = read_all(directory);
-        let Some(texts) = texts.upgrade() else { return };
+        let read = Files::read(directory);
+        let Some(files) = files.upgrade() else { return };
+        if let Some(error) = read.as_ref().err().filter(|_| !has_warned) {
+            tracing::warn!(directory = %directory.display(), %error, "cannot reload the secrets");
+        }
+        has_warned = read.is_err();
         match read {
-            Ok(read) if read != **texts.load() => texts.store(Arc::new(read)),
-            Ok(_) => {}
-            Err(error) => tracing::warn!(directory = %directory.display(), %error, "cannot reload the secrets"),
+            Ok(read) => files.store(Arc::new(read)),
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                files.store(Arc::new(Files::none("the directory of secrets does not exist any more")));
+            }
+            // While they cannot be read, what they held is still right.
+            Err(_) => {}
         }
     }
 }
 
-fn read_all(root: &Path) -> io::Result<Texts> {
-    let mut texts = Texts::new();
-    let mut directories = vec![(root.to_owned(), 0)];
-    while let Some((directory, depth)) = directories.pop() {
-        let entries = match fs::read_dir(&directory) {
-            // Others are not ours, as what a file system finds is not.
-            Err(error) if directory != root => {
-                tracing::debug!(directory = %directory.display(), %error, "skipping unreadable secrets");
+/// The directory at one moment.
+#[derive(Debug, Default)]
+struct Files {
+    /// Its path as the operator wrote it, and its real one.
+    paths: [PathBuf; 2],
+    /// The content of each file, or why it is no secret.
+    files: BTreeMap<PathBuf, Result<Arc<[u8]>, String>>,
+    /// Each directory, and why not all of it was read.
+    directories: BTreeMap<PathBuf, Option<String>>,
+}
+
+impl Files {
+    fn none(why: &str) -> Self {
+        Self { directories: [(PathBuf::new(), Some(why.to_owned()))].into(), ..Self::default() }
+    }
+
+    fn read(directory: &Path) -> io::Result<Self> {
+        let root = directory.canonicalize()?;
+        let mut all = Self { paths: [directory.to_owned(), root.clone()], ..Self::default() };
+        all.add_directory(Path::new(""), &mut vec![root])?;
+        Ok(all)
+    }
+
+    fn get(&self, path: &str) -> Result<Arc<[u8]>, Unavailable> {
+        let below = self.paths.iter().find_map(|root| Path::new(path).strip_prefix(root).ok()?.to_str());
+        let name = Path::new(below.unwrap_or(path).trim_start_matches('/'));
+        if let Some(file) = self.files.get(name) {
+            return file.clone().map_err(Unavailable::Unusable);
+        }
+        let why_not = |above: &Path| match self.files.get(above) {
+            Some(file) => file.clone().err(),
+            None => self.directories.get(above)?.clone(),
+        };
+        let directory = || self.directories.contains_key(name).then(|| "it is a directory".to_owned());
+        Err(name.ancestors().find_map(why_not).or_else(directory).map_or(Unavailable::NotFound, Unavailable::Unusable))
+    }
+
+    /// Reads the last of the real paths in `way`, which begins with the root.
+    fn add_directory(&mut self, name: &Path, way: &mut Vec<PathBuf>) -> io::Result<()> {
+        let mut skipped = None;
+        for entry in fs::read_dir(&way[way.len() - 1])?.flatten() {
+            // Kubernetes keeps the versions of a volume under such names, and links to the files of the current one.
+            if entry.file_name().as_encoded_bytes().starts_with(b"..") {
                 continue;
             }
-            entries => entries?,
-        };
-        for path in entries.flatten().map(|entry| entry.path()) {
-            // A link may lead to another file of the directory, as where secrets are mounted, but not out of it.
-            let Some(real) = path.canonicalize().ok().filter(|real| real.starts_with(root)) else { continue };
-            if real.is_dir() {
-                if depth < DEPTH_MAX && !path.is_symlink() {
-                    directories.push((path, depth + 1));
-                }
-            } else if texts.len() < FILES_MAX
-                && let Some(text) = read(&real)
-                && let Ok(name) = path.strip_prefix(root).map(Path::to_owned).map(PathBuf::into_os_string)
-                && let Ok(name) = name.into_string()
-            {
-                texts.insert(name, text);
+            if self.files.len().max(self.directories.len()) >= FILES_MAX {
+                skipped = Some(format!("the directory of secrets has more than {FILES_MAX} files"));
+                break;
+            }
+            let name = name.join(entry.file_name());
+            if let Err(why) = self.add(&name, &entry.path(), way) {
+                self.files.insert(name, Err(why));
             }
         }
+        self.directories.insert(name.to_owned(), skipped);
+        Ok(())
     }
-    Ok(texts)
+
+    fn add(&mut self, name: &Path, path: &Path, way: &mut Vec<PathBuf>) -> Result<(), String> {
+        let shown = name.display();
+        let real = path.canonicalize().map_err(|error| format!("cannot follow {shown}: {error}"))?;
+        if !real.starts_with(&way[0]) {
+            return Err(format!("{shown} is a link that leads out of the directory of secrets"));
+        }
+        if !real.is_dir() {
+            let content = read(&real).map_err(|error| format!("cannot read {shown}: {error}"))?;
+            self.files.insert(name.to_owned(), Ok(content.into()));
+            return Ok(());
+        }
+        if way.contains(&real) {
+            return Err(format!("{shown} is a link to a directory above it"));
+        }
+        if way.len() > DEPTH_MAX {
+            return Err(format!("it is more than {DEPTH_MAX} directories deep"));
+        }
+        way.push(real);
+        let added = self.add_directory(name, way);
+        way.pop();
+        added.map_err(|error| format!("cannot read {shown}: {error}"))
+    }
 }
 
-/// The text of a secret; none if it is no file, no text or too long.
-fn read(path: &Path) -> Option<String> {
-    let file = OpenOptions::new().read(true).custom_flags(nix::libc::O_NONBLOCK).open(path).ok()?;
-    if !file.metadata().ok()?.is_file() {
-        return None;
+fn read(path: &Path) -> io::Result<Vec<u8>> {
+    let file = OpenOptions::new().read(true).custom_flags(nix::libc::O_NONBLOCK).open(path)?;
+    if !file.metadata()?.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
     }
-    let mut text = String::new();
-    file.take(SECRET_BYTES_MAX + 1).read_to_string(&mut text).ok()?;
-    let is_short = text.len() as u64 <= SECRET_BYTES_MAX;
-    is_short.then(|| text.strip_suffix('\n').unwrap_or(&text).to_owned())
+    let mut content = Vec::new();
+    if file.take(SECRET_BYTES_MAX + 1).read_to_end(&mut content)? as u64 > SECRET_BYTES_MAX {
+        return Err(io::Error::other(format!("it is larger than {} KiB", SECRET_BYTES_MAX / 1024)));
+    }
+    Ok(content)
 }
 
 #[cfg(test)]
@@ -122,41 +177,100 @@ mod tests {
     use nix::{sys::stat::Mode, unistd::mkfifo};
     use std::os::unix::fs::symlink;
 
+    fn write(path: &Path, content: impl AsRef<[u8]>) {
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, content).unwrap();
+    }
+
+    /// The content of a secret, or why there is none.
+    fn text(store: &SecretStore, source: &str) -> String {
+        match store.get(source) {
+            Ok(content) => String::from_utf8_lossy(&content).into_owned(),
+            Err(Unavailable::NotFound) => "not found".to_owned(),
+            Err(Unavailable::Unusable(why)) => why,
+        }
+    }
+
+    fn wait_for(store: &SecretStore, source: &str, expected: &str) {
+        while text(store, source) != expected {
+            thread::park_timeout(Duration::from_millis(20));
+        }
+    }
+
     #[test]
     fn only_files_of_the_directory_are_secrets() {
         let (directory, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let place = |name: &str| directory.path().join(name);
-        fs::create_dir(place("db")).unwrap();
-        fs::write(place("db/password"), "s3cr3t\n").unwrap();
-        fs::write(place("long"), "x".repeat(70_000)).unwrap();
-        fs::write(other.path().join("file"), "private").unwrap();
-        symlink(other.path().join("file"), place("escape")).unwrap();
+        write(&place("db/password"), "s3cr3t\n");
+        write(&other.path().join("file"), "private");
         symlink("db/password", place("link")).unwrap();
-        mkfifo(&place("pipe"), Mode::S_IRWXU).unwrap();
         let store = store(Some(directory.path()), None).unwrap();
         let full = place("db/password").canonicalize().unwrap().display().to_string();
         for source in ["db/password", "file:db/password", "file:/db/password", "link", &full, &format!("file://{full}")]
         {
-            assert_eq!(store.get(source).as_deref(), Some("s3cr3t"), "{source}");
+            assert_eq!(text(&store, source), "s3cr3t\n", "{source}");
         }
         let elsewhere = other.path().join("file").display().to_string();
-        for source in ["long", "escape", "pipe", "db", "db/../db/password", &elsewhere, "/etc/passwd", "env:PATH", ""] {
-            assert_eq!(store.get(source), None, "{source}");
+        for source in ["db/../db/password", &elsewhere, "/etc/passwd", "env:PATH", "db/other"] {
+            assert_eq!(text(&store, source), "not found", "{source}");
         }
-        fs::write(place("new"), "news").unwrap();
-        while store.get("new").is_none() {
-            thread::yield_now();
+    }
+
+    #[test]
+    fn a_file_that_is_no_secret_has_a_reason() {
+        let (directory, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let place = |name: &str| directory.path().join(name);
+        write(&place("long"), "x".repeat(70_000));
+        write(&place("1/2/3/4/5/6/7/8/near"), "near");
+        write(&place("1/2/3/4/5/6/7/8/9/deep"), "deep");
+        write(&other.path().join("file"), "private");
+        for (target, link) in [(other.path(), "escape"), (Path::new("gone"), "broken"), (Path::new("."), "circle")] {
+            symlink(target, place(link)).unwrap();
         }
+        mkfifo(&place("pipe"), Mode::S_IRWXU).unwrap();
+        let store = store(Some(directory.path()), None).unwrap();
+        for (source, why) in [
+            ("long", "larger than 64 KiB"),
+            ("1/2/3/4/5/6/7/8/near", "near"),
+            ("1/2/3/4/5/6/7/8/9/deep", "more than 8 directories deep"),
+            ("escape/file", "escape is a link that leads out"),
+            ("broken", "cannot follow broken"),
+            ("circle/long", "a link to a directory above it"),
+            ("pipe", "not a regular file"),
+            ("1/2", "it is a directory"),
+        ] {
+            assert!(text(&store, source).contains(why), "{source}: {}", text(&store, source));
+        }
+    }
+
+    #[test]
+    fn links_are_followed_as_they_are_now() {
+        let directory = tempfile::tempdir().unwrap();
+        let place = |name: &str| directory.path().join(name);
+        write(&place("v1/shop/password"), "old");
+        // As Kubernetes mounts a secret with a key in a directory.
+        write(&place("v2/..2026_01_01/shop/password"), "new");
+        for (target, link) in [("..2026_01_01", "v2/..data"), ("..data/shop", "v2/shop"), ("v1", "now"), ("v2", "next")]
+        {
+            symlink(target, place(link)).unwrap();
+        }
+        let store = store(Some(&place("now")), None).unwrap();
+        assert_eq!(text(&store, "shop/password"), "old");
+        fs::rename(place("next"), place("now")).unwrap();
+        wait_for(&store, "shop/password", "new");
+        assert_eq!(text(&store, &place("now/shop/password").display().to_string()), "new");
+        fs::remove_file(place("now")).unwrap();
+        wait_for(&store, "shop/password", "the directory of secrets does not exist any more");
     }
 
     #[test]
     fn only_variables_of_the_right_name_are_secrets() {
         let store = store(None, Some("PAT")).unwrap();
-        assert!(store.get("env:PATH").is_some());
-        assert!(
-            store.get("env:HOME").is_none() && store.get("env:PATENT").is_none() && store.get("/etc/passwd").is_none()
-        );
+        assert!(store.get("env:PATH").is_ok());
+        for source in ["env:HOME", "env:PATENT", "/etc/passwd"] {
+            assert_eq!(store.get(source), Err(Unavailable::NotFound));
+        }
         let error = super::store(Some(Path::new("/no/such/directory")), None).unwrap_err();
-        assert_eq!(error.kind(), io::ErrorKind::NotFound);
+        assert_eq!(error.kind(), ErrorKind::NotFound);
     }
 }

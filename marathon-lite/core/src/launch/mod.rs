@@ -47,8 +47,8 @@ pub use room::Old;
 pub use settings::Settings;
 pub use shortage::Shortage;
 pub(crate) use stage::{Outcome, Stage};
-pub use tasks::Secrets;
 pub(crate) use tasks::sample_tasks;
+pub use tasks::{Secrets, Unavailable};
 
 #[cfg(test)]
 mod tests;

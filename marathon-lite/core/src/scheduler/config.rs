@@ -1,6 +1,9 @@
 //! What an operator can set.
 
-use crate::{launch::Settings, support::Support};
+use crate::{
+    launch::{Settings, Unavailable},
+    support::Support,
+};
 use std::{fmt, sync::Arc, time::Duration};
 
 /// So many versions are kept, as Marathon does (`--zk_max_versions`).
@@ -30,18 +33,20 @@ pub struct Config {
 #[derive(Clone)]
 pub struct SecretStore(Arc<LookUp>);
 
-type LookUp = dyn Fn(&str) -> Option<String> + Send + Sync;
+type LookUp = dyn Fn(&str) -> Result<Arc<[u8]>, Unavailable> + Send + Sync;
 
 impl SecretStore {
     /// One that answers with this function: the same answer every time, as far as possible.
     #[must_use]
-    pub fn new(look_up: impl Fn(&str) -> Option<String> + Send + Sync + 'static) -> Self {
+    pub fn new(look_up: impl Fn(&str) -> Result<Arc<[u8]>, Unavailable> + Send + Sync + 'static) -> Self {
         Self(Arc::new(look_up))
     }
 
-    /// What the secret holds; none: there is no such source.
-    #[must_use]
-    pub fn get(&self, source: &str) -> Option<String> {
+    /// What the secret holds.
+    ///
+    /// # Errors
+    /// Why the source gives none.
+    pub fn get(&self, source: &str) -> Result<Arc<[u8]>, Unavailable> {
         self.0(source)
     }
 }
@@ -55,7 +60,7 @@ impl fmt::Debug for SecretStore {
 impl Default for SecretStore {
     /// An empty one.
     fn default() -> Self {
-        Self::new(|_| None)
+        Self::new(|_| Err(Unavailable::NotFound))
     }
 }
 

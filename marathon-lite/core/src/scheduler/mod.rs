@@ -40,7 +40,7 @@ mod unheard;
 mod vacancies;
 mod view;
 
-pub use crate::problems::Restore;
+pub use crate::{launch::Unavailable, problems::Restore};
 pub use authorise::deploys;
 pub use config::{Config, SecretStore, VERSIONS_KEPT};
 pub use effect::{Answer, Body, Refused};

@@ -5,7 +5,7 @@ use crate::{
     app::{PathId, Timestamp},
     deployment::Deployment,
     instances::Instance,
-    launch::{Outcome, Stage},
+    launch::{Outcome, Secrets, Stage},
     run_spec::RunSpec,
 };
 use durable_core::rehearsal::{Fate, Fates, Scenario};
@@ -149,7 +149,7 @@ impl Rehearsal<'_> {
         wanted.saturating_sub(count(staying.len()))
     }
 
-    fn stage<'a>(&'a self, scenario: Scenario, secrets: &'a dyn Fn(&str) -> Option<String>) -> Stage<'a> {
+    fn stage<'a>(&'a self, scenario: Scenario, secrets: Secrets<'a>) -> Stage<'a> {
         let (instances, homes) = (self.view.instances.clone(), self.view.homes.clone());
         Stage { settings: &self.config.launch, secrets, now: self.now, scenario, instances, homes }
     }

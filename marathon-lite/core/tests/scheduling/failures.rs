@@ -271,8 +271,9 @@ fn health_outlives_leaders() {
 
 #[test]
 fn secrets_are_put_in_when_a_task_is_made() {
-    use marathon_lite_core::scheduler::{Config, SecretStore};
-    let secrets = SecretStore::new(|source| (source == "here").then(|| "value".to_owned()));
+    use marathon_lite_core::scheduler::{Config, SecretStore, Unavailable};
+    let secrets =
+        SecretStore::new(|source| (source == "here").then(|| "value".as_bytes().into()).ok_or(Unavailable::NotFound));
     let agents = [("a1", "cpus:8;mem:800;ports:[31000-31100]")];
     let mut world = World::with(Config { secrets, ..Config::default() }, &agents);
     for (id, source) in [("/known", "here"), ("/unknown", "elsewhere")] {

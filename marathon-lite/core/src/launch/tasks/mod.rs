@@ -22,10 +22,11 @@ use proto_types::{Labels, Resources, TaskId};
 use std::sync::Arc;
 
 pub(crate) use sample::sample_tasks;
+pub use secrets::Unavailable;
 pub(super) use secrets::blocked;
 
-/// What secrets hold, by the source that the app names; none: there is no such source.
-pub type Secrets<'a> = &'a dyn Fn(&str) -> Option<String>;
+/// What secrets hold, by the source that the app names.
+pub type Secrets<'a> = &'a dyn Fn(&str) -> Result<Arc<[u8]>, Unavailable>;
 
 /// What is the same for all launches of a batch.
 pub(super) struct Circumstances<'a> {

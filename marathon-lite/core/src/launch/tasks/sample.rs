@@ -20,6 +20,6 @@ pub(crate) fn sample_tasks(spec: &RunSpec) -> Result<Vec<Arc<TaskInfo>>, String>
     let instance = Instance { home, ..Instance::new(id, spec.id().clone(), agent, String::new(), spec.version()) };
     let ports = vec![Some(u16::MAX); ports::wishes(spec).len()];
     let circumstances =
-        Circumstances { now: spec.version(), settings: &Settings::default(), secrets: &|_| Some(String::new()) };
+        Circumstances { now: spec.version(), settings: &Settings::default(), secrets: &|_| Ok(Arc::default()) };
     Ok(with_tasks(spec, instance, &ports, &circumstances, |_, _| Some(Resources::default()))?.tasks)
 }

@@ -7,7 +7,16 @@ use crate::{
     run_spec::RunSpec,
 };
 use proto_types::TaskId;
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
+
+/// Why a source gives no secret.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Unavailable {
+    /// There is no such source.
+    NotFound,
+    /// There is one, but it cannot be used for this reason.
+    Unusable(String),
+}
 
 /// A UUID, for its length.
 pub(super) const SOME_UUID: &str = "00000000-0000-0000-0000-000000000000";
@@ -57,9 +66,35 @@ pub(super) fn resolve(
     environment.into_iter().map(text).collect()
 }
 
-/// What a secret holds.
+/// What a secret holds, as the text of a variable.
 pub(super) fn held(secret: &str, sources: &BTreeMap<String, String>, secrets: Secrets<'_>) -> Result<String, String> {
-    sources.get(secret).and_then(|source| secrets(source)).ok_or_else(|| absent(secret, sources))
+    let content = content(secret, sources, secrets)?;
+    let source = &sources[secret];
+    let text = text(&content).map_err(|why| unusable(secret, source, why))?;
+    // Editors add these to a file.
+    let bare = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+    Ok(if source.starts_with("env:") { text } else { bare }.to_owned())
+}
+
+fn content(secret: &str, sources: &BTreeMap<String, String>, secrets: Secrets<'_>) -> Result<Arc<[u8]>, String> {
+    let source = sources.get(secret).ok_or_else(|| absent(secret, sources))?;
+    secrets(source).map_err(|unavailable| match unavailable {
+        Unavailable::NotFound => absent(secret, sources),
+        Unavailable::Unusable(why) => unusable(secret, source, &why),
+    })
+}
+
+fn text(content: &[u8]) -> Result<&str, &'static str> {
+    match str::from_utf8(content) {
+        Ok(text) if text.contains('\0') => Err("it has a zero byte, which a variable cannot hold; mount it as a file"),
+        Ok(text) => Ok(text),
+        Err(_) if matches!(content, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => Err("it is UTF-16; save it as UTF-8"),
+        Err(_) => Err("it is not UTF-8; save it as UTF-8, or mount it as a file"),
+    }
+}
+
+fn unusable(secret: &str, source: &str, why: &str) -> String {
+    format!("secret '{secret}' cannot be used from its source '{source}': {why}")
 }
 
 /// Where a secret that is mounted as a file is on the agents.
@@ -86,5 +121,28 @@ fn absent(secret: &str, sources: &BTreeMap<String, String>) -> String {
     match sources.get(secret) {
         Some(source) => format!("secret '{secret}' was not found at its source '{source}'"),
         None => format!("secret '{secret}' is not defined in '/secrets'"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn variable(source: &str, content: &[u8]) -> Result<String, String> {
+        held("pw", &[("pw".to_owned(), source.to_owned())].into(), &|_| Ok(content.into()))
+    }
+
+    #[test]
+    fn a_variable_has_the_text_of_a_file_however_it_was_saved() {
+        for saved in ["a b", "a b\n", "a b\r\n", "\u{feff}a b\r\n", "a b\n\n"] {
+            assert_eq!(variable("file:pw", saved.as_bytes()).unwrap(), "a b", "{saved:?}");
+        }
+        assert_eq!(variable("file:pw", b" a\nb \n").unwrap(), " a\nb ");
+        assert_eq!(variable("env:PW", b"a\n").unwrap(), "a\n");
+        for (saved, why) in
+            [(&b"\xff\xfea\0"[..], "UTF-16"), (&b"caf\xe9"[..], "not UTF-8"), (&b"a\0"[..], "zero byte")]
+        {
+            assert!(variable("file:pw", saved).unwrap_err().contains(why), "{why}");
+        }
     }
 }

@@ -25,7 +25,11 @@ use serde_json::json;
 
 /// Places instances, and compares each choice and the final counts.
 fn place_and_compare(world: &World, batch: &mut Batch, spec: &RunSpec, count: u32) {
-    let circumstances = Circumstances { now: world.now, settings: world.queue.settings(), secrets: &|_| None };
+    let circumstances = Circumstances {
+        now: world.now,
+        settings: world.queue.settings(),
+        secrets: &|_| Err(crate::launch::Unavailable::NotFound),
+    };
     let demand = Demand::new(spec, circumstances.settings, world.now);
     let (needs, mut placing) = (&demand.needs, Placing::new(Tally::new(spec)));
     let mut ranking = Ranking::new(batch, needs, &placing.tally);

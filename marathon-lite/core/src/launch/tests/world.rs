@@ -94,7 +94,9 @@ impl World {
     /// Uses offers; what is launched runs afterwards.
     pub(super) fn use_offers(&mut self, offers: Vec<Offer>) -> Vec<OfferUse> {
         let secrets = &self.secrets;
-        let secrets = |source: &str| secrets.get(source).cloned();
+        let secrets = |source: &str| {
+            secrets.get(source).map(|text| text.as_bytes().into()).ok_or(crate::launch::Unavailable::NotFound)
+        };
         let situation = Situation { now: self.now, instances: &self.instances, homes: &self.homes, secrets: &secrets };
         let tasks = &mut self.tasks;
         let mut next_id = |id: &PathId| {
