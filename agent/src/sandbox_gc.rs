@@ -1,6 +1,7 @@
 //! Sandboxes of tasks that are over are kept for a while, shorter the fuller the disk is, and then removed.
 
 mod ages;
+mod secrets;
 
 use crate::{model::Model, past::Past};
 use agent_executor::{
@@ -74,7 +75,9 @@ pub(crate) async fn run(
                     return;
                 }
                 let marks: Vec<Retired> = std::mem::take(&mut marks).into_iter().flatten().collect();
+                let model = model.clone();
                 let work = move || {
+                    secrets::collect(&layout, &model);
                     mark(&layout, &marks, &mut ages);
                     past.add(marks.into_iter().map(|Retired(task)| *task));
                     ages
@@ -106,6 +109,7 @@ fn mark(layout: &Layout, retired: &[Retired], ages: &mut Ages) {
 }
 
 fn collect(layout: &Layout, model: &Model, policy: Policy, past: &Past, ages: &mut Ages) {
+    secrets::collect(layout, model);
     let keep = policy.keep(used(layout.root()));
     let scanned = ages.scan_if_due(layout);
     let (mut removed, gone) = ages.collect(layout, model, keep);

@@ -257,6 +257,14 @@ fn uris() {
     refuses_command(uri("http://host", None, None), "uris[0].output_file", "specify one");
     refuses_command(uri("http://host/a", Some("../b"), None), "uris[0].output_file", "leads out");
     refuses_command(uri("http://host/a", None, Some("12")), "uris[0].sha256", "64 hexadecimal");
+    let secret = |value: &str, path: Option<&str>| {
+        let (value, output_file) = (value.to_owned(), path.map(str::to_owned));
+        let uri = v1::Uri { value, output_file, secret: Some(b"hush".to_vec()), ..Default::default() };
+        move |command: &mut v1::Command| command.uris = vec![uri]
+    };
+    refuses_command(secret("/a", Some("key")), "uris[0].secret", "no other field");
+    refuses_command(secret("", None), "uris[0].output_file", "is required");
+    refuses_command(secret("", Some("../key")), "uris[0].output_file", "leads out");
     let mut command = v1::Command { value: "true".to_owned(), ..Default::default() };
     uri("http://host/a.tgz?b=/", None, None)(&mut command);
     let task = v1::TaskInfo { command: Some(command), ..task() };

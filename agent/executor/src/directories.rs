@@ -268,7 +268,7 @@ fn is_another(note: &Path, user: Option<&str>) -> bool {
     user != Some("0") && fs::read_link(note).is_ok_and(|sole| sole.to_str() != user)
 }
 
-fn link(sandbox: &Path, path: &str, target: &Path, owner: Option<Owner>) -> io::Result<()> {
+pub(crate) fn link(sandbox: &Path, path: &str, target: &Path, owner: Option<Owner>) -> io::Result<()> {
     let path = Path::new(path);
     let parent = make_directory(sandbox, path.parent().unwrap_or(Path::new("")), owner)?;
     let name =

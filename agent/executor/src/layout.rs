@@ -8,6 +8,7 @@
 //! security/, history/                   the agent's credentials and its audit log
 //! journal/                              the agent's journal
 //! sandboxes/FRAMEWORK/TASK/             a task's files: what people list and read
+//! secrets/FRAMEWORK/TASK/N              a task's secret files, until it has ended
 //! shared/FRAMEWORK/NAME/                a directory that tasks have in common:
 //!     files                             leads to what they have in it
 //!     members/TASK                      who; it goes with the last of their sandboxes
@@ -94,6 +95,12 @@ impl Layout {
     #[must_use]
     pub fn sandbox(&self, framework: &FrameworkId, task: &TaskId) -> PathBuf {
         self.sandboxes().join(framework.as_str()).join(task.as_str())
+    }
+
+    /// The secret files of all tasks.
+    #[must_use]
+    pub fn secrets(&self) -> PathBuf {
+        self.root.join("secrets")
     }
 
     /// All directories that tasks have in common.

@@ -34,6 +34,7 @@ mod processes;
 pub mod rlimits;
 mod rotation;
 mod sandbox;
+mod secret_files;
 pub mod trees;
 pub mod umask;
 pub mod users;

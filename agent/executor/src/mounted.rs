@@ -3,8 +3,10 @@
 //! ARGUMENTS...`. With `--ipc IPC MOUNTS` before the mounts, it first enters these namespaces.
 
 use crate::{
+    directories,
     ipc::{self, Entrance},
     layout::Layout,
+    secret_files,
     users::{self, Account},
 };
 use nix::{
@@ -15,7 +17,7 @@ use nix::{
     unistd::{Gid, Uid, execvpe, fchdir, setfsgid, setfsuid, setgroups},
 };
 use proffer_proto::storage::v1::{ProcessSpec, ProcessUser};
-use proto_types::{executing::TaskLaunch, ipc::PRIVATE_IPC, task::Directory};
+use proto_types::{executing::TaskLaunch, ipc::PRIVATE_IPC};
 use std::{
     ffi::{CString, NulError, OsString},
     io,
@@ -23,7 +25,7 @@ use std::{
         fd::{AsRawFd, OwnedFd},
         unix::ffi::OsStrExt,
     },
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 /// The first argument of the program that prepares the mounts.
@@ -45,9 +47,9 @@ const UNPRIVILEGED: &str = "PROFFER_MOUNTED_UNPRIVILEGED";
 /// # Errors
 /// Why that is not possible on this machine.
 pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entrance>) -> Result<(), String> {
-    let directories = &launch.task.command.directories;
-    let absolute: Vec<&Directory> = directories.iter().filter(|directory| directory.path.starts_with('/')).collect();
-    if absolute.is_empty() && ipc.is_none() {
+    let absolute = absolute_mounts(launch);
+    let has_mounts = !absolute.is_empty();
+    if !has_mounts && ipc.is_none() {
         return Ok(());
     }
     let mut arguments = vec!["proffer".to_owned(), COMMAND.to_owned()];
@@ -57,8 +59,7 @@ pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entr
         // Jobs that the task submits inherit its variables, but should not inherit this request.
         spec.environment.remove(PRIVATE_IPC);
     }
-    for directory in absolute {
-        let path = &directory.path;
+    for (source, path, read_only) in absolute {
         if users::own() != 0 {
             return Err(format!("cannot mount anything at {path}: the agent itself does not run as root"));
         }
@@ -69,11 +70,9 @@ pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entr
                  task in an image"
             ));
         }
-        let source = crate::directories::source(&launch.sandbox, directory).display().to_string();
-        let mode = if directory.read_only { "ro" } else { "rw" };
-        arguments.extend([source, path.clone(), mode.to_owned()]);
+        let mode = if read_only { "ro" } else { "rw" };
+        arguments.extend([source.display().to_string(), path.to_owned(), mode.to_owned()]);
     }
-    let has_mounts = directories.iter().any(|directory| directory.path.starts_with('/'));
     if has_mounts && spec.user.is_some() && Layout::around(&launch.sandbox).is_secured() {
         spec.environment.insert(UNPRIVILEGED.to_owned(), "1".to_owned());
     }
@@ -83,6 +82,14 @@ pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entr
     let variables = std::mem::take(&mut spec.environment).into_iter();
     spec.environment = variables.map(|(name, value)| (held(name), value)).collect();
     Ok(())
+}
+
+/// The source and target of each mount, and whether it is read-only.
+fn absolute_mounts(launch: &TaskLaunch) -> Vec<(PathBuf, &str, bool)> {
+    let absolute = launch.task.command.directories.iter().filter(|one| one.path.starts_with('/'));
+    let absolute = absolute.map(|one| (directories::source(&launch.sandbox, one), one.path.as_str(), one.read_only));
+    let secrets = secret_files::places(launch).filter(|(_, path)| path.starts_with('/'));
+    absolute.chain(secrets.map(|(file, path)| (file, path, true))).collect()
 }
 
 fn held(name: String) -> String {

@@ -81,7 +81,10 @@ fn without_secrets(task: &TaskInfo) -> v1::TaskInfo {
     let mut task = v1::TaskInfo::from(task);
     if let Some(command) = &mut task.command {
         command.environment.clear();
-        command.uris.iter_mut().for_each(|uri| uri.value = kit::passwords::hide_in_address(&uri.value));
+        for uri in &mut command.uris {
+            uri.value = kit::passwords::hide_in_address(&uri.value);
+            uri.secret.iter_mut().for_each(Vec::clear);
+        }
     }
     if let Some(v1::health_check::Probe::Command(check)) =
         task.health_check.as_mut().and_then(|check| check.probe.as_mut())
@@ -104,5 +107,30 @@ pub(crate) fn role_record(role: &Role, view: &RoleView) -> v1::RoleRecord {
         frameworks: view.frameworks.iter().map(ToString::to_string).collect(),
         guarantee: quantities_to_wire(&view.guarantee),
         reserved: quantities_to_wire(&view.reserved),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proto_types::task::{Command, Uri};
+
+    #[test]
+    fn lists_do_not_show_secret_files() {
+        let task = TaskInfo {
+            id: "t".parse().unwrap(),
+            name: "t".to_owned(),
+            resources: "cpus:1".parse().unwrap(),
+            command: Command { uris: vec![Uri::secret("key", b"hush")], ..Command::default() },
+            container: None,
+            health_check: None,
+            kill_policy: proto_types::KillPolicy::default(),
+            max_completion_time: None,
+            labels: proto_types::Labels::new(),
+            data: Vec::new(),
+            discovery: None,
+        };
+        let shown = without_secrets(&task).command.unwrap().uris.remove(0);
+        assert_eq!((shown.value.as_str(), shown.secret), ("", Some(Vec::new())));
     }
 }

@@ -80,7 +80,8 @@ fn unprivileged(caller: &Identity, part: &str) -> Forbidden {
 
 fn privilege_of_command(command: &Command, is_container: bool) -> Option<&'static str> {
     // The agent reads them with its own rights.
-    if command.uris.iter().any(|uri| !uri.value.starts_with("http://") && !uri.value.starts_with("https://")) {
+    let mut fetched = command.uris.iter().filter(|uri| !uri.is_secret());
+    if fetched.any(|uri| !uri.value.starts_with("http://") && !uri.value.starts_with("https://")) {
         return Some("fetching a local file");
     }
     if command.directories.iter().any(|directory| matches!(directory.source, DirectorySource::Host(_))) {
@@ -88,7 +89,9 @@ fn privilege_of_command(command: &Command, is_container: bool) -> Option<&'stati
     }
     // A mount over /etc would deceive programs such as su.
     let hides_system = |path: &str| !is_container && path.starts_with('/') && !is_place_for_data(path);
-    command.directories.iter().any(|one| hides_system(&one.path)).then_some("mounting over a directory of the system")
+    let directories = command.directories.iter().map(|one| one.path.as_str());
+    let mut mounted = directories.chain(command.secret_files().map(|(path, _)| path));
+    mounted.any(hides_system).then_some("mounting over a directory of the system")
 }
 
 fn is_place_for_data(path: &str) -> bool {
@@ -185,5 +188,7 @@ mod tests {
         assert!(why(Command { user: Some("root".into()), ..Command::default() }).unwrap().contains("run-as:root"));
         assert!(why(mounting("//etc/pam.d")).is_some() && why(mounting("/data/../etc")).is_some());
         assert_eq!((why(fetching("https://example.com/a")), why(mounting("/data"))), (None, None));
+        let secret = |path: &str| Command { uris: vec![Uri::secret(path, b"x")], ..Command::default() };
+        assert_eq!(["key", "/srv/key", "/etc/passwd"].map(|path| why(secret(path)).is_some()), [false, false, true]);
     }
 }

@@ -98,7 +98,20 @@ fn working_directory(directory: Option<String>, place: Place, at: &At<'_>) -> Re
     }
 }
 
-fn uri(wire: v1::Uri, at: &At<'_>) -> Result<Uri, Invalid> {
+fn secret_file(wire: v1::Uri, content: &[u8], at: &At<'_>) -> Result<Uri, Invalid> {
+    if !wire.value.is_empty() || wire.extract == Some(true) || wire.executable || wire.cache || wire.sha256.is_some() {
+        return Err(at.field("secret").invalid("allows no other field than output_file"));
+    }
+    let at = at.field("output_file");
+    let path = filled(wire.output_file.unwrap_or_default(), &at)?;
+    let path = if path.starts_with('/') { text::absolute_path(path, &at)? } else { sandbox_path(path, &at)? };
+    Ok(Uri::secret(path, content))
+}
+
+fn uri(mut wire: v1::Uri, at: &At<'_>) -> Result<Uri, Invalid> {
+    if let Some(content) = wire.secret.take() {
+        return secret_file(wire, &content, at);
+    }
     let value = filled(wire.value, &at.field("value"))?;
     let known = ["http://", "https://", "file:///", "/"].iter().any(|start| value.starts_with(start));
     if !known {
@@ -183,13 +196,16 @@ impl From<&Directory> for v1::Directory {
 
 impl From<&Uri> for v1::Uri {
     fn from(uri: &Uri) -> Self {
+        let secret = uri.secret_content();
         Self {
-            value: uri.value.clone(),
+            // Earlier masters refuse the empty value, instead of starting the task without its file.
+            value: if secret.is_some() { String::new() } else { uri.value.clone() },
             extract: Some(uri.extract),
             executable: uri.executable,
             cache: uri.cache,
             output_file: uri.output_file.clone(),
             sha256: uri.sha256.clone(),
+            secret,
         }
     }
 }

@@ -113,6 +113,9 @@ pub(crate) fn asked_executor(wire: v1::ExecutorInfo, at: &At<'_>) -> Result<Exec
     if !executor.command.directories.is_empty() {
         return Err(at.field("command").field("directories").invalid("is only allowed for tasks"));
     }
+    if executor.command.secret_files().next().is_some() {
+        return Err(at.field("command").field("uris").invalid("may only have a secret for tasks"));
+    }
     Ok(executor)
 }
 

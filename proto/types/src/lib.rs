@@ -26,6 +26,7 @@ pub mod release;
 mod reservation;
 pub mod resources;
 pub mod scheduling;
+mod secret_file;
 pub mod server;
 mod short_text;
 pub mod status;

@@ -8,7 +8,7 @@ use crate::{
 
 /// Version of the task descriptions that this release's agents can read. Agents of the first release don't report it,
 /// which means 0.
-pub const TASK_FORMAT: u32 = 3;
+pub const TASK_FORMAT: u32 = 4;
 
 /// Options of containers that came with format 1.
 const NEW_OPTIONS: [&str; 14] = [
@@ -36,7 +36,9 @@ impl TaskInfo {
         let of_first = (format < 1).then(|| self.new_in_format_1(own_executor)).flatten();
         let of_second = || (format < 2).then(|| self.new_in_format_2(own_executor)).flatten();
         let of_third = || (format < 3 && self.successor_of().is_some()).then(|| "successors".to_owned());
-        of_first.or_else(of_second).or_else(of_third)
+        let has_secret_files = || self.command.secret_files().next().is_some();
+        let of_fourth = || (format < 4 && has_secret_files()).then(|| "secret files".to_owned());
+        of_first.or_else(of_second).or_else(of_third).or_else(of_fourth)
     }
 
     fn new_in_format_2(&self, own_executor: bool) -> Option<String> {

@@ -65,8 +65,8 @@ impl Executor {
             };
             // Only what takes time is worth a word before it runs.
             let words = match &phase {
-                Phase::Preparing if !launch.task.command.uris.is_empty() => Some("fetching files"),
-                Phase::Starting if launch.task.container.is_some() => Some("starting the container"),
+                Phase::Preparing if uris.iter().any(|uri| !uri.is_secret()) => Some("fetching files"),
+                Phase::Preparing | Phase::Starting if launch.task.container.is_some() => Some("starting the container"),
                 _ => None,
             };
             self.tasks.insert(id.clone(), Task::new(launch, group, phase));

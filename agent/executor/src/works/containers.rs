@@ -214,6 +214,11 @@ fn spec(place: &Place, launch: &Arc<TaskLaunch>) -> Spec {
     let Container::Docker(mut docker) =
         launch.task.container.clone().unwrap_or_else(|| unreachable!("only containers"));
     let joins = join(&place.framework, &mut docker);
+    for (file, path) in crate::secret_files::places(launch) {
+        let source = file.display().to_string();
+        docker.required_sources.push(source.clone());
+        docker.volumes.push(proto_types::container::Mount { source, container_path: path.to_owned(), read_only: true });
+    }
     let environment = environment(place, launch, Path::new(SANDBOX));
     let mut task = Arc::clone(&launch.task);
     Arc::make_mut(&mut task).command.pids_max.get_or_insert(place.pids_max);

@@ -3,6 +3,7 @@
 use crate::{
     directories, fetch,
     sandbox::{self, Access},
+    secret_files,
 };
 use proto_types::executing::TaskLaunch;
 use std::{io, path::Path, sync::Arc};
@@ -11,9 +12,11 @@ use std::{io, path::Path, sync::Arc};
 /// fetched, the rest may still be on its way, and the sandbox stays closed.
 pub(super) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, cache: &Path) -> Result<(), String> {
     let access = aside(launch, move |launch| make(launch, &group, |sandbox, _| sandbox::make_closed(sandbox))).await?;
-    let fetched = fetch::fetch(&launch.task.command.uris, &launch.sandbox, access.owner(), cache).await;
+    let uris: Vec<_> = launch.task.command.uris.iter().filter(|uri| !uri.is_secret()).cloned().collect();
+    let fetched = fetch::fetch(&uris, &launch.sandbox, access.owner(), cache).await;
     fetched.map_err(|error| kit::exit::chain(&error))?;
     let hand_over = move |launch: &TaskLaunch| {
+        secret_files::write(launch, access)?;
         let given = sandbox::hand_over(&launch.sandbox, access);
         given.map_err(|error| {
             format!("cannot change the owner of the sandbox {} to the task's user: {error}", launch.sandbox.display())

@@ -1,5 +1,7 @@
 //! What is mounted into a container.
 
+use super::AppDefinition;
+
 /// An element of `container.volumes`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Volume {
@@ -77,6 +79,14 @@ pub enum PersistentKind {
     Path,
     /// `mount`: a disk as a whole.
     Mount,
+}
+
+impl AppDefinition {
+    /// The path of a secret that is mounted from a file of the agents: a source `file:///path` of an app with an image.
+    pub(crate) fn secret_on_agents(&self, secret: &str) -> Option<&str> {
+        self.container.as_ref()?.docker.as_ref()?;
+        self.secrets.get(secret)?.strip_prefix("file://").filter(|path| path.starts_with('/'))
+    }
 }
 
 impl Volume {

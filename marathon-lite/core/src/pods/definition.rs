@@ -72,6 +72,8 @@ pub enum PodVolumeSource {
     Host(String),
     /// `persistent`: on reserved disk that outlives the instance.
     Persistent(PersistentDisk),
+    /// `secret`: one file, with the content of this secret.
+    Secret(String),
 }
 
 impl PodVolume {
@@ -87,7 +89,7 @@ impl PodDefinition {
     pub fn persistent_volumes(&self) -> BTreeMap<&str, &PersistentDisk> {
         let disks = self.volumes.iter().filter_map(|volume| match &volume.source {
             PodVolumeSource::Persistent(disk) => Some((volume.name.as_str(), disk)),
-            PodVolumeSource::Ephemeral | PodVolumeSource::Host(_) => None,
+            PodVolumeSource::Ephemeral | PodVolumeSource::Host(_) | PodVolumeSource::Secret(_) => None,
         });
         disks.collect()
     }

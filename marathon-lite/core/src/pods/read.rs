@@ -118,8 +118,6 @@ fn networks(fields: &Fields<'_>, support: &Support) -> Vec<Network> {
 fn volume(item: &Item<'_>) -> Option<PodVolume> {
     let fields = item.object()?;
     let name = fields.required("name").as_ref().and_then(Item::filled);
-    let why = "pods cannot mount secrets; use a directory of the agents ('host') or an ephemeral volume";
-    fields.refuse_if_present("secret", Item::text, why);
     let source = match (fields.read("host", Item::filled), fields.read("persistent", parts::persistent_disk)) {
         (None, None) => PodVolumeSource::Ephemeral,
         (Some(path), None) => PodVolumeSource::Host(path),
@@ -130,7 +128,11 @@ fn volume(item: &Item<'_>) -> Option<PodVolume> {
             PodVolumeSource::Persistent(disk)
         }
     };
-    Some(PodVolume { name: name?, source })
+    let secret = fields.read("secret", Item::filled).map(PodVolumeSource::Secret);
+    if secret.is_some() && source != PodVolumeSource::Ephemeral {
+        item.refuse("must not have 'secret' together with 'host' or 'persistent'");
+    }
+    Some(PodVolume { name: name?, source: secret.unwrap_or(source) })
 }
 
 fn scaling(item: &Item<'_>) -> Option<u32> {

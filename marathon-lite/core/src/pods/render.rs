@@ -114,6 +114,7 @@ fn volume(volume: &PodVolume) -> Value {
         PodVolumeSource::Ephemeral => None,
         PodVolumeSource::Host(path) => Some(("host".into(), path.clone().into())),
         PodVolumeSource::Persistent(disk) => Some(("persistent".into(), persistent(disk))),
+        PodVolumeSource::Secret(secret) => Some(("secret".into(), secret.clone().into())),
     });
     Value::Object(out)
 }

@@ -59,6 +59,11 @@ pub(super) fn pod(pod: &PodDefinition, previous: Option<&str>, support: &Support
     }
     endpoint_numbers(pod, report);
     mounts(pod, report);
+    for (index, volume) in pod.volumes.iter().enumerate() {
+        if let PodVolumeSource::Secret(secret) = &volume.source {
+            secret_reference(secret, &pod.secrets, &format!("/volumes({index})/secret"), support, report);
+        }
+    }
     if pod.is_resident() {
         resident_role(own, "/role", support, report);
         resident(pod, support, report);
@@ -177,7 +182,9 @@ fn mounts(pod: &PodDefinition, report: &Report) {
             }
         }
         mount_path(&mount.mount_path, &format!("{path}/mountPath"), report);
-        if mount.read_only == Some(true) && !has_image && !mount.mount_path.starts_with('/') {
+        let source = volumes.get(mount.name.as_str()).map(|index| &pod.volumes[*index].source);
+        let is_secret = matches!(source, Some(PodVolumeSource::Secret(_)));
+        if mount.read_only == Some(true) && !is_secret && !has_image && !mount.mount_path.starts_with('/') {
             let why = "needs an image or an absolute 'mountPath', because a process's sandbox cannot be made read-only";
             report.refuse(&format!("{path}/readOnly"), why);
         }

@@ -55,17 +55,8 @@ fn check_volume(app: &AppDefinition, volume: &Volume, image: bool, path: &str, s
             }
         }
         Volume::Secret(SecretVolume { secret, container_path }) => {
-            match app.secrets.get(secret) {
-                None => report.refuse(&format!("{path}/secret"), undefined_secret(secret)),
-                Some(source) if !source.starts_with("file:///") => {
-                    let why = format!("is a file on the agents, so its source must be file:///path, not '{source}'");
-                    report.refuse(&format!("{path}/secret"), why);
-                }
-                Some(_) => {}
-            }
-            if !image {
-                let why = "needs an image in '/container/docker'; for a process, pass the secret in '/env'";
-                report.refuse(&format!("{path}/secret"), why);
+            if app.secret_on_agents(secret).is_none() {
+                secret_reference(secret, &app.secrets, &format!("{path}/secret"), support, report);
             }
             mount_path(container_path, &format!("{path}/containerPath"), report);
         }

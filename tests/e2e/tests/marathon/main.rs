@@ -16,4 +16,5 @@ mod queue;
 mod races;
 mod resident;
 mod rolling;
+mod secret_files;
 mod service;

@@ -43,6 +43,7 @@ pub(super) fn task(
         directories: container::directories(app, instance)?,
         ..ran
     };
+    command.uris.extend(secrets::files_of_app(app, circumstances.secrets)?);
     if let Some(docker) = app.container.as_ref().and_then(|container| container.docker.as_ref()) {
         container::set_options(docker, &mut command);
     }

@@ -59,10 +59,9 @@ pub(super) fn of_app<'a>(
     let is_persistent = |path: &str| persistent(app).any(|(own, _)| own == path);
     let mounted = volumes.filter(|volume| !matches!(volume, Volume::Host(host) if is_persistent(&host.host_path)));
     let secret_file = |volume: &Volume| match volume {
-        Volume::Secret(volume) => secrets::file(&app.secrets, &volume.secret).ok().map(str::to_owned),
+        Volume::Secret(volume) => app.secret_on_agents(&volume.secret).map(str::to_owned),
         Volume::Host(_) | Volume::Persistent(_) => None,
     };
-    let mounts: Result<Vec<Mount>, String> = mounted.filter_map(|volume| mount(app, &volume).transpose()).collect();
     let pull_secret = docker.pull_secret.as_ref();
     let credentials = pull_secret.map(|secret| secrets::held(secret, &app.secrets, secrets)).transpose()?;
     let further = docker.parameters.iter().filter(|option| EngineOption::NAMES.contains(&option.key.as_str()));
@@ -72,7 +71,7 @@ pub(super) fn of_app<'a>(
         network,
         port_mappings,
         privileged: docker.privileged,
-        volumes: mounts?,
+        volumes: mounted.filter_map(|volume| mount(app, &volume)).collect(),
         hostname: parameters(docker, "hostname").last().map(str::to_owned),
         options: of_kernel.chain(further.map(Parameter::engine_option)).collect(),
         credentials,
@@ -132,18 +131,12 @@ pub(super) fn parameters<'a>(docker: &'a Docker, key: &'a str) -> impl DoubleEnd
     docker.parameters.iter().filter(move |parameter| parameter.key == key).map(|parameter| parameter.value.as_str())
 }
 
-/// How a volume is mounted; none: it is a directory of the task.
-fn mount(app: &AppDefinition, volume: &Volume) -> Result<Option<Mount>, String> {
-    let container_path = volume.container_path().to_owned();
-    Ok(match volume {
-        Volume::Host(host) => {
-            let read_only = host.mode == ReadMode::ReadOnly;
-            Some(Mount { source: host.host_path.clone(), container_path, read_only })
-        }
-        Volume::Secret(volume) => {
-            let source = secrets::file(&app.secrets, &volume.secret)?;
-            Some(Mount { source: source.to_owned(), container_path, read_only: true })
-        }
-        Volume::Persistent(_) => None,
-    })
+/// How a volume is mounted; none: it is a directory or a secret file of the task.
+fn mount(app: &AppDefinition, volume: &Volume) -> Option<Mount> {
+    let (source, read_only) = match volume {
+        Volume::Host(host) => (host.host_path.as_str(), host.mode == ReadMode::ReadOnly),
+        Volume::Secret(volume) => (app.secret_on_agents(&volume.secret)?, true),
+        Volume::Persistent(_) => return None,
+    };
+    Some(Mount { source: source.to_owned(), container_path: volume.container_path().to_owned(), read_only })
 }

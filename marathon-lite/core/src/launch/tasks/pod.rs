@@ -60,6 +60,7 @@ pub(super) fn tasks(
         let credentials = pull_secret.map(|secret| secrets::held(secret, &pod.secrets, circumstances.secrets));
         let mut task = task(pod, container, id, ports, resources, environment);
         task.command.directories = directories(pod, container, instance)?;
+        task.command.uris.extend(secrets::files_of_pod(pod, container, circumstances.secrets)?);
         if let Some(Container::Docker(docker)) = &mut task.container {
             docker.credentials = credentials.transpose()?;
             shared.apply(pod, container, &task.id, docker, &published);
@@ -160,6 +161,7 @@ fn directories(pod: &PodDefinition, container: &PodContainer, instance: &Instanc
     let directory = |mount: &VolumeMount| {
         let source = match &volume(pod, mount)?.source {
             PodVolumeSource::Host(_) if container.image.is_some() => return None,
+            PodVolumeSource::Secret(_) => return None,
             PodVolumeSource::Host(path) => Ok(DirectorySource::Host(path.clone())),
             PodVolumeSource::Persistent(_) => volume_of(instance, &mount.name).map(DirectorySource::Volume),
             PodVolumeSource::Ephemeral => DirectoryId::new(format!("{}.{}", instance.id, mount.name))

@@ -2,11 +2,12 @@
 
 use super::Secrets;
 use crate::{
-    app::{EnvironmentValue, Volume},
+    app::{AppDefinition, EnvironmentValue, Volume},
     instances::container_task_id,
+    pods::{PodContainer, PodDefinition, PodVolumeSource, VolumeMount},
     run_spec::RunSpec,
 };
-use proto_types::TaskId;
+use proto_types::{TaskId, task::Uri};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Why a source gives no secret.
@@ -29,20 +30,15 @@ pub(in crate::launch) fn blocked(spec: &RunSpec, secrets: Secrets<'_>) -> Option
             let pull = docker.and_then(|docker| docker.pull_secret.as_ref());
             let mut needed = app.env.values().filter_map(secret_of).chain(pull);
             let needed = needed.find_map(|secret| held(secret, &app.secrets, secrets).err());
-            let files = || {
-                app.volumes().iter().find_map(|volume| match volume {
-                    Volume::Secret(volume) => file(&app.secrets, &volume.secret).err(),
-                    Volume::Host(_) | Volume::Persistent(_) => None,
-                })
-            };
-            needed.or_else(files)
+            needed.or_else(|| files_of_app(app, secrets).err())
         }
         RunSpec::Pod(pod) => {
             let environments = pod.containers.iter().map(|container| &container.environment);
             let values = std::iter::once(&pod.environment).chain(environments).flat_map(BTreeMap::values);
             let images = pod.containers.iter().filter_map(|container| container.image.as_ref());
             let mut needed = values.filter_map(secret_of).chain(images.filter_map(|image| image.pull_secret.as_ref()));
-            needed.find_map(|secret| held(secret, &pod.secrets, secrets).err()).or_else(|| {
+            let files = || pod.containers.iter().find_map(|container| files_of_pod(pod, container, secrets).err());
+            needed.find_map(|secret| held(secret, &pod.secrets, secrets).err()).or_else(files).or_else(|| {
                 let instance = TaskId::new(format!("{}.{SOME_UUID}", pod.id.safe_path())).ok()?;
                 pod.containers.iter().find_map(|container| {
                     let why = container_task_id(&instance, &container.name).err()?;
@@ -97,17 +93,33 @@ fn unusable(secret: &str, source: &str, why: &str) -> String {
     format!("secret '{secret}' cannot be used from its source '{source}': {why}")
 }
 
-/// Where a secret that is mounted as a file is on the agents.
-pub(super) fn file<'a>(sources: &'a BTreeMap<String, String>, secret: &str) -> Result<&'a str, String> {
-    let source = sources.get(secret).ok_or_else(|| absent(secret, sources))?;
-    let path = source.strip_prefix("file://").unwrap_or(source);
-    if path.starts_with('/') {
-        return Ok(path);
-    }
-    Err(format!(
-        "secret '{secret}' is mounted as a file, but its source '{source}' is not a file; write file:///path for a \
-         file on the agents"
-    ))
+/// The secret volumes of an app whose contents this server provides.
+pub(super) fn files_of_app(app: &AppDefinition, secrets: Secrets<'_>) -> Result<Vec<Uri>, String> {
+    let file = |volume: &Volume| match volume {
+        Volume::Secret(volume) if app.secret_on_agents(&volume.secret).is_none() => {
+            Some(file(&volume.secret, &volume.container_path, &app.secrets, secrets))
+        }
+        Volume::Secret(_) | Volume::Host(_) | Volume::Persistent(_) => None,
+    };
+    app.volumes().iter().filter_map(file).collect()
+}
+
+/// The secret volumes that a container of a pod mounts.
+pub(super) fn files_of_pod(
+    pod: &PodDefinition,
+    container: &PodContainer,
+    secrets: Secrets<'_>,
+) -> Result<Vec<Uri>, String> {
+    let file = |mount: &VolumeMount| {
+        let volume = pod.volumes.iter().find(|volume| volume.name == mount.name)?;
+        let PodVolumeSource::Secret(secret) = &volume.source else { return None };
+        Some(file(secret, &mount.mount_path, &pod.secrets, secrets))
+    };
+    container.volume_mounts.iter().filter_map(file).collect()
+}
+
+fn file(secret: &str, path: &str, sources: &BTreeMap<String, String>, secrets: Secrets<'_>) -> Result<Uri, String> {
+    content(secret, sources, secrets).map(|content| Uri::secret(path, &content))
 }
 
 fn secret_of(value: &EnvironmentValue) -> Option<&String> {

@@ -182,6 +182,28 @@ fn a_pod_is_a_group_of_tasks() {
 }
 
 #[test]
+fn secret_volumes_become_secret_files_for_agents_that_know_them() {
+    let secrets = json!({"pw": {"source": "/s/pw"}});
+    let volumes = json!([{"containerPath": "key", "secret": "pw"}]);
+    let app = |container: Value| task(json!({"id": "/a", "cmd": "x", "secrets": secrets, "container": container}));
+    let pod = launch(&pod_spec(json!({
+        "id": "/p", "secrets": secrets, "volumes": [{"name": "v", "secret": "pw"}],
+        "containers": [{
+            "name": "c", "resources": {"cpus": 0.1, "mem": 32}, "exec": {"command": {"shell": "x"}},
+            "volumeMounts": [{"name": "v", "mountPath": "key", "readOnly": true}],
+        }],
+    })));
+    let process = app(json!({"type": "MESOS", "volumes": volumes}));
+    let image = app(json!({"docker": {"image": "i"}, "volumes": volumes}));
+    assert!(docker(&image).volumes.is_empty());
+    for task in [&process, &image, &pod.tasks[0]] {
+        assert_eq!(task.command.uris, [proto_types::task::Uri::secret("key", b"hush")]);
+        assert!(task.command.directories.is_empty());
+        assert_eq!([3, 4].map(|format| task.unreadable(format, false).is_some()), [true, false]);
+    }
+}
+
+#[test]
 fn containers_of_a_pod_join_the_network_and_memory_of_the_first() {
     let container = |name: &str, port: u16| {
         json!({

@@ -1,0 +1,19 @@
+//! Secret files are removed as soon as their tasks have ended, long before the sandboxes.
+
+use super::{directories, remove};
+use crate::model::Model;
+use agent_executor::layout::Layout;
+use proto_types::TaskKey;
+
+/// Removes the secret files of all tasks that are over.
+pub(super) fn collect(layout: &Layout, model: &Model) {
+    for (directory, framework) in directories(&layout.secrets()) {
+        for (path, task) in directories(&directory) {
+            if let (Ok(framework), Ok(task)) = (framework.parse(), task.parse())
+                && !model.may_be_active(&TaskKey { framework, task })
+            {
+                remove(&path);
+            }
+        }
+    }
+}
