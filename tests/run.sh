@@ -31,6 +31,8 @@ traffic=(
     "openssl:/usr/bin/openssl"
 )
 database=(
+    "openssl:/usr/bin/openssl"
+    "pgbouncer:/usr/sbin/pgbouncer"
     "postgresql:/usr/lib/postgresql"
 )
 clusters=(
@@ -106,7 +108,7 @@ install_missing() {
     DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
     # Tests start their own servers. Debian starts these too, and some of them listen on all addresses.
     for package in "${missing[@]}"; do
-        case $package in docker-registry | haproxy | postgresql | prometheus)
+        case $package in docker-registry | haproxy | pgbouncer | postgresql | prometheus)
             [ ! -d /run/systemd/system ] || systemctl disable --now --quiet "$package" ;;
         esac
     done

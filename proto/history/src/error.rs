@@ -8,7 +8,7 @@ pub enum Error {
         "the PostgreSQL URL is not valid: {0}. Use postgres://USER:PASSWORD@HOST:PORT/DATABASE and percent-encode \
          special characters"
     )]
-    Url(&'static str),
+    Url(String),
     /// A database cannot be opened, read or written.
     #[error("cannot use {database}: {reason}")]
     Database {

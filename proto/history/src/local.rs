@@ -13,7 +13,6 @@ use tokio::fs::{DirBuilder, OpenOptions};
 use tokio::sync::OnceCell;
 
 pub(crate) use self::file::{Cursor, File};
-use crate::database::Dialect;
 use crate::record::Record;
 use crate::{Error, schema};
 
@@ -47,7 +46,7 @@ impl<R: Record> Local<R> {
         // FULL makes a commit survive a power failure. Peers rely on that when they advance their cursors.
         let pragmas = "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216";
         connection.execute(pragmas).await.map_err(failed)?;
-        let store = schema::prepare(&mut connection, R::SCHEMA, Dialect::Sqlite, &self.name).await?;
+        let store = schema::prepare(&mut connection, R::SCHEMA, &self.name).await?;
         Ok(File { store, name: self.name.clone(), writer, readers: pool(options, 2), records: PhantomData })
     }
 }

@@ -1,141 +1,190 @@
-//! The connection to PostgreSQL.
+//! The records in PostgreSQL.
+//!
+//! A pooler such as PgBouncer may give each transaction another session. So every operation is one transaction, and
+//! leaves no settings or prepared statements behind.
+
+mod connection;
+mod parameters;
+mod password_file;
+mod target;
 
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::time::Duration;
 
-use sqlx::any::AnyConnectOptions;
-use sqlx::postgres::PgConnectOptions;
-use sqlx::{AnyConnection, AssertSqlSafe, ConnectOptions, Connection, Executor};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
+use tokio_postgres::Client;
+use tokio_postgres::types::{ToSql, Type};
 
-use crate::database::{self, Dialect};
-use crate::record::Record;
-use crate::search::{self, Search};
-use crate::{Error, schema};
+use self::connection::{Connection, describe};
+use self::target::Target;
+use crate::Error;
+use crate::database::{self, Dialect, REMOVAL_STEP};
+use crate::record::{Record, Row, signed};
+use crate::schema::{self, Schema};
+use crate::search::{Parameter, Parameters, Search};
 
 const NAME: &str = "PostgreSQL";
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long an idle connection may take to show that it still works.
+const BEGIN_TIMEOUT: Duration = Duration::from_secs(5);
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The server also gives up, so that a lost client leaves no locks or running searches behind.
-const SESSION: &str = "SET statement_timeout = '25s'; SET idle_in_transaction_session_timeout = '25s';
-    SET client_min_messages = warning";
-/// The driver logs other parameters with their values, which may be secret.
-const URL_PARAMETERS: &str = "sslmode ssl-mode sslrootcert ssl-root-cert ssl-ca sslcert ssl-cert sslkey ssl-key \
-    statement-cache-capacity host hostaddr port dbname user password application_name options";
+const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = '25s';
+    SET LOCAL idle_in_transaction_session_timeout = '25s'; SET LOCAL client_min_messages = warning";
 
 type Work<'a, T> = Pin<Box<dyn Future<Output = Result<T, Error>> + Send + 'a>>;
+type Answer<T> = Result<T, tokio_postgres::Error>;
 
 /// Keeps at most one idle connection. A pool would retry silently and hide why connecting fails.
 pub(crate) struct Postgres<R> {
-    options: AnyConnectOptions,
-    idle: Mutex<Option<AnyConnection>>,
+    target: Target,
+    idle: Mutex<Option<Connection>>,
     records: PhantomData<R>,
 }
 
 impl<R: Record> Postgres<R> {
     pub(crate) fn new(url: &str) -> Result<Self, Error> {
-        Ok(Self { options: parse(url)?.disable_statement_logging(), idle: Mutex::new(None), records: PhantomData })
+        let parameters = parameters::read(url, |variable| std::env::var(variable).ok()).map_err(Error::Url)?;
+        Ok(Self { target: Target::new(parameters).map_err(Error::Url)?, idle: Mutex::new(None), records: PhantomData })
     }
 
     /// Stores entries that are not older than `oldest_ms`, and returns the store id.
     pub(crate) async fn receive(&self, source: &str, entries: Vec<R>, oldest_ms: u64) -> Result<String, Error> {
-        let mut connection = self.take().await?;
-        let store = limited(STATEMENT_TIMEOUT, async {
-            database::insert(&mut connection, Dialect::Postgres, source, &entries, oldest_ms).await?;
-            let statement = AssertSqlSafe(format!("SELECT id FROM {}", R::SCHEMA.table));
-            sqlx::query_scalar::<_, String>(statement).fetch_one(&mut connection).await
-        })
-        .await?;
-        self.give_back(connection).await;
-        Ok(store)
+        let connection = self.begin().await?;
+        let client = &connection.client;
+        if let Some(rows) = database::rows(&entries, oldest_ms) {
+            // Several processes insert the same entries at once. A common order prevents deadlocks.
+            let statement = R::insertion(Dialect::Postgres, "jsonb_array_elements(CAST($2 AS jsonb)) ORDER BY 1");
+            let values = [Parameter::Text(source.to_owned()), Parameter::Text(rows)];
+            limited(STATEMENT_TIMEOUT, client.execute_typed(&statement, &typed(&values))).await?;
+        }
+        let statement = format!("SELECT id FROM {}", R::SCHEMA.table);
+        let store = limited(STATEMENT_TIMEOUT, client.query_typed_one(&statement, &[])).await?.text("id");
+        self.commit(connection).await?;
+        store.map_err(|error| Error::database(NAME, error))
     }
 
-    pub(crate) async fn query(&self, filter: &impl Search<R>) -> Result<Vec<R>, Error> {
-        let mut connection = self.take().await?;
-        let entries = limited(STATEMENT_TIMEOUT, search::select(&mut connection, Dialect::Postgres, filter)).await?;
-        self.give_back(connection).await;
-        Ok(entries)
+    pub(crate) async fn query<S: Search<R>>(&self, filter: &S) -> Result<Vec<R>, Error> {
+        let mut parameters = Parameters::default();
+        let statement = filter.statement(Dialect::Postgres, &mut parameters);
+        let connection = self.begin().await?;
+        let rows = limited(STATEMENT_TIMEOUT, connection.client.query_typed(&statement, &typed(&parameters.0))).await?;
+        self.commit(connection).await?;
+        rows.iter().map(|row| S::found(row).map_err(|error| Error::database(NAME, error))).collect()
     }
 
     /// Removes one step of entries older than `oldest_ms`. Returns their number.
     pub(crate) async fn remove_old(&self, oldest_ms: u64) -> Result<u64, Error> {
-        let mut connection = self.take().await?;
-        let removal = database::remove_old::<R>(&mut connection, Dialect::Postgres, oldest_ms);
-        let removed = limited(STATEMENT_TIMEOUT, removal).await?;
-        self.give_back(connection).await;
+        let table = R::TABLE;
+        let statement = format!(
+            "DELETE FROM {table} WHERE id = ANY (ARRAY(
+                SELECT id FROM {table} WHERE time_ms < $1 ORDER BY time_ms LIMIT $2 FOR UPDATE SKIP LOCKED))"
+        );
+        let values = [Parameter::Number(signed(oldest_ms)), Parameter::Number(signed(REMOVAL_STEP))];
+        let connection = self.begin().await?;
+        let removed = limited(STATEMENT_TIMEOUT, connection.client.execute_typed(&statement, &typed(&values))).await?;
+        self.commit(connection).await?;
         Ok(removed)
     }
 
     /// Checks that the database is reachable and has a usable schema.
     pub(crate) async fn check(&self) -> Result<(), Error> {
-        let connection = self.take().await?;
-        self.give_back(connection).await;
-        Ok(())
+        let connection = self.begin().await?;
+        self.commit(connection).await
     }
 
-    /// Returns a working connection. A caller that fails or is cancelled drops it, because its state is unknown.
-    fn take(&self) -> Work<'_, AnyConnection> {
+    /// Returns a connection in a transaction. A caller that fails or is cancelled drops it, because its state is unknown.
+    fn begin(&self) -> Work<'_, Connection> {
         Box::pin(async {
             let idle = self.idle.lock().await.take();
-            if let Some(mut connection) = idle
-                && limited(CONNECT_TIMEOUT, connection.ping()).await.is_ok()
+            if let Some(connection) = idle
+                && limited(BEGIN_TIMEOUT, connection.client.batch_execute(BEGIN)).await.is_ok()
             {
                 return Ok(connection);
             }
-            self.connect().await
+            let connection =
+                Box::pin(Connection::open(&self.target)).await.map_err(|why| Error::database(NAME, why))?;
+            prepare(&connection.client, R::SCHEMA).await?;
+            limited(STATEMENT_TIMEOUT, connection.client.batch_execute(BEGIN)).await?;
+            Ok(connection)
         })
     }
 
-    async fn give_back(&self, connection: AnyConnection) {
+    async fn commit(&self, connection: Connection) -> Result<(), Error> {
+        limited(STATEMENT_TIMEOUT, connection.client.batch_execute("COMMIT")).await?;
         let surplus = self.idle.lock().await.replace(connection);
         if let Some(surplus) = surplus {
-            limited(CONNECT_TIMEOUT, surplus.close()).await.ok();
+            timeout(BEGIN_TIMEOUT, surplus.close()).await.ok();
         }
-    }
-
-    async fn connect(&self) -> Result<AnyConnection, Error> {
-        let mut connection = limited(CONNECT_TIMEOUT, self.options.connect()).await?;
-        limited(CONNECT_TIMEOUT, connection.execute(SESSION)).await?;
-        let encoding = sqlx::query_scalar::<_, String>("SELECT current_setting('server_encoding')");
-        let encoding = limited(CONNECT_TIMEOUT, encoding.fetch_one(&mut connection)).await?;
-        // In another encoding, one entry with a foreign character would block all later entries.
-        if encoding != "UTF8" {
-            return Err(Error::database(NAME, format!("the database has the encoding {encoding}. Use UTF8")));
-        }
-        let prepared =
-            timeout(STATEMENT_TIMEOUT, schema::prepare(&mut connection, R::SCHEMA, Dialect::Postgres, NAME)).await;
-        prepared.map_err(|_| no_answer(STATEMENT_TIMEOUT))??;
-        Ok(connection)
+        Ok(())
     }
 }
 
-fn limited<'a, T: 'a>(limit: Duration, work: impl Future<Output = sqlx::Result<T>> + Send + 'a) -> Work<'a, T> {
+/// Brings the database to the current schema.
+async fn prepare(client: &Client, schema: Schema) -> Result<(), Error> {
+    let asked = client.query_typed_one("SELECT current_setting('server_encoding') AS encoding", &[]);
+    let encoding = limited(STATEMENT_TIMEOUT, asked).await?.text("encoding").unwrap_or_default();
+    // In another encoding, one entry with a foreign character would block all later entries.
+    if encoding != "UTF8" {
+        return Err(Error::database(NAME, format!("the database has the encoding {encoding}. Use UTF8")));
+    }
+    schema.check(limited(STATEMENT_TIMEOUT, migrate(client, schema)).await?, NAME)
+}
+
+/// Returns the schema number before the upgrade.
+async fn migrate(client: &Client, schema: Schema) -> Answer<u64> {
+    let table = schema.table;
+    // The lock makes other processes wait, which may be creating the same tables.
+    client.batch_execute(&format!("{BEGIN}; SELECT 1 FROM pg_advisory_xact_lock(31651020327642482)")).await?;
+    // CREATE TABLE IF NOT EXISTS needs the privilege CREATE even if the table exists.
+    let is_missing = client.query_typed_one(&format!("SELECT to_regclass('{table}') IS NULL"), &[]).await?;
+    if is_missing.try_get::<_, bool>(0)? {
+        client.batch_execute(&schema.creation()).await?;
+    }
+    let known = client.query_typed(&format!("SELECT schema_number FROM {table}"), &[]).await?;
+    let known = known.first().map(|row| row.try_get::<_, i64>(0)).transpose()?;
+    if known.is_none() {
+        client.batch_execute(&format!("INSERT INTO {table} VALUES ('{}', 0)", schema::new_store_id())).await?;
+    }
+    let found = known.map_or(0, i64::unsigned_abs);
+    for migration in schema.after(found) {
+        client.batch_execute(migration.postgres).await?;
+        client.batch_execute(&schema.counting()).await?;
+    }
+    client.batch_execute("COMMIT").await?;
+    Ok(found)
+}
+
+/// With their types, values need no prepared statement.
+fn typed(values: &[Parameter]) -> Vec<(&(dyn ToSql + Sync), Type)> {
+    let mut typed: Vec<(&(dyn ToSql + Sync), Type)> = Vec::new();
+    for value in values {
+        match value {
+            Parameter::Number(number) => typed.push((number, Type::INT8)),
+            Parameter::Text(text) => typed.push((text, Type::TEXT)),
+        }
+    }
+    typed
+}
+
+impl Row for tokio_postgres::Row {
+    fn text(&self, column: &str) -> sqlx::Result<String> {
+        self.try_get(column).map_err(|error| sqlx::Error::Decode(error.into()))
+    }
+
+    fn number(&self, column: &str) -> sqlx::Result<i64> {
+        self.try_get(column).map_err(|error| sqlx::Error::Decode(error.into()))
+    }
+}
+
+fn limited<'a, T: 'a>(limit: Duration, work: impl Future<Output = Answer<T>> + Send + 'a) -> Work<'a, T> {
     Box::pin(async move {
-        timeout(limit, work).await.map_err(|_| no_answer(limit))?.map_err(|error| Error::database(NAME, error))
+        let answer = timeout(limit, work).await.map_err(|_| Error::database(NAME, no_answer(limit)))?;
+        answer.map_err(|error| Error::database(NAME, describe(&error)))
     })
 }
 
-fn no_answer(limit: Duration) -> Error {
-    Error::database(NAME, format!("no answer within {} seconds", limit.as_secs()))
-}
-
-/// The reasons are fixed texts, because the parser's messages can quote the URL.
-fn parse(url: &str) -> Result<AnyConnectOptions, Error> {
-    let options: AnyConnectOptions = url.parse().map_err(|_| Error::Url("it cannot be parsed"))?;
-    let url = &options.database_url;
-    if !matches!(url.scheme(), "postgres" | "postgresql") || !url.has_authority() {
-        return Err(Error::Url("it does not start with postgres://"));
-    }
-    // An unencoded `/` or `#` in the password moves the rest of it to places that messages show.
-    if url.path().contains('@') || url.fragment().is_some() {
-        return Err(Error::Url("it has a special character in an unexpected place"));
-    }
-    let is_known = |key: &str| key.starts_with("options[") || URL_PARAMETERS.split(' ').any(|known| known == key);
-    if !url.query_pairs().all(|(key, _)| is_known(&key)) {
-        return Err(Error::Url("it has an unknown parameter"));
-    }
-    PgConnectOptions::from_url(url).map_err(|_| Error::Url("one of its parts has an invalid value"))?;
-    Ok(options)
+fn no_answer(limit: Duration) -> String {
+    format!("no answer within {} seconds", limit.as_secs())
 }

@@ -8,6 +8,23 @@ use sqlx::any::AnyRow;
 use crate::database::Dialect;
 use crate::schema::Schema;
 
+/// A row of a result, in either database.
+pub(crate) trait Row {
+    fn text(&self, column: &str) -> sqlx::Result<String>;
+
+    fn number(&self, column: &str) -> sqlx::Result<i64>;
+}
+
+impl Row for AnyRow {
+    fn text(&self, column: &str) -> sqlx::Result<String> {
+        sqlx::Row::try_get(self, column)
+    }
+
+    fn number(&self, column: &str) -> sqlx::Result<i64> {
+        sqlx::Row::try_get(self, column)
+    }
+}
+
 /// The statements that limit each object's share of a full file.
 pub(crate) struct Shares {
     /// Creates the index for the selection. It is no step of the schema, because earlier releases refuse a newer schema,
@@ -46,7 +63,7 @@ pub(crate) trait Record: Clone + Default + Send + Sync + 'static {
     /// The record as a JSON array.
     fn to_row(&self) -> Value;
 
-    fn from_row(row: &AnyRow) -> sqlx::Result<Self>;
+    fn from_row(row: &impl Row) -> sqlx::Result<Self>;
 
     fn time_ms(&self) -> u64;
 

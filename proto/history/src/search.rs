@@ -1,27 +1,26 @@
 //! Builds and runs searches in either database.
 
-use sqlx::any::AnyRow;
 use sqlx::{AnyConnection, AssertSqlSafe};
 
 use crate::database::Dialect;
-use crate::record::{signed, without_nul};
+use crate::record::{Row, signed, without_nul};
 
 /// A filter for records of the sort `R`.
 pub(crate) trait Search<R>: Sync {
     fn statement(&self, dialect: Dialect, parameters: &mut Parameters) -> String;
 
     /// Reads one row of the statement's result.
-    fn found(row: &AnyRow) -> sqlx::Result<R>;
+    fn found(row: &impl Row) -> sqlx::Result<R>;
 }
 
-enum Parameter {
+pub(crate) enum Parameter {
     Number(i64),
     Text(String),
 }
 
 /// The values of a statement. Adding a value returns its placeholder, so no value becomes part of the SQL.
 #[derive(Default)]
-pub(crate) struct Parameters(Vec<Parameter>);
+pub(crate) struct Parameters(pub(crate) Vec<Parameter>);
 
 impl Parameters {
     pub(crate) fn number(&mut self, number: u64) -> String {
@@ -44,13 +43,10 @@ impl Parameters {
     }
 }
 
-pub(crate) async fn select<R, S: Search<R>>(
-    connection: &mut AnyConnection,
-    dialect: Dialect,
-    search: &S,
-) -> sqlx::Result<Vec<R>> {
+/// Searches a SQLite file.
+pub(crate) async fn select<R, S: Search<R>>(connection: &mut AnyConnection, search: &S) -> sqlx::Result<Vec<R>> {
     let mut parameters = Parameters::default();
-    let mut query = sqlx::query(AssertSqlSafe(search.statement(dialect, &mut parameters)));
+    let mut query = sqlx::query(AssertSqlSafe(search.statement(Dialect::Sqlite, &mut parameters)));
     for parameter in parameters.0 {
         query = match parameter {
             Parameter::Number(number) => query.bind(number),

@@ -108,7 +108,10 @@ fn passwords(text: &str, ends: impl Fn(char) -> bool) -> impl Iterator<Item = Ra
             let credentials = if is_zookeeper {
                 last_sign.and_then(|sign| text.get(start..sign))
             } else {
-                let authority = text[start..end].split(['/', '?', '#']).next().unwrap_or_default();
+                // libpq also takes `?` and `#` in a password.
+                let is_postgres = ["postgres://", "postgresql://"].iter().any(|scheme| text[..start].ends_with(scheme));
+                let ends: &[char] = if is_postgres { &['/'] } else { &['/', '?', '#'] };
+                let authority = text[start..end].split(ends).next().unwrap_or_default();
                 authority.rsplit_once('@').map(|(credentials, _)| credentials)
             };
             let Some(credentials) = credentials else { continue };
@@ -139,6 +142,7 @@ mod tests {
             ("http://a:80/b@c", "http://a:80/b@c"),
             ("http://ann@a/x zk://a:1/p", "http://ann@a/x zk://a:1/p"),
             ("ü://ü:ü@ü", "ü://ü:***@ü"),
+            ("postgres://ann:a?b#c@db/d", "postgres://ann:***@db/d"),
             ("a://", "a://"),
             ("write zk://[USER:PASSWORD@]HOST/PATH", "write zk://[USER:PASSWORD@]HOST/PATH"),
         ] {

@@ -1,10 +1,8 @@
 //! Searches the audit log.
 
-use sqlx::any::AnyRow;
-
 use crate::Entry;
 use crate::database::Dialect;
-use crate::record::Record;
+use crate::record::{Record, Row};
 use crate::search::{Parameters, Search};
 
 const COLUMNS: &str = Entry::COLUMNS;
@@ -46,7 +44,7 @@ impl Search<Entry> for Filter {
         statement(dialect, self, parameters)
     }
 
-    fn found(row: &AnyRow) -> sqlx::Result<Entry> {
+    fn found(row: &impl Row) -> sqlx::Result<Entry> {
         Entry::from_row(row)
     }
 }

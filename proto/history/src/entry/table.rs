@@ -3,12 +3,10 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use sqlx::Row;
-use sqlx::any::AnyRow;
 
 use super::{Entry, MESSAGE_BYTES_MAX, OBJECT_BYTES_MAX, TEXT_BYTES_MAX};
 use crate::database::Dialect;
-use crate::record::{Record, fit, signed};
+use crate::record::{Record, Row, fit, signed};
 use crate::schema::{Migration, Schema};
 
 const MIGRATIONS: &[Migration] = &[Migration {
@@ -66,18 +64,18 @@ impl Record for Entry {
         json!([id, time_ms, server, principal, address, action, object, result, message, reporter, principal_name])
     }
 
-    fn from_row(row: &AnyRow) -> sqlx::Result<Self> {
+    fn from_row(row: &impl Row) -> sqlx::Result<Self> {
         Ok(Self {
-            id: row.try_get("id")?,
-            time_ms: row.try_get::<i64, _>("time_ms")?.unsigned_abs(),
-            server: row.try_get("server")?,
-            principal: row.try_get("principal")?,
-            address: row.try_get("address")?,
-            action: row.try_get("action")?,
-            object: row.try_get("object")?,
-            result: row.try_get("result")?,
-            message: row.try_get("message")?,
-            reporter: row.try_get("reporter")?,
+            id: row.text("id")?,
+            time_ms: row.number("time_ms")?.unsigned_abs(),
+            server: row.text("server")?,
+            principal: row.text("principal")?,
+            address: row.text("address")?,
+            action: row.text("action")?,
+            object: row.text("object")?,
+            result: row.text("result")?,
+            message: row.text("message")?,
+            reporter: row.text("reporter")?,
         })
     }
 

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use sqlx::any::AnyRow;
 
 use super::table::parsed;
 use super::{Event, Subject};
 use crate::database::Dialect;
-use crate::record::Record;
+use crate::record::{Record, Row};
 use crate::search::{Parameters, Search};
 
 /// Selects events, the newest first. An event must meet every condition that is set.
@@ -71,9 +70,10 @@ impl Search<Event> for EventFilter {
         )
     }
 
-    fn found(row: &AnyRow) -> sqlx::Result<Event> {
+    fn found(row: &impl Row) -> sqlx::Result<Event> {
         let mut event = Event::from_row(row)?;
-        for (name, value) in parsed::<BTreeMap<String, String>>(row, "further")? {
+        let further: BTreeMap<String, String> = parsed(row, "further")?;
+        for (name, value) in further {
             event.details.entry(name).or_insert(value);
         }
         Ok(event)

@@ -10,12 +10,10 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use sqlx::Row;
-use sqlx::any::AnyRow;
 
 use super::{Event, Subject};
 use crate::database::Dialect;
-use crate::record::{Record, Shares};
+use crate::record::{Record, Row, Shares};
 use crate::schema::{Migration, Schema};
 
 const MIGRATIONS: &[Migration] = &[Migration {
@@ -108,20 +106,20 @@ impl Record for Event {
         json!([id, time_ms, kind, u8::from(*is_failure), principal, owner, summary, subjects, details, output])
     }
 
-    fn from_row(row: &AnyRow) -> sqlx::Result<Self> {
+    fn from_row(row: &impl Row) -> sqlx::Result<Self> {
         let subjects: Vec<[String; 4]> = parsed(row, "subjects")?;
         let subject = |[kind, id, framework, name]: [String; 4]| Subject { kind, id, framework, name };
         Ok(Self {
-            id: row.try_get("id")?,
-            time_ms: row.try_get::<i64, _>("time_ms")?.unsigned_abs(),
-            kind: row.try_get("kind")?,
+            id: row.text("id")?,
+            time_ms: row.number("time_ms")?.unsigned_abs(),
+            kind: row.text("kind")?,
             subjects: subjects.into_iter().map(subject).collect(),
-            summary: row.try_get("summary")?,
-            is_failure: row.try_get::<i64, _>("is_failure")? != 0,
-            principal: row.try_get("principal")?,
-            owner: row.try_get("owner")?,
+            summary: row.text("summary")?,
+            is_failure: row.number("is_failure")? != 0,
+            principal: row.text("principal")?,
+            owner: row.text("owner")?,
             details: parsed(row, "details")?,
-            output: row.try_get("output")?,
+            output: row.text("output")?,
         })
     }
 
@@ -149,7 +147,7 @@ impl Record for Event {
 }
 
 /// Reads a column that holds JSON.
-pub(super) fn parsed<T: DeserializeOwned>(row: &AnyRow, column: &str) -> sqlx::Result<T> {
-    let text: String = row.try_get(column)?;
+pub(super) fn parsed<T: DeserializeOwned>(row: &impl Row, column: &str) -> sqlx::Result<T> {
+    let text = row.text(column)?;
     serde_json::from_str(&text).map_err(|error| sqlx::Error::Decode(error.into()))
 }

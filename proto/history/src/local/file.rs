@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 
 use sqlx::{Any, AnyPool, AssertSqlSafe, Row, Transaction};
 
-use crate::database::{self, Dialect, REMOVAL_STEP};
+use crate::database::{self, REMOVAL_STEP};
 use crate::exchange::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX};
 use crate::record::{Record, signed};
 use crate::search::{self, Search};
@@ -56,7 +56,7 @@ impl<R: Record> File<R> {
             let mut transaction = self.begin().await?;
             let mut added = 0;
             for (source, entries) in groups {
-                added += database::insert(&mut transaction, Dialect::Sqlite, source, entries, oldest_ms).await?;
+                added += database::insert(&mut transaction, source, entries, oldest_ms).await?;
             }
             commit::<R>(transaction, signed(added)).await.map(|()| added)
         }))
@@ -67,7 +67,7 @@ impl<R: Record> File<R> {
     pub(crate) async fn remove_old(&self, oldest_ms: u64) -> Result<u64, Error> {
         self.run(Box::pin(async {
             let mut transaction = self.begin().await?;
-            let removed = database::remove_old::<R>(&mut transaction, Dialect::Sqlite, oldest_ms).await?;
+            let removed = database::remove_old::<R>(&mut transaction, oldest_ms).await?;
             commit::<R>(transaction, -signed(removed)).await.map(|()| removed)
         }))
         .await
@@ -110,7 +110,7 @@ impl<R: Record> File<R> {
 
     pub(crate) async fn query(&self, filter: &impl Search<R>) -> Result<Vec<R>, Error> {
         let mut connection = self.run(Box::pin(self.readers.acquire())).await?;
-        self.run(search::select(&mut connection, Dialect::Sqlite, filter)).await
+        self.run(search::select(&mut connection, filter)).await
     }
 
     /// The next batch behind the position `after`, without the entries that came from `for_store`.

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use history::{Audience, Event, EventFilter, EventLog, History, Settings, Subject};
+use sqlx::ConnectOptions;
 use sqlx::sqlite::SqliteConnectOptions;
-use sqlx::{ConnectOptions, Connection, PgConnection};
 
 use crate::server::Server;
 use crate::support::{eventually, numbers, record, settings};
@@ -94,10 +94,7 @@ async fn postgres_has_events_beside_an_unchanged_audit_log() {
     let [writer, reader] = ["writer", "reader"].map(|name| EventLog::start(settings(name)).unwrap());
     check_searches(&writer, &reader).await;
 
-    let number = async |statement: &'static str| -> i64 {
-        let mut connection = PgConnection::connect(&server.url()).await.unwrap();
-        sqlx::query_scalar(statement).fetch_one(&mut connection).await.unwrap()
-    };
+    let number = async |statement: &'static str| server.number(statement).await.unwrap();
     let strict = EventLog::start(Settings { keep: Duration::from_secs(86_400), ..settings("strict") }).unwrap();
     strict.record(event("new", 0, "action", &[subject("app", "/new", "", "")]));
     eventually(async || number("SELECT count(*) FROM event_subjects").await == 1).await;

@@ -1,5 +1,6 @@
 //! Tests of the audit log and of events against real databases.
 
+mod connections;
 mod events;
 mod exchange;
 mod filters;

@@ -7,8 +7,8 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use sqlx::{Connection, Executor, PgConnection};
 use tempfile::TempDir;
+use tokio_postgres::{Client, NoTls};
 
 use crate::support::eventually;
 
@@ -18,7 +18,7 @@ const NOBODY: u32 = 65534;
 pub(crate) struct Server {
     directory: TempDir,
     is_root: bool,
-    port: u16,
+    pub(crate) port: u16,
     process: Option<Child>,
 }
 
@@ -43,9 +43,9 @@ impl Server {
 
     pub(crate) async fn start(&mut self) {
         let mut command = self.command("postgres");
-        command.args(["-D", "data", "-F", "-h", "127.0.0.1", "-k", "", "-p", &self.port.to_string()]);
+        command.args(["-D", "data", "-F", "-h", "127.0.0.1", "-p", &self.port.to_string(), "-k"]).arg(self.path());
         self.process = Some(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
-        eventually(async || PgConnection::connect(&self.url()).await.is_ok()).await;
+        eventually(async || self.connect().await.is_some()).await;
     }
 
     /// Stops the server like a crash, except that it removes its child processes and shared memory.
@@ -56,17 +56,39 @@ impl Server {
         }
     }
 
-    pub(crate) async fn execute(&self, statement: &'static str) {
-        PgConnection::connect(&self.url()).await.unwrap().execute(statement).await.unwrap();
+    /// The directory with the data directory `data`, and with the Unix socket.
+    pub(crate) fn path(&self) -> &Path {
+        self.directory.path()
+    }
+
+    async fn connect(&self) -> Option<Client> {
+        let (client, socket) = tokio_postgres::connect(&self.url(), NoTls).await.ok()?;
+        tokio::spawn(socket);
+        Some(client)
+    }
+
+    pub(crate) async fn execute(&self, statement: &str) {
+        self.connect().await.unwrap().batch_execute(statement).await.unwrap();
+    }
+
+    /// The number that a statement selects, or none while its table is missing.
+    pub(crate) async fn number(&self, statement: &str) -> Option<i64> {
+        Some(self.connect().await.unwrap().query_one(statement, &[]).await.ok()?.get(0))
     }
 
     /// The number of entries, or none while the table is missing.
     pub(crate) async fn count(&self) -> Option<i64> {
-        let mut connection = PgConnection::connect(&self.url()).await.unwrap();
-        sqlx::query_scalar("SELECT count(*) FROM audit").fetch_one(&mut connection).await.ok()
+        self.number("SELECT count(*) FROM audit").await
     }
 
-    fn command(&self, program: &str) -> Command {
+    /// Runs a script in the server's directory, as its user.
+    pub(crate) fn shell(&self, script: &str) {
+        let output = self.command("sh").args(["-ec", script]).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    }
+
+    /// A program that runs in the server's directory, as its user.
+    pub(crate) fn command(&self, program: &str) -> Command {
         let mut command = Command::new(locate(program));
         command.current_dir(self.directory.path());
         if self.is_root {
@@ -83,7 +105,7 @@ impl Drop for Server {
 }
 
 /// Stays below the ports of the kernel and of other tests, so that no connection takes the port while the server is stopped.
-fn free_port() -> u16 {
+pub(crate) fn free_port() -> u16 {
     loop {
         let port = rand::random_range(15_000..20_000);
         if TcpListener::bind(("127.0.0.1", port)).is_ok() {

@@ -1,0 +1,111 @@
+//! TLS to servers that are not part of Proffer: PostgreSQL and ZooKeeper.
+//!
+//! Their manuals create certificates that browsers refuse: self-signed ones, X.509 version 1, or ones that name the host
+//! only in the common name. Their own clients accept these, so this crate does too.
+
+pub mod pem;
+mod verifier;
+
+use rustls::{
+    AlertDescription, CertificateError, ClientConfig, InconsistentKeys, SupportedProtocolVersion,
+    crypto::CryptoProvider,
+    sign::{CertifiedKey, SingleCertAndKey},
+};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+use verifier::Verifier;
+
+/// The keys that Proffer's TLS supports, for messages.
+pub const SUPPORTED_KEYS: &str = "ECDSA with P-256 or P-384, RSA with 2048 to 4096 bits, or Ed25519";
+
+/// Whose certificates are accepted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Trust {
+    /// Everybody's. The connection is encrypted, but the server is not identified.
+    Anybody,
+    /// Only those that a certificate in this file has signed, and those in the file.
+    File(PathBuf),
+    /// Those of the system's CAs.
+    System,
+}
+
+/// How a server is checked, and what is shown to it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Settings {
+    /// Whose certificates are accepted.
+    pub trust: Trust,
+    /// Whether the certificate must name the host.
+    pub checks_host: bool,
+    /// The files with the client's certificate and with its key.
+    pub identity: Option<(PathBuf, PathBuf)>,
+    /// Whether TLS 1.2 is refused.
+    pub needs_tls13: bool,
+}
+
+impl Settings {
+    /// Reads the files. Call it for each connection, so that renewed certificates are used.
+    ///
+    /// # Errors
+    /// Which file cannot be used, and why.
+    pub fn configuration(&self) -> Result<ClientConfig, String> {
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let roots = match &self.trust {
+            Trust::Anybody => None,
+            Trust::File(path) => Some(pem::certificates(path)?),
+            Trust::System => Some(rustls_native_certs::load_native_certs().certs),
+        };
+        let verifier = Verifier::new(roots, self.checks_host, provider.signature_verification_algorithms);
+        let newest = [&rustls::version::TLS13];
+        let versions: &[&'static SupportedProtocolVersion] =
+            if self.needs_tls13 { &newest } else { rustls::ALL_VERSIONS };
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
+            .with_protocol_versions(versions)
+            .map_err(|error| error.to_string())?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier));
+        Ok(match &self.identity {
+            None => builder.with_no_client_auth(),
+            Some((certificate, key)) => {
+                let identity = identity(certificate, key, &provider)?;
+                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
+            }
+        })
+    }
+}
+
+fn identity(certificate: &Path, key: &Path, provider: &CryptoProvider) -> Result<CertifiedKey, String> {
+    let signer = provider.key_provider.load_private_key(pem::key(key)?);
+    let signer = signer.map_err(|_| format!("{}: the key is not supported; use {SUPPORTED_KEYS}", pem::name(key)))?;
+    let identity = CertifiedKey::new(pem::certificates(certificate)?, signer);
+    // Other errors are about the certificate's version, which is for the server to judge.
+    if matches!(identity.keys_match(), Err(rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch))) {
+        return Err(format!("{}: the key does not belong to {}", pem::name(key), pem::name(certificate)));
+    }
+    Ok(identity)
+}
+
+/// Says why a connection failed, in plain words if TLS is the cause.
+#[must_use]
+pub fn explain(error: &io::Error) -> String {
+    use AlertDescription::{BadCertificate, CertificateExpired, CertificateRequired, CertificateUnknown, UnknownCA};
+    match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
+        Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature)) => {
+            "no trusted CA has signed the server's certificate".to_owned()
+        }
+        Some(rustls::Error::InvalidCertificate(CertificateError::NotValidForName)) => {
+            "the server's certificate does not name this host".to_owned()
+        }
+        Some(rustls::Error::AlertReceived(
+            BadCertificate | CertificateExpired | CertificateRequired | CertificateUnknown | UnknownCA,
+        )) => format!("the server wants a valid client certificate from a CA that it trusts ({error})"),
+        Some(rustls::Error::AlertReceived(AlertDescription::HandshakeFailure)) => {
+            format!(
+                "the server ended the TLS handshake; it may want a client certificate, and its key must be {SUPPORTED_KEYS}"
+            )
+        }
+        _ => error.to_string(),
+    }
+}

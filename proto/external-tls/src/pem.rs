@@ -1,0 +1,42 @@
+//! Reads PEM files as people save them.
+
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+use std::{fs, path::Path};
+
+/// Removes the byte order marks, indentation and other line endings that editors add.
+#[must_use]
+pub fn tidy(text: &str) -> String {
+    let lines =
+        text.split(['\r', '\n']).map(|line| line.trim_matches(|one: char| one.is_whitespace() || one == '\u{feff}'));
+    lines.filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
+}
+
+/// Variables such as `PGSSLKEY` may hold the text itself in place of a path.
+fn inline(path: &Path) -> Option<&str> {
+    path.to_str().filter(|text| text.contains("-----BEGIN"))
+}
+
+/// The file's name in messages.
+pub(crate) fn name(path: &Path) -> String {
+    inline(path).map_or_else(|| path.display().to_string(), |_| "the given PEM text".to_owned())
+}
+
+fn read(path: &Path) -> Result<String, String> {
+    if let Some(text) = inline(path) {
+        return Ok(tidy(text));
+    }
+    let bytes = fs::read(path).map_err(|error| format!("cannot read {}: {error}", name(path)))?;
+    Ok(tidy(&String::from_utf8_lossy(&bytes)))
+}
+
+pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+    let text = read(path)?;
+    let all: Option<Vec<_>> = CertificateDer::pem_slice_iter(text.as_bytes()).map(Result::ok).collect();
+    all.filter(|all| !all.is_empty()).ok_or_else(|| format!("{} has no complete certificate in PEM format", name(path)))
+}
+
+pub(crate) fn key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
+    let text = read(path)?;
+    PrivateKeyDer::from_pem_slice(text.as_bytes())
+        .map_err(|_| format!("{} has no complete, unencrypted private key in PEM format", name(path)))
+}
