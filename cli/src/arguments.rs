@@ -118,6 +118,13 @@ pub(crate) enum Command {
     /// Run a job of sbatch, srun or salloc on one agent; agents start this.
     #[command(hide = true)]
     JobSupervisor,
+    /// Run the command of a job and copy its output to the job's files; jobs start this.
+    #[command(hide = true)]
+    JobOutput {
+        /// The command.
+        #[arg(last = true)]
+        command: Vec<String>,
+    },
     /// Stand in for one rank of an Open MPI program; srun starts this.
     #[command(hide = true)]
     StepPlaceholder {

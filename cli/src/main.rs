@@ -128,6 +128,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Slurm(action) => slurm::run(action),
         Command::JobSupervisor => job::code(batch_steps::supervise().await),
         Command::StepPlaceholder { step, nodes } => job::code(batch_steps::mpi::lend(step, &nodes).await),
+        Command::JobOutput { command } => job::code(batch_steps::run_with_output(&command).await),
         Command::StepServer => Ok(roles::step_server().await),
         Command::StepShell(options) => job::code(batch_steps::shell(&options.arguments).await),
         Command::Apply(options) => services::apply::run(options).await,

@@ -53,6 +53,11 @@ fn steps_have_their_own_tasks_streams_and_exit_codes() {
 }
 
 #[test]
+fn output_is_complete_if_a_job_opens_its_streams_again() {
+    check("reopened");
+}
+
+#[test]
 fn srun_handles_signals_while_its_output_is_blocked() {
     check("blocked");
 }

@@ -13,6 +13,7 @@ pub mod control;
 mod gpus;
 mod hosts;
 pub mod inherited;
+mod job_output;
 mod link;
 pub mod links;
 pub mod mpi;
@@ -24,6 +25,7 @@ mod tls;
 mod wire;
 
 pub use hosts::{Allocation, Host};
+pub use job_output::run_with_output;
 pub use shell::{run_all, shell};
 pub use supervisor::{serve, supervise};
 

@@ -36,6 +36,12 @@ done
 export PATH="$programs:$PATH"
 "#;
 
+/// Gives the command pipes that lead to its files, which it would empty by opening /dev/stdout. Containers and agents of
+/// version 0.2 lack the program for that.
+const THROUGH_PIPES: &str = r#"set --
+"$PROFFER_PROGRAM" job-output 2>/dev/null && set -- "$PROFFER_PROGRAM" job-output --
+"#;
+
 /// The job's agents, each with its number, its host and its count of tasks.
 fn agents<'a>(attempt: &'a Attempt<'_>) -> Vec<(u32, &'a str, u32)> {
     let mut agents: Vec<(u32, &str, u32)> = Vec::new();
@@ -103,20 +109,24 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
     // Tasks that start together may write to one file, and must not empty it for each other.
     let to = if is_gang && !attempt.is_led() { ">>" } else { ">" };
     if let Some(output) = spec.output.as_ref().map(file) {
-        let _ = writeln!(line, "mkdir -p \"$(dirname {output})\" && exec {to}{output} || exit");
+        let _ = writeln!(line, "mkdir -p \"$(dirname {output})\" && exec {to}{output} >>{output} || exit");
         if spec.error.is_none() {
             line.push_str("exec 2>&1\n");
         }
     }
     if let Some(error) = spec.error.as_ref().map(file) {
-        let _ = writeln!(line, "mkdir -p \"$(dirname {error})\" && exec 2{to}{error} || exit");
+        let _ = writeln!(line, "mkdir -p \"$(dirname {error})\" && exec 2{to}{error} 2>>{error} || exit");
     }
     if line.is_empty() {
         return program(&spec.command);
     }
     let script = spec.script.as_ref().map(|_| SCRIPT.to_owned());
     let words: Vec<String> = script.into_iter().chain(spec.command.iter().map(|word| quoted(word))).collect();
-    let _ = write!(line, "exec {}", words.join(" "));
+    if spec.output.is_some() || spec.error.is_some() {
+        let _ = write!(line, "{THROUGH_PIPES}exec \"$@\" {}", words.join(" "));
+    } else {
+        let _ = write!(line, "exec {}", words.join(" "));
+    }
     shell(line)
 }
 

@@ -55,7 +55,7 @@ fn a_script_runs_on_the_first_agent_and_the_others_serve_it() {
     let script = r##"{"script": "#!/bin/sh\nmpirun ./a", "command": ["x'y"], "tasks": 4, "output": "/o/%j-%t-%x%%"}"##;
     let tasks = tasks(script, &[(0, "n1", 2), (1, "n2", 2)]);
     let line = &tasks[0].command.value;
-    assert!(line.ends_with("exec \"$PROFFER_SANDBOX/job-script\" 'x'\\''y'"), "{line}");
+    assert!(line.ends_with("exec \"$@\" \"$PROFFER_SANDBOX/job-script\" 'x'\\''y'"), "{line}");
     assert!(line.contains("exec >'/o/7-0-job%'"), "{line}");
     assert!(tasks[1].command.value.ends_with("step-server"));
     assert_eq!(shown(&tasks, &["PROFFER_STEP_HOSTS", "PROFFER_STEP_KEY"]), ["n1:9:2,n2:9:2 k", "n1:9:2,n2:9:2 k"]);

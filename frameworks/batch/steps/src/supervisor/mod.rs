@@ -211,7 +211,7 @@ impl Supervisor {
 }
 
 /// Ends this process by the signal in `status`, so that the agent reports it. Returns the exit code otherwise.
-fn end_like(status: ExitStatus) -> i32 {
+pub(crate) fn end_like(status: ExitStatus) -> i32 {
     if let Some(signal) = status.signal().and_then(|number| Signal::try_from(number).ok()) {
         let _ = nix::sys::prctl::set_dumpable(false);
         // SAFETY: the default action runs no code of this program.

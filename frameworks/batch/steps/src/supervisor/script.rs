@@ -7,6 +7,7 @@ use super::{
 };
 use crate::{Error, orders::Task};
 use batch_core::slurm::{SCRIPT, Script};
+use kit::relay::Relay;
 use nix::sys::stat::{Mode, umask};
 use std::{
     fs::{self, File},
@@ -33,7 +34,26 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<
     if let Some(mask) = script.inherited.umask {
         umask(Mode::from_bits_truncate(mask));
     }
-    let (output, mut errors) = outputs(script).map_err(Error::here("cannot open the job's output"))?;
+    let (mut output, mut errors) = outputs(script).map_err(Error::here("cannot open the job's output"))?;
+    let relay = Relay::insert([&mut output, &mut errors]).and_then(Relay::spawn);
+    let relay = relay.map_err(Error::here("cannot create pipes for the job's output"))?;
+    let status = attend(supervisor, script, limit, output, errors).await;
+    // The script's children may still use the grace period.
+    let copied = relay.finish(supervisor.ending.is_cancelled()).await;
+    if status.as_ref().is_ok_and(ExitStatus::success) {
+        copied.map_err(Error::here("cannot write the job's output"))?;
+    }
+    status
+}
+
+/// Starts the script with these streams, and waits for it.
+async fn attend(
+    supervisor: &Supervisor,
+    script: &Script,
+    limit: Option<Instant>,
+    output: File,
+    mut errors: File,
+) -> Result<ExitStatus, Error> {
     let mut child = start(supervisor, script, output, &errors).await.map_err(|error| {
         let _ = writeln!(errors, "slurmstepd: error: cannot start the script: {error}");
         Error::Here { what: "cannot start the script", source: error }

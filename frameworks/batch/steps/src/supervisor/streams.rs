@@ -10,6 +10,7 @@ use crate::{
     wire::Kind,
 };
 use batch_core::slurm::Variables;
+use kit::relay::{Background, Relay};
 use nix::{
     fcntl::{FcntlArg, OFlag, fcntl},
     pty::openpty,
@@ -40,6 +41,8 @@ pub(super) struct Started {
     pub(super) input: Option<Writer>,
     pub(super) pmi: Option<Writer>,
     pub(super) terminal: Option<OwnedFd>,
+    /// Copies its output to the files that it names.
+    pub(super) relay: Option<Background>,
 }
 
 impl Started {
@@ -70,12 +73,16 @@ impl Started {
             let is_first = || supervisor.state().opened.insert((task.place.unwrap_or_default().0, name.to_owned()));
             open_output(&directory.join(name), !task.append && is_first())
         };
-        command.stdin(stdio(&task.input, read)?).stdout(stdio(&task.output, write)?).stderr(stdio(&task.error, write)?);
+        let input = file(&task.input, read)?;
+        let (mut output, mut errors) = (file(&task.output, write)?, file(&task.error, write)?);
+        let relay = Relay::insert(output.iter_mut().chain(&mut errors))?;
+        let relay = relay.is_open().then(|| relay.spawn()).transpose()?;
+        command.stdin(stdio(&task.input, input)).stdout(stdio(&task.output, output)).stderr(stdio(&task.error, errors));
         let mut child = command.spawn()?;
         let output = child.stdout.take().map(|pipe| (Kind::Output, Box::new(pipe) as Reader));
         let errors = child.stderr.take().map(|pipe| (Kind::Error, Box::new(pipe) as Reader));
         let input = child.stdin.take().map(|pipe| Box::new(pipe) as Writer);
-        Ok(Self { child, outputs: output.into_iter().chain(errors).collect(), input, pmi: None, terminal: None })
+        Ok(Self { child, outputs: output.into_iter().chain(errors).collect(), input, pmi: None, terminal: None, relay })
     }
 
     fn in_terminal(mut command: Command, size: (u16, u16)) -> io::Result<Self> {
@@ -88,14 +95,27 @@ impl Started {
         let reader: Reader = Box::new(pipe::Receiver::from_owned_fd_unchecked(ours.try_clone()?)?);
         let writer: Writer = Box::new(pipe::Sender::from_owned_fd_unchecked(ours.try_clone()?)?);
         let child = command.stdin(theirs.try_clone()?).stdout(theirs.try_clone()?).stderr(theirs).spawn()?;
-        Ok(Self { child, outputs: vec![(Kind::Output, reader)], input: Some(writer), pmi: None, terminal: Some(ours) })
+        Ok(Self {
+            child,
+            outputs: vec![(Kind::Output, reader)],
+            input: Some(writer),
+            pmi: None,
+            terminal: Some(ours),
+            relay: None,
+        })
     }
 }
 
-fn stdio(stream: &Stream, open: impl Fn(&str) -> io::Result<File>) -> io::Result<Stdio> {
+fn file(stream: &Stream, open: impl Fn(&str) -> io::Result<File>) -> io::Result<Option<File>> {
     match stream {
-        Stream::Relay => Ok(Stdio::piped()),
-        Stream::Null => Ok(Stdio::null()),
-        Stream::File(name) => open(name).map(Stdio::from),
+        Stream::Relay | Stream::Null => Ok(None),
+        Stream::File(name) => open(name).map(Some),
+    }
+}
+
+fn stdio(stream: &Stream, file: Option<File>) -> Stdio {
+    match stream {
+        Stream::Relay => Stdio::piped(),
+        Stream::Null | Stream::File(_) => file.map_or_else(Stdio::null, Stdio::from),
     }
 }

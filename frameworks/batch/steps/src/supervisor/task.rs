@@ -16,6 +16,7 @@ use nix::{libc, sys::signal::killpg, unistd::Pid};
 use std::{
     io,
     os::{fd::OwnedFd, unix::process::ExitStatusExt},
+    process::ExitStatus,
     time::Duration,
 };
 use tokio::{
@@ -78,7 +79,7 @@ async fn attend(
     started: Started,
     lender: Option<Link>,
 ) -> io::Result<()> {
-    let Started { mut child, outputs, input, pmi, terminal } = started;
+    let Started { mut child, outputs, input, pmi, terminal, relay } = started;
     let group = child.id().map(u32::cast_signed).ok_or_else(|| io::Error::other("the process exited immediately"))?;
     supervisor.state().tasks.insert(group, task.place);
     let (from, mut to) = tokio::io::split(link);
@@ -91,7 +92,7 @@ async fn attend(
     feeder.extend(input.map(|writer| feed(writer, unread, pieces.clone())));
     let finish = async {
         let consumed = wait(supervisor, group, lender).await;
-        let status = child.wait().await?;
+        let mut status = child.wait().await?;
         // The number of an empty group can be given to another process.
         if task.place.is_none() || killpg(Pid::from_raw(group), None).is_err() {
             supervisor.state().tasks.remove(&group);
@@ -104,6 +105,17 @@ async fn attend(
             });
         }
         pumps.join_all().await;
+        if let Some(relay) = relay {
+            // The task's children may still use the grace period of the job.
+            let waits = supervisor.ending.is_cancelled() || status.signal().is_some() && supervisor.is_ending().await;
+            if let Err(error) = relay.finish(waits).await {
+                let message = format!("slurmstepd: error: cannot write the task's output: {error}\n");
+                let _ = pieces.send((Kind::Error, message.into_bytes())).await;
+                if status.success() {
+                    status = ExitStatus::from_raw(1 << 8);
+                }
+            }
+        }
         if let Some(consumed) = consumed.filter(|_| task.place.is_some()) {
             let _ = pieces.send((Kind::Answer, serde_json::to_vec(&consumed)?)).await;
         }
