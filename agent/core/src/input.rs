@@ -57,6 +57,17 @@ pub enum Input {
         /// How, for people.
         message: String,
     },
+    /// An executor cannot be started, because the disk is full.
+    ExecutorLacksSpace {
+        /// Whose.
+        framework: FrameworkId,
+        /// Which.
+        executor: ExecutorId,
+        /// Which start of it.
+        token: String,
+        /// What could not be written, for people.
+        message: String,
+    },
     /// An earlier run of the agent noted that it starts an executor, and ended before it did.
     ExecutorNeverRan {
         /// Whose.

@@ -119,6 +119,9 @@ impl Agent {
             Input::ExecutorExited { framework, executor, token, message } => {
                 self.on_executor_exited(&framework, &executor, &token, &message);
             }
+            Input::ExecutorLacksSpace { framework, executor, token, message } => {
+                self.on_executor_lacks_space(&framework, &executor, &token, &message);
+            }
             Input::ExecutorNeverRan { framework, executor, token } => {
                 self.on_executor_never_ran(&framework, &executor, &token);
             }

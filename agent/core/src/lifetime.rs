@@ -154,6 +154,20 @@ impl Agent {
         self.conclude(framework, id, message);
     }
 
+    /// Fails the tasks that wait for this start: another try would meet the same disk.
+    pub(crate) fn on_executor_lacks_space(
+        &mut self,
+        framework: &FrameworkId,
+        id: &ExecutorId,
+        token: &str,
+        message: &str,
+    ) {
+        if self.frameworks.executor(framework, id).is_some_and(|executor| executor.token == token) {
+            let why = format!("the agent's disk is full, so it cannot start the task's executor: {message}");
+            self.fail_queued(framework, id, Reason::ContainerLaunchFailed, &why);
+        }
+    }
+
     /// Starts an executor that an earlier run of the agent meant to start. The tasks that were meant for it cannot have begun.
     pub(crate) fn on_executor_never_ran(&mut self, framework: &FrameworkId, id: &ExecutorId, token: &str) {
         if self.frameworks.executor(framework, id).is_none_or(|executor| executor.token != token) {
@@ -205,7 +219,10 @@ impl Agent {
     fn revive(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
         let (restarts, rest) = (executor.restarts, executor.rest(self.config.restart_backoff));
-        if restarts > self.config.restarts_max {
+        if self.disk_full && restarts > 1 {
+            let why = format!("the agent's disk is full, and the built-in executor keeps ending: {message}");
+            self.fail_queued(framework, id, Reason::ExecutorTerminated, &why);
+        } else if restarts > self.config.restarts_max {
             let why = format!("the built-in executor ended {restarts} times in a row; the last time: {message}");
             self.fail_queued(framework, id, Reason::ExecutorTerminated, &why);
         }

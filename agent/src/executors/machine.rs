@@ -14,6 +14,7 @@ use nix::sys::signal::Signal;
 use proto_types::{ExecutorId, FrameworkId, VolumeId};
 use std::{
     collections::HashMap,
+    io::ErrorKind,
     os::unix::process::ExitStatusExt,
     path::PathBuf,
     process::ExitStatus,
@@ -99,7 +100,7 @@ async fn carry_out(order: Order, launcher: Launcher, known: Known, events: mpsc:
     let (framework, executor, token, message) = match order {
         Order::Start(start) => {
             let (framework, executor, token) = (start.framework.clone(), start.info.id.clone(), start.token.clone());
-            let message = run(*start, &launcher, &known).await;
+            let message = run(*start, &launcher, &known, &events).await;
             (framework, executor, token, message)
         }
         Order::Watch { framework, executor, token } => {
@@ -160,7 +161,7 @@ async fn wipe(layout: Layout, volume: VolumeId) -> bool {
 }
 
 /// Starts an executor and waits for its end; says how that was.
-async fn run(start: ExecutorStart, launcher: &Launcher, known: &Known) -> String {
+async fn run(start: ExecutorStart, launcher: &Launcher, known: &Known, events: &mpsc::Sender<Event>) -> String {
     let (framework, executor, token) = (start.framework.clone(), start.info.id.clone(), start.token.clone());
     let stop = match lock(known).get(&token) {
         Some(Stage::Preparing(stop)) => stop.clone(),
@@ -170,8 +171,13 @@ async fn run(start: ExecutorStart, launcher: &Launcher, known: &Known) -> String
     let mut child = match spawned {
         Ok(child) => child,
         Err(error) => {
+            let kind = error.downcast_ref::<std::io::Error>().map(std::io::Error::kind);
             let error = kit::exit::chain(&*error);
             warn!(%framework, %executor, %error, "cannot start an executor");
+            if matches!(kind, Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded)) {
+                let input = Input::ExecutorLacksSpace { framework, executor, token, message: error.clone() };
+                let _ = events.send(Event::Input(input)).await;
+            }
             return format!("it cannot be started: {error}");
         }
     };

@@ -58,6 +58,21 @@ fn an_executor_that_keeps_dying_is_waited_for_no_more() {
 }
 
 #[test]
+fn a_full_disk_fails_waiting_tasks_at_once_and_spares_running_ones() {
+    let mut world = World::new();
+    world.launch(&[task("a", "cpus:1")]);
+    let connection = world.attach("built-in", &[], vec![]);
+    world.report(connection, 1, status("a", Running));
+    world.give(Input::ExecutorClosed { connection });
+    world.exit("built-in");
+    world.launch(&[task("b", "cpus:1")]);
+    world.done();
+    let (executor, token) = ("built-in".parse().unwrap(), world.token("built-in"));
+    world.give(Input::ExecutorLacksSpace { framework: framework(), executor, token, message: String::new() });
+    assert_eq!(world.done(), ["master: b#1 FAILED ContainerLaunchFailed"]);
+}
+
+#[test]
 fn a_task_that_may_run_is_never_called_over_because_its_executor_keeps_dying() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);

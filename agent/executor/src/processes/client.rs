@@ -255,6 +255,10 @@ async fn begin(isolation: Choice) -> Result<UnixStream, String> {
             return Ok(stream);
         }
         if let Ok(Some(status)) = child.try_wait() {
+            let disk = nix::sys::statvfs::statvfs(".");
+            if disk.is_ok_and(|disk| disk.blocks_available() == 0 || disk.files() > 0 && disk.files_available() == 0) {
+                return Err("the agent's disk is full, so the launcher of processes cannot start".to_owned());
+            }
             return Err(format!("the launcher ended immediately: {status}; see the executor's stderr"));
         }
         tokio::time::sleep(PAUSE).await;

@@ -145,6 +145,21 @@ async fn what_is_launched_on_a_full_disk_is_dropped_and_can_be_launched_again() 
     world.still_works().await
 }
 
+#[tokio::test]
+async fn the_first_task_of_a_framework_fails_at_once_on_a_full_disk() -> Result<()> {
+    e2e::require!(Mounts);
+    let mut world = World::start("1h").await?;
+    let offer = world.scheduler.offer().await?;
+    let filling = world.cluster.disks[0].fill()?;
+    world.scheduler.accept(&offer, vec![launch(vec![shell("first", "true")])]).await?;
+    let status = world.scheduler.reaches("first", TaskState::TaskFailed).await?;
+    // After repeated starts of the executor, the reason would be its end.
+    assert_eq!(status.reason(), Reason::ContainerLaunchFailed, "{status:?}");
+    assert!(status.message.contains("disk is full"), "{status:?}");
+    drop(filling);
+    world.still_works().await
+}
+
 /// Waits until the master says of its agent that its disk is full, or is not.
 async fn shown_as_full(cluster: &Cluster, full: bool) -> Result<()> {
     let shown = || async {
