@@ -123,19 +123,22 @@ async fn process(
     user: Option<String>,
 ) -> Result<(), String> {
     let (program, arguments) = command.split_first().ok_or("there is no command")?;
+    let user = match user {
+        Some(name) => users::look_up_other(name).await?,
+        None => None,
+    };
     let mut starting = tokio::process::Command::new(program);
     starting
         .args(arguments)
         .env_clear()
+        .envs(users::variables(user.as_ref()))
         .envs(environment)
         .current_dir(sandbox)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null());
     guard(&mut starting);
-    if let Some(name) = user
-        && let Some(user) = users::look_up_other(name).await?
-    {
+    if let Some(user) = user {
         run_as(&mut starting, user);
     }
     let mut child = starting.spawn().map_err(|error| format!("cannot execute {program:?}: {}", plain(&error)))?;

@@ -36,7 +36,7 @@ impl Access {
             if substitute_in_container(launch).is_some() {
                 return Ok(Self::Own);
             }
-            let owner = docker::owner(named).filter(|_| users::own() == 0);
+            let owner = docker::owner(named)?.filter(|_| users::own() == 0);
             return Ok(owner.map_or(Self::Anybody, Self::of));
         }
         let user = named.or(launch.user.as_deref()).map(users::find).transpose()?;

@@ -71,7 +71,7 @@ impl Place {
             }
             Self::Custom { draft, user } => {
                 let sandbox = launcher.layout.executor_sandbox(&start.framework, &start.info.id);
-                let mut command = custom(start, is_confined(launcher, user.as_ref()));
+                let mut command = custom(start, user.as_ref(), is_confined(launcher, user.as_ref()));
                 command.stdout(draft.output("stdout")?).stderr(draft.output("stderr")?);
                 let directory = start.info.command.working_directory.as_deref().unwrap_or_default();
                 // It is opened while nobody else can put a link in its place.
@@ -157,7 +157,7 @@ fn built_in(launcher: &Launcher, directory: &Path) -> io::Result<Command> {
     Ok(command)
 }
 
-fn custom(start: &ExecutorStart, is_confined: bool) -> Command {
+fn custom(start: &ExecutorStart, user: Option<&Account>, is_confined: bool) -> Command {
     let described = &start.info.command;
     let mut command = if described.shell {
         let mut command = Command::new("/bin/sh");
@@ -174,7 +174,7 @@ fn custom(start: &ExecutorStart, is_confined: bool) -> Command {
         let usual = ["PATH", "LANG", "TZ"].into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
         command.env_clear().envs(usual);
     }
-    command.envs(&described.environment);
+    command.envs(users::variables(user)).envs(&described.environment);
     command
 }
 

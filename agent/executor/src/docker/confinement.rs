@@ -7,7 +7,7 @@ use proto_types::task::Rlimit;
 
 /// Confines a container that runs as `user`, unless that is root or the container is privileged.
 pub(super) fn confine(host: &mut HostConfig, user: &str) {
-    if host.privileged == Some(true) || owner(user).is_some_and(|owner| owner.uid == 0) {
+    if host.privileged == Some(true) || owner(user).ok().flatten().is_some_and(|owner| owner.uid == 0) {
         return;
     }
     // A setuid program of the image could leave one in the sandbox, which is a directory of the machine.

@@ -1,6 +1,6 @@
 //! From a task to what the engine is asked to create.
 
-use super::{Error, Spec, brand::Brand, confinement::confine, options, user::numbers};
+use super::{Error, Spec, brand::Brand, confinement::confine, options, user};
 use crate::{PIDS_MAX_DEFAULT, beneath::make_directory, directories, kept::KEEP_OUTPUT, layout::Layout};
 use bollard::models::{
     ContainerCreateBody, DeviceRequest, HostConfig, HostConfigLogConfig, Mount, MountType, PortBinding, PortMap,
@@ -39,13 +39,15 @@ pub(super) fn body(spec: &Spec, brand: Brand) -> Result<ContainerCreateBody, Err
         entrypoint: docker.entrypoint.clone(),
         env: Some(spec.environment.iter().map(|(name, value)| format!("{name}={value}")).collect()),
         hostname: docker.hostname.clone(),
-        user: spec.user.as_deref().map(numbers),
         working_dir: command.working_directory.as_ref().map(|path| in_container(path)),
         labels: Some(labels(spec)),
         exposed_ports: Some(ports.iter().map(port).collect()),
         host_config: Some(host(spec, ports, brand)?),
         ..ContainerCreateBody::default()
     };
+    if let Some(name) = &spec.user {
+        user::set(&mut body, name).map_err(Error::User)?;
+    }
     options::set(&docker.options, &mut body)?;
     if let Some(user) = spec.user.as_deref().filter(|_| Layout::around(&spec.sandbox).is_secured()) {
         confine(body.host_config.get_or_insert_default(), user);

@@ -50,6 +50,9 @@ pub enum Error {
     /// It was given up while its image was waited for.
     #[error("the container is no longer needed")]
     Unwanted,
+    /// The user cannot be looked up.
+    #[error("{0}")]
+    User(String),
     /// There is no such container.
     #[error("container {0} is gone")]
     Gone(String),

@@ -35,12 +35,14 @@ pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entranc
         Some(name) => users::look_up_other(name.clone()).await?,
         None => None,
     };
+    let mut variables = users::variables(user.as_ref());
+    variables.extend(with_machine(environment(place, launch, sandbox), sandbox));
     let is_confined = || user.is_some() && Layout::around(sandbox).is_secured();
     let mut spec = ProcessSpec {
         task_id: task.id.to_string(),
         program,
         arguments,
-        environment: with_machine(environment(place, launch, sandbox), sandbox),
+        environment: variables,
         directory: directory(sandbox, command.working_directory.as_deref()),
         sandbox: sandbox.display().to_string(),
         user: user.as_ref().map(to_process_user),

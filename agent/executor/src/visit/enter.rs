@@ -219,7 +219,12 @@ impl Entrance {
 }
 
 fn account(user: u32, group: u32, groups: impl Iterator<Item = u32>) -> Account {
-    Account { user: Uid::from_raw(user), group: Gid::from_raw(group), groups: groups.map(Gid::from_raw).collect() }
+    Account {
+        user: Uid::from_raw(user),
+        group: Gid::from_raw(group),
+        groups: groups.map(Gid::from_raw).collect(),
+        variables: Default::default(),
+    }
 }
 
 /// The words of a line of `/proc/PID/status`.

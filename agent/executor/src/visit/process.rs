@@ -56,7 +56,10 @@ fn plan(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>) ->
         start_ticks: started.start_ticks,
         user: user.as_ref().map(to_process_user),
         directory: directory(sandbox, task.command.working_directory.as_deref()),
-        environment: with_machine(task.command.environment.clone(), sandbox),
+        environment: users::variables(user.as_ref())
+            .into_iter()
+            .chain(with_machine(task.command.environment.clone(), sandbox))
+            .collect(),
         ..Plan::default()
     })
 }

@@ -55,6 +55,7 @@ async fn a_task_gets_its_place_and_environment() {
     assert_eq!(said.lines().next(), Some(sandbox.as_str()));
     for variable in [
         "MINE=yes",
+        &format!("LOGNAME={}", nix::unistd::User::from_uid(Uid::effective()).unwrap().unwrap().name),
         "PORT0=31000",
         "PORTS=31000,31001",
         "PROFFER_AGENT_ID=agent",
@@ -142,13 +143,16 @@ async fn another_user_owns_its_place_and_output() {
     let mut world = World::new().await;
     // The way to the sandbox is open, as an agent has it.
     fs::set_permissions(world.place.path(), fs::Permissions::from_mode(0o711)).unwrap();
-    let mut task = shell("t", "id -un; echo again >> /dev/stdout; echo oops > /dev/stderr; echo mine > mine");
+    let mut task = shell(
+        "t",
+        "echo $(id -un) $USER $LOGNAME; echo again >> /dev/stdout; echo oops > /dev/stderr; echo mine > mine",
+    );
     task.command.user = Some("nobody".to_owned());
     let status = world.outcome(task).await;
     assert_eq!((world.file("t", "stderr"), status.state), ("oops\n".to_owned(), TaskState::Finished));
     assert_eq!(
         (world.file("t", "stdout"), world.file("t", "mine")),
-        ("nobody\nagain\n".to_owned(), "mine\n".to_owned())
+        ("nobody nobody nobody\nagain\n".to_owned(), "mine\n".to_owned())
     );
     world.end().await;
 }
