@@ -1,7 +1,7 @@
 //! The version and brand of an engine, which decide how it is used.
 
 use bollard::{BollardRequest, Docker, errors::Error as Api, models::SystemVersion};
-use http::Uri;
+use http::{HeaderValue, Uri};
 
 /// Engines that speak Docker's interface and differ in what they accept.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -38,7 +38,18 @@ fn with_version(request: BollardRequest, prefix: &str) -> BollardRequest {
     if let Some(uri) = versioned(&parts.uri, prefix) {
         parts.uri = uri;
     }
+    if let Some(login) = parts.headers.get_mut("x-registry-auth") {
+        make_url_safe(login);
+    }
     BollardRequest::from_parts(parts, body)
+}
+
+/// The client writes credentials in standard base64. The engine reads the URL-safe form, and ignores anything else.
+fn make_url_safe(login: &mut HeaderValue) {
+    let text = login.to_str().unwrap_or_default().replace('+', "-").replace('/', "_");
+    if let Ok(safe) = HeaderValue::from_str(&text) {
+        *login = safe;
+    }
 }
 
 /// The same address below the prefix; none: it is there already.

@@ -1,10 +1,11 @@
 //! Who we are at the registry of an image: the engine keeps no credentials, each pull brings them.
 
-use super::engine::Spec;
+use super::{
+    engine::Spec,
+    logins::{DOCKER_HUB, Logins},
+};
 use crate::beneath::open_file;
 use bollard::auth::DockerCredentials;
-use docker_credential::{CredentialRetrievalError, DockerCredential, get_credential_from_reader};
-use serde_json::{Map, Value, json};
 use std::{
     fs::File,
     io::{self, Read},
@@ -22,8 +23,6 @@ use tokio::{
 const IN_SANDBOX: [&str; 2] = [".docker/config.json", ".dockercfg"];
 /// More is no file of credentials, bytes.
 const LARGEST: u64 = 1 << 20;
-/// Docker's own registry, as its files call it, now and formerly.
-const DOCKER_HUB: [&str; 2] = ["https://index.docker.io/v1/", "index.docker.io"];
 
 /// How long a search may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -55,96 +54,64 @@ pub(super) async fn search(
 /// # Errors
 /// Why there are none, in words.
 fn find(spec: &Spec, of_agent: Option<&Path>) -> Result<DockerCredentials, String> {
-    let servers = servers(&spec.docker.image);
-    let server = servers[0];
-    own(spec, &servers)
-        .and_then(|own| own.map_or_else(|| of_the_agent(of_agent, &servers), Ok))
-        .map(|credential| credentials(credential, server))
+    let server = server(&spec.docker.image);
+    own(spec, server)
+        .and_then(|own| {
+            own.map_or_else(|| of_the_agent(of_agent, server), Ok).map_err(|why| with_sandbox(why, spec, server))
+        })
+        .map(|login| DockerCredentials { serveraddress: Some(server.to_owned()), ..login })
         .map_err(|why| format!("no credentials for {server}: {why}"))
 }
 
-/// The task's; none if it has none for this registry.
-fn own(spec: &Spec, servers: &[&str]) -> Result<Option<DockerCredential>, String> {
-    if let Some(text) = &spec.docker.credentials {
-        let text =
-            without_helpers(text).ok_or("the task's credentials are not in the format of Docker's config.json")?;
-        match look_up(&text, servers) {
-            Err(CredentialRetrievalError::NoCredentialConfigured) => {}
-            found => {
-                return found
-                    .map(Some)
-                    .map_err(|error| format!("the task's credentials: {}", error.to_string().trim_end()));
-            }
-        }
-    }
-    let in_sandbox = IN_SANDBOX.iter().filter_map(|name| open_file(&spec.sandbox, name).and_then(read).ok());
-    Ok(in_sandbox.filter_map(|text| without_helpers(&text)).find_map(|text| look_up(&text, servers).ok()))
+/// The task's; none if it has none for this registry. Its helpers are ignored: they would run with the executor's rights.
+fn own(spec: &Spec, server: &str) -> Result<Option<DockerCredentials>, String> {
+    let given = spec.docker.credentials.as_ref().map_or(Ok(None), |text| Logins::parse(text)?.stored(server));
+    let given = given.map_err(|why| format!("the task's credentials cannot be used: {why}"))?;
+    Ok(given.or_else(|| in_sandbox(spec, server).find_map(|found| found.ok().flatten())))
 }
 
-fn of_the_agent(file: Option<&Path>, servers: &[&str]) -> Result<DockerCredential, String> {
+/// What each of the files in the sandbox has for this registry.
+fn in_sandbox<'a>(
+    spec: &'a Spec,
+    server: &'a str,
+) -> impl Iterator<Item = Result<Option<DockerCredentials>, String>> + 'a {
+    IN_SANDBOX.into_iter().filter_map(move |name| {
+        let text = open_file(&spec.sandbox, name).and_then(read).ok()?;
+        let found = Logins::parse(&text).and_then(|logins| logins.stored(server));
+        Some(found.map_err(|why| format!("{name} in the sandbox cannot be used: {why}")))
+    })
+}
+
+/// A broken file in the sandbox is the likelier cause.
+fn with_sandbox(why: String, spec: &Spec, server: &str) -> String {
+    in_sandbox(spec, server).find_map(Result::err).unwrap_or(why)
+}
+
+fn of_the_agent(file: Option<&Path>, server: &str) -> Result<DockerCredentials, String> {
     let file = file.ok_or("neither the task nor the agent has any")?;
     let text = File::open(file)
         .and_then(read)
         .map_err(|error| format!("the agent's {} cannot be read: {error}", file.display()))?;
-    look_up(&text, servers).map_err(|error| match error {
-        CredentialRetrievalError::NoCredentialConfigured => format!("the agent's {} has none", file.display()),
-        other => format!("the agent's {} cannot be used: {}", file.display(), other.to_string().trim_end()),
-    })
-}
-
-fn look_up(text: &str, servers: &[&str]) -> Result<DockerCredential, CredentialRetrievalError> {
-    let mut found = Err(CredentialRetrievalError::NoCredentialConfigured);
-    for server in servers {
-        found = get_credential_from_reader(text.as_bytes(), server);
-        if !matches!(found, Err(CredentialRetrievalError::NoCredentialConfigured)) {
-            return found;
-        }
-    }
-    found
+    Logins::parse(&text)
+        .and_then(|logins| logins.of_helper_or_stored(server))
+        .map_err(|why| format!("the agent's {} cannot be used: {why}", file.display()))?
+        .ok_or_else(|| format!("the agent's {} has none", file.display()))
 }
 
 fn read(file: File) -> io::Result<String> {
-    let mut text = String::new();
-    file.take(LARGEST).read_to_string(&mut text)?;
-    Ok(text)
+    let mut bytes = Vec::new();
+    file.take(LARGEST).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// A task's file without the programs that it names: they would run with the executor's rights. In the older of the two
-/// forms the registries stand alone.
-fn without_helpers(text: &str) -> Option<String> {
-    let file: Value = serde_json::from_str(text).ok()?;
-    let registries = file.get("auths").unwrap_or(&file).as_object()?;
-    let registries: Map<String, Value> = registries
-        .iter()
-        .filter(|(_, entry)| entry.is_object())
-        .map(|(name, entry)| (name.clone(), entry.clone()))
-        .collect();
-    Some(json!({"auths": registries}).to_string())
-}
-
-fn credentials(credential: DockerCredential, server: &str) -> DockerCredentials {
-    let serveraddress = Some(server.to_owned());
-    match credential {
-        DockerCredential::IdentityToken(token) => {
-            DockerCredentials { identitytoken: Some(token), serveraddress, ..DockerCredentials::default() }
-        }
-        DockerCredential::UsernamePassword(name, password) => DockerCredentials {
-            username: Some(name),
-            password: Some(password),
-            serveraddress,
-            ..DockerCredentials::default()
-        },
-    }
-}
-
-/// The names under which files have the registry of an image.
-fn servers(image: &str) -> Vec<&str> {
+/// The name under which Docker keeps the login for the registry of an image.
+fn server(image: &str) -> &str {
+    let is_host =
+        |first: &str| first.contains(['.', ':']) || first == "localhost" || first.contains(char::is_uppercase);
     match image.split_once('/') {
-        Some((first, _)) if first.contains(['.', ':']) || first == "localhost" => match first {
-            "docker.io" | "index.docker.io" | "registry-1.docker.io" => DOCKER_HUB.into(),
-            other => vec![other],
-        },
-        _ => DOCKER_HUB.into(),
+        Some(("docker.io" | "index.docker.io" | "registry-1.docker.io", _)) => DOCKER_HUB,
+        Some((first, _)) if is_host(first) => first,
+        _ => DOCKER_HUB,
     }
 }
 
@@ -154,24 +121,7 @@ mod tests {
 
     #[test]
     fn the_registry_of_an_image_is_its_first_part_if_that_is_a_host() {
-        assert_eq!(servers("busybox"), DOCKER_HUB);
-        assert_eq!(servers("library/busybox:1"), DOCKER_HUB);
-        assert_eq!(servers("docker.io/library/busybox"), DOCKER_HUB);
-        assert_eq!(servers("quay.io/a/b"), ["quay.io"]);
-        assert_eq!(servers("localhost:5000/b"), ["localhost:5000"]);
-    }
-
-    #[test]
-    fn both_forms_of_files_are_read_and_programs_of_tasks_are_not_run() {
-        let registries = json!({"https://r.example/v1/": {"auth": "bWU6c2VjcmV0"}});
-        let own = DockerCredential::UsernamePassword("me".to_owned(), "secret".to_owned());
-        for file in [registries.clone(), json!({"auths": registries, "credHelpers": {"r.example": "evil"}})] {
-            let text = without_helpers(&file.to_string()).unwrap();
-            assert_eq!(look_up(&text, &["r.example"]).unwrap(), own);
-            assert_eq!(look_up(&text, &DOCKER_HUB), Err(CredentialRetrievalError::NoCredentialConfigured));
-        }
-        assert_eq!(without_helpers("{"), None);
-        let only_helper = without_helpers(r#"{"credsStore": "evil"}"#).unwrap();
-        assert_eq!(look_up(&only_helper, &["r.example"]), Err(CredentialRetrievalError::NoCredentialConfigured));
+        assert_eq!(["busybox", "library/busybox:1", "docker.io/library/busybox"].map(server), [DOCKER_HUB; 3]);
+        assert_eq!(["quay.io/a/b", "localhost:5000/b"].map(server), ["quay.io", "localhost:5000"]);
     }
 }

@@ -18,6 +18,7 @@ mod finding;
 mod first_process;
 mod follow;
 mod joining;
+mod logins;
 mod logs;
 mod options;
 mod pull;

@@ -16,10 +16,10 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-/// `me` with the password `secret`, as htpasswd writes it.
-const USERS: &str = "me:$2y$05$fMzCvYjQsrbxqFSW22/Gcew7SPnIONuhFZtyLf1cbKi8MXqnGxCT.\n";
+/// `me` with the password `???~~~>>>`, as htpasswd writes it. The two forms of base64 differ for this password.
+const USERS: &str = "me:$2y$05$fMzCvYjQsrbxqFSW22/GceChIXOUFYwWgmj0yfNnMJxCTwwA0tY2m\n";
 /// The same as Docker writes it.
-const LOGIN: &str = "bWU6c2VjcmV0";
+const LOGIN: &str = "bWU6Pz8/fn5+Pj4+";
 
 /// Debian's registry on a port of loopback, where the engine needs no TLS.
 struct Registry {
@@ -52,7 +52,7 @@ impl Registry {
 
     /// Docker's file for those who are logged in here.
     fn login(&self) -> String {
-        json!({"auths": {format!("localhost:{}", self.port): {"auth": LOGIN}}}).to_string()
+        json!({"auths": {format!("localhost:{}/", self.port): {"auth": LOGIN, "identitytoken": ""}}}).to_string()
     }
 }
 
@@ -71,7 +71,7 @@ async fn publish(bench: &Bench, registry: &Registry) -> String {
     docker.tag_image(&bench.image, Some(named)).await.unwrap();
     let credentials = DockerCredentials {
         username: Some("me".to_owned()),
-        password: Some("secret".to_owned()),
+        password: Some("???~~~>>>".to_owned()),
         ..DockerCredentials::default()
     };
     let options = PushImageOptionsBuilder::default().tag(tag).build();
