@@ -77,20 +77,13 @@ fn ip_address(found: &ContainerInspectResponse) -> Option<String> {
     networks.values().find_map(|network| network.ip_address.clone().filter(|ip| !ip.is_empty()))
 }
 
-/// The signal that asks a container to end: what its task or image says, as a web server's that first serves what it has
-/// begun, or else the usual one.
-pub(super) async fn stop_signal(docker: &Docker, id: &str) -> Result<String, Error> {
-    let own = inspect(docker, id).await?.config.and_then(|config| config.stop_signal);
-    Ok(own.filter(|signal| !signal.is_empty()).unwrap_or_else(|| "SIGTERM".to_owned()))
-}
-
 /// How long ago the engine's time was.
 fn since(stamp: &str) -> Duration {
     let then = stamp::nanoseconds(stamp).and_then(|then| u64::try_from(then).ok()).map(Duration::from_nanos);
     then.and_then(|then| (UNIX_EPOCH + then).elapsed().ok()).unwrap_or_default()
 }
 
-async fn inspect(docker: &Docker, id: &str) -> Result<ContainerInspectResponse, Error> {
+pub(super) async fn inspect(docker: &Docker, id: &str) -> Result<ContainerInspectResponse, Error> {
     let answer = timeout(ANSWER, docker.inspect_container(id, None)).await.map_err(|_| Error::late(ANSWER))?;
     answer.map_err(|error| match status(&error) {
         Some(404) => Error::Gone(id.to_owned()),

@@ -201,15 +201,6 @@ impl Engine {
         exit
     }
 
-    /// Asks a container to end, with the signal that its task or image names for this. One that has ended is not asked.
-    ///
-    /// # Errors
-    /// If the engine does not answer or does not know the container.
-    pub async fn stop(&self, id: &str) -> Result<(), Error> {
-        let signal = ending::stop_signal(&self.ready().await?, id).await?;
-        self.signal(id, &signal).await
-    }
-
     /// Sends a signal such as `SIGKILL` to a container. One that has ended gets none.
     ///
     /// # Errors

@@ -23,6 +23,7 @@ mod logs;
 mod options;
 mod pull;
 mod seccomp;
+mod shutdown;
 mod stamp;
 mod usage;
 mod user;

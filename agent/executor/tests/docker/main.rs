@@ -439,6 +439,39 @@ async fn missing_directories_of_the_machine_are_made() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn what_a_shell_waits_for_has_the_grace_period_too() {
+    require!(Docker);
+    let bench = Bench::new().await;
+    // The handler ends only after the shell that started it, and after the test has seen it run.
+    let server = format!(
+        "trap 'echo asked; until test -e {SANDBOX}/go; do sleep 0.05; done; echo done; exit' TERM; \
+         echo ready; while :; do sleep 0.05; done"
+    );
+    let mut spec = bench.spec("cd / && sh -c \"$SERVER\"; true");
+    spec.environment = vec![("SERVER".to_owned(), server)];
+    let started = bench.start(&spec).await.unwrap();
+    bench.says("ready\n").await;
+    bench.engine.stop(&started.id).await.unwrap();
+    bench.says("asked\n").await;
+    std::fs::write(bench.sandbox.path().join("go"), "").unwrap();
+    assert_eq!(bench.wait(&started.id).await.code, 143);
+    assert_eq!(bench.file("stdout"), "ready\nasked\ndone\n");
+    bench.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_with_a_trap_ends_its_server_itself() {
+    require!(Docker);
+    let bench = Bench::new().await;
+    let script = "sleep 1000 & server=$!; trap 'kill -USR1 $server; wait $server; exit $?' TERM; echo ready; wait";
+    let started = bench.start(&bench.spec(script)).await.unwrap();
+    bench.says("ready\n").await;
+    bench.engine.stop(&started.id).await.unwrap();
+    assert_eq!(bench.wait(&started.id).await.code, 138, "the server got no SIGTERM");
+    bench.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn programs_that_ignore_signals_as_the_first_process_end_when_asked() {
     require!(Docker);
     let bench = Bench::new().await;
