@@ -195,13 +195,14 @@ fn free_port() -> u16 {
 async fn output_is_complete_and_the_exit_code_told() {
     require!(Docker);
     let bench = Bench::new().await;
-    let spec = bench.spec("seq 1 50000; echo oops >&2; printf 'a\\377b\\nno end'; exit 3");
+    // Each line costs the engine a record of its own. These few lines still fill a pipe several times.
+    let spec = bench.spec("printf '%0200d\\n' $(seq 1 1500); echo oops >&2; printf 'a\\377b\\nno end'; exit 3");
     let started = bench.start(&spec).await.unwrap();
     assert_eq!((started.pid, &started.ip_address), (0, &None));
     let exit = bench.wait(&started.id).await;
     assert_eq!(exit, Exit { code: 3, oom_killed: false, error: String::new() });
     let stdout = std::fs::read(bench.sandbox.path().join("stdout")).unwrap();
-    let mut expected: Vec<u8> = (1..=50_000).flat_map(|number| format!("{number}\n").into_bytes()).collect();
+    let mut expected: Vec<u8> = (1..=1500).flat_map(|number| format!("{number:0200}\n").into_bytes()).collect();
     expected.extend(b"a\xffb\nno end");
     assert!(stdout == expected, "{} bytes instead of {}", stdout.len(), expected.len());
     assert_eq!(bench.file("stderr"), "oops\n");
