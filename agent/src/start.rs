@@ -384,10 +384,11 @@ fn launcher(options: &Options, isolation: &Isolation, layout: &Layout, socket: P
     let credentials = options.docker_config.clone().or_else(detect::docker_config);
     // Executors run in directories of their own.
     let credentials = credentials.map(|path| std::path::absolute(&path).unwrap_or(path));
+    let engine = std::path::absolute(&options.docker_socket).unwrap_or_else(|_| options.docker_socket.clone());
     let profiles = options.seccomp_config_dir.clone().map(|path| std::path::absolute(&path).unwrap_or(path));
     let variables = [
         (SECCOMP_CONFIG_DIR, profiles.map(|path| path.display().to_string())),
-        (DOCKER_SOCKET, Some(options.docker_socket.display().to_string())),
+        (DOCKER_SOCKET, Some(engine.display().to_string())),
         (DOCKER_CONFIG, credentials.map(|path| path.display().to_string())),
         (isolation::ISOLATION, Some(isolation.choice().to_string())),
         (PIDS_MAX, Some(options.task_pids_max.to_string())),

@@ -258,6 +258,9 @@ impl Scheduler for RunScheduler {
         if status.state == TaskState::Running
             && let Some(launched) = self.launched.get(&status.task)
         {
+            if !launched.progress.borrow().ran && !status.message.is_empty() {
+                eprintln!("proffer: {}: {}", status.task, kit::printable::lines(&status.message));
+            }
             launched.progress.send_modify(|progress| progress.ran = true);
         }
         if status.state == TaskState::Unreachable {

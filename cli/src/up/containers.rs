@@ -1,11 +1,7 @@
 //! The containers of a cluster: they are the engine's, so that the end of the processes under this one does not end them.
 
-use agent_executor::{
-    DOCKER_SOCKET,
-    docker::{Engine, Settings},
-};
+use agent_executor::docker::{Engine, Settings};
 use std::{
-    env,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -16,7 +12,16 @@ const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The engine that the agents use.
 pub(crate) fn engine() -> Engine {
-    Engine::new(Settings { socket: env::var_os(DOCKER_SOCKET).map(PathBuf::from), ..Settings::default() })
+    Engine::new(Settings { socket: socket(&[]), ..Settings::default() })
+}
+
+/// The socket as an agent with these flags finds it: in the environment, or in the agents' configuration file.
+fn socket(flags: &[&str]) -> Option<PathBuf> {
+    let command = crate::arguments::command();
+    let arguments = ["proffer", "agent"].iter().chain(flags).map(Into::into).collect();
+    let arguments = kit::configuration::layer(&command, arguments).ok()?;
+    let matches = command.ignore_errors(true).try_get_matches_from(arguments).ok()?;
+    matches.subcommand_matches("agent")?.get_one::<PathBuf>("docker_socket").cloned()
 }
 
 /// Removes all containers whose sandboxes lie in this directory. Without an engine there are none.
@@ -30,5 +35,17 @@ pub(super) async fn remove(directory: &Path) {
     };
     if let Err(error) = removed {
         eprintln!("proffer: some of the cluster's containers may remain: {error}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_socket_is_that_of_the_agents_configuration_file() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), "docker-socket = \"/run/other.sock\"").unwrap();
+        assert_eq!(socket(&["--config", file.path().to_str().unwrap()]), Some("/run/other.sock".into()));
     }
 }

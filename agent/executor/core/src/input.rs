@@ -40,6 +40,13 @@ pub enum Input {
         /// For people.
         message: String,
     },
+    /// A task is being started, but not entirely as it was asked for.
+    Warned {
+        /// Which.
+        task: TaskId,
+        /// For people.
+        message: String,
+    },
     /// A task's first process runs.
     Started {
         /// Which.

@@ -100,6 +100,12 @@ impl Executor {
         self.report(id, status);
     }
 
+    pub(crate) fn on_warned(&mut self, id: &TaskId, message: String) {
+        if let Some(task) = self.tasks.get_mut(id) {
+            task.warning = message;
+        }
+    }
+
     pub(crate) fn on_prepared(&mut self, id: &TaskId, result: Result<(), String>) {
         let Some(task) = self.tasks.get_mut(id).filter(|task| matches!(task.phase, Phase::Preparing)) else { return };
         match result {

@@ -120,6 +120,7 @@ impl Executor {
             Input::Unreadable { task, message } => self.on_unreadable(task, message),
             Input::Prepared { task, result } => self.on_prepared(&task, result),
             Input::Progress { task, message } => self.on_progress(&task, message),
+            Input::Warned { task, message } => self.on_warned(&task, message),
             Input::Started { task, container } => self.on_running(&task, container, Duration::ZERO),
             Input::StartFailed { task, message } => self.on_start_failed(&task, message),
             Input::Measured { task, usage } => self.on_measured(&task, usage),

@@ -75,5 +75,5 @@ pub(crate) fn status(task: &Task, state: TaskState, now: Wall) -> TaskStatus {
 
 /// A report that the task runs.
 pub(crate) fn running(task: &Task, now: Wall) -> TaskStatus {
-    status(task, TaskState::Running, now)
+    TaskStatus { message: task.warning.clone(), ..status(task, TaskState::Running, now) }
 }

@@ -22,6 +22,8 @@ pub(crate) struct Task {
     /// When it has run long enough.
     pub(crate) deadline: Option<Monotonic>,
     pub(crate) progress: String,
+    /// The message of its reports while it runs.
+    pub(crate) warning: String,
     pub(crate) updates: VecDeque<NumberedStatus>,
     pub(crate) number: u64,
     /// For its terminal update, if it requested that.
@@ -83,6 +85,7 @@ impl Task {
             kill: None,
             deadline: None,
             progress: String::new(),
+            warning: String::new(),
             updates: VecDeque::new(),
             number: 0,
             usage: None,

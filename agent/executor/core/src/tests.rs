@@ -522,3 +522,12 @@ fn a_large_backlog_follows_the_subscription_in_small_messages() {
     assert_eq!((world.effects.len(), subscription.unacknowledged.len() + later.len()), (4, 100));
     assert_eq!(subscription.tasks, later, "the agent must not launch them again");
 }
+
+#[test]
+fn a_warning_is_in_the_report_that_the_task_runs() {
+    let mut world = World::new();
+    world.launch(&[task("a")], false, false);
+    world.give(Input::Warned { task: id("a"), message: "no memory limit".to_owned() });
+    world.started(&id("a"));
+    assert_eq!((world.last("a").state, &*world.last("a").message), (TaskState::Running, "no memory limit"));
+}

@@ -15,7 +15,7 @@ use super::{
 use crate::kept::Rotation;
 use bollard::{
     API_DEFAULT_VERSION, Docker,
-    models::{ContainerCreateBody, ImageConfig},
+    models::{ContainerCreateBody, ContainerCreateResponse, ImageConfig},
     query_parameters::{CreateContainerOptionsBuilder, KillContainerOptionsBuilder, RemoveContainerOptionsBuilder},
 };
 use kit::shutdown::CancellationToken;
@@ -107,6 +107,8 @@ pub struct Started {
     pub pid: u32,
     /// Its address, if it has one of its own.
     pub ip_address: Option<String>,
+    /// What the engine has warned of, such as a limit that it cannot set.
+    pub warnings: Vec<String>,
 }
 
 /// Why a container was not launched.
@@ -169,18 +171,18 @@ impl Engine {
             unless(unwanted, self.pull(&docker, spec, true, progress)).await?;
             launched = self.launch(&docker, spec, body, unwanted).await;
         }
-        let id = launched.map_err(|failure| match failure {
+        let ContainerCreateResponse { id, warnings } = launched.map_err(|failure| match failure {
             Failure::LacksImage(reason) => Error::MissingImage { image: spec.docker.image.clone(), reason },
             Failure::Other(error) => error,
         })?;
         self.follow(&docker, &id, spec.sandbox.clone(), self.rotation(&spec.task));
         if matches!(spec.docker.network, container::Network::Host | container::Network::None) {
-            return Ok(Started { id, pid: 0, ip_address: None });
+            return Ok(Started { id, pid: 0, ip_address: None, warnings });
         }
         // It runs, address or not.
         let state = ending::state(&docker, &id).await.ok();
         let (pid, ip_address) = state.map_or((0, None), |state| (state.pid, state.ip_address));
-        Ok(Started { id, pid, ip_address })
+        Ok(Started { id, pid, ip_address, warnings })
     }
 
     /// Waits until a container has ended and its output is in the files.
@@ -284,7 +286,7 @@ impl Engine {
         spec: &Spec,
         mut body: ContainerCreateBody,
         unwanted: &CancellationToken,
-    ) -> Result<String, Failure> {
+    ) -> Result<ContainerCreateResponse, Failure> {
         let image = inspect_image(docker, &spec.docker.image).await?;
         if begins_in_sandbox(&image, spec) {
             body.working_dir = Some(SANDBOX.to_owned());
@@ -297,7 +299,7 @@ impl Engine {
             let launched = create_and_start(&docker, &name, body).await;
             drop(permit);
             if let Err(Ok(unwanted)) = answer.send(launched) {
-                discard(&docker, &unwanted).await;
+                discard(&docker, &unwanted.id).await;
             }
         });
         launched.await.unwrap_or_else(|error| Err(Failure::Other(Error::Unreachable(error.to_string()))))
@@ -357,7 +359,11 @@ fn begins_in_sandbox(image: &ImageConfig, spec: &Spec) -> bool {
 
 /// Creates and starts a container. Without an init process if the engine has none to give: `docker-init` and `catatonit` are
 /// packages of their own.
-async fn create_and_start(docker: &Docker, name: &str, mut body: ContainerCreateBody) -> Result<String, Failure> {
+async fn create_and_start(
+    docker: &Docker,
+    name: &str,
+    mut body: ContainerCreateBody,
+) -> Result<ContainerCreateResponse, Failure> {
     match Box::pin(try_to_start(docker, name, body.clone())).await {
         Err(Failure::Other(Error::LacksInit(reason))) => {
             tracing::warn!(reason, "containers get no init process, so they may ignore SIGTERM");
@@ -368,10 +374,14 @@ async fn create_and_start(docker: &Docker, name: &str, mut body: ContainerCreate
     }
 }
 
-async fn try_to_start(docker: &Docker, name: &str, body: ContainerCreateBody) -> Result<String, Failure> {
+async fn try_to_start(
+    docker: &Docker,
+    name: &str,
+    body: ContainerCreateBody,
+) -> Result<ContainerCreateResponse, Failure> {
     let options = CreateContainerOptionsBuilder::default().name(name).build();
-    let id = match call(SLOW, Box::pin(docker.create_container(Some(options), body))).await {
-        Ok(Ok(created)) => created.id,
+    let created = match call(SLOW, Box::pin(docker.create_container(Some(options), body))).await {
+        Ok(Ok(created)) => created,
         Ok(Err(error)) if lacks_image(&error) => {
             return Err(Failure::LacksImage(PULLED_IN_VAIN.to_owned()));
         }
@@ -389,11 +399,11 @@ async fn try_to_start(docker: &Docker, name: &str, body: ContainerCreateBody) ->
             return Err(Failure::Other(late));
         }
     };
-    let started = call(SLOW, docker.start_container(&id, None)).await;
+    let started = call(SLOW, docker.start_container(&created.id, None)).await;
     match started.and_then(|answer| answer.map_err(|error| Error::of_start(&error))) {
-        Ok(()) => Ok(id),
+        Ok(()) => Ok(created),
         Err(error) => {
-            discard(docker, &id).await;
+            discard(docker, &created.id).await;
             Err(Failure::Other(error))
         }
     }

@@ -109,6 +109,10 @@ impl Containers {
             let input = match engine.start(&spec, &progress, &unwanted).await {
                 Ok(started) => {
                     lock(&known).insert(task.clone(), Some(started.id.clone()));
+                    if !started.warnings.is_empty() {
+                        let message = format!("the container engine warns: {}", started.warnings.join("; "));
+                        let _ = events.send(Event::Input(Input::Warned { task: task.clone(), message })).await;
+                    }
                     let container = ContainerStatus {
                         container_id: started.id.clone(),
                         pid: started.pid,

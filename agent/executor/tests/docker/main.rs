@@ -210,6 +210,18 @@ async fn output_is_complete_and_the_exit_code_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn warnings_of_the_engine_are_passed_on() {
+    require!(Docker);
+    let bench = Bench::new().await;
+    let mut spec = bench.spec("true");
+    // Cgroup v2 cannot do this, and with v1 it is dangerous without a memory limit.
+    spec.docker.options = vec![EngineOption { name: "oom-kill-disable".to_owned(), value: "true".to_owned() }];
+    let started = bench.start(&spec).await.unwrap();
+    assert!(started.warnings.iter().any(|warning| warning.to_lowercase().contains("oom")), "{started:?}");
+    bench.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_container_runs_on_its_exclusive_cores() {
     require!(Docker);
     let bench = Bench::new().await;
