@@ -16,6 +16,7 @@ pub mod cores;
 pub mod detect;
 mod disk_watch;
 mod driver;
+mod executor_files;
 mod executors;
 mod files;
 mod gone;

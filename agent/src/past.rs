@@ -9,7 +9,7 @@ use last_lines::LastLines;
 use membership::Member;
 use proffer_proto::v1;
 use proto_types::{
-    TaskKey,
+    ExecutorId, TaskKey, TaskStatus,
     link::{FromAgent, PastTask},
 };
 use std::{
@@ -107,6 +107,13 @@ impl Past {
         memory.rewrite();
     }
 
+    /// The executor of a remembered task, and its last report.
+    pub(crate) fn end_of(&self, key: &TaskKey) -> Option<(ExecutorId, TaskStatus)> {
+        let memory = self.lock();
+        let task = memory.tasks.get(memory.numbers.get(key)?)?;
+        Some((task.executor.clone(), task.latest.clone()))
+    }
+
     /// The newest of these tasks, the oldest first, as messages to a master.
     pub(crate) fn tell(&self, max: usize) -> Vec<FromAgent> {
         let memory = self.lock();
@@ -164,7 +171,7 @@ fn append(path: &Path, bytes: &[u8]) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proto_types::{ExecutorId, Role, TaskState, TaskStatus, status::Source, time::Wall};
+    use proto_types::{Role, TaskState, status::Source, time::Wall};
 
     fn task(id: &str, message: &str) -> PastTask {
         let key = TaskKey { framework: "f".parse().unwrap(), task: id.parse().unwrap() };

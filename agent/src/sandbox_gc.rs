@@ -3,7 +3,7 @@
 mod ages;
 mod secrets;
 
-use crate::{model::Model, past::Past};
+use crate::{executor_files, model::Model, past::Past};
 use agent_executor::{
     directories::{MEMBERS, leads_to},
     layout::Layout,
@@ -114,9 +114,11 @@ fn collect(layout: &Layout, model: &Model, policy: Policy, past: &Past, ages: &m
     let scanned = ages.scan_if_due(layout);
     let (mut removed, gone) = ages.collect(layout, model, keep);
     if scanned {
-        past.retain(|key| layout.sandbox(&key.framework, &key.task).exists());
+        past.retain(|key| {
+            layout.sandbox(&key.framework, &key.task).exists() || executor_files::are_kept(layout, past, key)
+        });
     } else if !gone.is_empty() {
-        past.retain(|key| !gone.contains(key));
+        past.retain(|key| !gone.contains(key) || executor_files::are_kept(layout, past, key));
     }
     // A shared directory becomes due with its last sandbox, or later if it was still new then.
     if scanned || removed > 0 || keep < NEW {

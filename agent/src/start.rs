@@ -228,7 +228,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     usages.start(Sources { isolation, engine: engine.clone(), layout: layout.clone() }, member.clone(), &stop);
     tokio::spawn(stop.clone().run_until_cancelled_owned(container_gc::run(engine.clone(), owners, policy.interval)));
     let driver = tokio::spawn(terms.run(first, incoming));
-    let files = Files::new(layout, model.clone(), member.credential(), engine);
+    let files = Files::new(layout, model.clone(), past.clone(), member.credential(), engine);
     let connector = Connector::new(options.masters, member.clone(), options.join_anew, events.clone(), files, past);
     tokio::spawn(link(joining, connector, stop.clone(), gone.clone()));
     let guard = Guard::new(&options.guard);

@@ -372,6 +372,39 @@ async fn a_custom_executor_runs_in_its_sandbox_and_its_end_is_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_task_shows_the_output_of_the_custom_executor_that_had_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let _strays = Strays::of(directory.path());
+    let mut master = Master::start().await;
+    let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
+    let (mut link, _) = master.admit(1).await;
+    for task in ["a", "b"] {
+        let line = format!("echo one; echo {task} >/dev/stdout; /dev/null");
+        link.say(1, launch_custom(&line, &[task])).await;
+        let agent_message::Message::Updates(updates) = link.hear().await else { panic!("no updates") };
+        let message = updates.updates[0].status.clone().unwrap().message;
+        assert!(message.contains("/dev/null\" as the user "), "{message}");
+        assert!(matches!(link.hear().await, agent_message::Message::ExecutorExited(_)));
+    }
+    for task in ["a", "b"] {
+        let request = FileRequest {
+            framework_id: "f".to_owned(),
+            task_id: task.to_owned(),
+            path: "stdout".to_owned(),
+            action: FileAction::Follow.into(),
+            whole_output: true,
+            ..FileRequest::default()
+        };
+        link.say(1, Message::OpenData(OpenData { token: task.to_owned(), session: false, request: Some(request) }))
+            .await;
+        assert!(matches!(master.data().await, Data::Header(_)));
+        let read = master.data().await;
+        assert!(matches!(&read, Data::Chunk(chunk) if chunk.bytes == format!("one\n{task}\n")), "{read:?}");
+    }
+    running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_executor_that_cannot_be_started_fails_its_tasks() {
     let directory = tempfile::tempdir().unwrap();
     let mut master = Master::start().await;

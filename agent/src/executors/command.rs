@@ -3,6 +3,7 @@
 use super::{
     birth::Birth,
     machine::Launcher,
+    output::pipe_to,
     process::TOKEN,
     sandbox::{Draft, append},
 };
@@ -72,7 +73,8 @@ impl Place {
             Self::Custom { draft, user } => {
                 let sandbox = launcher.layout.executor_sandbox(&start.framework, &start.info.id);
                 let mut command = custom(start, user.as_ref(), is_confined(launcher, user.as_ref()));
-                command.stdout(draft.output("stdout")?).stderr(draft.output("stderr")?);
+                let pipe = |name| pipe_to(draft.output(name)?, launcher, &start.token);
+                command.stdout(pipe("stdout")?).stderr(pipe("stderr")?);
                 let directory = start.info.command.working_directory.as_deref().unwrap_or_default();
                 // It is opened while nobody else can put a link in its place.
                 let directory = draft.path().join(draft.working_directory(directory)?).canonicalize()?;
@@ -82,6 +84,16 @@ impl Place {
             }
         }
     }
+}
+
+/// A custom executor's command and user, for messages. None: it is the built-in one.
+pub(super) fn command_and_user(start: &ExecutorStart) -> Option<String> {
+    let command = &start.info.command;
+    let own = || users::variables(None).remove("USER").unwrap_or_else(|| users::own().to_string());
+    // An agent that is not root runs everything as itself.
+    let user = command.user.clone().or_else(|| start.user.clone()).filter(|_| users::own() == 0).unwrap_or_else(own);
+    let program = proto_types::weight::shortened(command.value.clone(), 200);
+    (!start.info.id.is_built_in()).then(|| format!("{program:?} as the user {user}"))
 }
 
 /// Whether an executor must get nothing that only the agent's user has.

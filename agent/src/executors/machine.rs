@@ -1,9 +1,9 @@
 //! The processes of executors: started, watched, killed. They leave the agent's session and live on without it.
 
 use super::{
-    command::Place,
+    command::{Place, command_and_user},
     escape::Escape,
-    outdated,
+    outdated, output,
     process::{PROCESS, Process, end_all_of, never_ran},
 };
 use crate::driver::Event;
@@ -141,6 +141,9 @@ async fn carry_out(order: Order, launcher: Launcher, known: Known, events: mpsc:
             return;
         }
     };
+    if !executor.is_built_in() {
+        output::copied(&launcher.layout.executor_sandbox(&framework, &executor)).await;
+    }
     lock(&known).remove(&token);
     let input = Input::ExecutorExited { framework, executor, token, message };
     let _ = events.send(Event::Input(input)).await;
@@ -167,6 +170,7 @@ async fn run(start: ExecutorStart, launcher: &Launcher, known: &Known, events: &
         Some(Stage::Preparing(stop)) => stop.clone(),
         _ => CancellationToken::new(),
     };
+    let what = command_and_user(&start).filter(|_| start.info.command.shell);
     let spawned = spawn(launcher, start, &stop).await;
     let mut child = match spawned {
         Ok(child) => child,
@@ -190,7 +194,10 @@ async fn run(start: ExecutorStart, launcher: &Launcher, known: &Known, events: &
         info!(%framework, %executor, pid = process.pid, "started an executor");
     }
     let end = match child.wait().await {
-        Ok(status) => describe(status),
+        Ok(status) => match (status.code(), what) {
+            (Some(126), Some(what)) => format!("exited with 126: the shell may not run {what}; see its stderr"),
+            _ => describe(status),
+        },
         Err(error) => format!("cannot wait for its process: {error}"),
     };
     end_left(process, &executor, &token, &launcher.escape).await;
@@ -227,12 +234,16 @@ async fn spawn(launcher: &Launcher, start: ExecutorStart, stop: &CancellationTok
         let fetching = agent_executor::fetch::fetch(uris, place.directory(), place.owner(), &cache);
         stop.run_until_cancelled(fetching).await.ok_or(STOPPED)??;
     }
-    let launcher = launcher.clone();
+    let (launcher, what) = (launcher.clone(), command_and_user(&start));
     let mut command = tokio::task::spawn_blocking(move || place.command(&launcher, &start)).await??;
     if stop.is_cancelled() {
         return Err(STOPPED.into());
     }
-    Ok(command.spawn()?)
+    let named = |error: std::io::Error| match what {
+        Some(what) => std::io::Error::new(error.kind(), format!("cannot run {what}: {error}")),
+        None => error,
+    };
+    Ok(command.spawn().map_err(named)?)
 }
 
 /// Waits until a process that is not our child is gone. The cluster may be secured meanwhile, so `warn` is called until

@@ -5,6 +5,7 @@ mod command;
 mod escape;
 pub(crate) mod machine;
 mod outdated;
+mod output;
 pub(crate) mod process;
 mod sandbox;
 mod scope;
@@ -12,4 +13,5 @@ pub(crate) mod server;
 pub(crate) mod socket;
 
 pub(crate) use escape::Escape;
+pub(crate) use sandbox::PREVIOUS;
 pub(crate) use scope::Scope;

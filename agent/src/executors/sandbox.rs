@@ -12,7 +12,7 @@ use std::{
 };
 
 /// In the executor's directory: the sandbox of the start before the present one.
-const PREVIOUS: &str = "previous";
+pub(crate) const PREVIOUS: &str = "previous";
 
 /// A sandbox that is being made. Until it is handed over, dropping it removes it.
 #[derive(Debug)]

@@ -1,6 +1,6 @@
 //! Files of sandboxes and sessions in tasks, on connections of their own: a slow reader hurts nobody else.
 
-use crate::{files, model::Model, terminal::Sessions};
+use crate::{executor_files, files, model::Model, past::Past, terminal::Sessions};
 use agent_executor::{docker::Engine, layout::Layout};
 use kit::credentials::Credential;
 use proffer_proto::v1::{
@@ -32,15 +32,16 @@ pub(crate) enum Purpose {
 pub(crate) struct Files {
     layout: Layout,
     model: Model,
+    past: Past,
     credential: Credential,
     sessions: Sessions,
     streams: Arc<Semaphore>,
 }
 
 impl Files {
-    pub(crate) fn new(layout: Layout, model: Model, credential: Credential, engine: Engine) -> Self {
+    pub(crate) fn new(layout: Layout, model: Model, past: Past, credential: Credential, engine: Engine) -> Self {
         let sessions = Sessions::new(layout.clone(), model.clone(), engine);
-        Self { layout, model, credential, sessions, streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
+        Self { layout, model, past, credential, sessions, streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
     }
 
     /// Notes the master that has admitted the agent.
@@ -84,8 +85,8 @@ impl Files {
         opening: impl Future<Output = Result<Streaming<MasterData>, Status>>,
         sender: mpsc::Sender<AgentData>,
     ) -> Result<(), Status> {
-        let root = self.layout.sandbox(&request.key.framework, &request.key.task);
         let producing = async move {
+            let root = executor_files::root(&self.layout, &self.model, &self.past, request).await;
             if let Err(error) = files::send(&root, request, &self.model, &sender).await {
                 let error = FileError { not_found: error.is_not_found(), message: error.to_string() };
                 let _ = sender.send(AgentData { data: Some(Data::Error(error)) }).await;

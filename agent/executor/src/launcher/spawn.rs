@@ -125,7 +125,11 @@ extern "C" fn live(shared: *mut libc::c_void) -> libc::c_int {
 }
 
 fn explain(spec: &ProcessSpec, stage: Stage, error: Errno) -> String {
-    let what = error.desc();
+    let name = spec.environment.get("LOGNAME").map_or("", String::as_str);
+    let what = match &spec.user {
+        Some(user) if error == Errno::EACCES => format!("{} for the user {name} (uid {})", error.desc(), user.uid),
+        _ => error.desc().to_owned(),
+    };
     match stage {
         Stage::Limits => format!("cannot set its limits: {what}"),
         Stage::User => format!("cannot switch to its user: {what}; the agent must run as root for that"),
