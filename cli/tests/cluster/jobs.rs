@@ -120,10 +120,11 @@ fn a_script_starts_an_mpi_program_of_either_family_on_several_agents() {
     // as root unless it is told twice.
     let families = [
         ("mpich", MPICH, "HYDRA_LAUNCHER_AUTOFORK=0"),
+        ("mpich -bootstrap slurm", MPICH, "HYDRA_LAUNCHER_AUTOFORK=0"),
         ("openmpi", OPEN_MPI, "OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1"),
     ];
     for (family, library, environment) in families {
-        let program = directory.path().join(family);
+        let program = directory.path().join("sum.py");
         fs::write(&program, [library, SUM].concat()).unwrap();
         let line = format!("#!/bin/sh\nexport {environment}\nmpirun.{family} python3 {} | sort\n", program.display());
         let path = script(directory.path(), &line);

@@ -3,7 +3,7 @@
 use crate::{
     Allocation, Error, gpus, inherited,
     link::{self, Link},
-    mpi::open_mpi,
+    mpi::{hydra::Proxies, open_mpi},
     orders::{Order, Stream, Task},
     wire::{self, Kind, Request},
 };
@@ -19,6 +19,14 @@ const WITH_VALUE: [&str; 6] = ["-l", "-p", "-o", "-i", "-F", "-E"];
 /// # Errors
 /// It is called wrongly, or outside of a job, or the other side cannot be reached.
 pub async fn shell(arguments: &[String]) -> Result<i32, Error> {
+    let job = Allocation::of(&inherited::variables());
+    if let Ok(job) = &job
+        && let Some(Proxies { nodes, line }) = Proxies::of(arguments, job)?
+    {
+        let numbered = |number: usize| BTreeMap::from([("SLURM_NODEID".to_owned(), number.to_string())]);
+        let places = nodes.into_iter().enumerate().map(|(number, node)| (node, numbered(number))).collect();
+        return run_each(job.clone(), &line, places).await;
+    }
     let mut rest = arguments.iter();
     let host = loop {
         let usage = || Error::Usage("specify a host of the job and a command to run there".to_owned());
@@ -28,7 +36,7 @@ pub async fn shell(arguments: &[String]) -> Result<i32, Error> {
             host => break host,
         }
     };
-    let job = Allocation::of(&inherited::variables())?;
+    let job = job?;
     let line = rest.map(String::as_str).collect::<Vec<_>>().join(" ");
     let position = job.position(host)?;
     let (line, environment) = open_mpi::with_own_name(line, &job.hosts[position].name);
@@ -40,8 +48,8 @@ pub async fn shell(arguments: &[String]) -> Result<i32, Error> {
 /// # Errors
 /// As for [`shell`].
 pub async fn run_all(line: &str) -> Result<i32, Error> {
-    let job = Arc::new(Allocation::of(&inherited::variables())?);
-    let mut running = JoinSet::new();
+    let job = Allocation::of(&inherited::variables())?;
+    let mut places = Vec::new();
     let mut rank = 0;
     for (node, host) in job.hosts.iter().enumerate() {
         for local in 0..host.slots {
@@ -51,10 +59,19 @@ pub async fn run_all(line: &str) -> Result<i32, Error> {
             });
             let mut environment: BTreeMap<String, String> = named.collect();
             environment.insert(gpus::LOCAL_TASKS.to_owned(), host.slots.to_string());
-            let (job, line) = (Arc::clone(&job), line.to_owned());
-            running.spawn(async move { run(&job, node, line, environment).await });
+            places.push((node, environment));
             rank += 1;
         }
+    }
+    run_each(job, line, places).await
+}
+
+/// Runs a line on all these agents at once, each time with its own variables.
+async fn run_each(job: Allocation, line: &str, places: Vec<(usize, BTreeMap<String, String>)>) -> Result<i32, Error> {
+    let (job, mut running) = (Arc::new(job), JoinSet::new());
+    for (node, environment) in places {
+        let (job, line) = (Arc::clone(&job), line.to_owned());
+        running.spawn(async move { run(&job, node, line, environment).await });
     }
     let mut worst = 0;
     while let Some(ended) = running.join_next().await {

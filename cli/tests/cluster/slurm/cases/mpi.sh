@@ -32,7 +32,7 @@ END
 mpicc.mpich -o mpich sum.c && mpicc.openmpi -o openmpi sum.c && cc -o exchange exchange.c -lpmi2
 sbatch -Q -W <<'END'
 #!/bin/bash
-#SBATCH -N 2 --ntasks-per-node=2 --mem=2G -t 5 -o job.txt -e errors.txt
+#SBATCH -w 127.0.0.[1-2] --ntasks-per-node=2 --mem=2G -t 5 -o job.txt -e errors.txt
 export LATER=x OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1
 show() { echo "$*:" $("$@" | sed "s/@$SLURMD_NODENAME,/ first /; s/@.*,/ second /" | sort); }
 show srun --mpi=pmi2 ./exchange
@@ -42,5 +42,9 @@ for family in mpich openmpi; do
     show mpirun.$family ./$family
     srun ./$family abort || echo aborted
 done
+show mpirun.mpich -bootstrap slurm ./mpich
+show mpirun.mpich -bootstrap slurm -rmk slurm ./mpich
+show mpirun.mpich -launcher slurm -hosts 127.0.0.2,127.0.0.1 -n 2 ./mpich
+show mpirun.openmpi --mca plm slurm ./openmpi
 END
 cat job.txt; cat errors.txt >&2

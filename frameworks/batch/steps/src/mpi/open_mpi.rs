@@ -7,8 +7,9 @@
 use crate::{
     Allocation, Error, inherited, link,
     links::find_program,
-    orders::{Grant, Order, Stream, Task},
+    orders::{Grant, Order, Stream, Task, Wish},
     shell,
+    step::Step,
 };
 use batch_core::slurm::Variables;
 use std::{
@@ -139,6 +140,24 @@ pub(crate) fn with_own_name(line: String, host: &str) -> (String, Variables) {
     let variables = [("SLURMD_NODENAME", host), ("SLURM_NODEID", "0"), ("SLURM_JOBID", &job)];
     let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
     (line.replacen(USUAL, " --prtemca ess slurm ", 1), variables.into())
+}
+
+/// The wish of a step, corrected if it starts the daemons of `mpirun --mca plm slurm`.
+///
+/// That `mpirun` needs no daemon on its own agent. But if it has the agents from a host file, it only says how many it wants.
+pub(crate) fn with_daemons_placed(step: &Step, job: &Allocation) -> Result<Wish, Error> {
+    let mut wish = step.wish.clone();
+    let is_daemon = step.command.windows(2).any(|pair| pair[0] == "ess" && pair[1].trim_matches('"') == "slurm");
+    if !is_daemon || !wish.required.is_empty() || !wish.excluded.is_empty() || wish.tasks as usize >= job.hosts.len() {
+        return Ok(wish);
+    }
+    let own = step.variables.get("SLURMD_NODENAME").filter(|host| super::is_this_machine(host));
+    let Some(own) = own.filter(|_| wish.tasks as usize + 1 == job.hosts.len()) else {
+        let why = "mpirun does not say which of the job's agents it wants; leave out `--mca plm slurm`";
+        return Err(Error::Usage(why.to_owned()));
+    };
+    wish.excluded.push(job.position(own)?);
+    Ok(wish)
 }
 
 /// Acts as the placeholder of one rank of a step. `nodes` has the position of each rank's agent in the job.

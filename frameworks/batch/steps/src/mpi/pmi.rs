@@ -11,6 +11,9 @@ pub(crate) struct Abort {
     pub(crate) code: Option<i32>,
 }
 
+/// The longest `PMI_process_mapping`. MPICH reads it in a line of 1,024 bytes, and does without it if there is none.
+const MAPPING_BYTES_MAX: usize = 960;
+
 /// The name of a value. With an agent, the value is only visible there.
 type Key = (Option<u32>, String);
 
@@ -37,13 +40,11 @@ pub(crate) struct Pmi {
 impl Pmi {
     /// A server for ranks on these agents.
     pub(crate) fn new(name: String, nodes: Vec<u32>) -> Self {
-        let facts = [("PMI_process_mapping", mapping(&nodes)), ("universeSize", nodes.len().to_string())];
-        Self {
-            name,
-            nodes,
-            values: facts.map(|(key, value)| ((None, key.to_owned()), value)).into(),
-            ..Self::default()
-        }
+        let mapping =
+            Some(("PMI_process_mapping", mapping(&nodes))).filter(|(_, text)| text.len() <= MAPPING_BYTES_MAX);
+        let facts = mapping.into_iter().chain([("universeSize", nodes.len().to_string())]);
+        let values = facts.map(|(key, value)| ((None, key.to_owned()), value)).collect();
+        Self { name, nodes, values, ..Self::default() }
     }
 
     /// Handles bytes from a rank.
@@ -172,6 +173,16 @@ mod tests {
         assert_eq!(ask(&mut pmi, 1, "cmd=get key=a\n"), ["1: cmd=get_result rc=0 value=b"]);
         pmi.exit(0).unwrap();
         assert!(pmi.receive(1, b"cmd=barrier_in\n").is_err());
+    }
+
+    #[test]
+    fn a_mapping_that_mpich_cannot_read_is_left_out() {
+        for each in 1..=130 {
+            let mut pmi = Pmi::new("7.0".to_owned(), [0, 1].repeat(each));
+            let answer = ask(&mut pmi, 0, "cmd=get key=PMI_process_mapping\n").concat();
+            assert!(answer.len() < 1024, "{each}");
+            assert_eq!(answer.contains("rc=0"), each < 120, "{each}: {answer}");
+        }
     }
 
     #[test]

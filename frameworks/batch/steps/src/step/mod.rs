@@ -80,7 +80,8 @@ impl Step {
     /// The step can never fit into the job, a file cannot be opened, or the job's first agent cannot be reached.
     pub async fn run(&self, job: Allocation) -> Result<i32, Error> {
         let (mpi, launcher) = self.choose_mpi()?;
-        let mut reservation = job.order(0, Order::Reserve(self.wish.clone()), Variables::new()).await?;
+        let wish = open_mpi::with_daemons_placed(self, &job)?;
+        let mut reservation = job.order(0, Order::Reserve(wish), Variables::new()).await?;
         let grant: Result<Grant, String> = wire::read_json(&mut reservation).await.map_err(job.broken(0))?;
         let refused =
             |why| Error::Usage(format!("Unable to create step for job {}: {why}", self.variable("SLURM_JOB_ID")));

@@ -1,0 +1,61 @@
+//! Reads the call by which Hydra, the `mpiexec` of MPICH's family, starts its proxies with `-bootstrap slurm`.
+//!
+//! Hydra then calls the job's replacement for `ssh` as if that were `srun`.
+
+use crate::{Allocation, Error};
+use batch_core::slurm::hostlist;
+
+/// One proxy on each of some agents.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Proxies {
+    /// The position of each proxy's agent in the job. A proxy takes its own number from `SLURM_NODEID`.
+    pub(crate) nodes: Vec<usize>,
+    /// The proxy's command, for a shell.
+    pub(crate) line: String,
+}
+
+impl Proxies {
+    /// Reads arguments such as `--nodelist n1,n2 -N 2 -n 2 --input none hydra_pmi_proxy …`. None for those of `ssh`.
+    pub(crate) fn of(arguments: &[String], job: &Allocation) -> Result<Option<Self>, Error> {
+        let is_proxy = |word: &String| word.rsplit('/').next().is_some_and(|name| name.starts_with("hydra_"));
+        let (options, command) = arguments.split_at(arguments.iter().position(is_proxy).unwrap_or(0));
+        let value = |name: &str| options.windows(2).find(|pair| pair[0] == name).map(|pair| pair[1].as_str());
+        let Some(count) = value("-N").and_then(|count| count.parse::<usize>().ok()) else { return Ok(None) };
+        let nodes: Vec<usize> = match value("--nodelist") {
+            Some(list) => {
+                let hosts = hostlist::expand(list).map_err(|why| Error::Usage(why.to_string()))?;
+                hosts.iter().map(|host| job.position(host)).collect::<Result<_, _>>()?
+            }
+            None => (0..job.hosts.len()).take(count).collect(),
+        };
+        if nodes.len() < count {
+            return Err(Error::Usage(format!("mpiexec asks for {count} agents, and the job has {}", nodes.len())));
+        }
+        let line = shlex::try_join(command.iter().map(String::as_str)).map_err(|why| Error::Usage(why.to_string()))?;
+        Ok(Some(Self { nodes, line }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use batch_core::slurm::{STEP_HOSTS, STEP_KEY};
+
+    fn read(line: &str) -> Result<Option<Proxies>, Error> {
+        let variables = [(STEP_HOSTS, "n1:1:2,n2:1:2,n3:1:2"), (STEP_KEY, "key")];
+        let job = Allocation::of(&variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into()).unwrap();
+        Proxies::of(&shlex::split(line).unwrap(), &job)
+    }
+
+    #[test]
+    fn proxies_start_on_the_listed_agents_or_on_the_first_ones() {
+        let proxies = |nodes: &[usize], line: &str| Some(Proxies { nodes: nodes.to_vec(), line: line.to_owned() });
+        let listed = read("--nodelist n3,n1 -N 2 -n 2 --input none '/a b/hydra_pmi_proxy' -N 9");
+        assert_eq!(listed.unwrap(), proxies(&[2, 0], "'/a b/hydra_pmi_proxy' -N 9"));
+        let first = read("-N 2 -n 2 --input /dev/null hydra_bstrap_proxy");
+        assert_eq!(first.unwrap(), proxies(&[0, 1], "hydra_bstrap_proxy"));
+        assert_eq!(read("-x n2 /bin/hydra_pmi_proxy -N 2").unwrap(), None);
+        assert_eq!(read("n2 srun -N 2 true").unwrap(), None);
+        assert!(read("-N 4 hydra_pmi_proxy").is_err() && read("--nodelist n4 -N 1 hydra_pmi_proxy").is_err());
+    }
+}
