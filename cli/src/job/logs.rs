@@ -1,21 +1,15 @@
 //! `proffer job logs`.
 
-use super::target::{Target, find_job};
-use crate::{logs, master_option, reading::Screen, usage};
-use anyhow::Result;
-use batch_commands::{BatchClient, BatchOption};
-use batch_core::{JobDetail, JobId, Progress, ShownRun};
-use clap::Args;
-use std::{
-    fs::File,
-    io::{self, Seek, SeekFrom},
-    path::Path,
-    process::ExitCode,
-    time::Duration,
+use super::{
+    output_file::OutputFile,
+    target::{Target, find_job},
 };
-
-/// Poll interval for a followed file.
-const LOOK: Duration = Duration::from_millis(200);
+use crate::{logs, master_option, usage};
+use anyhow::Result;
+use batch_commands::BatchOption;
+use batch_core::{JobDetail, ShownRun};
+use clap::Args;
+use std::process::ExitCode;
 
 /// What `job logs` takes.
 #[derive(Debug, Args)]
@@ -41,51 +35,23 @@ pub(super) async fn run(Options { batch, output, rank, job }: Options) -> Result
         let tasks = proto_types::wording::count(run.tasks.len() as u64, "task");
         return Err(usage(format!("--rank: job {job} has {tasks}, counted from 0")));
     };
-    // Without the file, the sandbox says why the job could not create it.
-    if let Some(path) = run.error.as_ref().filter(|_| output.stderr).or(run.output.as_ref()).filter(|_| rank == 0) {
-        match print_file(&client, &detail, run, path, output).await {
-            Err(error)
-                if error.downcast_ref().is_some_and(|error: &io::Error| error.kind() != io::ErrorKind::BrokenPipe) =>
-            {
-                let place = format!("{path} on {}", task.host);
-                let place = kit::printable::lines(&place);
-                eprintln!("proffer: job {job} writes to {place}, which cannot be read here: {error}");
-            }
-            printed => return printed.map(|()| ExitCode::SUCCESS),
+    let mut operator = master_option::operator(batch.masters()?);
+    let own = (detail.framework.clone(), task.id.clone(), task.agent.clone());
+    let path = match detail.file(run, rank, output.stderr) {
+        Some(path) if !["/dev/stdout", "/dev/stderr"].contains(&path.as_str()) => path,
+        stream => {
+            let stderr = stream.map_or(output.stderr, |path| path == "/dev/stderr");
+            return logs::print(&mut operator, own, logs::Output { stderr, ..output })
+                .await
+                .map(|()| ExitCode::SUCCESS);
         }
-    }
-    let task = (detail.framework.clone(), task.id.clone(), task.agent.clone());
-    logs::print(&mut master_option::operator(batch.masters()?), task, output).await?;
-    Ok(ExitCode::SUCCESS)
-}
-
-/// Prints the output file of a job with Slurm's conventions.
-async fn print_file(
-    client: &BatchClient,
-    detail: &JobDetail,
-    run: &ShownRun,
-    path: &str,
-    output: logs::Output,
-) -> Result<()> {
-    let position = detail.spec.array.as_ref().and_then(|array| array.position(run.index));
-    let number = JobId(detail.job.id.0 + position.map_or(0, |position| u64::from(position) + 1));
-    let (mut offset, mut screen) = (None, Screen::new());
-    loop {
-        let is_last = !output.follow || matches!(client.progress(number, "now").await?, Progress::Over { .. });
-        if is_last || Path::new(path).exists() {
-            let mut file = File::open(path)?;
-            let length = file.metadata()?.len();
-            // A requeued job may have truncated the file.
-            let start = offset
-                .filter(|offset| *offset <= length)
-                .unwrap_or(output.tail.map_or(0, |tail| length.saturating_sub(tail.into())));
-            offset = Some(file.seek(SeekFrom::Start(start))? + io::copy(&mut file, &mut screen)?);
-        }
-        if is_last {
-            return Ok(());
-        }
-        tokio::time::sleep(LOOK).await;
-    }
+    };
+    let file = OutputFile { detail: &detail, index: run.index, task, path: &path };
+    let Some(why) = file.print(&client, &mut operator, output).await? else { return Ok(ExitCode::SUCCESS) };
+    // The task's own streams may say why the job could not create the file.
+    let _ = logs::print(&mut operator, own, logs::Output { follow: false, ..output }).await;
+    let message = format!("job {job} writes to {path} on {}, which cannot be read here: {why}", task.host);
+    anyhow::bail!("{}", kit::printable::lines(&message))
 }
 
 /// The mistake, if the job has no such part.

@@ -3,6 +3,7 @@
 mod change;
 mod list;
 mod logs;
+mod output_file;
 mod show;
 mod submit;
 mod target;

@@ -143,6 +143,28 @@ fn a_script_starts_an_mpi_program_of_either_family_on_several_agents() {
 }
 
 #[test]
+fn logs_prints_the_file_that_a_job_writes_to_or_fails() {
+    let cluster = Cluster::up(1);
+    let directory = tempfile::tempdir().unwrap();
+    let (place, line) = (directory.path().display().to_string(), "echo out $PROFFER_PROCID; echo error >&2");
+    let run = |options: &[&str]| submit(&cluster, &[options, &["-W", "-c", "0.1", "--", "sh", "-c", line]].concat());
+    let logs = |arguments: &[&str]| cluster.proffer(&[&["job", "logs"], arguments].concat());
+
+    logs(&[&run(&["-o", "./in/sandbox-%j"]), "--follow"]).success().stdout("out 0\nerror\n");
+    logs(&[&run(&["-o", "/dev/stdout"])]).success().stdout("out 0\nerror\n");
+    let pair = run(&["-n", "2", "-o", "out-%t", "-e", "error"]);
+    logs(&[&pair, "--rank", "1"]).success().stdout("out 1\n");
+    logs(&[&pair, "--stderr", "--tail", "3"]).success().stdout("or\n");
+
+    let array = run(&["-a", "3", "-D", &place, "-o", "%j.txt"]);
+    logs(&[&array, "--follow"]).success().stdout("out 0\nerror\n");
+    fs::remove_file(directory.path().join(format!("{array}_3.txt"))).unwrap();
+    let said = failure(&logs(&[&array]).code(1));
+    assert!(said.contains(&format!("writes to {place}/{array}_3.txt on")), "{said}");
+    cluster.down();
+}
+
+#[test]
 fn a_script_starts_steps_on_all_its_agents() {
     let cluster = Cluster::up(2);
     let directory = tempfile::tempdir().unwrap();

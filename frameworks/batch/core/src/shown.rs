@@ -1,7 +1,9 @@
 //! Jobs as clients see them: what the server writes and the command line reads.
 
 use crate::{
-    Caller, Element, ElementId, End, Job, JobId, RankId, Refused, Spec, Tally, View, element::is_zero, slurm::Slurm,
+    Caller, Element, ElementId, End, Job, JobId, RankId, Refused, Spec, Tally, View,
+    element::is_zero,
+    slurm::{Particulars, Slurm},
 };
 use proto_types::Now;
 use serde::{Deserialize, Serialize};
@@ -103,6 +105,33 @@ impl ShownJob {
         };
         let last = self.last_failure.as_ref().map(|end| format!(", last failure: {}", end.describe()));
         Some(format!("{times}{}", last.unwrap_or_default()))
+    }
+}
+
+impl JobDetail {
+    /// The file to which a task of a run writes its standard output or error. A relative path is below the task's sandbox.
+    /// None if the stream is the task's own.
+    #[must_use]
+    pub fn file(&self, run: &ShownRun, rank: usize, is_error: bool) -> Option<String> {
+        let spec = &self.spec;
+        if self.slurm.is_some() {
+            return run.error.clone().filter(|_| is_error).or_else(|| run.output.clone()).filter(|_| rank == 0);
+        }
+        let pattern = spec.error.as_ref().filter(|_| is_error).or(spec.output.as_ref());
+        let particulars = Particulars {
+            job: self.job.id.0,
+            array: spec.array.as_ref().map(|_| (self.job.id.0, run.index)),
+            name: &self.job.name,
+            user: &self.job.user,
+            host: &run.tasks.get(rank)?.host,
+            rank: rank as u32,
+            ..Particulars::default()
+        };
+        let name = particulars.expand_plain(pattern.filter(|_| rank == 0 || !spec.is_led())?);
+        Some(match spec.directory.as_ref().filter(|_| !name.starts_with('/')) {
+            Some(directory) => format!("{}/{name}", directory.trim_end_matches('/')),
+            None => name,
+        })
     }
 }
 

@@ -51,6 +51,29 @@ impl Particulars<'_> {
         name + rest
     }
 
+    /// Replaces the placeholders for a job without Slurm's conventions, where `%j` of an element is `12_3`.
+    pub(crate) fn expand_plain(&self, pattern: &str) -> String {
+        let (mut name, mut characters) = (String::new(), pattern.chars());
+        while let Some(character) = characters.next() {
+            if character != '%' {
+                name.push(character);
+                continue;
+            }
+            let _ = match (characters.next(), self.array) {
+                (Some('j'), Some((job, index))) => write!(name, "{job}_{index}"),
+                (Some('j' | 'A'), _) => write!(name, "{}", self.job),
+                (Some('a'), array) => write!(name, "{}", array.map_or(0, |(_, index)| index)),
+                (Some('x'), _) => write!(name, "{}", self.name),
+                (Some('u'), _) => write!(name, "{}", self.user),
+                (Some('t'), _) => write!(name, "{}", self.rank),
+                (Some('N'), _) => write!(name, "{}", self.host),
+                (Some('%') | None, _) => write!(name, "%"),
+                (Some(other), _) => write!(name, "%{other}"),
+            };
+        }
+        name
+    }
+
     fn value(&self, letter: char, width: usize) -> Option<String> {
         let number = |number: u64| format!("{number:0width$}");
         let (array, index) = self.array.unwrap_or((self.job, NO_INDEX));

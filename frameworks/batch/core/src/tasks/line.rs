@@ -1,6 +1,7 @@
 //! The line by which the shell runs a task: what has to be there first, and then the job's own command in its place.
 
 use super::{Attempt, program};
+use crate::slurm::Particulars;
 use proto_types::task::Command;
 use std::fmt::Write;
 
@@ -105,7 +106,16 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
         let _ = writeln!(line, "printf %s \"$PROFFER_SCRIPT\" >{SCRIPT} && chmod 700 {SCRIPT} || exit");
         line.push_str("unset PROFFER_SCRIPT\n");
     }
-    let file = |pattern: &String| quoted(&expanded(pattern, attempt, rank));
+    let particulars = Particulars {
+        job: attempt.job.id.0,
+        array: spec.array.as_ref().map(|_| (attempt.job.id.0, attempt.id.index)),
+        name: spec.title(),
+        user: &attempt.job.user,
+        host: &attempt.seats[rank as usize].host,
+        rank,
+        ..Particulars::default()
+    };
+    let file = |pattern: &String| quoted(&particulars.expand_plain(pattern));
     // Tasks that start together may write to one file, and must not empty it for each other.
     let to = if is_gang && !attempt.is_led() { ">>" } else { ">" };
     if let Some(output) = spec.output.as_ref().map(file) {
@@ -137,29 +147,4 @@ fn shell(line: String) -> Command {
 /// A text as the shell reads it as one word.
 fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\\''"))
-}
-
-/// The name of a file, with what stands for the job's particulars.
-fn expanded(pattern: &str, attempt: &Attempt<'_>, rank: u32) -> String {
-    let (job, mut name) = (attempt.job, String::new());
-    let mut characters = pattern.chars();
-    while let Some(character) = characters.next() {
-        if character != '%' {
-            name.push(character);
-            continue;
-        }
-        let _ = match characters.next() {
-            Some('j') => write!(name, "{}", attempt.title()),
-            Some('A') => write!(name, "{}", job.id),
-            Some('a') => write!(name, "{}", attempt.id.index),
-            Some('x') => write!(name, "{}", job.spec.title()),
-            Some('u') => write!(name, "{}", job.user),
-            Some('t') => write!(name, "{rank}"),
-            Some('N') => write!(name, "{}", attempt.seats[rank as usize].host),
-            Some('%') => write!(name, "%"),
-            Some(other) => write!(name, "%{other}"),
-            None => write!(name, "%"),
-        };
-    }
-    name
 }
