@@ -52,8 +52,8 @@ fn ended_jobs_are_reported_as_workflow_engines_expect() {
         sacct -nb -S now-1hour -E now -s CD
         sacct -n -S 2020-01-01 -E 2020-01-02
         seff 1 | grep State
-        squeue --json -j 1 | grep exit_code | tr -d ,
-        sacct --json -X -j 1 | grep return_code | tr -d ,",
+        squeue --json -j 1 | grep -w exit_code | tr -d ,
+        sacct --json -X -j 1 | grep return_code | tail -n 1 | tr -d ,",
         r#"1|FAILED
         JOBID ST REASON
         2 CD None
@@ -171,6 +171,25 @@ fn sinfo_groups_agents_that_look_the_same() {
         State=MIXED
         MinJobAge               = 300 sec
         n1 n2 x07",
+    );
+}
+
+#[test]
+fn jobs_show_their_default_memory_their_options_and_their_worst_step() {
+    check(
+        r#"sbatch -Q -W -c 2 -o out --wrap 'echo $SLURM_MEM_PER_CPU; srun sh -c "kill \$\$"; srun sh -c "exit 3"; true'
+        head -n 1 out
+        sacct -XPn -j 1 -o exitcode,derivedexitcode,reqmem
+        scontrol -d show job 1 | grep -oE '(DerivedExitCode|MinMemory[A-Za-z]*|CPU_IDs| Mem)=[^ ]*' | xargs
+        sbatch -Q -H -N 1-2 --ntasks-per-node 3 -C '(!a|b)&!c' --gpus-per-task a100:1 --wrap true
+        squeue -h -t all -S i -O 'MinMemory: ,MinCpus: ,MaxNodes: ,DerivedEC: ,Feature: ,tres-per-task:'
+        scontrol show partition | grep -o 'DefMem[^ ]*'"#,
+        "2000
+        0:0|3:0|4000M
+        DerivedExitCode=3:0 CPU_IDs=0-1 Mem=4000 MinMemoryCPU=2000M
+        2000M 2 1 768 (null) N/A
+        2000M 3 2 0 (!a|b)&!c gres:gpu:a100:1
+        DefMemPerCPU=2000",
     );
 }
 

@@ -62,7 +62,11 @@ pub(crate) async fn nodes(
 
 fn node(Agent { info, record }: &Agent) -> Node {
     let total = amounts(&info.resources);
-    let used = resources_from_wire(record.used.clone(), "used").map(|used| amounts(&used)).unwrap_or_default();
+    let in_use = resources_from_wire(record.used.clone(), "used").unwrap_or_default();
+    let (used, quantities) = (amounts(&in_use), info.resources.quantities());
+    let custom = quantities.iter().filter(|(name, _)| matches!(name, ResourceName::Custom(_))).map(|(name, all)| {
+        (name.as_str().to_owned(), (all.milli() / 1000, in_use.scalar(name).milli().div_ceil(1000)))
+    });
     let is_in_service = matches!(record.duty(), AgentDuty::Active | AgentDuty::Unspecified);
     let state = match (record.state(), is_in_service) {
         (AgentState::Connected, true) if used.cpus == 0 => NodeState::Idle,
@@ -77,6 +81,7 @@ fn node(Agent { info, record }: &Agent) -> Node {
         state,
         total,
         used,
+        custom: custom.collect(),
         disk: info.resources.scalar(&ResourceName::Disk).milli() / 1000,
         features: info.attributes.0.iter().map(|one| format!("{}={}", one.name, one.value)).collect(),
         since_ms: record.since_ms,

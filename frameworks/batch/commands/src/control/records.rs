@@ -9,12 +9,15 @@ use crate::{
     },
 };
 use batch_core::{
-    listing::{Amounts, Node},
-    slurm::PARTITION,
+    listing::{Amounts, Node, NodeState},
+    slurm::{PARTITION, hostlist},
 };
 
-pub(super) fn job(job: &Entry) -> Vec<String> {
-    [status(job), resources(job), texts(job)].concat()
+/// `is_detailed` adds the lines of `scontrol --details`.
+pub(super) fn job(job: &Entry, is_detailed: bool) -> Vec<String> {
+    let derived = Vec::from_iter(is_detailed.then(|| format!("DerivedExitCode={}", job.derived_exit())));
+    let shares = if is_detailed { shares(job) } else { Vec::new() };
+    [status(job), derived, times(job), resources(job), shares, requirements(job), texts(job)].concat()
 }
 
 fn status(job: &Entry) -> Vec<String> {
@@ -23,69 +26,106 @@ fn status(job: &Entry) -> Vec<String> {
     let array = job.indices().map(|indices| format!(" ArrayJobId={} ArrayTaskId={indices}{throttle}", row.job));
     let [account, qos, dependency] = [job.label("account"), job.label("qos"), &job.details().dependency].map(or_null);
     let [requeue, batch] = [request.requeue, request.script].map(u8::from);
-    let times = [Some(row.submitted_ms), job.eligible_ms(), row.start_ms.or(row.end_ms), job.expected_end_ms()];
-    let [submit, eligible, start, end] = times.map(|at| moment(at, "Unknown"));
     vec![
         format!("JobId={}{} JobName={}", job.number(), array.unwrap_or_default(), row.name),
         format!("UserId={}({}) GroupId={}({}) MCS_label=N/A", request.user, owner.uid, owner.group, owner.gid),
         format!("Priority={} Nice={} Account={account} QOS={qos}", job.priority(), job.nice()),
         format!("JobState={} Reason={} Dependency={dependency}", row.state.name(), job.reason().replace(' ', "_")),
         format!("Requeue={requeue} Restarts={} BatchFlag={batch} Reboot=0 ExitCode={code}:{signal}", row.restarts),
+    ]
+}
+
+fn times(job: &Entry) -> Vec<String> {
+    let (row, request) = (&job.row, &job.request);
+    let times = [Some(row.submitted_ms), job.eligible_ms(), row.start_ms.or(row.end_ms), job.expected_end_ms()];
+    let [submit, eligible, start, end] = times.map(|at| moment(at, "Unknown"));
+    let [accrued, evaluated] = [job.accrued_ms(), Some(job.evaluated_ms())].map(|at| moment(at, "Unknown"));
+    vec![
         format!("RunTime={} TimeLimit={} TimeMin=N/A", clock(job.elapsed()), limit(request.time_limit_seconds, clock)),
         format!("SubmitTime={submit} EligibleTime={eligible}"),
-        format!("AccrueTime={eligible}"),
+        format!("AccrueTime={accrued}"),
         format!("StartTime={start} EndTime={end} Deadline=N/A"),
-        "SuspendTime=None SecsPreSuspend=0".to_owned(),
+        format!("SuspendTime=None SecsPreSuspend=0 LastSchedEval={evaluated} Scheduler=Main"),
     ]
 }
 
 fn resources(job: &Entry) -> Vec<String> {
     let (details, cpus, tasks, each) = (job.details(), job.amounts().cpus, job.request.tasks, job.cpus_per_task());
-    let unit = if job.request.mem_per_cpu { "CPU" } else { "Node" };
+    let (host, session) = job.submitter();
+    let most = if job.most_nodes() > job.nodes() { format!("-{}", job.most_nodes()) } else { String::new() };
     let mut lines = vec![
-        format!("Partition={}", job.partition()),
+        format!("Partition={} AllocNode:Sid={host}:{session}", job.partition()),
         format!("ReqNodeList={} ExcNodeList={}", or_null(&details.required), or_null(&details.excluded)),
         format!("NodeList={}", job.host_list()),
     ];
     lines.extend(job.first_host().map(|host| format!("BatchHost={host}")));
     lines.extend([
-        format!("NumNodes={} NumCPUs={cpus} NumTasks={tasks} CPUs/Task={each} ReqB:S:C:T=0:0:*:*", job.nodes()),
+        format!("NumNodes={}{most} NumCPUs={cpus} NumTasks={tasks} CPUs/Task={each} ReqB:S:C:T=0:0:*:*", job.nodes()),
         format!("TRES={}", job.tres()),
-        format!("MinCPUsNode={each} MinMemory{unit}={} MinTmpDiskNode=0", Units::Exact.mib(job.least_memory())),
-        format!("Features={} DelayBoot=00:00:00", or_null(&details.features)),
-        format!("OverSubscribe={} Contiguous=0 Licenses=(null) Network=(null)", job.over_subscribe()),
+        format!("Socks/Node=* NtasksPerN:B:S:C={}:0:*:* CoreSpec=*", job.request.tasks_per_node.unwrap_or(0)),
     ]);
     lines
 }
 
+/// What the job has on its agents. Those with the same amounts share a line.
+fn shares(job: &Entry) -> Vec<String> {
+    let gres = |gpus: u64| if gpus > 0 { format!("gpu:{gpus}") } else { String::new() };
+    let lines = job.hosts().chunk_by(|one, next| one.1 == next.1).map(|same| {
+        let names = hostlist::compress(&same.iter().map(|(name, _)| name).collect::<Vec<_>>());
+        let Amounts { cpus, mem, gpus } = same[0].1;
+        let ids = if cpus > 1 { format!("0-{}", cpus - 1) } else { "0".to_owned() };
+        format!("  Nodes={names} CPU_IDs={ids} Mem={mem} GRES={}", gres(gpus))
+    });
+    let total = job.first_host().map(|_| format!("JOB_GRES={}", or_null(&gres(job.amounts().gpus))));
+    total.into_iter().chain(lines).collect()
+}
+
+fn requirements(job: &Entry) -> Vec<String> {
+    let (details, cpus) = (job.details(), job.least_cpus());
+    let unit = if job.request.mem_per_cpu { "CPU" } else { "Node" };
+    vec![
+        format!("MinCPUsNode={cpus} MinMemory{unit}={} MinTmpDiskNode=0", Units::Exact.mib(job.least_memory())),
+        format!("Features={} DelayBoot=00:00:00", or_null(&details.features)),
+        format!("OverSubscribe={} Contiguous=0 Licenses=(null) Network=(null)", job.over_subscribe()),
+    ]
+}
+
 fn texts(job: &Entry) -> Vec<String> {
     let details = job.details();
+    // The streams of other jobs belong to their steps.
+    let input = if job.request.script { details.input.clone() } else { String::new() };
     let texts = [
         ("Command", &or_null(&details.command)),
         ("WorkDir", &or_null(&details.directory)),
         ("SystemComment", &details.explanation),
         ("Comment", &details.comment),
         ("StdErr", &details.error),
-        ("StdIn", &details.input),
+        ("StdIn", &input),
         ("StdOut", &details.output),
-        ("TresPerNode", &job.gres().unwrap_or_default()),
     ];
-    texts
-        .iter()
-        .filter(|(_, text)| !text.is_empty())
-        .map(|(name, text)| format!("{name}={}", text.replace('\n', " ")))
-        .collect()
+    let texts = texts.into_iter().filter(|(_, text)| !text.is_empty()).map(|(name, text)| (name, text.clone()));
+    let others = [
+        ("Power", Some(String::new())),
+        ("CpusPerTres", job.gpu_option("cpus-per-gpu")),
+        ("MemPerTres", job.gpu_option("mem-per-gpu")),
+        ("TresPerJob", job.gpu_option("gpus")),
+        ("TresPerNode", job.gres()),
+        ("TresPerTask", job.gpu_option("gpus-per-task")),
+    ];
+    let others = others.into_iter().filter_map(|(name, text)| Some((name, text?)));
+    texts.chain(others).map(|(name, text)| format!("{name}={}", text.replace('\n', " "))).collect()
 }
 
 pub(super) fn node(node: &Node) -> Vec<String> {
-    let Node { name, total: Amounts { cpus, mem, gpus }, used, disk, .. } = node;
-    let (features, state) = (or_null(&node.features.join(",")), nodes::states(node).join("+").to_ascii_uppercase());
+    let Node { name, total: Amounts { cpus, mem, .. }, used, disk, .. } = node;
+    let (features, state) = (or_null(&nodes::features(node)), nodes::states(node).join("+").to_ascii_uppercase());
+    let started = (node.state != NodeState::Down).then_some(node.since_ms);
     let mut lines = vec![
         format!("NodeName={name} CoresPerSocket=1"),
         format!("CPUAlloc={} CPUEfctv={cpus} CPUTot={cpus} CPULoad=N/A", used.cpus),
         format!("AvailableFeatures={features}"),
         format!("ActiveFeatures={features}"),
-        format!("Gres={}", or_null(&nodes::gres(node, *gpus))),
+        format!("Gres={}", or_null(&nodes::gres(node))),
         format!("NodeAddr={name} NodeHostName={name} Version={SLURM_VERSION}"),
         format!(
             "RealMemory={mem} AllocMem={} FreeMem={} Sockets={cpus} Boards=1",
@@ -94,8 +134,13 @@ pub(super) fn node(node: &Node) -> Vec<String> {
         ),
         format!("State={state} ThreadsPerCore=1 TmpDisk={disk} Weight=1 Owner=N/A MCS_label=N/A"),
         format!("Partitions={PARTITION}"),
+        format!("BootTime=None SlurmdStartTime={}", moment(started, "None")),
+        "LastBusyTime=Unknown".to_owned(),
         format!("CfgTRES={}", Units::Exact.tres(node.total, 0, true).join(",")),
         format!("AllocTRES={}", Units::Exact.tres(*used, 0, false).join(",")),
+        "CapWatts=n/a".to_owned(),
+        "CurrentWatts=0 AveWatts=0".to_owned(),
+        "ExtSensorsJoules=n/s ExtSensorsWatts=0 ExtSensorsTemp=n/s".to_owned(),
     ];
     lines.extend(node.state.reason().map(|reason| format!("Reason={reason}")));
     lines
@@ -103,6 +148,8 @@ pub(super) fn node(node: &Node) -> Vec<String> {
 
 pub(super) fn partition(nodes: &[Node]) -> Vec<String> {
     let total: Amounts = nodes.iter().map(|node| node.total).sum();
+    let memory = nodes::default_memory(nodes).map(|mem| format!("DefMemPerCPU={mem}"));
+    let memory = memory.unwrap_or_else(|| "DefMemPerNode=UNLIMITED".to_owned());
     let lines: [&str; 12] = [
         &format!("PartitionName={PARTITION}"),
         "AllowGroups=ALL AllowAccounts=ALL AllowQos=ALL",
@@ -114,7 +161,7 @@ pub(super) fn partition(nodes: &[Node]) -> Vec<String> {
         "OverTimeLimit=NONE PreemptMode=OFF",
         &format!("State=UP TotalCPUs={} TotalNodes={} SelectTypeParameters=NONE", total.cpus, nodes.len()),
         "JobDefaults=(null)",
-        "DefMemPerNode=UNLIMITED MaxMemPerNode=UNLIMITED",
+        &format!("{memory} MaxMemPerNode=UNLIMITED"),
         &format!("TRES={}", Units::Exact.tres(total, nodes.len() as u64, true).join(",")),
     ];
     lines.map(str::to_owned).into()

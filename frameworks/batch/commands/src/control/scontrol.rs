@@ -39,13 +39,16 @@ struct Options {
     /// Print each record on one line
     #[arg(short, long)]
     oneliner: bool,
+    /// Also print a job's derived exit code, and its resources on each agent
+    #[arg(short, long)]
+    details: bool,
     /// Print jobs, agents or the partition as JSON
     #[arg(long)]
     json: bool,
     #[arg(short = 'M', long = "clusters", hide = true)]
     _clusters: Option<String>,
-    #[arg(short = 'a', long = "all", hide = true, short_aliases = ['d', 'Q', 'v'])]
-    #[arg(aliases = ["details", "quiet", "verbose", "hide", "local", "federation"])]
+    #[arg(short = 'a', long = "all", hide = true, short_aliases = ['Q', 'v'])]
+    #[arg(aliases = ["quiet", "verbose", "hide", "local", "federation"])]
     _without_effect: bool,
 }
 
@@ -58,13 +61,13 @@ pub(super) fn keyword(word: &str, keywords: &[&'static str]) -> Option<&'static 
 
 /// Runs one command, and returns the exit code.
 pub(crate) async fn scontrol(arguments: &[String]) -> Result<i32, Failure> {
-    let Options { command, oneliner, json, .. } = arguments::parse("scontrol", arguments)?;
+    let Options { command, oneliner, json, details, .. } = arguments::parse("scontrol", arguments)?;
     let (client, name, words) = (BatchClient::from_environment()?, &command[0], &command[1..]);
     match keyword(name, &COMMANDS) {
         Some("ping") => show::ping(&client).await,
         Some("version") => print(&format!("slurm {SLURM_VERSION}\n")).map(|()| 0),
         Some(name) if words.is_empty() => Err(plain_failure(format!("too few arguments for keyword:{name}"))),
-        Some("show") => show::show(&client, &words[0], &words[1..], Form { oneliner, json }).await.map(|()| 0),
+        Some("show") => show::show(&client, &words[0], &words[1..], Form { oneliner, json, details }).await.map(|()| 0),
         Some("hold" | "uhold") => change::apply(&client, words, &Change::Hold).await,
         Some("release") => change::apply(&client, words, &Change::Release).await,
         Some("requeue") => change::apply(&client, words, &Change::Requeue).await,

@@ -25,6 +25,7 @@ const ENTITIES: [&str; 8] =
 pub(super) struct Form {
     pub(super) oneliner: bool,
     pub(super) json: bool,
+    pub(super) details: bool,
 }
 
 impl Form {
@@ -69,7 +70,7 @@ async fn jobs(client: &BatchClient, id: Option<&str>, form: Form) -> Result<(), 
         _ => form.print(
             jobs.chunk_by(|one, next| one.row.job == next.row.job)
                 .flat_map(|parts| parts.iter().rev())
-                .map(records::job),
+                .map(|job| records::job(job, form.details)),
         ),
     }
 }

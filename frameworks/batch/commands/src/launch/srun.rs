@@ -106,7 +106,9 @@ fn settings(options: &JobOptions, command: Vec<String>) -> Result<Step, Failure>
         time_limit: submission::time_limit(options)?.map(Duration::from_secs),
         cyclic: submission::is_cyclic(options)?,
         bind: binding(options),
-        is_exact: options.has("exact") || options.has("exclusive"),
+        is_exact: options.has("exact")
+            || options.has("exclusive")
+            || (options.text("cpus-per-task").is_some() && !options.has("whole")),
         hide_gpus: gpus.per_node.or(gpus.total) == Some(0),
         gpu_binding: options.get("gpu-bind")?.or(options.count("ntasks-per-gpu")?.map(GpuBinding::Single)),
         mpi: mpi(options)?,

@@ -147,10 +147,13 @@ impl Entry {
 
     /// The resources that it has or asks for.
     pub(crate) fn amounts(&self) -> Amounts {
-        if self.hosts().is_empty() { self.request.total } else { self.hosts().iter().map(|(_, held)| *held).sum() }
+        match (self.hosts(), self.request.total) {
+            ([], total) => Amounts { mem: total.mem.max(self.request.expected_mem), ..total },
+            (hosts, _) => hosts.iter().map(|(_, held)| *held).sum(),
+        }
     }
 
-    /// The requested resources. Memory that depends on the agents is known once it has started.
+    /// The requested resources. Memory that depends on the agents is an estimate until it has started.
     pub(super) fn requested(&self) -> Amounts {
         let total = self.request.total;
         Amounts { mem: if total.mem == 0 { self.amounts().mem } else { total.mem }, ..total }
@@ -164,16 +167,59 @@ impl Entry {
         self.request.total.cpus.div_ceil(self.request.tasks.max(1).into())
     }
 
-    /// The requested MiB per cpu or per agent.
+    /// The cpus that each of its agents must have.
+    pub(crate) fn least_cpus(&self) -> u64 {
+        self.cpus_per_task() * u64::from(self.request.tasks_per_node.unwrap_or(1))
+    }
+
+    /// The most agents that it has or asks for.
+    pub(crate) fn most_nodes(&self) -> u64 {
+        self.request.nodes_max.filter(|_| self.hosts().is_empty()).map_or_else(|| self.nodes(), u64::from)
+    }
+
+    /// The requested or default MiB per cpu or per agent.
     pub(crate) fn least_memory(&self) -> u64 {
         let request = &self.request;
+        if request.mem_per_cpu && request.total.mem == 0 {
+            let held = self.hosts().iter().filter_map(|(_, held)| held.mem.checked_div(held.cpus)).min();
+            return held.unwrap_or(request.expected_mem / request.total.cpus.max(1));
+        }
         request.total.mem / if request.mem_per_cpu { request.total.cpus } else { request.nodes.into() }.max(1)
     }
 
-    /// The GPUs per agent, such as `gres:gpu:2`.
+    /// The value of an option for GPUs, such as `gres:gpu:a100:2`. This needs the details.
+    pub(crate) fn gpu_option(&self, name: &str) -> Option<String> {
+        self.details().labels.get(name).map(|value| format!("gres:gpu:{value}"))
+    }
+
+    /// The generic resources per agent, such as `gres:gpu:2`. This needs the details.
     pub(crate) fn gres(&self) -> Option<String> {
+        let labels = &self.details().labels;
+        let named = labels.get("gres").into_iter().flat_map(|list| list.split(','));
+        let named = named.filter(|one| !one.eq_ignore_ascii_case("none"));
+        let named = named.map(|one| format!("gres:{}", one.trim_start_matches("gres:").trim_start_matches("gres/")));
+        let mut all: Vec<String> = self.gpu_option("gpus-per-node").into_iter().chain(named).collect();
+        // Jobs of `proffer job submit` and of earlier releases only have the amount.
         let gpus = self.amounts().gpus.div_ceil(self.nodes());
-        (gpus > 0).then(|| format!("gres:gpu:{gpus}"))
+        if gpus > 0 && all.is_empty() && !labels.contains_key("gpus") && !labels.contains_key("gpus-per-task") {
+            all.push(format!("gres:gpu:{gpus}"));
+        }
+        (!all.is_empty()).then(|| all.join(","))
+    }
+
+    /// The host and the session from which it was submitted. This needs the details.
+    pub(crate) fn submitter(&self) -> (&str, &str) {
+        self.details().labels.get("alloc-node").and_then(|text| text.rsplit_once(':')).unwrap_or(("(null)", "0"))
+    }
+
+    /// Since when a script has been waiting for resources. Slurm has no such time for other jobs.
+    pub(crate) fn accrued_ms(&self) -> Option<u64> {
+        self.eligible_ms().filter(|_| self.request.script)
+    }
+
+    /// When the scheduler last considered it, which it does all the time while the job waits.
+    pub(crate) fn evaluated_ms(&self) -> u64 {
+        self.started_ms().or(self.row.end_ms).unwrap_or(self.now_ms)
     }
 
     pub(crate) fn over_subscribe(&self) -> &'static str {
@@ -193,7 +239,9 @@ impl Entry {
     /// Since when it may start. The end of a hold or dependency is not recorded, so this is the submission afterwards.
     pub(crate) const fn eligible_ms(&self) -> Option<u64> {
         match self.row.reason {
-            Reason::JobHeldUser | Reason::Dependency | Reason::DependencyNeverSatisfied => None,
+            Reason::JobHeldUser | Reason::Dependency | Reason::DependencyNeverSatisfied | Reason::JobArrayTaskLimit => {
+                None
+            }
             Reason::BeginTime => self.row.start_ms,
             _ => Some(self.row.submitted_ms),
         }
@@ -207,7 +255,7 @@ impl Entry {
 
     /// The seconds that it has waited.
     pub(super) fn waited(&self) -> u64 {
-        self.started_ms().or(self.row.end_ms).unwrap_or(self.now_ms).saturating_sub(self.row.submitted_ms) / 1000
+        self.evaluated_ms().saturating_sub(self.row.submitted_ms) / 1000
     }
 
     /// The seconds until its time limit.
@@ -227,6 +275,16 @@ impl Entry {
     pub(super) fn wait_status(&self) -> i32 {
         let (code, signal) = self.exit();
         (code << 8) | signal
+    }
+
+    /// The highest status of its steps, likewise.
+    pub(super) fn derived_status(&self) -> i32 {
+        self.row.run.as_ref().map_or(0, |run| run.step_status)
+    }
+
+    /// The same as `CODE:SIGNAL`.
+    pub(crate) fn derived_exit(&self) -> String {
+        format!("{}:{}", self.derived_status() >> 8, self.derived_status() & 0xff)
     }
 
     pub(super) fn consumed(&self) -> Option<Consumed> {

@@ -47,6 +47,7 @@ pub(crate) fn job(job: &Entry) -> Value {
         ("cpus_per_task", json!(job.cpus_per_task())),
         ("current_working_directory", json!(details.directory)),
         ("dependency", json!(details.dependency)),
+        ("derived_exit_code", json!(job.derived_status())),
         ("eligible_time", json!(seconds(job.eligible_ms()))),
         ("end_time", json!(seconds(job.expected_end_ms()))),
         ("excluded_nodes", json!(details.excluded)),
@@ -79,7 +80,9 @@ pub(crate) fn job(job: &Entry) -> Value {
         ("tasks", json!(request.tasks)),
         ("time_limit", json!(limit_minutes(job))),
         ("tres_alloc_str", json!(job.first_host().map(|_| job.tres()).unwrap_or_default())),
+        ("tres_per_job", json!(job.gpu_option("gpus").unwrap_or_default())),
         ("tres_per_node", json!(job.gres().unwrap_or_default())),
+        ("tres_per_task", json!(job.gpu_option("gpus-per-task").unwrap_or_default())),
         ("tres_req_str", json!(job.units.tres(job.requested(), request.nodes.into(), true).join(","))),
         ("user_id", json!(owner.uid)),
         ("user_name", json!(request.user)),
@@ -89,7 +92,7 @@ pub(crate) fn job(job: &Entry) -> Value {
 
 /// An agent for `sinfo` and `scontrol`.
 pub(crate) fn node(node: &Node) -> Value {
-    let (states, features) = (nodes::states(node), node.features.join(","));
+    let (states, features) = (nodes::states(node), nodes::features(node));
     let flags: Vec<String> = states[1..].iter().map(|flag| flag.to_ascii_uppercase()).collect();
     json!({
         "name": node.name, "hostname": node.name, "address": node.name, "partitions": [PARTITION],
@@ -99,7 +102,7 @@ pub(crate) fn node(node: &Node) -> Value {
         "real_memory": node.total.mem, "alloc_memory": node.used.mem,
         "free_memory": node.total.mem.saturating_sub(node.used.mem),
         "features": features, "active_features": features,
-        "gres": nodes::gres(node, node.total.gpus), "gres_used": nodes::gres(node, node.used.gpus),
+        "gres": nodes::gres(node), "gres_used": nodes::gres_used(node),
         "tres": Units::Exact.tres(node.total, 0, true).join(","),
         "tres_used": Units::Exact.tres(node.used, 0, false).join(","),
     })
@@ -115,7 +118,8 @@ pub(super) fn record(record: &Record, steps: &[Record]) -> Value {
         "array": {"job_id": job.indices().map_or(0, |_| job.row.job.0), "task_id": job.index(), "task": rest},
         "account": job.label("account"), "cluster": CLUSTER, "partition": job.partition(), "qos": job.label("qos"),
         "comment": {"job": details.comment, "system": details.explanation}, "constraints": details.features,
-        "state": {"current": record.state().name(), "reason": job.row.reason}, "exit_code": exit(record),
+        "state": {"current": record.state().name(), "reason": job.row.reason}, "exit_code": exit(record.exit()),
+        "derived_exit_code": exit((job.derived_status() >> 8, job.derived_status() & 0xff)),
         "nodes": record.host_list(), "allocation_nodes": job.hosts().len(), "priority": job.priority(),
         "required": {"CPUs": job.requested().cpus, "memory": job.requested().mem},
         "tres": {"allocated": allocated, "requested": tres(job.requested(), job.request.nodes.into())},
@@ -129,13 +133,13 @@ fn step(step: &Record) -> Value {
     let peak = Vec::from_iter(job.consumed().map(|used| json!({"type": "mem", "id": 2, "count": used.peak_bytes})));
     json!({
         "step": {"job_id": job.number(), "id": id, "name": job.row.name}, "state": step.state().name(),
-        "exit_code": exit(step), "nodes": {"count": job.nodes(), "range": job.host_list()}, "tasks": {"count": step.tasks},
+        "exit_code": exit(step.exit()), "nodes": {"count": job.nodes(), "range": job.host_list()}, "tasks": {"count": step.tasks},
         "time": time(job), "tres": {"allocated": tres(job.amounts(), job.nodes()), "requested": {"max": peak}},
     })
 }
 
-fn exit(record: &Record) -> Value {
-    match record.exit() {
+fn exit(code_and_signal: (i32, i32)) -> Value {
+    match code_and_signal {
         (code, 0) => json!({"status": if code == 0 { "SUCCESS" } else { "ERROR" }, "return_code": code}),
         (_, signal) => json!({"status": "SIGNALED", "return_code": null, "signal": {"signal_id": signal}}),
     }

@@ -8,6 +8,9 @@ pub(super) const NO_LETTER: char = '\0';
 /// The width in `--Format` unless a column has its own.
 const USUAL_WIDTH: &str = "20";
 
+/// The columns whose numbers are not cut if they are aligned to the right, as in Slurm.
+const DURATIONS: [&str; 3] = ["TimeLeft", "TimeLimit", "TimeUsed"];
+
 /// A column: its letter for `--format`, its name for `--Format`, its heading and its value.
 pub(super) type Column<T> = (char, &'static str, &'static str, fn(&T) -> String);
 
@@ -103,7 +106,15 @@ impl<T> Layout<T> {
                 match (piece, row) {
                     (Piece::Text(text), _) => output.push_str(text),
                     (Piece::Cell((_, _, heading, _), width), None) => width.write(&mut output, heading),
-                    (Piece::Cell((.., value), width), Some(row)) => width.write(&mut output, &value(row)),
+                    (Piece::Cell((_, name, _, value), width), Some(row)) => {
+                        let text = value(row);
+                        let least = if width.is_right && DURATIONS.contains(name) && text.contains(':') {
+                            text.len()
+                        } else {
+                            0
+                        };
+                        Width { characters: width.characters.max(least), ..*width }.write(&mut output, &text);
+                    }
                 }
             }
             output.push('\n');
@@ -153,6 +164,13 @@ mod tests {
         assert_eq!(layout.invalid, ["-"]);
         let layout = Layout::of_names("name:.3|,NAME:|,other,Name", COLUMNS);
         assert_eq!(layout.render(&["x"], false), format!("  x|x|{:20}\n", "x"));
+    }
+
+    #[test]
+    fn durations_are_not_cut() {
+        const LIMIT: &[Column<&str>] = &[('l', "TimeLimit", "TIME_LIMIT", |limit| (*limit).to_owned())];
+        let lines = Layout::of_letters("%.5l", LIMIT).render(&["1-02:00:00", "5:00", "UNLIMITED"], false);
+        assert_eq!(lines, "1-02:00:00\n 5:00\nUNLIM\n");
     }
 
     #[test]

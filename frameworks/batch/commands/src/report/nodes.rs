@@ -7,6 +7,9 @@ use batch_core::{
     slurm::hostlist,
 };
 
+/// The beginning of the attribute with the model of an agent's GPUs.
+const GPU_MODEL: &str = "gpu_model=";
+
 /// All agents, by name.
 pub(crate) async fn fetch(client: &BatchClient) -> Result<Vec<Node>, Failure> {
     let mut nodes = client.nodes().await.map_err(outdated)?;
@@ -23,13 +26,37 @@ pub(crate) fn host_list(nodes: &[Node]) -> String {
     hostlist::compress(&nodes.iter().map(|node| &node.name).collect::<Vec<_>>())
 }
 
-/// A number of the agent's GPUs, such as `gpu:a100:2`. Empty if the agent has none.
-pub(crate) fn gres(node: &Node, count: u64) -> String {
-    match node.features.iter().find_map(|feature| feature.strip_prefix("gpu_model=")) {
-        _ if node.total.gpus == 0 => String::new(),
-        Some(model) => format!("gpu:{model}:{count}"),
-        None => format!("gpu:{count}"),
-    }
+/// The agent's attributes as `--constraint` takes them. One that only says yes is a plain feature.
+pub(crate) fn features(node: &Node) -> String {
+    let listed = node.features.iter().filter(|feature| node.total.gpus == 0 || !feature.starts_with(GPU_MODEL));
+    let names = listed.map(|feature| match feature.split_once('=') {
+        Some((name, value)) if ["yes", "true"].iter().any(|word| value.eq_ignore_ascii_case(word)) => name,
+        _ => feature.as_str(),
+    });
+    names.collect::<Vec<_>>().join(",")
+}
+
+/// The agent's GPUs and custom resources, such as `gpu:a100:2,nvme:500`.
+pub(crate) fn gres(node: &Node) -> String {
+    generic(node, |(all, _)| all)
+}
+
+/// The part of them that is in use.
+pub(super) fn gres_used(node: &Node) -> String {
+    generic(node, |(_, used)| used)
+}
+
+fn generic(node: &Node, choose: fn((u64, u64)) -> u64) -> String {
+    let model = node.features.iter().find_map(|feature| feature.strip_prefix(GPU_MODEL));
+    let name = model.map_or_else(|| "gpu".to_owned(), |model| format!("gpu:{model}"));
+    let gpus = (node.total.gpus > 0).then_some((&name, (node.total.gpus, node.used.gpus)));
+    let all = gpus.into_iter().chain(node.custom.iter().map(|(name, amounts)| (name, *amounts)));
+    all.map(|(name, amounts)| format!("{name}:{}", choose(amounts))).collect::<Vec<_>>().join(",")
+}
+
+/// The least MiB per cpu that a job gets on these agents if it names no memory.
+pub(crate) fn default_memory(nodes: &[Node]) -> Option<u64> {
+    nodes.iter().filter_map(|node| node.total.mem.checked_div(node.total.cpus)).min()
 }
 
 /// The cpus that a job could get now.
@@ -44,5 +71,27 @@ pub(crate) fn states(node: &Node) -> Vec<&'static str> {
         NodeState::Drained => vec!["idle", "drain"],
         NodeState::Draining => vec![if node.used.cpus < node.total.cpus { "mixed" } else { "allocated" }, "drain"],
         state => vec![state.names()[0]],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use batch_core::listing::Amounts;
+
+    #[test]
+    fn attributes_are_features_and_custom_resources_are_gres() {
+        let node = Node {
+            name: "n1".to_owned(),
+            state: NodeState::Mixed,
+            total: Amounts { cpus: 8, mem: 16000, gpus: 2 },
+            used: Amounts { gpus: 1, ..Amounts::default() },
+            custom: [("nvme".to_owned(), (500, 20))].into(),
+            disk: 0,
+            features: ["big=yes", "fast=True", "gpu_model=a100", "rack=r1", "ssd=no"].map(str::to_owned).into(),
+            since_ms: 0,
+        };
+        assert_eq!(features(&node), "big,fast,rack=r1,ssd=no");
+        assert_eq!([gres(&node), gres_used(&node)], ["gpu:a100:2,nvme:500", "gpu:a100:1,nvme:20"]);
     }
 }

@@ -41,7 +41,7 @@ pub(super) const FIELDS: &[Field<Record>] = &[
     ("Constraints", 19, |line| line.of_job(&line.job.details().features)),
     ("CPUTime", 10, |line| clock(line.job.elapsed() * line.job.amounts().cpus)),
     ("CPUTimeRAW", 10, |line| (line.job.elapsed() * line.job.amounts().cpus).to_string()),
-    ("DerivedExitCode", 15, |line| line.of_job("0:0")),
+    ("DerivedExitCode", 15, |line| line.of_job(line.job.derived_exit())),
     ("Elapsed", 10, |line| clock(line.job.elapsed())),
     ("ElapsedRaw", 10, |line| line.job.elapsed().to_string()),
     ("Eligible", 19, |line| moment(line.job.eligible_ms(), "Unknown")),

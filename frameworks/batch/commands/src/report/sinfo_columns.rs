@@ -2,7 +2,7 @@
 
 use super::{
     layout::{Column, NO_LETTER},
-    nodes::{free_cpus, gres, host_list},
+    nodes::{features, free_cpus, gres, gres_used, host_list},
     notation::{moment, or_null},
 };
 use crate::SLURM_VERSION;
@@ -20,11 +20,11 @@ pub(super) const SIZES: &str = "cdemzX";
 /// All columns, in the order of `%all`. Like Slurm without a configured topology, they count each cpu as a socket.
 pub(super) const COLUMNS: &[Column<Vec<Node>>] = &[
     ('a', "Available", "AVAIL", |_| "up".to_owned()),
-    ('b', "features_act", "ACTIVE_FEATURES", |group| shared(group, |node| or_null(&node.features.join(",")))),
+    ('b', "features_act", "ACTIVE_FEATURES", |group| shared(group, |node| or_null(&features(node)))),
     ('c', "CPUs", "CPUS", |group| least(group, |node| node.total.cpus)),
     ('d', "Disk", "TMP_DISK", |group| least(group, |node| node.disk)),
     ('e', "FreeMem", "FREE_MEM", |group| least(group, |node| node.total.mem.saturating_sub(node.used.mem))),
-    ('f', "Features", "AVAIL_FEATURES", |group| shared(group, |node| or_null(&node.features.join(",")))),
+    ('f', "Features", "AVAIL_FEATURES", |group| shared(group, |node| or_null(&features(node)))),
     ('g', "Groups", "GROUPS", |_| "all".to_owned()),
     ('h', "OverSubscribe", "OVERSUBSCRIBE", |_| "NO".to_owned()),
     ('l', "Time", "TIMELIMIT", |_| "infinite".to_owned()),
@@ -45,7 +45,7 @@ pub(super) const COLUMNS: &[Column<Vec<Node>>] = &[
     ('D', "Nodes", "NODES", |group| group.len().to_string()),
     ('E', "Reason", "REASON", |group| shared(group, |node| node.state.reason().unwrap_or("none").to_owned())),
     ('F', "NodeAIOT", "NODES(A/I/O/T)", |group| node_counts(group).join("/")),
-    ('G', "Gres", "GRES", |group| shared(group, |node| or_null(&gres(node, node.total.gpus)))),
+    ('G', "Gres", "GRES", |group| shared(group, |node| or_null(&gres(node)))),
     ('H', "TimeStamp", "TIMESTAMP", |group| shared(group, down_since)),
     ('I', "PriorityJobFactor", "PRIO_JOB_FACTOR", |_| "1".to_owned()),
     ('L', "DefaultTime", "DEFAULTTIME", |_| "n/a".to_owned()),
@@ -62,7 +62,10 @@ pub(super) const COLUMNS: &[Column<Vec<Node>>] = &[
     ('Y', "Cores", "CORES", |_| "1".to_owned()),
     ('Z', "Threads", "THREADS", |_| "1".to_owned()),
     (NO_LETTER, "AllocMem", "ALLOCMEM", |group| least(group, |node| node.used.mem)),
-    (NO_LETTER, "GresUsed", "GRES_USED", |group| shared(group, |node| or_null(&gres(node, node.used.gpus)))),
+    (NO_LETTER, "Comment", "COMMENT", |_| "(null)".to_owned()),
+    (NO_LETTER, "Extra", "EXTRA", |_| "(null)".to_owned()),
+    (NO_LETTER, "GresUsed", "GRES_USED", |group| shared(group, |node| or_null(&gres_used(node)))),
+    (NO_LETTER, "Port", "PORT", |_| "0".to_owned()),
     (NO_LETTER, "StateComplete", "STATECOMPLETE", |group| shared(group, |node| super::nodes::states(node).join("+"))),
 ];
 

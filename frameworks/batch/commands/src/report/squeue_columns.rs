@@ -13,16 +13,24 @@ use batch_core::{
 
 /// The names of the columns that need a row's details.
 pub(super) const DETAILED: &[&str] = &[
+    "AllocNodes",
+    "AllocSID",
     "Command",
     "Comment",
+    "cpus-per-tres",
     "Dependency",
     "ExcNodes",
     "Feature",
+    "Gres",
+    "mem-per-tres",
     "ReqNodes",
     "StdErr",
     "StdIn",
     "StdOut",
     "system_comment",
+    "tres-per-job",
+    "tres-per-node",
+    "tres-per-task",
     "WorkDir",
 ];
 
@@ -30,7 +38,7 @@ pub(super) const DETAILED: &[&str] = &[
 pub(super) const COLUMNS: &[Column<Entry>] = &[
     ('a', "Account", "ACCOUNT", |job| or_null(job.label("account"))),
     ('b', "tres-per-node", "TRES_PER_NODE", gres),
-    ('c', "MinCpus", "MIN_CPUS", |job| job.cpus_per_task().to_string()),
+    ('c', "MinCpus", "MIN_CPUS", |job| job.least_cpus().to_string()),
     ('d', "MinTmpDisk", "MIN_TMP_DISK", |_| "0".to_owned()),
     ('e', "EndTime", "END_TIME", |job| {
         moment(job.expected_end_ms(), if job.row.run.is_some() { "NONE" } else { "N/A" })
@@ -82,30 +90,77 @@ pub(super) const COLUMNS: &[Column<Entry>] = &[
     ('X', "CoreSpec", "CORE_SPEC", |_| "N/A".to_owned()),
     ('Y', "SchedNodes", "SCHEDNODES", |_| "(null)".to_owned()),
     ('Z', "WorkDir", "WORK_DIR", |job| or_null(&job.details().directory)),
+    (NO_LETTER, "AccrueTime", "ACCRUE_TIME", |job| moment(job.accrued_ms(), "N/A")),
+    (NO_LETTER, "admin_comment", "ADMIN_COMMENT", |_| "(null)".to_owned()),
+    (NO_LETTER, "AllocNodes", "ALLOC_NODES", |job| job.submitter().0.to_owned()),
+    (NO_LETTER, "AllocSID", "ALLOC_SID", |job| job.submitter().1.to_owned()),
+    (NO_LETTER, "AssocID", "ASSOC_ID", |_| "0".to_owned()),
     (NO_LETTER, "BatchFlag", "BATCH_FLAG", |job| u8::from(job.request.script).to_string()),
+    (NO_LETTER, "BoardsPerNode", "BOARDS_PER_NODE", |_| "0".to_owned()),
+    (NO_LETTER, "BurstBuffer", "BURST_BUFFER", |_| "(null)".to_owned()),
+    (NO_LETTER, "BurstBufferState", "BURST_BUFFER_STATE", |_| "(null)".to_owned()),
     (NO_LETTER, "Cluster", "CLUSTER", |_| CLUSTER.to_owned()),
+    (NO_LETTER, "ClusterFeature", "CLUSTER_FEATURES", |_| "(null)".to_owned()),
+    (NO_LETTER, "Container", "CONTAINER", |_| "(null)".to_owned()),
     (NO_LETTER, "cpus-per-task", "CPUS_PER_TASK", |job| job.cpus_per_task().to_string()),
+    (NO_LETTER, "cpus-per-tres", "CPUS_PER_TRES", |job| gpu_option(job, "cpus-per-gpu")),
     (NO_LETTER, "Deadline", "DEADLINE", |_| "N/A".to_owned()),
+    (NO_LETTER, "DelayBoot", "DELAY_BOOT", |_| "0:00".to_owned()),
+    (NO_LETTER, "DerivedEC", "DERIVED_EC", |job| job.derived_status().to_string()),
     (NO_LETTER, "EligibleTime", "ELIGIBLE_TIME", |job| moment(job.eligible_ms(), "N/A")),
     (NO_LETTER, "exit_code", "EXIT_CODE", |job| job.wait_status().to_string()),
     (NO_LETTER, "Gres", "TRES_PER_NODE", gres),
+    (NO_LETTER, "HetJobID", "HET_JOB_ID", |_| "N/A".to_owned()),
+    (NO_LETTER, "HetJobIDSet", "HET_JOB_ID_SET", |_| "N/A".to_owned()),
+    (NO_LETTER, "HetJobOffset", "HET_JOB_OFFSET", |_| "N/A".to_owned()),
+    (NO_LETTER, "LastSchedEval", "LAST_SCHED_EVAL", |job| moment(Some(job.evaluated_ms()), "N/A")),
+    (NO_LETTER, "MaxCPUs", "MAX_CPUS", |job| job.amounts().cpus.to_string()),
+    (NO_LETTER, "MaxNodes", "MAX_NODES", |job| job.most_nodes().to_string()),
+    (NO_LETTER, "MCSLabel", "MCSLABEL", |_| "(null)".to_owned()),
+    (NO_LETTER, "mem-per-tres", "MEM_PER_TRES", |job| gpu_option(job, "mem-per-gpu")),
+    (NO_LETTER, "MinTime", "TIME_MIN", |_| "0:00".to_owned()),
+    (NO_LETTER, "Network", "NETWORK", |_| "(null)".to_owned()),
     (NO_LETTER, "Nodes", "NODELIST", Entry::host_list),
+    (NO_LETTER, "NTPerBoard", "NTASKS_PER_BOARD", |_| "0".to_owned()),
+    (NO_LETTER, "NTPerCore", "NTASKS_PER_CORE", |_| "N/A".to_owned()),
+    (NO_LETTER, "NTPerNode", "NTASKS_PER_NODE", |job| job.request.tasks_per_node.unwrap_or(0).to_string()),
+    (NO_LETTER, "NTPerSocket", "NTASKS_PER_SOCKET", |_| "N/A".to_owned()),
     (NO_LETTER, "NumTasks", "TASKS", |job| job.request.tasks.to_string()),
+    (NO_LETTER, "Origin", "ORIGIN", |_| "NA".to_owned()),
+    (NO_LETTER, "OriginRaw", "ORIGIN_RAW", |_| "NA".to_owned()),
     (NO_LETTER, "PendingTime", "PENDING_TIME", |job| job.waited().to_string()),
+    (NO_LETTER, "PreemptTime", "PREEMPT_TIME", |_| "N/A".to_owned()),
+    (NO_LETTER, "Prefer", "PREFER", |_| "(null)".to_owned()),
+    (NO_LETTER, "Profile", "PROFILE", |_| "NotSet".to_owned()),
+    (NO_LETTER, "Reboot", "REBOOT", |_| "0".to_owned()),
+    (NO_LETTER, "ReqSwitch", "REQ_SWITCH", |_| "0".to_owned()),
     (NO_LETTER, "Requeue", "REQUEUE", |job| u8::from(job.request.requeue).to_string()),
+    (NO_LETTER, "ResizeTime", "RESIZE_TIME", |_| "N/A".to_owned()),
     (NO_LETTER, "RestartCnt", "RESTART_COUNT", |job| job.row.restarts.to_string()),
+    (NO_LETTER, "SiblingsActive", "ACTIVE_SIBLINGS", |_| "NA".to_owned()),
+    (NO_LETTER, "SiblingsActiveRaw", "ACTIVE_SIBLINGS_RAW", |_| "NA".to_owned()),
+    (NO_LETTER, "SiblingsViable", "VIABLE_SIBLINGS", |_| "NA".to_owned()),
+    (NO_LETTER, "SiblingsViableRaw", "VIALBLE_SIBLINGS_RAW", |_| "NA".to_owned()),
+    (NO_LETTER, "SPerBoard", "SOCKETS_PER_BOARD", |_| "0".to_owned()),
     (NO_LETTER, "StdErr", "STDERR", |job| or_null(&job.details().error)),
     (NO_LETTER, "StdIn", "STDIN", |job| or_null(&job.details().input)),
     (NO_LETTER, "StdOut", "STDOUT", |job| or_null(&job.details().output)),
     (NO_LETTER, "system_comment", "SYSTEM_COMMENT", |job| or_null(&job.details().explanation)),
     (NO_LETTER, "tres", "TRES_ALLOC", Entry::tres),
     (NO_LETTER, "tres-alloc", "TRES_ALLOC", Entry::tres),
-    (NO_LETTER, "tres-per-job", "TRES_PER_JOB", |_| "N/A".to_owned()),
-    (NO_LETTER, "tres-per-task", "TRES_PER_TASK", |_| "N/A".to_owned()),
+    (NO_LETTER, "tres-bind", "TRES_BIND", |_| "N/A".to_owned()),
+    (NO_LETTER, "tres-freq", "TRES_FREQ", |_| "N/A".to_owned()),
+    (NO_LETTER, "tres-per-job", "TRES_PER_JOB", |job| gpu_option(job, "gpus")),
+    (NO_LETTER, "tres-per-socket", "TRES_PER_SOCKET", |_| "N/A".to_owned()),
+    (NO_LETTER, "tres-per-task", "TRES_PER_TASK", |job| gpu_option(job, "gpus-per-task")),
 ];
 
 fn gres(job: &Entry) -> String {
     job.gres().unwrap_or_else(|| "N/A".to_owned())
+}
+
+fn gpu_option(job: &Entry, name: &str) -> String {
+    job.gpu_option(name).unwrap_or_else(|| "N/A".to_owned())
 }
 
 fn hosts_or_reason(job: &Entry) -> String {

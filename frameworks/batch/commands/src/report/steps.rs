@@ -10,7 +10,7 @@ use crate::{BatchClient, Failure};
 use batch_core::{
     Consumed, Outcome,
     listing::{Amounts, Run, Selection, State},
-    slurm::StepRecord,
+    slurm::{CLUSTER, StepRecord},
     spec::Array,
 };
 use std::collections::BTreeSet;
@@ -30,8 +30,13 @@ const COLUMNS: &[Column<StepEntry>] = &[
     ('S', "StartTime", "START_TIME", |step| moment(step.entry.row.start_ms, "N/A")),
     ('u', "UserName", "USER", |step| step.entry.request.user.clone()),
     ('U', "UserID", "UID", |step| step.entry.owner().uid.to_string()),
-    (NO_LETTER, "JobID", "JOBID", |step| step.entry.number().to_string()),
-    (NO_LETTER, "NumCPUs", "CPUS", |step| step.entry.amounts().cpus.to_string()),
+    (NO_LETTER, "ArrayJobID", "ARRAY_JOB_ID", |step| {
+        step.entry.index().map_or(0, |_| step.entry.row.job.0).to_string()
+    }),
+    (NO_LETTER, "ArrayTaskID", "ARRAY_TASK_ID", |step| step.entry.indices().unwrap_or_else(|| "N/A".to_owned())),
+    (NO_LETTER, "Cluster", "CLUSTER", |_| CLUSTER.to_owned()),
+    (NO_LETTER, "JobID", "JOB_ID", |step| step.entry.number().to_string()),
+    (NO_LETTER, "NumCPUs", "NUM_CPUS", |step| step.entry.amounts().cpus.to_string()),
     (NO_LETTER, "StepState", "STATE", |step| step.entry.row.state.name().to_owned()),
 ];
 

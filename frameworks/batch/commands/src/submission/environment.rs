@@ -146,7 +146,8 @@ fn for_slurm(spec: &Spec, options: &JobOptions, own: &Variables) -> Result<Varia
     ]);
     if let Some(given) = options.last_of(&["mem", "mem-per-cpu", "mem-per-gpu"]) {
         let per = given.name.strip_prefix("mem-per-").unwrap_or("node").to_ascii_uppercase();
-        variables.insert(format!("SLURM_MEM_PER_{per}"), given.parse::<Mebibytes>()?.0.ceil().to_string());
+        let amount = Some(given.parse::<Mebibytes>()?.0.ceil()).filter(|amount| *amount > 0.0);
+        variables.extend(amount.map(|amount| (format!("SLURM_MEM_PER_{per}"), amount.to_string())));
     }
     variables.extend(facts.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
     Ok(variables)

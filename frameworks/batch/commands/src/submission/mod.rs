@@ -5,6 +5,7 @@ mod amounts;
 mod environment;
 mod files;
 mod settings;
+mod shown;
 
 pub(crate) use agents::hosts;
 pub(crate) use amounts::GpuRequest;

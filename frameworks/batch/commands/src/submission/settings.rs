@@ -1,6 +1,6 @@
 //! The options that describe a job, apart from its resources and environment.
 
-use super::{agents, whoami};
+use super::{agents, shown, whoami};
 use crate::{
     Failure, JobOptions,
     options::{
@@ -53,8 +53,8 @@ pub(super) fn add_slurm(spec: &mut Spec, options: &JobOptions, program: Option<&
         ["partition", "account", "qos", "comment", "wckey"].map(|name| (name, options.text(name).map(str::to_owned)));
     let path = program.and_then(|program| std::path::absolute(program).ok()).filter(|path| path.is_file());
     let command = path.map(|path| path.display().to_string()).or(program.filter(|_| spec.script.is_none()).cloned());
-    let labels =
-        labels.into_iter().chain([("command", command)]).filter_map(|(name, text)| Some((name.to_owned(), text?)));
+    let labels = labels.into_iter().chain([("command", command)]).chain(shown::labels(options));
+    let labels = labels.filter_map(|(name, text)| Some((name.to_owned(), text?)));
     let file = |name| {
         options.text(name).map(|path| if path.eq_ignore_ascii_case("none") { "/dev/null" } else { path }.to_owned())
     };

@@ -3,13 +3,32 @@
 use super::{Amounts, Details, Request, Run};
 use crate::{
     Element, Job, Outcome, Phase, Rank, Spec,
-    slurm::{Memory, hostlist},
+    slurm::{Memory, StepRecord, hostlist},
     waiting::Standing,
 };
+use proto_types::{AgentInfo, ResourceName};
 use std::collections::BTreeMap;
 
 /// Slurm names the files of an array's pending rest with this index.
 const NO_INDEX: u32 = 0xffff_fffe;
+
+/// The least MiB that any agent has, in all and per cpu.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct LeastMemory {
+    per_node: u64,
+    per_cpu: u64,
+}
+
+impl LeastMemory {
+    pub(super) fn of(agents: &[&AgentInfo]) -> Self {
+        let milli = |agent: &AgentInfo, name| agent.resources.scalar(&name).milli();
+        let sizes = agents.iter().map(|agent| (milli(agent, ResourceName::Mem), milli(agent, ResourceName::Cpus)));
+        Self {
+            per_node: sizes.clone().map(|(mem, _)| mem / 1000).min().unwrap_or(0),
+            per_cpu: sizes.filter_map(|(mem, cpus)| mem.checked_div(cpus)).min().unwrap_or(0),
+        }
+    }
+}
 
 /// The resources of a number of tasks, rounded up.
 fn amounts(spec: &Spec, tasks: u32) -> Amounts {
@@ -17,7 +36,7 @@ fn amounts(spec: &Spec, tasks: u32) -> Amounts {
     Amounts { cpus, mem, gpus }
 }
 
-pub(super) fn request(job: &Job) -> Request {
+pub(super) fn request(job: &Job, least: LeastMemory) -> Request {
     let (spec, tasks) = (&job.spec, job.spec.tasks());
     let nodes = spec.nodes.unwrap_or_else(|| tasks.div_ceil(spec.tasks_per_node.unwrap_or(tasks).max(1)));
     let (mut total, memory) = (amounts(spec, tasks), spec.slurm.as_ref().map(|slurm| slurm.memory));
@@ -32,9 +51,16 @@ pub(super) fn request(job: &Job) -> Request {
         priority: spec.priority,
         time_limit_seconds: spec.time_limit_seconds,
         nodes,
+        nodes_max: spec.slurm.as_ref().and_then(|slurm| slurm.nodes_max),
         tasks,
+        tasks_per_node: spec.tasks_per_node,
         total,
-        mem_per_cpu: memory == Some(Memory::PerTask),
+        expected_mem: match memory {
+            Some(Memory::Share) => least.per_cpu.saturating_mul(total.cpus),
+            Some(Memory::All) => least.per_node.saturating_mul(nodes.into()),
+            Some(Memory::PerTask | Memory::PerNode(_)) | None => 0,
+        },
+        mem_per_cpu: matches!(memory, Some(Memory::PerTask | Memory::Share)),
         exclusive: spec.exclusive,
         script: spec.script.is_some(),
         requeue: spec.requeue,
@@ -68,6 +94,7 @@ pub(super) fn run(job: &Job, element: &Element, with_steps: bool) -> Run {
         ending: if let Phase::Active { ending } = element.phase { ending } else { None },
         exit_code: exited.map_or(0, |end| end.exit_code.unwrap_or((end.outcome == Outcome::Failed).into())),
         signal: end.and_then(|end| end.signal).unwrap_or(0),
+        step_status: element.steps.iter().map(StepRecord::wait_status).max().unwrap_or(0),
         consumed: end.and(element.consumed),
         steps: if with_steps { element.steps.clone() } else { Vec::new() },
     }
@@ -87,6 +114,8 @@ pub(super) fn details(job: &Job, index: Option<u32>, element: Option<&Element>, 
         match (hosts, text.strip_prefix("hostname!=").filter(|host| !host.contains('|'))) {
             (Some(hosts), _) => required.push(hostlist::compress(&hosts)),
             (None, Some(host)) => excluded.push(host.to_owned()),
+            // This one comes from a request for GPUs.
+            (None, None) if text.starts_with("!gpu_model|") => {}
             (None, None) => features.push(text.clone()),
         }
     }
@@ -101,11 +130,19 @@ pub(super) fn details(job: &Job, index: Option<u32>, element: Option<&Element>, 
         output: spec.output.as_ref().map(file).unwrap_or_default(),
         error: spec.error.as_ref().or(spec.output.as_ref()).map(file).unwrap_or_default(),
         dependency: job.obstacle().map(|_| unmet_dependencies(job)).unwrap_or_default(),
-        features: features.join("&"),
+        features: spec.label("constraint").map_or_else(|| all_of(&features), str::to_owned),
         required: required.join(","),
         excluded: hostlist::compress(&excluded),
         explanation,
+        labels: spec.slurm.as_ref().map(|slurm| slurm.labels.clone()).unwrap_or_default(),
     }
+}
+
+/// Conditions as `--constraint` joins them.
+fn all_of(conditions: &[String]) -> String {
+    let grouped =
+        |one: &String| if conditions.len() > 1 && one.contains('|') { format!("({one})") } else { one.clone() };
+    conditions.iter().map(grouped).collect::<Vec<_>>().join("&")
 }
 
 fn unmet_dependencies(job: &Job) -> String {

@@ -2,6 +2,7 @@
 
 use super::Amounts;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// An agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,6 +15,9 @@ pub struct Node {
     pub total: Amounts,
     /// The resources that tasks of any framework use.
     pub used: Amounts,
+    /// Its custom resources by name: the whole amount, and the part in use.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub custom: BTreeMap<String, (u64, u64)>,
     /// Its disk in MiB.
     pub disk: u64,
     /// Its attributes as `NAME=VALUE`, which is how `--constraint` takes them.

@@ -56,11 +56,20 @@ pub struct Request {
     pub time_limit_seconds: Option<u64>,
     /// The least number of agents.
     pub nodes: u32,
+    /// The most agents, if the job takes a range.
+    #[serde(skip_serializing_if = "is_default")]
+    pub nodes_max: Option<u32>,
     /// The number of tasks.
     pub tasks: u32,
+    /// The most tasks on one agent. Unlimited if none.
+    #[serde(skip_serializing_if = "is_default")]
+    pub tasks_per_node: Option<u32>,
     /// The sum over all tasks and agents. The memory is 0 if it depends on the agents.
     pub total: Amounts,
-    /// Whether the memory was requested per cpu instead of per agent.
+    /// If the memory depends on the agents: the MiB in all that the job would get on those that give it the least.
+    #[serde(skip_serializing_if = "is_default")]
+    pub expected_mem: u64,
+    /// Whether the memory is counted per cpu instead of per agent.
     #[serde(skip_serializing_if = "is_default")]
     pub mem_per_cpu: bool,
     /// Whether the job needs its agents for itself.
@@ -146,6 +155,9 @@ pub struct Run {
     /// The signal that ended it, or 0.
     #[serde(skip_serializing_if = "is_default")]
     pub signal: i32,
+    /// The highest [`StepRecord::wait_status`] of its steps.
+    #[serde(skip_serializing_if = "is_default")]
+    pub step_status: i32,
     /// Its usage. None until it has ended, and on agents without cgroups.
     #[serde(skip_serializing_if = "is_default")]
     pub consumed: Option<Consumed>,
@@ -180,6 +192,9 @@ pub struct Details {
     pub excluded: String,
     /// Why it waits, with numbers, or why it ended.
     pub explanation: String,
+    /// The job's [`crate::slurm::Slurm::labels`].
+    #[serde(skip_serializing_if = "is_default")]
+    pub labels: BTreeMap<String, String>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

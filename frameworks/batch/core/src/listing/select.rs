@@ -23,6 +23,7 @@ struct Lister<'a> {
     view: &'a View,
     selection: &'a Selection,
     agents: &'a [&'a AgentInfo],
+    least_memory: describe::LeastMemory,
     now: Now,
     /// Why jobs of each shape could not start even on empty agents.
     misfits: BTreeMap<&'a Shape, Option<Reason>>,
@@ -44,8 +45,16 @@ impl View {
         now: Now,
     ) -> Result<Listing, TooManyRows> {
         let listing = Listing { now_ms: now.wall.0, ..Listing::default() };
-        let mut lister =
-            Lister { view: self, selection, agents, now, misfits: BTreeMap::new(), explanation: None, listing };
+        let mut lister = Lister {
+            view: self,
+            selection,
+            agents,
+            least_memory: describe::LeastMemory::of(agents),
+            now,
+            misfits: BTreeMap::new(),
+            explanation: None,
+            listing,
+        };
         if selection.jobs.is_empty() {
             self.jobs.values().filter(|job| caller.sees(self, job)).try_for_each(|job| lister.add_job(job, None))?;
         }
@@ -105,7 +114,7 @@ impl<'a> Lister<'a> {
 
     fn add_row(&mut self, job: &'a Job, indices: &[u32], element: Option<&Element>) {
         if self.listing.rows.last().is_none_or(|row| row.job != job.id) {
-            let request = describe::request(job);
+            let request = describe::request(job, self.least_memory);
             if self.listing.requests.last() != Some(&request) {
                 self.listing.requests.push(request);
             }

@@ -14,8 +14,8 @@ pub const PARTITION: &str = "main";
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Slurm {
-    /// Texts that are only shown, by option name: `partition`, `account`, `qos`, `comment`, `wckey`, and `command` for the
-    /// path of the script.
+    /// Texts that are only shown, by option name: `partition`, `account`, `qos`, `comment`, `wckey`, `constraint` and the
+    /// options for GPUs. `command` is the path of the script, and `alloc-node` the submitter's `HOST:SESSION`.
     pub labels: BTreeMap<String, String>,
     /// How its memory is determined.
     pub memory: Memory,

@@ -33,6 +33,14 @@ pub struct StepRecord {
     pub result: Option<StepResult>,
 }
 
+impl StepRecord {
+    /// Its exit code and signal as `wait` combines them. 0 without a result.
+    #[must_use]
+    pub fn wait_status(&self) -> i32 {
+        self.result.map_or(0, |result| if result.signal == 0 { (result.exit_code & 0xff) << 8 } else { result.signal })
+    }
+}
+
 /// How a step ended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

@@ -1,6 +1,6 @@
 //! The variables that describe a running job. The commands add those that repeat the user's options.
 
-use super::{CLUSTER, PARTITION};
+use super::{CLUSTER, Memory, PARTITION};
 use crate::{Element, Job, Rank};
 use access::token;
 use std::collections::BTreeMap;
@@ -75,6 +75,10 @@ impl Job {
         own.extend(end.map(|end| ("SLURM_JOB_END_TIME", end.to_string())));
         own.extend((element.restarts() > 0).then(|| ("SLURM_RESTART_COUNT", element.restarts().to_string())));
         own.extend((self.spec.cpus >= 1.0).then(|| ("PROFFER_CPUS_PER_TASK", self.spec.cpus.floor().to_string())));
+        if self.spec.slurm.as_ref().is_some_and(|slurm| slurm.memory == Memory::Share) {
+            let least = ranks.iter().filter_map(|rank| rank.mem.checked_div(rank.capacity().cpus)).min();
+            own.extend(least.filter(|mem| *mem > 0).map(|mem| ("SLURM_MEM_PER_CPU", mem.to_string())));
+        }
         let twice =
             |(name, value): (&str, String)| ["PROFFER_", "SLURM_"].map(|one| (format!("{one}{name}"), value.clone()));
         shared

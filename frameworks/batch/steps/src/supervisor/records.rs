@@ -46,10 +46,14 @@ pub(super) fn now_ms() -> u64 {
 }
 
 impl Records {
-    /// Adds a step. If there are too many, the oldest that has ended makes room.
+    /// Adds a step. If there are too many, the oldest that has ended makes room. The worst failure stays, because it is
+    /// the job's derived exit code.
     pub(super) fn begin(&mut self, wish: &Wish, grant: &Grant) {
         if self.steps.len() == STEPS_MAX {
-            let oldest = self.steps.values().find(|step| step.end_ms.is_some()).map(|step| step.number);
+            let failed = self.steps.values().filter(|step| step.wait_status() != 0);
+            let worst = failed.max_by_key(|step| step.wait_status()).map(|step| step.number);
+            let mut ended = self.steps.values().filter(|step| step.end_ms.is_some()).map(|step| step.number);
+            let oldest = ended.find(|number| Some(*number) != worst);
             let Some(oldest) = oldest else { return };
             self.steps.remove(&oldest);
         }
@@ -139,14 +143,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn running_steps_are_kept_and_the_oldest_ended_ones_make_room() {
+    fn running_steps_and_the_worst_failure_are_kept_and_the_oldest_ended_ones_make_room() {
         let mut records = Records::default();
         for step in 0..=STEPS_MAX as u32 {
             records.begin(&Wish::default(), &Grant { step, shares: Vec::new() });
             if step > 0 {
-                records.end(step, None);
+                records.end(step, Some(StepResult { exit_code: (step == 1).into(), ..StepResult::default() }));
             }
         }
-        assert_eq!((records.steps.len(), records.steps.keys().take(2).collect()), (STEPS_MAX, vec![&0, &2]));
+        assert_eq!((records.steps.len(), records.steps.keys().take(3).collect()), (STEPS_MAX, vec![&0, &1, &3]));
     }
 }
