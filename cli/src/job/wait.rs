@@ -3,7 +3,7 @@
 use super::target::find_job;
 use crate::interrupts::Interrupts;
 use anyhow::Result;
-use batch_commands::{BatchClient, BatchOption};
+use batch_commands::{BatchClient, BatchOption, with_reasons};
 use batch_core::{End, JobDetail, JobId};
 use clap::Args;
 use std::{process::ExitCode, time::Duration};
@@ -30,6 +30,10 @@ pub(super) async fn run(Options { batch, job }: Options) -> Result<ExitCode> {
 
 /// Waits until a job is over. Ctrl-C ends the waiting, not the job.
 pub(super) async fn until_over(client: &BatchClient, job: JobId) -> Result<ExitCode> {
+    with_reasons(client, job, Some("proffer"), Box::pin(watch(client, job))).await
+}
+
+async fn watch(client: &BatchClient, job: JobId) -> Result<ExitCode> {
     let mut interrupts = Interrupts::listen()?;
     let (mut seen, mut away) = (false, false);
     loop {

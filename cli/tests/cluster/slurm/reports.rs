@@ -194,6 +194,23 @@ fn jobs_show_their_default_memory_their_options_and_their_worst_step() {
 }
 
 #[test]
+fn a_terminal_is_told_why_a_job_does_not_start() {
+    check(
+        r#"terminal() { python3 -c 'import pty, sys; pty.spawn(sys.argv[2:])' "$@" >"$1" & }
+        terminal first sbatch --wait --hold --wrap true
+        await 1 squeue -h -o %i
+        terminal second srun --dependency afterany:1 true
+        terminal third proffer job wait 1
+        await 3 eval 'cat first second third | grep -c pending'
+        scontrol release 1; wait
+        grep -ho -m 1 '.* is pending ([A-Za-z]*): [a-z ]*' first second third"#,
+        "sbatch: job 1 is pending (JobHeldUser): it is held
+        srun: job 2 is pending (Dependency): waiting until job
+        proffer: job 1 is pending (JobHeldUser): it is held",
+    );
+}
+
+#[test]
 fn mistakes_have_slurms_exit_codes_and_change_nothing() {
     check(
         r#"sbatch -Q -H --wrap true

@@ -12,11 +12,13 @@ mod launch;
 mod options;
 mod report;
 mod submission;
+mod waiting;
 
 pub use client::{BatchClient, BatchOption, Refusal};
 pub use failure::Failure;
 pub use options::JobOptions;
 pub use submission::Submission;
+pub use waiting::with_reasons;
 
 use batch_steps::links::{COMMANDS, REMOTE_SHELL};
 use std::{ffi::OsString, path::Path, process::ExitCode};

@@ -1,6 +1,6 @@
 //! Jobs that last as long as the `srun` or `salloc` that has asked for them.
 
-use crate::{BatchClient, Failure, JobOptions, Submission, options::Tool};
+use crate::{BatchClient, Failure, JobOptions, Submission, options::Tool, with_reasons};
 use batch_core::{JobId, Progress, slurm::Variables};
 use batch_steps::{Allocation, control::Hold, inherited};
 use reqwest::Method;
@@ -50,8 +50,10 @@ pub(super) async fn allocate(tool: Tool, options: JobOptions, words: &[String]) 
             eprintln!("{command}: job {id} {text}");
         }
     };
+    let speaker = (!job.options.has("quiet")).then_some(command);
+    let taken = with_reasons(&client, id, speaker, take(&client, id, say));
     let held = tokio::select! {
-        held = timeout(patience, take(&client, id, say)) => held.unwrap_or_else(|_| Err(failed("Requested nodes are busy".to_owned()))),
+        held = timeout(patience, taken) => held.unwrap_or_else(|_| Err(failed("Requested nodes are busy".to_owned()))),
         () = interrupted => Err(Failure::Other(format!("Job allocation {id} has been revoked"))),
     };
     if held.is_err() {

@@ -1,6 +1,6 @@
 //! `sbatch`.
 
-use crate::{BatchClient, Failure, Submission, failure::print, options::Tool};
+use crate::{BatchClient, Failure, Submission, failure::print, options::Tool, with_reasons};
 use batch_core::{Progress, spec::SCRIPT_BYTES_MAX};
 use batch_steps::inherited;
 use std::{
@@ -29,8 +29,9 @@ pub(crate) async fn sbatch(arguments: &[String]) -> Result<i32, Failure> {
     } else if !job.options.has("quiet") {
         print(&format!("Submitted batch job {id}\n"))?;
     }
+    let speaker = (!job.options.has("quiet")).then_some("sbatch");
     if job.options.has("wait")
-        && let Progress::Over { exit_code, .. } = client.wait(id, "over").await?
+        && let Progress::Over { exit_code, .. } = with_reasons(&client, id, speaker, client.wait(id, "over")).await?
     {
         return Ok(exit_code);
     }
