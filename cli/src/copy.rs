@@ -7,6 +7,7 @@ use crate::{
     },
     interrupts::Interrupts,
     master_option::MasterOption,
+    reading::Screen,
     usage,
 };
 use agent_executor::{archive, visit::CHUNK_BYTES};
@@ -14,7 +15,9 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 use proffer_proto::v1::exec_start::Action;
 use std::{
-    io::{self, BufReader, BufWriter},
+    fs::{self, File, Permissions},
+    io::{self, BufReader, BufWriter, Seek},
+    os::unix::fs::{FileTypeExt, PermissionsExt},
     path::{Path, PathBuf},
     process::ExitCode,
 };
@@ -26,19 +29,22 @@ const MESSAGES_BYTES_MAX: usize = 64 << 10;
 /// Characters of the longest message that is shown.
 const MESSAGE_CHARACTERS_MAX: usize = 2000;
 
+/// The local path that means standard input or output.
+const STANDARD: &str = "-";
+
 /// What `cp` takes.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  proffer cp /shop/web:/etc/nginx .\n  proffer cp settings.toml web:")]
 pub(crate) struct Options {
     #[command(flatten)]
     master: MasterOption,
-    /// The file or directory to copy: a local path, or TASK:PATH. To copy only a directory's contents, write
+    /// The file or directory to copy: a local path, - for standard input, or TASK:PATH. To copy only a directory's contents, write
     /// DIRECTORY/. as the path.
     ///
     /// TASK is a task, app or job, as in `proffer exec`. A relative PATH starts in the task's working directory. Write
     /// ./ before a local path that has a colon.
     source: String,
-    /// The destination file or directory: a local path, or TASK:PATH.
+    /// The destination file or directory: a local path, - for standard output, or TASK:PATH.
     destination: String,
 }
 
@@ -55,10 +61,11 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let Sides { task, remote, local, is_upload } = sides(&options.source, &options.destination)?;
     let mut operator = options.master.operator();
     let task = running_task(&mut operator, task).await?;
+    let spooled = if is_upload { spool(local, remote)? } else { None };
     let action = if is_upload { Action::CopyIn } else { Action::CopyOut };
     let session = Session::open(&mut operator, &task, action(remote.to_owned())).await?;
     match is_upload {
-        true => upload(session, local.into()).await?,
+        true => upload(session, local.into(), spooled).await?,
         false => download(session, Path::new(remote), local.into()).await?,
     }
     Ok(ExitCode::SUCCESS)
@@ -89,11 +96,35 @@ fn sides<'a>(source: &'a str, destination: &'a str) -> Result<Sides<'a>> {
     Ok(Sides { task, remote, local, is_upload })
 }
 
-async fn upload(mut session: Session, source: PathBuf) -> Result<()> {
+/// Reads standard input or a pipe into a temporary file, because an archive needs the size first. None: it is neither.
+fn spool(source: &str, destination: &str) -> Result<Option<File>> {
+    let unreadable = || format!("cannot read {source}");
+    let mut from: Box<dyn io::Read> = match source {
+        STANDARD if destination == "." || destination.ends_with('/') => {
+            return Err(usage("standard input has no name; write the destination as TASK:FILE"));
+        }
+        STANDARD => Box::new(io::stdin()),
+        _ if fs::metadata(source).is_ok_and(|found| found.file_type().is_fifo()) => {
+            Box::new(File::open(source).with_context(unreadable)?)
+        }
+        _ => return Ok(None),
+    };
+    let mut file = tempfile::tempfile().context("cannot create a temporary file")?;
+    io::copy(&mut from, &mut file).context("cannot copy the input to a temporary file")?;
+    file.set_permissions(Permissions::from_mode(0o644))?;
+    file.rewind()?;
+    Ok(Some(file))
+}
+
+async fn upload(mut session: Session, source: PathBuf, spooled: Option<File>) -> Result<()> {
     let sender = session.sender();
     let packing = spawn_blocking(move || {
         let mut writer = BufWriter::with_capacity(CHUNK_BYTES, sender);
-        let packed = archive::pack(&source, &mut writer, &mut warn);
+        let packed = match spooled {
+            Some(file) if source == Path::new(STANDARD) => archive::pack_file(file, Path::new("stdin"), &mut writer),
+            Some(file) => archive::pack_file(file, Path::new(archive::top(&source)), &mut writer),
+            None => archive::pack(&source, &mut writer, &mut warn),
+        };
         let (sender, _) = writer.into_parts();
         // If the task's side has given up first, it has the reason.
         let failure = packed.err().filter(|_| sender.is_open());
@@ -116,7 +147,10 @@ async fn download(mut session: Session, source: &Path, destination: PathBuf) -> 
     let top = archive::top(source).to_owned();
     let unpacking = spawn_blocking(move || {
         let mut reader = BufReader::with_capacity(CHUNK_BYTES, reader);
-        archive::unpack(&mut reader, &destination, Some(&top), &mut warn)?;
+        match destination.as_os_str() == STANDARD {
+            true => archive::unpack_file(&mut reader, &mut Screen::new())?,
+            false => archive::unpack(&mut reader, &destination, Some(&top), &mut warn)?,
+        }
         io::copy(&mut reader, &mut io::sink())
     });
     let remote = tokio::select! {
@@ -124,7 +158,14 @@ async fn download(mut session: Session, source: &Path, destination: PathBuf) -> 
         () = interrupts.next() => Err(anyhow::anyhow!("the copy was interrupted")),
     };
     // The pipe is closed by now, so an incomplete file is removed.
-    let local = unpacking.await?;
+    let local = tokio::select! {
+        local = unpacking => local?,
+        () = interrupts.next() => {
+            eprintln!("proffer: the copy was interrupted");
+            // Returning would wait for a destination that nobody reads.
+            std::process::exit(kit::exit::FAILED.into())
+        }
+    };
     remote?;
     local.map(drop).map_err(|error| anyhow::anyhow!(printable(&error.to_string())))
 }

@@ -1,6 +1,7 @@
 //! `proffer backup create`.
 
 use super::{
+    destination::Destination,
     file::Writer,
     frameworks::{self, Framework},
 };
@@ -18,23 +19,20 @@ use proffer_proto::{
 use prost::Message;
 use proto_types::wording;
 use reqwest::Method;
-use std::{
-    fs::File,
-    io::BufWriter,
-    path::{Path, PathBuf},
-    process::ExitCode,
-    time::Duration,
-};
+use std::{io::BufWriter, path::PathBuf, process::ExitCode, time::Duration};
 use tempfile::NamedTempFile;
 use tonic::Status;
 
 /// How long the master may be silent between two chunks.
 const PATIENCE: Duration = Duration::from_secs(60);
 
+/// The exit code after Ctrl-C.
+const INTERRUPTED: u8 = 130;
+
 /// What `backup create` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// File to write. It contains the cluster's keys, so only you can read it. An existing file is replaced once the
+    /// File to write, or - for standard output. It contains the cluster's keys, so only you can read it. An existing file is replaced once the
     /// new one is complete.
     #[arg(value_name = "FILE")]
     file: PathBuf,
@@ -48,27 +46,39 @@ pub(crate) struct Options {
 type Draft = Writer<BufWriter<NamedTempFile>>;
 
 pub(super) async fn run(options: Options) -> Result<ExitCode> {
+    // Opening a pipe may block, so signals are caught only afterwards.
+    let destination = Destination::open(&options.file)?;
     let mut interrupts = Interrupts::listen()?;
-    // The draft is removed when its future is dropped.
-    tokio::select! {
-        created = create(&options) => created.map(|()| ExitCode::SUCCESS),
-        () = interrupts.next() => Ok(ExitCode::from(130)),
+    let (draft, parts) = tokio::select! {
+        created = create(&options, &destination) => created?,
+        () = interrupts.next() => return Ok(ExitCode::from(INTERRUPTED)),
+    };
+    let (shown, is_stream) = (options.file.display(), matches!(destination, Destination::Stream(_)));
+    let bytes = tokio::select! {
+        bytes = tokio::task::spawn_blocking(move || destination.deliver(draft)) => bytes?,
+        // Returning would wait for the pipe's reader.
+        () = interrupts.next(), if is_stream => std::process::exit(INTERRUPTED.into()),
+    };
+    let bytes = wording::bytes(bytes.with_context(|| format!("cannot write {shown}"))?);
+    let done = format!("wrote {shown} ({bytes}) with the state of: {}", parts.join(", "));
+    match is_stream {
+        true => eprintln!("{}", kit::printable::lines(&done)),
+        false => output::text(&done)?,
     }
+    Ok(ExitCode::SUCCESS)
 }
 
-async fn create(options: &Options) -> Result<()> {
+/// The complete draft, and the names of its parts. The draft is removed when the future is dropped.
+async fn create(options: &Options, destination: &Destination) -> Result<(NamedTempFile, Vec<String>)> {
     let shown = options.file.display();
-    let path = options.file.canonicalize().unwrap_or_else(|_| options.file.clone());
-    if path.exists() && !path.is_file() {
-        return Err(usage(format!("{shown} is not a regular file; name a file, such as proffer.backup")));
-    }
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let draft = tempfile::Builder::new().prefix(".proffer-backup-").tempfile_in(directory);
-    let draft = draft.map_err(|error| usage(format!("cannot write {shown}: {error}")))?;
+    let draft = destination.draft().map_err(|error| usage(format!("cannot write {shown}: {error}")))?;
     let unwritten = || format!("cannot write {shown}");
     let mut draft = Writer::new(BufWriter::new(draft)).with_context(unwritten)?;
     let mut operator = options.master.operator();
     let mut frameworks = frameworks::find(&mut operator).await?;
+    for name in options.without.iter().filter(|name| frameworks.iter().all(|framework| framework.name != **name)) {
+        eprintln!("warning: --without {name} has no effect, because no framework of this name has stored state");
+    }
     frameworks.retain(|framework| !options.without.contains(&framework.name));
     // The frameworks come first, so that the registry has every agent and reservation that they know.
     for framework in &frameworks {
@@ -77,10 +87,9 @@ async fn create(options: &Options) -> Result<()> {
         draft.add(Content::Framework(state)).with_context(unwritten)?;
     }
     copy_master(&mut operator, &mut draft).await.context("cannot back up the master")?;
-    let bytes = finish(draft, &path, directory).with_context(unwritten)?;
-    let parts: Vec<&str> = ["master"].into_iter().chain(frameworks.iter().map(|one| &*one.name)).collect();
-    output::text(&format!("wrote {shown} ({}) with the state of: {}", wording::bytes(bytes), parts.join(", ")))?;
-    Ok(())
+    let draft = draft.finish().and_then(|draft| draft.into_inner().map_err(std::io::IntoInnerError::into_error));
+    let parts = ["master".to_owned()].into_iter().chain(frameworks.into_iter().map(|one| one.name)).collect();
+    Ok((draft.with_context(unwritten)?, parts))
 }
 
 async fn read_framework(framework: &Framework) -> Result<FrameworkBackup> {
@@ -113,13 +122,4 @@ async fn copy_master(operator: &mut Operator, draft: &mut Draft) -> Result<()> {
             return Ok(());
         }
     }
-}
-
-/// Puts the draft in its place durably, and returns its size.
-fn finish(draft: Draft, path: &Path, directory: &Path) -> Result<u64> {
-    let draft = draft.finish()?.into_inner().map_err(std::io::IntoInnerError::into_error)?;
-    draft.as_file().sync_all()?;
-    let file = draft.persist(path).map_err(|failed| failed.error)?;
-    File::open(directory)?.sync_all()?;
-    Ok(file.metadata()?.len())
 }

@@ -36,7 +36,7 @@ const SILENCE: Duration = Duration::from_secs(2);
 /// What `backup restore` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// A file from `proffer backup create`.
+    /// A file from `proffer backup create`, or - for standard input.
     #[arg(value_name = "FILE")]
     file: PathBuf,
     #[command(flatten)]
@@ -60,10 +60,20 @@ struct Stores {
     frameworks: Vec<(FrameworkRestore, String)>,
 }
 
+/// A backup is read twice, so standard input goes to a temporary file first.
+fn open(path: &std::path::Path) -> std::io::Result<File> {
+    if path.as_os_str() != "-" {
+        return File::open(path);
+    }
+    let mut file = tempfile::tempfile()?;
+    std::io::copy(&mut std::io::stdin(), &mut file)?;
+    file.rewind().map(|()| file)
+}
+
 pub(super) async fn run(options: Options) -> Result<ExitCode> {
     options.places.check()?;
     let refused = |error: anyhow::Error| usage(format!("cannot restore {}: {error:#}", options.file.display()));
-    let mut file = File::open(&options.file).map_err(|error| refused(error.into()))?;
+    let mut file = open(&options.file).map_err(|error| refused(error.into()))?;
     let mut backup = read(&file).map_err(refused)?;
     file.rewind().context("it is read twice, so it must be a regular file").map_err(refused)?;
     let (cluster, created) = (backup.cluster.cluster_id.clone(), kit::moment::show(backup.cluster.created_ms));

@@ -3,13 +3,14 @@
 //! An archive has one file or directory at its top, and each directory is followed by its contents. A top that is called
 //! `.` stands for the contents of a directory.
 
+mod existing;
 mod pack;
 #[cfg(test)]
 mod tests;
 mod unpack;
 
-pub use pack::pack;
-pub use unpack::unpack;
+pub use pack::{pack, pack_file};
+pub use unpack::{unpack, unpack_file};
 
 use std::{ffi::OsStr, io, os::unix::ffi::OsStrExt, path::Path};
 

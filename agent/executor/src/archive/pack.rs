@@ -11,6 +11,9 @@ use std::{
 };
 use tar::{Builder, EntryType, Header};
 
+/// The most bytes of a file that has no size, such as those in `/proc`. It is read into memory.
+const UNSIZED_BYTES_MAX: u64 = 16 << 20;
+
 /// Writes the file or directory at `source`, which may be a link to one. Links inside a directory stay links. `warn`
 /// hears of devices, sockets and pipes, which are left out.
 ///
@@ -28,6 +31,33 @@ pub fn pack(source: &Path, to: &mut dyn Write, warn: &mut dyn FnMut(String)) -> 
     builder.get_mut().flush()
 }
 
+/// Writes an open regular file under this name.
+///
+/// # Errors
+/// As for [`pack`].
+pub fn pack_file(file: File, name: &Path, to: &mut dyn Write) -> io::Result<()> {
+    let mut builder = ManuallyDrop::new(Builder::new(to));
+    add_file(&mut builder, file, name)?;
+    builder.finish()?;
+    builder.get_mut().flush()
+}
+
+fn add_file(builder: &mut Builder<&mut dyn Write>, file: File, name: &Path) -> io::Result<()> {
+    let found = file.metadata()?;
+    let mut header = header(&found, EntryType::Regular);
+    if found.len() > 0 {
+        header.set_size(found.len());
+        return builder.append_data(&mut header, name, Exactly(file.take(found.len())));
+    }
+    let mut content = Vec::new();
+    let size = file.take(UNSIZED_BYTES_MAX + 1).read_to_end(&mut content)? as u64;
+    if size > UNSIZED_BYTES_MAX {
+        return Err(io::Error::other("it claims to be empty, but has more than 16 MiB"));
+    }
+    header.set_size(size);
+    builder.append_data(&mut header, name, content.as_slice())
+}
+
 fn add(
     builder: &mut Builder<&mut dyn Write>,
     path: &Path,
@@ -39,12 +69,7 @@ fn add(
     if found.is_file() {
         // It may have been replaced by a pipe or a device since.
         let file = File::options().read(true).custom_flags(libc::O_NONBLOCK | libc::O_NOCTTY).open(path);
-        let file = file.map_err(unreadable)?;
-        let found = file.metadata().map_err(unreadable)?;
-        let mut header = header(&found, EntryType::Regular);
-        header.set_size(found.len());
-        let added = builder.append_data(&mut header, name, Exactly(file.take(found.len())));
-        added.map_err(|error| cannot("copy", path, error))
+        add_file(builder, file.map_err(unreadable)?, name).map_err(|error| cannot("copy", path, error))
     } else if found.is_symlink() {
         builder.append_link(&mut header(found, EntryType::Symlink), name, fs::read_link(path).map_err(unreadable)?)
     } else if found.is_dir() {

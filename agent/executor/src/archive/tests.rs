@@ -64,6 +64,48 @@ fn a_copy_takes_the_place_of_the_destination_or_goes_inside_it() {
 }
 
 #[test]
+fn a_destination_that_exists_is_written_through() {
+    let home = tempfile::tempdir().unwrap();
+    let at = |path: &str| home.path().join(path);
+    fs::write(at("source"), "new").unwrap();
+    symlink("private", at("link")).unwrap();
+    assert!(copy(&at("source"), &at("link")).unwrap_err().to_string().contains("a file that does not exist"));
+
+    fs::write(at("private"), "").unwrap();
+    fs::set_permissions(at("private"), Permissions::from_mode(0o600)).unwrap();
+    fs::hard_link(at("private"), at("twin")).unwrap();
+    for destination in ["link", "twin"] {
+        fs::write(at("private"), "old and longer").unwrap();
+        copy(&at("source"), &at(destination)).unwrap();
+        assert_eq!(fs::read_to_string(at("private")).unwrap(), "new");
+        assert_eq!(fs::metadata(at(destination)).unwrap().mode() & 0o777, 0o600);
+    }
+    assert!(at("link").is_symlink());
+
+    let pipe = at("pipe");
+    nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).unwrap();
+    let reader = std::thread::spawn(move || fs::read_to_string(pipe).unwrap());
+    copy(&at("source"), &at("pipe")).unwrap();
+    assert_eq!(reader.join().unwrap(), "new");
+    assert_eq!(listed(home.path()), ["link", "pipe", "private", "source", "twin"]);
+}
+
+#[test]
+fn a_file_for_standard_output_is_complete_or_an_error() {
+    let content = |archive: &[u8]| {
+        let mut content = Vec::new();
+        unpack_file(archive, &mut content).map(|()| content)
+    };
+    // Its size is 0, but it has content.
+    let path = Path::new("/proc/self/cmdline");
+    let whole = packed(path);
+    assert_eq!(content(&whole).unwrap(), fs::read(path).unwrap());
+    assert!(content(&whole[..513]).unwrap_err().to_string().contains("interrupted"));
+    let directory = packed(tempfile::tempdir().unwrap().path());
+    assert!(content(&directory).unwrap_err().to_string().contains("only a file"));
+}
+
+#[test]
 fn an_interrupted_copy_leaves_the_old_file() {
     let home = tempfile::tempdir().unwrap();
     let (old, new) = (home.path().join("old"), home.path().join("new"));

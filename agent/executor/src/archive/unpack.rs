@@ -1,9 +1,9 @@
 //! From an archive that is not trusted to files.
 //!
 //! No path of the archive is ever given to the kernel. Each entry is one name in a directory that is already open, and
-//! links are not followed, so nothing can be written outside the destination.
+//! links are not followed, so nothing can be written outside the destination. The destination itself may be a link.
 
-use super::{PERMISSIONS, cannot, left_out};
+use super::{PERMISSIONS, cannot, existing, left_out};
 use nix::{
     errno::Errno,
     fcntl::{AtFlags, OFlag, open, openat, renameat},
@@ -63,6 +63,24 @@ pub fn unpack(
     tree.map(drop).ok_or_else(|| io::Error::other("the archive is empty"))
 }
 
+/// Writes the content of an archive of one file.
+///
+/// # Errors
+/// The archive is incomplete or has a directory, or the content cannot be written.
+pub fn unpack_file(from: impl Read, to: &mut dyn Write) -> io::Result<()> {
+    let allowed = Cell::new(HEADER_BYTES_MAX);
+    let mut archive = Archive::new(Rationed { from, allowed: &allowed });
+    let mut entries = archive.entries()?;
+    let mut entry = entries.next().ok_or_else(|| io::Error::other("the archive is empty"))??;
+    if !entry.header().entry_type().is_file() {
+        let why = io::Error::other("only a file can go to standard output; name a directory as the destination");
+        return Err(cannot("copy", &entry.path()?, why));
+    }
+    allowed.set(entry.size());
+    io::copy(&mut entry, to)?;
+    to.flush()
+}
+
 /// The bytes of an archive, for which an early end is an error.
 struct Rationed<'a, R> {
     from: R,
@@ -117,6 +135,13 @@ impl Tree {
         // A link here would redirect the next copy to the same destination.
         if !(kind.is_dir() || kind.is_file() && name.is_some()) {
             return Err(cannot("copy", &entry.path()?, io::Error::other("it is not a regular file or a directory")));
+        }
+        if kind.is_file()
+            && !destination.is_dir()
+            && let Some(file) = existing::open(destination)?
+        {
+            existing::write(entry, file, destination).map_err(|error| cannot("write", destination, error))?;
+            return Ok(Self { names: names.to_vec(), open: Vec::new() });
         }
         let wants_directory = destination.as_os_str().as_bytes().ends_with(b"/");
         let (parent, name) = match (Directory::named(destination), destination.parent().zip(destination.file_name())) {

@@ -202,6 +202,10 @@ async fn files_make_a_round_trip(scene: &Scene, place: &str) -> Result<()> {
     assert!(fs::read(at("renamed/inner/large"))? == noise());
     assert_eq!(fs::metadata(at("renamed/inner/large"))?.mode() & 0o7777, 0o710);
     assert_eq!(fs::read_link(at("renamed/link"))?, Path::new("/etc/passwd"));
+    let mut upload = scene.command(&["cp", "-", &format!("t:{place}/piped")]);
+    assert!(upload.stdin(fs::File::open(at("sent/inner/large"))?).status().await?.success());
+    let download = scene.command(&["cp", &format!("t:{place}/piped"), "-"]).output().await?;
+    assert!(download.status.success() && download.stdout == noise());
     let missing = scene.site.refusal(&scene.alice, "cp t:no-such missing").await?;
     assert!(missing.contains("in the task: cannot read no-such") && !at("missing").exists(), "{missing}");
     let forbidden = scene.site.refusal(&scene.alice, "cp sent/inner/large t:/").await?;

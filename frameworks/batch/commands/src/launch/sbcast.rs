@@ -11,7 +11,13 @@ use std::os::unix::fs::MetadataExt;
 
 /// Writes standard input to the file `$1`, with the mode `$2`. `$3` is `force` or empty, and `$4` the time of modification
 /// or empty. Agents may share the directory, so each renames its own copy. For the same reason, an equal file is no obstacle.
-const RECEIVE: &str = r#"part=$(mktemp -- "$1.XXXXXX") || exit
+/// A link, pipe or device is written through instead.
+const RECEIVE: &str = r#"if [ -L "$1" ] || { [ -e "$1" ] && [ ! -f "$1" ]; }; then
+    if [ -n "$3" ]; then exec cat >"$1"; fi
+    if [ -f "$1" ] && cmp -s -- - "$1"; then exit; fi
+    echo "sbcast: error: $1: File exists" >&2; exit 1
+fi
+part=$(mktemp -- "$1.XXXXXX") || exit
 trap 'rm -f -- "$part"' EXIT
 cat >"$part" && chmod "$2" -- "$part" && touch -d "${4:-now}" -- "$part" || exit
 if [ -z "$3" ] && [ -e "$1" ] && ! cmp -s -- "$part" "$1"; then echo "sbcast: error: $1: File exists" >&2; exit 1; fi
@@ -65,4 +71,26 @@ pub(crate) async fn sbcast(arguments: &[String]) -> Result<i32, Failure> {
         ..Step::default()
     };
     Ok(step.run(job).await?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::{fs, process::Command};
+
+    #[test]
+    fn a_link_is_written_through_and_only_with_force() {
+        let home = tempfile::tempdir().unwrap();
+        let at = |name: &str| home.path().join(name);
+        fs::write(at("source"), "new").unwrap();
+        fs::write(at("file"), "old").unwrap();
+        std::os::unix::fs::symlink("file", at("link")).unwrap();
+        for (force, is_done, content) in [("", false, "old"), ("force", true, "new"), ("", true, "new")] {
+            let mut shell = Command::new("/bin/sh");
+            shell.args(["-c", RECEIVE, "sbcast"]).arg(at("link")).args(["644", force, ""]);
+            assert_eq!(shell.stdin(fs::File::open(at("source")).unwrap()).status().unwrap().success(), is_done);
+            assert_eq!(fs::read_to_string(at("file")).unwrap(), content);
+            assert!(at("link").is_symlink());
+        }
+    }
 }
