@@ -4,7 +4,10 @@ use crate::{
     master_option::MasterOption,
     output::{Listed, Output},
     reading::Screen,
-    subject::past::{Place, locate_task},
+    subject::{
+        TASKS_HELP,
+        past::{Located, Place, locate},
+    },
 };
 use anyhow::Result;
 use clap::Args;
@@ -23,7 +26,7 @@ pub(crate) struct Options {
     /// Print the file's content instead of listing it.
     #[arg(long)]
     cat: bool,
-    /// The task, by id or name, or as framework/task.
+    #[arg(help = format!("{TASKS_HELP}. Of several tasks, the first one is used"))]
     task: String,
     /// Path in the task's sandbox. Default: the sandbox itself.
     #[arg(default_value = "")]
@@ -50,7 +53,10 @@ impl Listed for v1::FileEntry {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.master.operator();
-    let Place { framework, task, agent } = locate_task(&mut operator, &options.task).await?;
+    let Place { framework, task, agent } = match locate(&mut operator, &options.task).await? {
+        Located::Listed(tasks) => Place::from(tasks.first(&options.task)),
+        Located::Past(place) => place,
+    };
     let wanted = FileWanted { framework, task, agent, path: options.path, offset: 0 };
     if !options.cat {
         let entries = operator.list_files(&wanted).await?;

@@ -3,7 +3,7 @@
 use crate::{
     agent::milliseconds,
     master_option::MasterOption,
-    subject::{find_task, is_over, state_name},
+    subject::{Scope, TASKS_HELP, is_over, missing_task, search_tasks, state_name},
 };
 use anyhow::Result;
 use clap::Args;
@@ -22,16 +22,16 @@ pub(crate) struct Options {
     /// Time between SIGTERM and SIGKILL. Default: the task's own setting.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     grace: Option<Duration>,
-    /// Tasks to kill, by id or name, or as FRAMEWORK/TASK.
-    #[arg(required = true, value_name = "TASK")]
+    #[arg(required = true, value_name = "TASK", help = format!("{TASKS_HELP}. Each name must mean only one running task"))]
     tasks: Vec<String>,
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.master.operator();
     for task in &options.tasks {
-        let found = find_task(&mut operator, task).await?;
-        if is_over(&found) {
+        let tasks = search_tasks(&mut operator, task, Scope::Tasks).await?.ok_or_else(|| missing_task(task))?;
+        let found = tasks.only(task)?;
+        if is_over(found) {
             eprintln!("{}/{} has already ended: {}", found.framework_id, found.id, state_name(found.latest.as_ref()));
             continue;
         }

@@ -1,7 +1,9 @@
 //! Reading what a task writes: each byte once, over interruptions, and with a note where some are missing.
 
+mod lines;
 mod screen;
 
+pub(crate) use lines::Lines;
 pub(crate) use screen::{Screen, Sink};
 
 use proffer_framework::operator::{FileWanted, Operator, OperatorError, v1::FileChunk};

@@ -5,7 +5,7 @@ use crate::{
     master_option::MasterOption,
     output,
     services::{app::describe as describe_app, client::Marathon},
-    subject::{agent_name, find_agent, search_framework, search_task, trust::is_trusted},
+    subject::{Object, Owner, Scope, Tasks, agent_name, look_up, search_tasks, trust::is_trusted},
 };
 use anyhow::{Result, bail};
 use clap::Args;
@@ -24,7 +24,7 @@ pub(crate) struct Options {
     /// Print JSON.
     #[arg(long)]
     json: bool,
-    /// An agent, framework, task, role, app or job, by id or name. Tasks may be written as framework/task.
+    /// An agent, framework, task, role, app, pod or job, by id or name, or as FRAMEWORK/TASK or POD/CONTAINER.
     subject: String,
 }
 
@@ -48,21 +48,16 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 /// Asks about whatever has this name.
 async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
     if subject.starts_with('/')
-        && let Some(explained) = explain_served(operator, subject).await?
+        && let Some(explained) = explain_served(operator, subject, None).await?
     {
         return Ok(explained);
     }
-    if let Some(framework) = search_framework(operator, subject).await? {
-        return Ok(operator.explain_framework(&framework.id).await?.into());
-    }
-    if let Some(agent) = find_agent(&operator.agents().await?, subject)? {
-        return match operator.explain_agent(&agent.id).await {
-            // Masters of earlier versions do not know the question.
-            Err(OperatorError::Refused(Refusal::Invalid { .. })) => {
-                bail!("this master cannot explain agents; `proffer agents` shows the state of {}", agent_name(agent))
-            }
-            answer => Ok(answer?.into()),
-        };
+    match Box::pin(look_up(operator, subject, Scope::All)).await? {
+        Some(Object::Framework(framework)) => return Ok(operator.explain_framework(&framework.id).await?.into()),
+        Some(Object::Agent(agent)) => return explain_agent(operator, &agent).await,
+        Some(Object::Tasks(tasks)) if tasks.is_by_id => return explain_tasks(operator, &tasks, subject).await,
+        // A waiting app or job of this name has no tasks, so its framework is asked first.
+        Some(Object::Tasks(_)) | None => {}
     }
     // The master also knows tasks that are no longer listed.
     match operator.explain_task(subject).await {
@@ -73,18 +68,45 @@ async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
         Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
         answer => return Ok(answer?.into()),
     }
-    if let Some(explained) = explain_served(operator, subject).await? {
+    if let Some(explained) = explain_served(operator, subject, None).await? {
         return Ok(explained);
     }
-    if let Some(task) = search_task(operator, subject).await? {
-        return Ok(operator.explain_task(&format!("{}/{}", task.framework_id, task.id)).await?.into());
+    match search_tasks(operator, subject, Scope::Tasks).await? {
+        Some(tasks) => explain_tasks(operator, &tasks, subject).await,
+        None => bail!("there is no agent, framework, task, role, app or job {subject}"),
     }
-    bail!("there is no agent, framework, task, role, app or job {subject}")
+}
+
+async fn explain_agent(operator: &mut Operator, agent: &v1::AgentRecord) -> Result<Explained> {
+    match operator.explain_agent(&agent.id).await {
+        // Masters of earlier versions do not know the question.
+        Err(OperatorError::Refused(Refusal::Invalid { .. })) => {
+            bail!("this master cannot explain agents; `proffer agents` shows the state of {}", agent_name(agent))
+        }
+        answer => Ok(answer?.into()),
+    }
+}
+
+/// Explains a job, the app or pod of several tasks, or else one task.
+async fn explain_tasks(operator: &mut Operator, tasks: &Tasks, name: &str) -> Result<Explained> {
+    let owner = match &tasks.owner {
+        Owner::Job(number) if tasks.is_open() => Some(number),
+        Owner::App(path) if tasks.current().len() > 1 => Some(path),
+        _ => None,
+    };
+    if let Some(owner) = owner
+        && let Some(explained) = explain_served(operator, owner, Some(&tasks.framework)).await?
+    {
+        return Ok(explained);
+    }
+    Ok(operator.explain_task(&format!("{}/{}", tasks.framework, tasks.first(name).id)).await?.into())
 }
 
 /// Asks the frameworks that serve HTTP about an app or a job. Those that know neither answer with an error.
-async fn explain_served(operator: &mut Operator, subject: &str) -> Result<Option<Explained>> {
-    for url in trusted_urls(operator.frameworks().await?) {
+async fn explain_served(operator: &mut Operator, subject: &str, only: Option<&str>) -> Result<Option<Explained>> {
+    let mut frameworks = operator.frameworks().await?;
+    frameworks.retain(|framework| only.is_none_or(|id| framework.id == id));
+    for url in trusted_urls(frameworks) {
         let Ok(address) = url.parse() else { continue };
         let Ok(marathon) = Marathon::of(vec![address]) else { continue };
         if let Ok(json) = marathon.get(format!("explain/{subject}")).await

@@ -4,7 +4,7 @@ pub(crate) mod session;
 pub(crate) mod target;
 mod terminal;
 
-use crate::master_option::MasterOption;
+use crate::{master_option::MasterOption, subject::TASKS_HELP};
 use agent_executor::visit::CHUNK_BYTES;
 use anyhow::Result;
 use clap::Args;
@@ -28,7 +28,7 @@ pub(crate) struct Options {
     /// Run the command without a terminal.
     #[arg(short = 'T', long)]
     no_tty: bool,
-    /// The task, by id or name, or as framework/task. If you name an app or a job, its first running task is used.
+    #[arg(help = format!("{TASKS_HELP}. Of several tasks, the first running one is used"))]
     task: String,
     /// The program and its arguments.
     #[arg(trailing_var_arg = true, default_value = "sh")]

@@ -11,6 +11,7 @@ mod wait;
 
 pub(crate) use batch_commands::Refusal;
 pub(crate) use show::describe_at as describe;
+pub(crate) use target::Target;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};

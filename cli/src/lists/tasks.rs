@@ -6,11 +6,11 @@ use super::{
 };
 use crate::{
     output::{Listed, ago, amounts, resources},
-    subject::{find_agent, search_framework, state_name},
+    subject::{find_agents, find_framework, state_name},
 };
 use anyhow::Result;
 use clap::Args;
-use proffer_framework::operator::{Operator, TaskFilter, v1};
+use proffer_framework::operator::{Operator, OperatorError, TaskFilter, v1};
 use proto_types::subject::SubjectKind;
 use serde_json::{Value, json};
 use std::process::ExitCode;
@@ -90,12 +90,15 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.list.master.operator();
     let mut filter = TaskFilter { active_only: options.active, ..TaskFilter::default() };
     if !options.framework.is_empty() {
-        let found = search_framework(&mut operator, &options.framework).await?;
-        filter.framework = found.map_or(options.framework, |framework| framework.id);
+        let found = find_framework(&mut operator, &options.framework).await.map(|framework| framework.id);
+        let by_id = TaskFilter { framework: options.framework.clone(), ..TaskFilter::default() };
+        filter.framework = or_hidden(&mut operator, found, &by_id, &options.framework).await?;
     }
     if !options.agent.is_empty() {
-        let found = find_agent(&operator.agents().await?, &options.agent)?.map(|agent| agent.id.clone());
-        filter.agent = found.unwrap_or(options.agent);
+        let found = find_agents(&mut operator, std::slice::from_ref(&options.agent)).await;
+        let found = found.map(|mut agents| agents.pop().unwrap_or_default().id);
+        let by_id = TaskFilter { agent: options.agent.clone(), ..TaskFilter::default() };
+        filter.agent = or_hidden(&mut operator, found, &by_id, &options.agent).await?;
     }
     let (framework_id, agent_id) = (filter.framework.clone(), filter.agent.clone());
     let request = v1::ListUsageRequest { framework_id, agent_id, ..usage::request(SubjectKind::Task) };
@@ -104,4 +107,13 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         Ok(usage::beside(operator, tasks, &request, |task| (&task.framework_id, &task.id)).await)
     };
     show(&options.list, v1::WatchKind::Tasks, fetch).await
+}
+
+/// Users see their own tasks without the agents and frameworks. So an unknown id counts if one of these tasks has it.
+async fn or_hidden(operator: &mut Operator, found: Result<String>, by_id: &TaskFilter, id: &str) -> Result<String> {
+    let is_unknown = found.as_ref().is_err_and(|error| !error.is::<OperatorError>());
+    if is_unknown && operator.tasks(by_id).await.is_ok_and(|tasks| !tasks.is_empty()) {
+        return Ok(id.to_owned());
+    }
+    found
 }

@@ -1,6 +1,6 @@
 //! Showing what a task writes while it writes it.
 
-use crate::reading::{KEEP_MORE, Reader, Screen, Sink, Trouble};
+use crate::reading::{KEEP_MORE, Lines, Reader, Screen, Sink, Trouble};
 use proffer_framework::operator::{FileWanted, Operator, OperatorError};
 use std::{
     io,
@@ -53,7 +53,7 @@ impl Follower {
             path: path.to_owned(),
             offset: 0,
         });
-        let mut lines = Lines { screen: Screen::with_colours(self.sink), prefix: self.prefix.clone(), begun: false };
+        let mut lines = Lines::new(Screen::with_colours(self.sink), self.prefix.clone());
         let (mut over_since, mut complete) = (None, true);
         loop {
             // What is written before the task is over is seen by whoever begins to read after.
@@ -95,34 +95,4 @@ impl Follower {
 /// How long a file may be unreadable after its task is over.
 fn patience(error: &OperatorError) -> Duration {
     if error.is_passing() { PATIENCE } else { PATIENCE_MISSING }
-}
-
-/// Bytes as lines with a prefix; without one they pass as they are.
-struct Lines {
-    screen: Screen,
-    prefix: String,
-    /// Whether a line has begun and not ended.
-    begun: bool,
-}
-
-impl Lines {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        if bytes.is_empty() {
-            return Ok(());
-        }
-        let mut text = Vec::with_capacity(bytes.len() + self.prefix.len());
-        for line in bytes.split_inclusive(|byte| *byte == b'\n') {
-            if !self.begun {
-                text.extend_from_slice(self.prefix.as_bytes());
-            }
-            text.extend_from_slice(line);
-            self.begun = !line.ends_with(b"\n");
-        }
-        self.screen.show(&text)
-    }
-
-    /// Ends a line that the task did not end, where another task's may follow.
-    fn end(&mut self) -> io::Result<()> {
-        if self.begun && !self.prefix.is_empty() { self.screen.show(b"\n") } else { Ok(()) }
-    }
 }

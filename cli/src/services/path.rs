@@ -1,5 +1,6 @@
 //! The ids of apps, pods and groups, as users write them.
 
+use crate::subject::path_of;
 use std::{fmt, str::FromStr};
 
 /// An app, a pod, or a group that is not the root.
@@ -14,7 +15,7 @@ impl FromStr for Id {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        match absolute(text) {
+        match path_of(text) {
             path if path == "/" => Err("give an id, such as /shop/web".to_owned()),
             path => Ok(Self(path)),
         }
@@ -25,14 +26,8 @@ impl FromStr for GroupId {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        Ok(Self(absolute(text)))
+        Ok(Self(path_of(text)))
     }
-}
-
-/// With one slash before each part. What else is wrong the server knows.
-fn absolute(text: &str) -> String {
-    let parts: Vec<&str> = text.split('/').filter(|part| !part.is_empty()).collect();
-    format!("/{}", parts.join("/"))
 }
 
 impl fmt::Display for Id {

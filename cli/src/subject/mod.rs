@@ -1,18 +1,19 @@
-//! Finding what somebody means: agents, frameworks and tasks, by id or name. All commands find them here.
+//! Finding what somebody means: agents, frameworks, tasks, apps, pods and jobs. All commands use [`resolve`].
 
 mod names;
 pub(crate) mod past;
+mod tasks;
 pub(crate) mod trust;
+
+pub(crate) use tasks::{Owner, Tasks, path_of};
 
 use crate::security::own_permissions;
 use access::{Permission, Permissions};
 use anyhow::{Result, bail};
 use names::{Named, matching};
 use proffer_framework::operator::{Operator, TaskFilter, v1};
-use std::{
-    collections::BTreeSet,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
-};
+use proto_types::TaskId;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::time::sleep;
 
 /// How long a task is looked for that agents may know which have not come back to a new leader, and how often.
@@ -21,24 +22,112 @@ const RETRY: Duration = Duration::from_millis(200);
 /// How long an agent takes at most to tell a new leader which tasks are over.
 const TELLING: Duration = Duration::from_secs(1);
 
-/// The task named so: its id or name, alone or behind its framework and a slash. Of several with the same id, the only one
-/// that is active, else the newest.
-pub(crate) async fn find_task(operator: &mut Operator, name: &str) -> Result<v1::TaskRecord> {
-    match search_task(operator, name).await? {
-        Some(task) => Ok(task),
-        None => bail!("there is no task {name}"),
-    }
+/// The help for an argument that names tasks.
+pub(crate) const TASKS_HELP: &str = "A task, app, pod or job, by id or name, or as FRAMEWORK/TASK or POD/CONTAINER";
+
+/// The objects that a command takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    All,
+    Frameworks,
+    Agents,
+    /// Tasks, also by the name of their app, pod or job.
+    Tasks,
+    /// The same, without those that have ended or not started.
+    RunningTasks,
 }
 
-/// The same; none: there is no such task. A new leader learns from the agents which tasks are over: as long as some have not
-/// told it, the task is looked for again.
-pub(crate) async fn search_task(operator: &mut Operator, name: &str) -> Result<Option<v1::TaskRecord>> {
+/// What a name means.
+#[derive(Debug)]
+pub(crate) enum Object {
+    Framework(Box<v1::FrameworkRecord>),
+    Agent(Box<v1::AgentRecord>),
+    Tasks(Box<Tasks>),
+}
+
+/// The master's lists, as far as they were needed.
+#[derive(Debug, Default)]
+struct Lists {
+    frameworks: Vec<v1::FrameworkRecord>,
+    agents: Vec<v1::AgentRecord>,
+    tasks: Vec<v1::TaskRecord>,
+}
+
+/// What a name means; none: nothing.
+///
+/// # Errors
+/// The name fits several objects equally well.
+fn resolve(lists: &Lists, name: &str, scope: Scope) -> Result<Option<Object>> {
+    if matches!(scope, Scope::All | Scope::Frameworks)
+        && let Some(framework) = framework_of(&lists.frameworks, name)?
+    {
+        return Ok(Some(Object::Framework(Box::new(framework))));
+    }
+    if let Some(agent) = agent_of(&lists.agents, name)? {
+        return Ok(Some(Object::Agent(Box::new(agent.clone()))));
+    }
+    Ok(tasks::select(&lists.frameworks, &lists.tasks, name)?.map(|tasks| Object::Tasks(Box::new(tasks))))
+}
+
+/// Fetches the lists of a scope and resolves a name. The long list of all tasks is the last resort.
+pub(crate) async fn look_up(operator: &mut Operator, name: &str, scope: Scope) -> Result<Option<Object>> {
+    let mut lists = Lists::default();
+    if scope != Scope::Agents {
+        lists.frameworks = operator.frameworks().await?;
+    }
+    if matches!(scope, Scope::All | Scope::Agents) {
+        lists.agents = operator.agents().await?;
+    }
+    let found = resolve(&lists, name, scope)?;
+    if found.is_some() || matches!(scope, Scope::Frameworks | Scope::Agents) {
+        return Ok(found);
+    }
+    let id = name.rsplit('/').next().filter(|id| !name.starts_with('/') && id.parse::<TaskId>().is_ok());
+    if let Some(id) = id {
+        lists.tasks = list_tasks(operator, id, scope).await?;
+        let found = resolve(&lists, name, scope)?;
+        if matches!(&found, Some(Object::Tasks(tasks)) if tasks.is_by_id) {
+            return Ok(found);
+        }
+    }
+    lists.tasks = list_tasks(operator, "", scope).await?;
+    resolve(&lists, name, scope)
+}
+
+/// The tasks with this id, or all if it is empty.
+async fn list_tasks(operator: &mut Operator, id: &str, scope: Scope) -> Result<Vec<v1::TaskRecord>> {
+    let active_only = scope == Scope::RunningTasks;
+    let mut tasks = operator.tasks(&TaskFilter { task: id.to_owned(), active_only, ..TaskFilter::default() }).await?;
+    let is_running = |task: &v1::TaskRecord| {
+        let state = task.latest.as_ref().map(v1::TaskStatus::state);
+        matches!(state, Some(v1::TaskState::TaskRunning | v1::TaskState::TaskKilling))
+    };
+    tasks.retain(|task| !active_only || is_running(task));
+    Ok(tasks)
+}
+
+/// The tasks that a name means now.
+async fn look_up_tasks(operator: &mut Operator, name: &str, scope: Scope) -> Result<Option<Tasks>> {
+    Ok(match Box::pin(look_up(operator, name, scope)).await? {
+        Some(Object::Tasks(tasks)) => Some(*tasks),
+        _ => None,
+    })
+}
+
+/// The message for a name that means no task.
+pub(crate) fn missing_task(name: &str) -> anyhow::Error {
+    anyhow::anyhow!("there is no task {name}, and no app, pod or job of this name has one")
+}
+
+/// The tasks that a name means. A new leader learns of tasks from the agents: as long as some have not told it, the name
+/// is looked up again.
+pub(crate) async fn search_tasks(operator: &mut Operator, name: &str, scope: Scope) -> Result<Option<Tasks>> {
     let mut since = None;
     loop {
         // Asked first, for what an agent told before is known then. If there is no leader, this waits for one.
         let agents = operator.agents().await?;
         let waited = since.get_or_insert_with(Instant::now).elapsed();
-        let found = look_for_task(operator, name).await?;
+        let found = look_up_tasks(operator, name, scope).await?;
         if found.is_some() || waited > PATIENCE || !agents.iter().any(may_have_more_to_tell) {
             return Ok(found);
         }
@@ -51,44 +140,6 @@ fn may_have_more_to_tell(agent: &v1::AgentRecord) -> bool {
     let since = UNIX_EPOCH + Duration::from_millis(agent.since_ms);
     let is_new = SystemTime::now().duration_since(since).is_ok_and(|age| age < TELLING);
     agent.state() == v1::AgentState::Recovered || (agent.state() == v1::AgentState::Connected && is_new)
-}
-
-async fn look_for_task(operator: &mut Operator, name: &str) -> Result<Option<v1::TaskRecord>> {
-    let (framework, task) = name.rsplit_once('/').unwrap_or(("", name));
-    let of = |framework: &str, task: &str| TaskFilter {
-        framework: framework.to_owned(),
-        task: task.to_owned(),
-        ..TaskFilter::default()
-    };
-    // A framework's name may contain a slash, but its id cannot: the master would reject the filter.
-    let found = if framework.contains('/') { Vec::new() } else { operator.tasks(&of(framework, task)).await? };
-    if !found.is_empty() {
-        return choose(found, name);
-    }
-    let framework = match search_framework(operator, framework).await? {
-        Some(framework) => framework.id,
-        None if framework.is_empty() => String::new(),
-        None => return Ok(None),
-    };
-    let mut found = operator.tasks(&of(&framework, "")).await?;
-    let things =
-        found.iter().map(|task| Named { id: &task.id, name: task.info.as_ref().map_or("", |info| &info.name) });
-    let ids: BTreeSet<String> = matching(task, things).into_iter().map(str::to_owned).collect();
-    found.retain(|task| ids.contains(&task.id));
-    choose(found, name)
-}
-
-/// Of tasks that are called the same, the only one that is active, else the newest.
-fn choose(mut found: Vec<v1::TaskRecord>, name: &str) -> Result<Option<v1::TaskRecord>> {
-    let active: Vec<_> = found.iter().filter(|task| !is_over(task)).collect();
-    if active.len() > 1 {
-        const SHOWN: usize = 5;
-        let ids: Vec<_> = active.iter().take(SHOWN).map(|task| format!("{}/{}", task.framework_id, task.id)).collect();
-        let more = if active.len() > SHOWN { format!(" and {} more", active.len() - SHOWN) } else { String::new() };
-        bail!("several running tasks are called {name}: name one of {}{more}", ids.join(", "));
-    }
-    found.sort_by_key(|task| (!is_over(task), task.latest.as_ref().map_or(0, |status| status.timestamp_ms)));
-    Ok(found.pop())
 }
 
 /// The framework named so, by id or name.
@@ -104,16 +155,20 @@ pub(crate) async fn search_framework(operator: &mut Operator, name: &str) -> Res
     if name.is_empty() {
         return Ok(None);
     }
-    framework_of(operator.frameworks().await?, name)
+    Ok(match Box::pin(look_up(operator, name, Scope::Frameworks)).await? {
+        Some(Object::Framework(framework)) => Some(*framework),
+        _ => None,
+    })
+}
+
+fn framework_names(framework: &v1::FrameworkRecord) -> Named<'_> {
+    Named { id: &framework.id, name: framework.info.as_ref().map_or("", |info| &info.name) }
 }
 
 /// One that was removed is only meant if no other has its name.
-fn framework_of(frameworks: Vec<v1::FrameworkRecord>, name: &str) -> Result<Option<v1::FrameworkRecord>> {
+fn framework_of(frameworks: &[v1::FrameworkRecord], name: &str) -> Result<Option<v1::FrameworkRecord>> {
     for removed in [false, true] {
-        let things = frameworks
-            .iter()
-            .filter(|framework| framework.removed == removed)
-            .map(|framework| Named { id: &framework.id, name: framework.info.as_ref().map_or("", |info| &info.name) });
+        let things = frameworks.iter().filter(|framework| framework.removed == removed).map(framework_names);
         match matching(name, things).as_slice() {
             [] => {}
             [id] => return Ok(frameworks.iter().find(|framework| framework.id == *id).cloned()),
@@ -129,16 +184,17 @@ fn framework_of(frameworks: Vec<v1::FrameworkRecord>, name: &str) -> Result<Opti
 
 /// The agents named by id or hostname, each once. One that is gone is only meant by its id.
 pub(crate) async fn find_agents(operator: &mut Operator, names: &[String]) -> Result<Vec<v1::AgentRecord>> {
-    let agents = operator.agents().await?;
+    let lists = Lists { agents: operator.agents().await?, ..Lists::default() };
+    let agents = &lists.agents;
     let mut found: Vec<v1::AgentRecord> = Vec::new();
     for name in names {
-        let Some(agent) = find_agent(&agents, name)? else {
+        let Some(Object::Agent(agent)) = resolve(&lists, name, Scope::Agents)? else {
             let permissions = if agents.is_empty() { own_permissions(operator).await } else { None };
             let hidden = permissions.and_then(|permissions| hidden_agent(&permissions, name));
-            bail!("{}", hidden.unwrap_or_else(|| missing_agent(&agents, name)))
+            bail!("{}", hidden.unwrap_or_else(|| missing_agent(agents, name)))
         };
         if found.iter().all(|known| known.id != agent.id) {
-            found.push(agent.clone());
+            found.push(*agent);
         }
     }
     Ok(found)
@@ -152,18 +208,22 @@ fn hidden_agent(permissions: &Permissions, name: &str) -> Option<String> {
 
 /// Why no agent is meant by this name.
 fn missing_agent(agents: &[v1::AgentRecord], name: &str) -> String {
-    let was_there = |agent: &&v1::AgentRecord| {
-        let hostname = agent.info.as_ref().map_or("", |info| &info.hostname);
-        agent.state() == v1::AgentState::Gone && hostname.eq_ignore_ascii_case(name)
-    };
-    match agents.iter().rfind(was_there) {
+    match gone_agent(agents, name) {
         Some(agent) => format!("agent {} was marked as gone; there is no other agent {name}", agent_name(agent)),
         None => format!("there is no agent {name}"),
     }
 }
 
+/// The latest agent of this hostname that was marked as gone.
+fn gone_agent<'a>(agents: &'a [v1::AgentRecord], name: &str) -> Option<&'a v1::AgentRecord> {
+    let gone = agents.iter().filter(|agent| agent.state() == v1::AgentState::Gone);
+    let things = gone.map(|agent| Named { id: &agent.id, name: agent.info.as_ref().map_or("", |info| &info.hostname) });
+    let id = matching(name, things).pop()?;
+    agents.iter().find(|agent| agent.id == id)
+}
+
 /// The agent named so; none: there is none.
-pub(crate) fn find_agent<'a>(agents: &'a [v1::AgentRecord], name: &str) -> Result<Option<&'a v1::AgentRecord>> {
+fn agent_of<'a>(agents: &'a [v1::AgentRecord], name: &str) -> Result<Option<&'a v1::AgentRecord>> {
     let things = agents.iter().map(|agent| {
         let is_gone = agent.state() == v1::AgentState::Gone;
         let hostname = agent.info.as_ref().filter(|_| !is_gone).map_or("", |info| &info.hostname);
@@ -222,11 +282,11 @@ mod tests {
         let (here, gone) = (v1::AgentState::Connected, v1::AgentState::Gone);
         let agents =
             [agent("A1", "one", here), agent("A2", "two", here), agent("A3", "two", here), agent("A4", "one", gone)];
-        assert_eq!(find_agent(&agents, "A4").unwrap().unwrap().id, "A4");
-        assert_eq!(find_agent(&agents, "one").unwrap().unwrap().id, "A1");
-        let error = find_agent(&agents, "two").unwrap_err().to_string();
+        assert_eq!(agent_of(&agents, "A4").unwrap().unwrap().id, "A4");
+        assert_eq!(agent_of(&agents, "one").unwrap().unwrap().id, "A1");
+        let error = agent_of(&agents, "two").unwrap_err().to_string();
         assert_eq!(error, "there are several agents on two: name one of A2, A3");
-        assert!(find_agent(&agents, "three").unwrap().is_none());
+        assert!(agent_of(&agents, "three").unwrap().is_none());
         assert_eq!(agent_name(&agents[0]), "one (A1)");
         assert_eq!(missing_agent(&agents, "one"), "agent one (A4) was marked as gone; there is no other agent one");
         assert_eq!(missing_agent(&agents, "three"), "there is no agent three");
@@ -246,27 +306,11 @@ mod tests {
             let info = Some(v1::FrameworkInfo { name: name.to_owned(), ..v1::FrameworkInfo::default() });
             v1::FrameworkRecord { id: id.to_owned(), info, removed, ..v1::FrameworkRecord::default() }
         };
-        let all = || vec![framework("F1", "web", true), framework("F2", "web", false), framework("F3", "old", true)];
-        let find = |name: &str| framework_of(all(), name).unwrap().map(|framework| framework.id);
+        let all = [framework("F1", "web", true), framework("F2", "web", false), framework("F3", "old", true)];
+        let find = |name: &str| framework_of(&all, name).unwrap().map(|framework| framework.id);
         assert_eq!(find("web").as_deref(), Some("F2"));
         assert_eq!(find("F1").as_deref(), Some("F1"));
         assert_eq!(find("old").as_deref(), Some("F3"));
         assert_eq!(find("new"), None);
-    }
-
-    #[test]
-    fn of_several_tasks_the_active_one_is_meant() {
-        let task = |id: &str, state: v1::TaskState, timestamp_ms: u64| v1::TaskRecord {
-            id: id.to_owned(),
-            framework_id: "F1".to_owned(),
-            latest: Some(v1::TaskStatus { state: state.into(), timestamp_ms, ..v1::TaskStatus::default() }),
-            ..v1::TaskRecord::default()
-        };
-        let (over, running) = (v1::TaskState::TaskFinished, v1::TaskState::TaskRunning);
-        let chosen = |tasks| choose(tasks, "t").map(|task| task.map(|task| task.id));
-        assert_eq!(chosen(vec![task("a", over, 1), task("b", over, 2)]).unwrap().as_deref(), Some("b"));
-        assert_eq!(chosen(vec![task("a", running, 1), task("b", over, 2)]).unwrap().as_deref(), Some("a"));
-        let error = chosen(vec![task("a", running, 1), task("b", running, 2)]).unwrap_err().to_string();
-        assert_eq!(error, "several running tasks are called t: name one of F1/a, F1/b");
     }
 }

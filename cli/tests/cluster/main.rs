@@ -2,6 +2,7 @@
 
 mod demo;
 mod jobs;
+mod names;
 mod releases;
 mod services;
 mod slurm;

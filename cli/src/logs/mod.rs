@@ -1,9 +1,14 @@
 //! `proffer logs`.
 
+mod instances;
+
 use crate::{
     master_option::MasterOption,
-    reading::{KEEP_MORE, Reader, Screen, Trouble},
-    subject::past::{self, Place},
+    reading::{KEEP_MORE, Lines, Reader, Screen, Trouble},
+    subject::{
+        Owner, TASKS_HELP,
+        past::{self, Located, Place},
+    },
 };
 use anyhow::Result;
 use clap::Args;
@@ -27,14 +32,14 @@ pub(crate) struct Options {
     master: MasterOption,
     #[command(flatten)]
     output: Output,
-    /// The task, by id or name, or as framework/task.
+    #[arg(help = format!("{TASKS_HELP}. With several tasks, each line starts with its task's id"))]
     task: String,
 }
 
 /// What is shown of a task's output.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct Output {
-    /// Keep printing new output until the task has ended.
+    /// Keep printing new output until the task has ended. For an app, also follow new instances.
     #[arg(short, long)]
     pub(crate) follow: bool,
     /// Print standard error instead of standard output.
@@ -47,9 +52,27 @@ pub(crate) struct Output {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.master.operator();
-    let Place { framework, task, agent } = past::locate_task(&mut operator, &options.task).await?;
-    print(&mut operator, (framework, task, agent), options.output).await?;
-    Ok(ExitCode::SUCCESS)
+    let (output, mut lines) = (options.output, Lines::new(Screen::new(), String::new()));
+    let tasks = match past::locate(&mut operator, &options.task).await? {
+        Located::Listed(tasks) => tasks,
+        Located::Past(place) => {
+            return copy(&mut operator, &place, output, &mut lines).await.map(|_| ExitCode::SUCCESS);
+        }
+    };
+    let is_complete = match tasks.current().as_slice() {
+        [task] if !(output.follow && tasks.is_open()) => {
+            let bytes = copy(&mut operator, &Place::from(*task), output, &mut lines).await?;
+            if let (0, Owner::Job(number)) = (bytes, &tasks.owner) {
+                eprintln!(
+                    "proffer: the task has printed nothing; if the job writes to a file, use `proffer job logs {number}`"
+                );
+            }
+            true
+        }
+        _ if output.follow => Box::pin(instances::follow(&options.master, &tasks, output)).await?,
+        _ => Box::pin(instances::print(&mut operator, &tasks, output)).await?,
+    };
+    Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::from(kit::exit::FAILED) })
 }
 
 /// Prints what a task wrote, named by its framework, its id and its agent. If its files cannot be read, it prints
@@ -60,14 +83,25 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 pub(crate) async fn print(
     operator: &mut Operator,
     (framework, task, agent): (String, String, String),
-    Output { stderr, follow, tail }: Output,
+    output: Output,
 ) -> Result<()> {
+    let mut lines = Lines::new(Screen::new(), String::new());
+    copy(operator, &Place { framework, task, agent }, output, &mut lines).await.map(drop)
+}
+
+/// The same into `lines`. Returns the number of bytes.
+async fn copy(operator: &mut Operator, place: &Place, output: Output, lines: &mut Lines) -> Result<usize> {
+    let copied = Box::pin(read(operator, place, output, lines)).await;
+    lines.end()?;
+    copied
+}
+
+async fn read(operator: &mut Operator, place: &Place, output: Output, lines: &mut Lines) -> Result<usize> {
+    let (Output { stderr, follow, tail }, Place { framework, task, agent }) = (output, place.clone());
     let path = if stderr { "stderr" } else { "stdout" };
     let offset = tail.map_or(0, |bytes| -i64::from(bytes));
-    let place = Place { framework: framework.clone(), task: task.clone(), agent: agent.clone() };
-    let mut screen = Screen::new();
     let mut reader = Reader::new(FileWanted { framework, task, agent, path: path.to_owned(), offset });
-    let (mut begun, mut removed, mut lost) = (false, 0, None);
+    let (mut begun, mut removed, mut lost, mut count) = (false, 0, None, 0);
     loop {
         let show = |bytes: &[u8], missing: u64| {
             lost = None;
@@ -78,7 +112,8 @@ pub(crate) async fn print(
                 eprintln!("proffer: the first {missing} bytes of the task's {path} are no longer there; {KEEP_MORE}");
             }
             begun = true;
-            screen.show(bytes)
+            count += bytes.len();
+            lines.write(bytes)
         };
         match reader.read(operator, follow, show).await {
             Ok(()) => break,
@@ -90,20 +125,22 @@ pub(crate) async fn print(
                 }
             }
             Err(Trouble::Read(error)) if !reader.has_begun() => {
-                return print_stored(operator, &place, stderr, error).await;
+                let text = stored(operator, place, stderr, error).await?;
+                lines.write(text.as_bytes())?;
+                return Ok(text.len());
             }
             Err(Trouble::Read(error)) => return Err(error.into()),
         }
         sleep(RETRY).await;
     }
     match reader.missing() - removed {
-        0 => Ok(()),
+        0 => Ok(count),
         missing => anyhow::bail!("{missing} bytes of the task's {path} are missing; {KEEP_MORE}"),
     }
 }
 
-/// Prints the last lines that the history has of an output, because reading the output failed with `error`.
-async fn print_stored(operator: &mut Operator, place: &Place, stderr: bool, error: OperatorError) -> Result<()> {
+/// The last lines that the history has of an output, because reading the output failed with `error`.
+async fn stored(operator: &mut Operator, place: &Place, stderr: bool, error: OperatorError) -> Result<String> {
     let Some(end) = past::task_end(operator, place).await.filter(|end| !end.output.is_empty()) else {
         return Err(error.into());
     };
@@ -120,5 +157,5 @@ async fn print_stored(operator: &mut Operator, place: &Place, stderr: bool, erro
         "proffer: the task ended at {ended}, and its files cannot be read: {}. {stored}",
         printable::line(&why, 500)
     );
-    Ok(Screen::new().show(if stderr { of_stderr } else { of_stdout }.concat().as_bytes())?)
+    Ok(if stderr { of_stderr } else { of_stdout }.concat())
 }
