@@ -16,10 +16,32 @@ use std::process::ExitCode;
 /// Longer summaries and output lines are cut.
 const LINE_CHARACTERS_MAX: usize = 500;
 
+/// The kinds of events that Proffer records. Other frameworks may record their own.
+const KINDS: &[&str] = &[
+    "task_ended",
+    "task_unreachable",
+    "agent_state",
+    "framework_state",
+    "leader_elected",
+    "registry_restored",
+    "action",
+    "events_lost",
+    "deployment_started",
+    "deployment_finished",
+    "deployment_rolled_back",
+    "deployment_failed",
+    "deployment_replaced",
+    "job_submitted",
+    "job_started",
+    "job_retried",
+    "job_requeued",
+    "job_ended",
+];
+
 /// What `history` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// A task, app, agent, job or framework, by id or name. It may have ended or been removed. Default: everything.
+    /// A task, app, pod, agent, job or framework, by id or name. It may have ended or been removed. Default: everything.
     #[arg(value_name = "OBJECT")]
     subject: Option<String>,
     /// Start of the period: yesterday, today, 2h, 2030-12-01 or 2030-12-01T02:00.
@@ -53,6 +75,10 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         return Err(usage("--since is later than --until".to_owned()));
     }
     let mut operator = options.master.operator();
+    let mut kinds = Vec::new();
+    for text in &options.kinds {
+        kinds.push(kind(&mut operator, text.trim()).await?);
+    }
     let subject = match &options.subject {
         Some(name) => Some(past::find_subject(&mut operator, name).await?),
         None => None,
@@ -61,7 +87,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         subject,
         since_ms: options.since,
         until_ms: options.until,
-        kinds: options.kinds,
+        kinds,
         failures_only: options.failed,
         ..v1::ListEventsRequest::default()
     };
@@ -81,6 +107,19 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         events.iter().try_for_each(|event| output::text(&describe(event, is_one_task)))?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// The kind that a text means: one of Proffer's in any letter case, or one that the history has.
+async fn kind(operator: &mut Operator, text: &str) -> Result<String> {
+    let usual = text.to_lowercase().replace('-', "_");
+    if KINDS.contains(&usual.as_str()) {
+        return Ok(usual);
+    }
+    let request = v1::ListEventsRequest { kinds: vec![text.to_owned()], ..v1::ListEventsRequest::default() };
+    if latest(operator, request, 1).await?.is_empty() {
+        return Err(usage(format!("--kind: there is no kind {text:?}; use one of {}", KINDS.join(", "))));
+    }
+    Ok(text.to_owned())
 }
 
 /// At least `count` events if there are so many, the newest first.
@@ -124,4 +163,16 @@ fn as_json(event: &v1::HistoryEvent) -> Value {
         "subjects": subjects.iter().map(subject).collect::<Vec<_>>(), "is_failure": is_failure, "principal": principal,
         "owner": owner, "details": details, "output": output,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_kinds_are_those_of_the_manual() {
+        let tables = include_str!("../../docs/history.md").split("| Kind | Recorded when |\n").skip(1);
+        let rows = tables.flat_map(|table| table.lines().take_while(|line| line.starts_with('|')));
+        assert_eq!(rows.filter_map(|row| row.split('`').nth(1)).collect::<Vec<_>>(), KINDS);
+    }
 }

@@ -7,7 +7,7 @@ use crate::{
 use anyhow::Result;
 use batch_commands::{BatchClient, BatchOption, Refusal};
 use batch_core::ShownJob;
-use clap::Args;
+use clap::{Args, builder::PossibleValuesParser};
 use serde_json::Value;
 use std::process::ExitCode;
 
@@ -22,8 +22,8 @@ pub(crate) struct Options {
     /// Show only this user's jobs.
     #[arg(short, long)]
     user: Option<String>,
-    /// Show only jobs in this state, such as PENDING, RUNNING, COMPLETED or FAILED.
-    #[arg(short = 't', long)]
+    /// Show only jobs in this state.
+    #[arg(short = 't', long, value_parser = PossibleValuesParser::new(ShownJob::states()), ignore_case = true)]
     state: Option<String>,
     /// Print a JSON array. With --watch, print one array per line.
     #[arg(long)]

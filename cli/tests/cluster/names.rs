@@ -3,7 +3,8 @@
 use super::{Cluster, failure, wait_until};
 use assert_cmd::assert::Assert;
 use std::{
-    io::{BufRead, BufReader},
+    io::{BufRead, BufReader, Write},
+    net::TcpStream,
     path::Path,
 };
 
@@ -138,6 +139,9 @@ fn every_command_takes_every_form_of_an_agents_name() {
     for line in ["tasks --framework @", "top --framework @", "history --kind @", "job list --state @"] {
         assert!(failure(&run(line, "misspelt").failure()).contains("misspelt"), "{line}");
     }
+    let mut batch = TcpStream::connect(&cluster.batch).unwrap();
+    batch.write_all(b"GET /v1/jobs?state=misspelt HTTP/1.0\r\nhost: localhost\r\n\r\n").unwrap();
+    assert!(std::io::read_to_string(batch).unwrap().contains("is not one of PENDING, RUNNING"));
     assert!(printed(&run("history --kind @", "Leader-Elected").success()).contains(&cluster.address));
     cluster.down();
 }

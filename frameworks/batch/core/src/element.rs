@@ -179,7 +179,7 @@ const fn is_one(slots: &u32) -> bool {
 
 impl Outcome {
     /// All of them, the best first.
-    pub(crate) const ALL: [Self; 6] =
+    pub const ALL: [Self; 6] =
         [Self::Completed, Self::Cancelled, Self::NodeFail, Self::Timeout, Self::OutOfMemory, Self::Failed];
 
     /// Its name.

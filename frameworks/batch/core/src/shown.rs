@@ -1,7 +1,7 @@
 //! Jobs as clients see them: what the server writes and the command line reads.
 
 use crate::{
-    Caller, Element, ElementId, End, Job, JobId, RankId, Refused, Spec, Tally, View,
+    Caller, Element, ElementId, End, Job, JobId, Outcome, RankId, Refused, Spec, Tally, View,
     element::is_zero,
     slurm::{Particulars, Slurm},
 };
@@ -95,6 +95,11 @@ pub struct ShownTask {
 }
 
 impl ShownJob {
+    /// Every state that a job can have.
+    pub fn states() -> impl Iterator<Item = &'static str> {
+        ["PENDING", "RUNNING", "SCHEDULED"].into_iter().chain(Outcome::ALL.map(Outcome::name))
+    }
+
     /// How often it failed and was tried again, and why last: `3 times, last failure: exit code 1`. None: never.
     #[must_use]
     pub fn restarts(&self) -> Option<String> {

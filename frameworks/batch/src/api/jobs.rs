@@ -82,6 +82,12 @@ pub(crate) async fn list(
 ) -> Result<Json<Vec<ShownJob>>, Failure> {
     let (view, now) = (term.view(), now());
     caller.require_lists(&view)?;
+    if let Some(state) = &filter.state
+        && !ShownJob::states().any(|known| known.eq_ignore_ascii_case(state))
+    {
+        let states = ShownJob::states().collect::<Vec<_>>().join(", ");
+        return Err(Failure::new(StatusCode::BAD_REQUEST, format!("state: {state:?} is not one of {states}")));
+    }
     let is_wanted = |job: &Job| {
         (filter.all || filter.state.is_some() || !job.is_over())
             && filter.user.as_ref().is_none_or(|user| *user == job.user)
