@@ -1,5 +1,6 @@
 //! `FIELD=VALUE`: single fields of a definition on the command line.
 
+use super::apply::parse::json_field;
 use serde_json::{Map, Value};
 use std::str::FromStr;
 
@@ -20,7 +21,9 @@ impl FromStr for Field {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (path, value) = text.split_once('=').ok_or("write FIELD=VALUE, such as cpus=0.5")?;
-        let path: Vec<String> = path.split('.').map(str::to_owned).collect();
+        // The name of a label may have dots.
+        let parts_max = if path.starts_with("labels.") { 2 } else { usize::MAX };
+        let path: Vec<String> = path.splitn(parts_max, '.').map(str::to_owned).collect();
         if path.iter().any(String::is_empty) {
             return Err(format!("{text:?}: the field name before = is missing"));
         }
@@ -32,7 +35,7 @@ impl FromStr for Field {
 fn value_of(path: &[String], text: &str) -> Value {
     let is_text = matches!(path[0].as_str(), "env" | "labels") && path.len() > 1
         || path.last().is_some_and(|last| TEXTS.contains(&last.as_str()));
-    match serde_json::from_str::<Value>(text) {
+    match json_field(path.last().map_or("", String::as_str), text) {
         Ok(value) if !is_text || value.is_null() || value.is_string() => value,
         _ => Value::String(text.to_owned()),
     }
@@ -43,6 +46,12 @@ pub(crate) fn changes(definition: &Value, fields: &[Field]) -> Result<Map<String
     let mut changed = Map::new();
     for Field { path, value } in fields {
         let first = &path[0];
+        if definition.is_null() && value.is_null() && path.len() == 2 && ["env", "labels"].contains(&first.as_str()) {
+            let name = path.join(".");
+            return Err(format!(
+                "{name}: null removes a value, but a new app has none; for the text, write {name}='\"null\"'"
+            ));
+        }
         let now = || definition.get(first).cloned().unwrap_or(Value::Null);
         let mut place = changed.entry(first.clone()).or_insert_with(now);
         for (index, part) in path.iter().enumerate().skip(1) {
@@ -100,5 +109,15 @@ mod tests {
         let expected = json!({"env": {"B": "3", "C": "4"}, "container": {"docker": {"image": "web:1"}}});
         assert_eq!(changed(app.clone(), &fields), Ok(expected));
         assert!(changed(app, &["healthChecks.path=/"]).unwrap_err().contains("healthChecks has no subfields"));
+    }
+
+    #[test]
+    fn values_stay_as_typed() {
+        let fields = [r#"constraints=[["kernel", "IS", 5.10]]"#, "env.A=007", "env.B=", "labels.org.example.v=1.10"];
+        let expected = json!({
+            "constraints": [["kernel", "IS", "5.10"]], "env": {"A": "007", "B": ""}, "labels": {"org.example.v": "1.10"},
+        });
+        assert_eq!(changed(Value::Null, &fields), Ok(expected));
+        assert!(changed(Value::Null, &["env.A=null"]).unwrap_err().starts_with("env.A: null removes a value"));
     }
 }

@@ -1,6 +1,6 @@
 //! Documents: what files say about services.
 
-use super::wrong;
+use super::{parse, wrong};
 use crate::services::refusal::Problem;
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -133,9 +133,7 @@ fn files(path: &Path) -> Result<Vec<PathBuf>> {
     }
     let unreadable = |error: io::Error| wrong(&name(path), error);
     let entries = fs::read_dir(path).and_then(Iterator::collect::<io::Result<Vec<_>>>).map_err(unreadable)?;
-    let is_document = |path: &PathBuf| {
-        path.is_file() && path.extension().is_some_and(|ending| ENDINGS.iter().any(|known| ending == *known))
-    };
+    let is_document = |path: &PathBuf| path.is_file() && ENDINGS.contains(&ending(path).as_str());
     let mut files: Vec<PathBuf> = entries.into_iter().map(|entry| entry.path()).filter(is_document).collect();
     files.sort();
     if files.is_empty() {
@@ -153,30 +151,17 @@ fn values(path: &Path) -> Result<Vec<Document>> {
         io::ErrorKind::InvalidData => wrong(&name, "it is not saved as UTF-8; save it again with this encoding"),
         _ => wrong(&name, error),
     })?;
-    let is_json = path.extension().is_some_and(|ending| ending == "json") || text.trim_start().starts_with(['{', '[']);
-    let values = if is_json {
-        let read = serde_json::Deserializer::from_str(&text).into_iter().collect::<Result<Vec<Value>, _>>();
-        match read {
-            Ok(values) => values,
-            // YAML in flow style also starts with a bracket.
-            Err(_) if path.extension().is_some_and(|ending| ending == "yaml" || ending == "yml") => {
-                yaml(&text).map_err(|error| wrong(&name, error))?
-            }
-            Err(error) => return Err(wrong(&name, error)),
-        }
-    } else {
-        yaml(&text).map_err(|error| wrong(&name, error))?
-    };
+    let values = parse::documents(&text, &ending(path)).map_err(|error| wrong(&name, error))?;
+    if let Some(path) = values.iter().find_map(parse::without_value) {
+        eprintln!("warning: {name}: {} is null, so it is left out", kit::printable::lines(&path));
+    }
     let is_single = values.len() == 1;
     let source = |index: usize| if is_single { name.clone() } else { format!("{name}, document {}", index + 1) };
     Ok(values.into_iter().enumerate().map(|(index, value)| Document { source: source(index), value }).collect())
 }
 
-/// The documents of a text in YAML; empty ones are none. Only `true` and `false` are no texts: commands may be called `yes`.
-fn yaml(text: &str) -> Result<Vec<Value>, String> {
-    let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false };
-    let read = serde_saphyr::from_multiple_with_options(text, options);
-    read.map_err(|error| error.render_with_formatter(&serde_saphyr::UserMessageFormatter))
+fn ending(path: &Path) -> String {
+    path.extension().unwrap_or_default().to_string_lossy().to_lowercase()
 }
 
 fn name(path: &Path) -> String {
@@ -225,7 +210,7 @@ mod tests {
 
     #[test]
     fn a_yaml_file_may_start_with_a_bracket() {
-        let files = [("1.yaml", "{id: /a, cmd: x}"), ("2.yml", "[{id: /b}]"), ("3.yaml", r#"{"id": "/c"}"#)];
+        let files = [("1.yaml", "{id: /a, cmd: x}"), ("2.YML", "[{id: /b}]"), ("3.yaml", r#"{"id": "/c"}"#)];
         let apps = read(&files).unwrap().apps;
         let ids: Vec<&str> = apps.iter().map(|app| app.value["id"].as_str().unwrap()).collect();
         assert_eq!(ids, ["/a", "/b", "/c"]);
@@ -253,11 +238,5 @@ mod tests {
         fs::write(file.path(), text).unwrap();
         let error = values(file.path()).unwrap_err().to_string();
         assert!(error.ends_with(": it is not saved as UTF-8; save it again with this encoding"), "{error}");
-    }
-
-    #[test]
-    fn texts_of_yaml_stay_texts() {
-        let values = yaml("cmd: yes\nenv: {A: \"1\", B: off}\ncpus: 0.5\nmem: 32\n").unwrap();
-        assert_eq!(values, [json!({"cmd": "yes", "env": {"A": "1", "B": "off"}, "cpus": 0.5, "mem": 32})]);
     }
 }

@@ -1,6 +1,7 @@
 //! `proffer apply`: services are as files say, however they were before.
 
 pub(super) mod documents;
+pub(super) mod parse;
 mod placements;
 mod plan;
 
