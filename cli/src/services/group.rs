@@ -128,12 +128,18 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             let mut group = described(file)?;
             group["id"] = id.to_string().into();
             change
-                .carry_out(Request::new(Method::POST, "groups").json(group), &[], &format!("group {id} is created"))
+                .carry_out(
+                    Request::new(Method::POST, "groups").with("allowedValues", true).json(group),
+                    &[],
+                    &format!("group {id} is created"),
+                )
                 .await
         }
         Action::Update(Described { change, file, id }) => {
             let file = file.ok_or_else(|| usage("--file: give the file that defines the group"))?;
-            let request = Request::new(Method::PUT, format!("groups/{id}")).json(described(Some(file))?);
+            let request = Request::new(Method::PUT, format!("groups/{id}"))
+                .with("allowedValues", true)
+                .json(described(Some(file))?);
             change.carry_out(request, &[], &format!("group {id} is updated")).await
         }
         Action::Scale(Scale { change, id, factor }) => {

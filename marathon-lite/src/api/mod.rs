@@ -130,7 +130,15 @@ async fn serve(State(api): State<Api>, request: Request) -> Response {
     let origin = request.headers().get(header::ORIGIN).cloned();
     let (parts, body) = request.into_parts();
     let scheme = call::scheme(&Caller::of(&parts.extensions));
-    let mut response = Box::pin(answer(&api, parts, body)).await.unwrap_or_else(Failure::into_response);
+    // Marathon's clients print an error's body unchanged. Only `proffer` uses this route and this flag.
+    let lists_allowed = parts.uri.path() == "/v2/apply"
+        || Query::parse(parts.uri.query().unwrap_or_default()).flag("allowedValues", false);
+    let mut response = Box::pin(answer(&api, parts, body)).await.unwrap_or_else(|mut failure| {
+        if !lists_allowed {
+            failure.body.remove_allowed_values();
+        }
+        failure.into_response()
+    });
     api.counts.on_response(response.status());
     decorate(&api, scheme, origin.as_ref(), response.headers_mut());
     response

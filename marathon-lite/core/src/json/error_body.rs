@@ -50,6 +50,13 @@ impl ErrorBody {
         let deployments = deployments.into_iter().map(|id| Identified { id: id.to_owned() }).collect();
         Self { deployments, ..Self::new(message) }
     }
+
+    /// Removes the lists of allowed values, which Marathon's bodies lack.
+    pub fn remove_allowed_values(&mut self) {
+        if let Some(Details::List(details)) = &mut self.details {
+            details.iter_mut().for_each(|detail| detail.allowed.clear());
+        }
+    }
 }
 
 #[cfg(test)]

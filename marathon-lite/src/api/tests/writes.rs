@@ -58,6 +58,21 @@ async fn apps_are_changed_and_removed() {
 }
 
 #[tokio::test]
+async fn allowed_values_are_only_listed_for_proffer() {
+    let (errors, allowed) = (vec!["error.unknown.enum.literal".to_owned()], vec!["RO".to_owned()]);
+    let detail = marathon_lite_core::json::Detail { path: "/mode".to_owned(), errors, allowed };
+    let world = World::answering(Err(Refused::Request(Refusal::Shape(vec![detail]))));
+    let marathons =
+        r#"{"message":"Invalid JSON","details":[{"path":"/mode","errors":["error.unknown.enum.literal"]}]}"#;
+    for uri in ["/v2/apps", "/v2/pods", "/v2/groups"] {
+        assert_eq!(world.post(uri, "{}").await.text, marathons);
+    }
+    for uri in ["/v2/apply", "/v2/groups/shop?allowedValues=true"] {
+        assert_eq!(world.send(Method::PUT, uri, &[], "{}").await.json()["details"][0]["allowed"], json!(["RO"]));
+    }
+}
+
+#[tokio::test]
 async fn refusals_are_marathons() {
     for (refused, status, message) in [
         (Refused::Locked(vec![DeploymentId("d-1".into())]), 409, "App is locked by one or more deployments."),
