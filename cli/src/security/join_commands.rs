@@ -30,6 +30,10 @@ fn commands(created: &v1::CreatedToken, known: &[v1::Announcement]) -> (&'static
         format!("{}{listen} --dir /var/lib/proffer/{directory}", join(role))
     };
     let framework = |role: &str, port: u16| match zookeeper {
+        // Only administrators learn the address. Without it, a standby would start as a second, empty framework.
+        "" if known.iter().any(|one| one.role == role && !one.zookeeper_path.is_empty()) => {
+            format!("{} --zk {}", server(role, role, port), own_variable(role))
+        }
         "" => server(role, role, port),
         _ => format!("{} --zk {}", server(role, role, port), framework_address(zookeeper, role, known)),
     };
@@ -40,9 +44,10 @@ fn commands(created: &v1::CreatedToken, known: &[v1::Announcement]) -> (&'static
         )]
     };
     match (record.kind.as_str(), record.permissions.contains("framework:"), zookeeper) {
-        ("master", _, "") => {
-            ("Further masters need ZooKeeper. Set PROFFER_ZK to the masters' --zk, and run:", master("\"$PROFFER_ZK\""))
-        }
+        ("master", _, "") => (
+            "Further masters need ZooKeeper. Set PROFFER_ZK to the masters' --zk, and run:",
+            master("\"${PROFFER_ZK:?set it to the --zk of the masters}\""),
+        ),
         ("master", _, _) => ("Run this on each further master:", master(&quoted(zookeeper))),
         ("service", true, "") => ("Run each command on one machine:", frameworks()),
         ("service", true, _) => ("Run each command on one machine, and on more for standbys:", frameworks()),
@@ -63,9 +68,14 @@ fn framework_address(of_masters: &str, role: &str, known: &[v1::Announcement]) -
     let path = of_masters[servers..].find('/').map_or(of_masters.len(), |offset| servers + offset);
     match known.iter().filter(is_instance).map(|one| one.zookeeper_path.as_str()).max() {
         None => quoted(&format!("{of_masters}-{role}")).into_owned(),
-        Some("") => format!("\"${{PROFFER_{}_ZK:?set it to the --zk of the running {role}}}\"", role.to_uppercase()),
+        Some("") => own_variable(role),
         Some(own) => quoted(&format!("{}{own}", &of_masters[..path])).into_owned(),
     }
+}
+
+/// A word of a shell for an address that only the operator knows. If its variable is not set, the shell says so.
+fn own_variable(role: &str) -> String {
+    format!("\"${{PROFFER_{}_ZK:?set it to the --zk of the running {role}}}\"", role.to_uppercase())
 }
 
 fn is_loopback(address: &str) -> bool {
@@ -124,5 +134,16 @@ mod tests {
         let listen = |master| value(&words("service", "framework:*", master, "")[0], "--listen").map(str::to_owned);
         assert_eq!(listen("10.0.0.5:5050").as_deref(), Some("0.0.0.0:8080"));
         assert_eq!([listen("127.0.0.1:5050"), listen("[::1]:5050")], [None, None]);
+    }
+
+    #[test]
+    fn an_unknown_zookeeper_address_stops_the_shell_instead_of_being_left_out() {
+        assert!(value(&words("master", "", "m:5050", "")[0], "--zk").unwrap().starts_with("${PROFFER_ZK:?"));
+        let record =
+            v1::TokenRecord { kind: "service".into(), permissions: "framework:*".into(), ..Default::default() };
+        let created = v1::CreatedToken { record: Some(record), ..Default::default() };
+        let running = v1::Announcement { role: "batch".into(), zookeeper_path: "/batch".into(), ..Default::default() };
+        let (_, lines) = commands(&created, &[running]);
+        assert!(!lines[0].contains("--zk") && lines[1].contains("--zk \"${PROFFER_BATCH_ZK:?"), "{lines:?}");
     }
 }
