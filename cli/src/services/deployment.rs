@@ -4,7 +4,7 @@ use super::{
     app::since,
     client::{MarathonOption, Request},
     lists::{self, ListOptions},
-    waiting::{self, WaitOptions},
+    waiting::{self, Limits, WaitOptions},
 };
 use crate::{
     interrupts::Interrupts,
@@ -30,7 +30,7 @@ enum Action {
     /// Show a deployment's progress or result.
     Show(Show),
     /// Wait until a deployment has ended.
-    Wait(Named),
+    Wait(Wait),
     /// Revert a deployment's changes.
     Rollback(Rollback),
     /// Stop a deployment where it is, without reverting it.
@@ -58,6 +58,15 @@ struct Named {
     /// The deployment's id.
     #[arg(value_name = "DEPLOYMENT")]
     id: String,
+}
+
+/// What `deployment wait` takes.
+#[derive(Debug, Args)]
+struct Wait {
+    #[command(flatten)]
+    named: Named,
+    #[command(flatten)]
+    limits: Limits,
 }
 
 /// What `deployment rollback` takes.
@@ -105,12 +114,12 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             lists::show(&options, fetch).await
         }
         Action::Show(options) => show(options).await,
-        Action::Wait(Named { marathon, id }) => {
+        Action::Wait(Wait { named: Named { marathon, id }, limits }) => {
             let mut interrupts = Interrupts::listen()?;
             let marathon = marathon.client()?;
             // One that nobody knows is not waited for.
             marathon.get(format!("deployments/{id}")).await?;
-            waiting::wait(&marathon, &id, &mut interrupts, &[], &format!("deployment {id} is done")).await
+            waiting::wait(&marathon, &id, limits, &mut interrupts, &[], &format!("deployment {id} is done")).await
         }
         Action::Rollback(Rollback { wait, id }) => {
             let request = Request::new(Method::DELETE, format!("deployments/{id}"));

@@ -3,6 +3,7 @@
 pub(crate) mod app;
 pub(crate) mod apply;
 pub(crate) mod client;
+mod crash_loops;
 pub(crate) mod deployment;
 mod difference;
 mod explained;

@@ -104,6 +104,11 @@ impl Shown {
 }
 
 impl Part {
+    /// Whether this is the app or pod, and the deployment waits for its instances.
+    pub(super) fn holds_up(&self, id: &str) -> bool {
+        self.id == id && self.instances > 0 && !self.reasons.is_empty()
+    }
+
     /// With the reasons why it goes no further.
     pub(super) fn in_full(&self) -> String {
         let reasons = self.reasons.iter().map(|reason| format!("\n    {reason}"));

@@ -2,6 +2,7 @@
 
 use super::{
     client::{Marathon, MarathonOption, Request},
+    crash_loops::CrashLoops,
     progress::{Part, Shown},
     refusal::Refusal,
 };
@@ -11,7 +12,7 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::Value;
 use std::{process::ExitCode, time::Duration};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The exit code of what was ended by Ctrl-C.
 const INTERRUPTED: u8 = 130;
@@ -39,8 +40,21 @@ pub(super) struct WaitOptions {
     #[command(flatten)]
     pub(super) marathon: MarathonOption,
     /// Print the deployment's id and return without waiting for it to finish.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "timeout")]
     no_wait: bool,
+    #[command(flatten)]
+    limits: Limits,
+}
+
+/// When a command stops waiting for a deployment.
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub(super) struct Limits {
+    /// Stop waiting after this time, such as 90s or 5m, and exit with 1. The deployment continues. Default: no limit.
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    timeout: Option<Duration>,
+    /// Keep waiting although instances keep failing. Default: exit with 1 after a crash loop of 10 seconds.
+    #[arg(long)]
+    ignore_crash_loop: bool,
 }
 
 /// A deployment as the server tells of it.
@@ -90,7 +104,7 @@ impl WaitOptions {
             crate::output::text(&deployment)?;
             return Ok(ExitCode::SUCCESS);
         }
-        wait(&marathon, &deployment, &mut interrupts, running, done).await
+        wait(&marathon, &deployment, self.limits, &mut interrupts, running, done).await
     }
 }
 
@@ -98,23 +112,29 @@ impl WaitOptions {
 pub(super) async fn wait(
     marathon: &Marathon,
     deployment: &str,
+    limits: Limits,
     interrupts: &mut Interrupts,
     running: &[String],
     done: &str,
 ) -> Result<ExitCode> {
     tokio::select! {
-        followed = follow(marathon, deployment) => followed?,
+        followed = follow_within(marathon, deployment, limits) => followed?,
         () = interrupts.next() => {
-            eprintln!(
-                "proffer: deployment {deployment} continues; `proffer deployment wait {deployment}` waits for it \
-                 again, `proffer deployment rollback {deployment}` reverts it"
-            );
+            eprintln!("proffer: {}", continues(deployment));
             return Ok(ExitCode::from(INTERRUPTED));
         }
     }
     run_on(marathon, running).await?;
     eprintln!("{done}");
     Ok(ExitCode::SUCCESS)
+}
+
+/// What a user can do about a deployment that the command no longer waits for.
+fn continues(deployment: &str) -> String {
+    format!(
+        "deployment {deployment} continues; `proffer deployment wait {deployment}` waits for it again, `proffer \
+         deployment rollback {deployment}` reverts it"
+    )
 }
 
 /// An error if any of these does not run as it is to.
@@ -153,9 +173,24 @@ pub(super) fn describe(deployment: &Value) -> Result<String> {
 
 /// Shows how far a deployment is until it is over; an error if it did not come to its end.
 pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> {
-    let mut shown = Shown::new();
-    let (mut id, mut failure, mut is_known) = (deployment.to_owned(), None, false);
-    let mut heard = Instant::now();
+    follow_within(marathon, deployment, Limits::default()).await
+}
+
+async fn follow_within(marathon: &Marathon, deployment: &str, limits: Limits) -> Result<()> {
+    let (mut shown, mut id) = (Shown::new(), deployment.to_owned());
+    let following = Box::pin(poll(marathon, &mut id, &mut shown, limits));
+    let Some(limit) = limits.timeout else { return following.await };
+    if let Ok(followed) = timeout(limit, following).await {
+        return followed;
+    }
+    shown.explain();
+    bail!("timed out after {}; {}", humantime::format_duration(limit), continues(&id))
+}
+
+/// `id` becomes that of the rollback, if one follows.
+async fn poll(marathon: &Marathon, id: &mut String, shown: &mut Shown, limits: Limits) -> Result<()> {
+    let (mut failure, mut is_known) = (None, false);
+    let (mut heard, mut crash_loops) = (Instant::now(), CrashLoops::new());
     loop {
         let look = match marathon.get(format!("deployments/{id}")).await {
             Ok(body) => serde_json::from_value(body)?,
@@ -174,7 +209,14 @@ pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> 
         };
         (is_known, heard) = (true, Instant::now());
         match (look.state, &failure) {
-            (State::Running, _) => shown.show(&look.progress),
+            (State::Running, _) => {
+                shown.show(&look.progress);
+                if !limits.ignore_crash_loop
+                    && let Some(crash_loop) = crash_loops.find(marathon, &look.progress).await
+                {
+                    bail!("{crash_loop}; {}", continues(id));
+                }
+            }
             (State::Succeeded, None) => return Ok(()),
             (State::Succeeded, Some(why)) => bail!("{why}; its changes were rolled back"),
             (State::Failed, Some(why)) => bail!("{why}; the rollback failed too: {}", look.reason),
@@ -183,7 +225,7 @@ pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> 
                 let why = format!("deployment {id} failed: {}", look.reason);
                 let Some(rollback) = look.rolled_back_by else { bail!(why) };
                 shown.say(&format!("{why}; rolling back its changes"));
-                (id, failure, is_known) = (rollback, Some(why), false);
+                (*id, failure, is_known) = (rollback, Some(why), false);
             }
         }
         sleep(LOOK).await;

@@ -79,6 +79,20 @@ fn a_deployment_that_fails_says_why_and_is_taken_back() {
 }
 
 #[test]
+fn waiting_ends_at_a_crash_loop_and_at_the_timeout() {
+    let cluster = Cluster::up(1);
+    let checks = r#"healthChecks=[{"protocol": "TCP", "intervalSeconds": 1}]"#;
+    let said =
+        failure(&cluster.proffer(&["app", "add", "/broken", "cmd=exit 3", "cpus=0.1", "mem=16", checks]).code(1));
+    let last = said.lines().last().unwrap();
+    assert!(last.contains("/broken is in a crash loop") && last.contains("exited with code 3"), "{said}");
+    let deployment = cluster.json(&["deployment", "list", "--json"])[0]["id"].as_str().unwrap().to_owned();
+    let said = failure(&cluster.proffer(&["deployment", "wait", &deployment, "--timeout", "1s"]).code(1));
+    assert!(said.contains(&format!("timed out after 1s; deployment {deployment} continues")), "{said}");
+    cluster.down();
+}
+
+#[test]
 fn who_leaves_while_waiting_ends_nothing_and_why_is_known() {
     let cluster = Cluster::up(1);
     let mut adding = cluster.start(&["app", "add", "/big", "cmd=sleep 1000", "cpus=1000", "mem=16"]);

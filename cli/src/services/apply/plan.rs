@@ -47,13 +47,27 @@ impl Change {
             _ if without_counts(before) == without_counts(after) => Kind::Scaled,
             _ => Kind::Changed,
         };
-        let details = match kind {
+        let mut details = match kind {
             Kind::New if what != "group" => vec![instances(after)],
             Kind::New | Kind::Removed => Vec::new(),
             Kind::Scaled | Kind::Changed => differences(before, after),
         };
+        let kept: Vec<&str> = persistent_volumes(after).map(|(name, _)| name).collect();
+        let deleted = persistent_volumes(before).filter(|(name, _)| !kept.contains(name));
+        details.extend(deleted.map(|(name, size)| {
+            format!("deletes all data in the persistent volume {name} ({size} MiB) of each instance")
+        }));
         Some(Self { what, id: id.to_owned(), kind, details })
     }
+}
+
+/// The names and sizes of an app's or a pod's persistent volumes.
+fn persistent_volumes(definition: &Value) -> impl Iterator<Item = (&str, u64)> {
+    let volumes = definition["container"]["volumes"].as_array().or(definition["volumes"].as_array());
+    volumes.into_iter().flatten().filter_map(|volume| {
+        let name = volume["containerPath"].as_str().or(volume["name"].as_str())?;
+        Some((name, volume["persistent"]["size"].as_u64()?))
+    })
 }
 
 fn instances(definition: &Value) -> String {
@@ -117,6 +131,26 @@ mod tests {
             "app /web is scaled: instances 2 -> 3",
             "app /web is changed: cpus 0.1 -> 0.2",
             "pod /old is removed",
+        ];
+        assert_eq!(lines, expected);
+    }
+
+    #[test]
+    fn data_that_would_be_deleted_is_named() {
+        let disk = json!({"size": 100});
+        let volumes =
+            json!([{"containerPath": "data", "persistent": disk}, {"containerPath": "/etc", "hostPath": "/e"}]);
+        let app = |instances: u32| json!({"instances": instances, "container": {"volumes": volumes}});
+        let planned = json!([
+            {"app": "/db", "before": app(2), "after": null},
+            {"pod": "/pair", "before": {"volumes": [{"name": "logs", "persistent": disk}]}, "after": null},
+            {"app": "/db", "before": app(2), "after": app(1)},
+        ]);
+        let lines: Vec<String> = changes(&planned).iter().map(ToString::to_string).collect();
+        let expected = [
+            "app /db is removed: deletes all data in the persistent volume data (100 MiB) of each instance",
+            "pod /pair is removed: deletes all data in the persistent volume logs (100 MiB) of each instance",
+            "app /db is scaled: instances 2 -> 1",
         ];
         assert_eq!(lines, expected);
     }
