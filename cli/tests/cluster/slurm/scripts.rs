@@ -110,3 +110,19 @@ fn submitit_runs_a_job_and_an_array() {
 fn dask_computes_on_workers_that_it_submits() {
     assert_eq!(with_tools("python use_dask.py"), "285 on 2 jobs\n");
 }
+
+#[test]
+fn parsl_computes_on_a_block_that_it_submits() {
+    assert_eq!(with_tools("python use_parsl.py"), "285 on 2 nodes RUNNING\n");
+}
+
+#[test]
+fn psij_runs_and_cancels_jobs() {
+    assert_eq!(with_tools("python use_psij.py"), "COMPLETED FAILED CANCELED 3\n['0', '1']\n");
+}
+
+#[test]
+fn executorlib_runs_functions_as_steps() {
+    let line = "sbatch -Q -W -n 2 -o out -e errors --wrap 'python use_executorlib.py'; cat errors >&2; cat out";
+    assert_eq!(with_tools(line), "[1, 4, 9] in 3 steps\n");
+}
