@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# Runs commands.txt on Proffer and on a real Slurm, and prints the differences. Fails if docs/from-slurm.md lacks one.
+#
+#   tests/slurm/run.sh PATH-TO-PROFFER [STARTER]
+#
+# STARTER is a program that works like start-slurm.sh, which is the default. This needs root and Debian 12, whose Slurm
+# is version 22.05. Nothing is installed: Slurm's packages are unpacked, and only this test sees them.
+set -euo pipefail
+here=$(dirname "$(realpath "$0")")
+proffer=$(realpath "${1:?usage: tests/slurm/run.sh PATH-TO-PROFFER [STARTER]}")
+starter=$(realpath "${2:-$here/start-slurm.sh}")
+[ "$(id -u)" = 0 ] || { echo "tests/slurm/run.sh: this test needs root" >&2 && exit 2; }
+
+packages=$(mktemp -d)
+trap 'rm -rf "$packages"' EXIT
+chmod 755 "$packages"
+cd "$packages"
+mkdir -p root/usr/sbin
+apt-cache show slurmctld >/dev/null 2>&1 || apt-get update -qq
+apt-get install --simulate --no-install-recommends slurmctld slurmd slurm-client python3 iproute2 |
+    awk '$1 == "Inst" { print $2 }' | xargs --no-run-if-empty apt-get download -qq -o APT::Sandbox::User=root
+find . -maxdepth 1 -name '*.deb' -exec dpkg --extract {} root \;
+for program in slurmctld slurmd slurmstepd; do ln -s "$program-wlm" "root/usr/sbin/$program"; done
+
+# Slurm needs an address besides 127.0.0.1. When the comparison ends, so do all processes in its namespace.
+# Bash stays their first process, because it reaps orphans.
+unshare --net --mount --pid --fork --kill-child --mount-proc bash -ec '
+    mount -t overlay overlay -o lowerdir=root/usr:/usr /usr
+    PATH=$PATH:/usr/sbin:$PWD/root/bin
+    ip link set lo up
+    ip address add 10.99.0.1/32 dev lo
+    python3 "$@"
+    exit' bash "$here/compare.py" "$proffer" "$starter"
