@@ -191,6 +191,7 @@ impl Driver {
     /// Writes what is appended, then lets the rest leave, in order for each recipient.
     async fn carry_out(&mut self, effects: Vec<Effect>) -> Result<(), JournalError> {
         self.write(&effects).await?;
+        self.machine.limits.note(&effects);
         let mut outbox = Outbox::default();
         let mut changes: Vec<Change> = Vec::new();
         let (mut orders, mut retired) = (Vec::new(), Vec::new());

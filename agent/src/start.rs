@@ -4,10 +4,10 @@ use crate::{
     console,
     container_gc::{self, Owners},
     cores::{self, Claim},
-    detect, disk_watch,
+    cpu_shares, detect, disk_watch,
     driver::{Clock, Event},
     executors::{
-        Escape, Scope,
+        Escape, ExecutorLimits, Scope,
         machine::{Launcher, Machine},
         server,
         socket::Socket,
@@ -17,6 +17,7 @@ use crate::{
     joining::Joining,
     journal::JournalError,
     link::{Connector, data::Files},
+    missing_limits,
     model::Model,
     options::Options,
     past::Past,
@@ -29,7 +30,7 @@ use agent_core::Config;
 use agent_executor::{
     DOCKER_CONFIG, DOCKER_SOCKET, PIDS_MAX, SECCOMP_CONFIG_DIR,
     docker::{Engine, Settings},
-    isolation::{self, Isolation},
+    isolation::{self, Hierarchy, Isolation},
     kept::KEEP_OUTPUT,
     kernel,
     layout::Layout,
@@ -225,7 +226,16 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     tokio::spawn(stop.clone().run_until_cancelled_owned(disk_watch));
     let engine = Engine::new(Settings { socket: Some(options.docker_socket), ..Settings::default() });
     let usages = Usages::new(model.clone(), disk, options.usage_interval);
-    usages.start(Sources { isolation, engine: engine.clone(), layout: layout.clone() }, member.clone(), &stop);
+    tokio::spawn(stop.clone().run_until_cancelled_owned(terms.machine.limits.clone().keep_lowering()));
+    tokio::spawn(
+        stop.clone().run_until_cancelled_owned(cpu_shares::run(isolation.hierarchy().cloned(), model.clone())),
+    );
+    let problems = missing_limits::problems(isolation.hierarchy());
+    usages.start(
+        Sources { isolation, engine: engine.clone(), layout: layout.clone(), problems },
+        member.clone(),
+        &stop,
+    );
     tokio::spawn(stop.clone().run_until_cancelled_owned(container_gc::run(engine.clone(), owners, policy.interval)));
     let driver = tokio::spawn(terms.run(first, incoming));
     let files = Files::new(layout, model.clone(), past.clone(), member.credential(), engine);
@@ -391,6 +401,7 @@ fn launcher(options: &Options, isolation: &Isolation, layout: &Layout, socket: P
         (DOCKER_SOCKET, Some(engine.display().to_string())),
         (DOCKER_CONFIG, credentials.map(|path| path.display().to_string())),
         (isolation::ISOLATION, Some(isolation.choice().to_string())),
+        (isolation::CONTAINER_CGROUP, isolation.hierarchy().and_then(Hierarchy::container_parent)),
         (PIDS_MAX, Some(options.task_pids_max.to_string())),
         (KEEP_OUTPUT, Some(options.keep_output.to_string())),
     ];
@@ -402,5 +413,6 @@ fn launcher(options: &Options, isolation: &Isolation, layout: &Layout, socket: P
         environment: variables.collect(),
         boot_id: boot_id.to_owned(),
         escape: Escape::find(),
+        limits: ExecutorLimits::new(isolation.hierarchy().cloned(), options.task_pids_max),
     }
 }

@@ -17,7 +17,9 @@ use proffer_proto::v1::{
     RefusedReason, TaskState, agent_data::Data, agent_message, executor_event::Event, master_message::Message,
 };
 use std::{fs, path::Path};
-use world::{Executor, Master, Strays, get, launch, launch_custom, launch_fetched, options, pids, within};
+use world::{
+    Executor, Master, Strays, get, launch, launch_custom, launch_fetched, launch_sized, options, pids, within,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_task_goes_to_its_executor_and_its_updates_come_back() {
@@ -349,6 +351,26 @@ async fn what_cannot_be_used_is_named() {
     let taken = running.address;
     assert!(failure(&|options| options.listen = taken).await.contains("taken"));
     assert!(failure(&|options| options.gc_disk_headroom = 2.0).await.starts_with("--gc-disk-headroom: "));
+    running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_custom_executor_has_the_memory_of_itself_and_its_tasks() {
+    requirements::require!(Cgroups);
+    let directory = tempfile::tempdir().unwrap();
+    let _strays = Strays::of(directory.path());
+    let mut master = Master::start().await;
+    let options = Options { isolation: agent::Isolation::Cgroups, ..options(directory.path(), &[&master.address]) };
+    let running = agent::start(options).await.unwrap();
+    let (mut link, _) = master.admit(1).await;
+    let line =
+        "dd if=/dev/zero of=/dev/null bs=50M count=1 && echo fits && exec dd if=/dev/zero of=/dev/null bs=99M count=1";
+    link.say(1, launch_sized(line, "cpus:0.1;mem:32", &["a"])).await;
+    let agent_message::Message::Updates(updates) = link.hear().await else { panic!("no updates") };
+    let status = updates.updates[0].status.clone().unwrap();
+    assert_eq!(status.reason(), proffer_proto::v1::Reason::ContainerLimitationMemory, "{}", status.message);
+    assert!(status.message.ends_with("it used more than its 64 MiB of memory"), "{}", status.message);
+    assert_eq!(fs::read_to_string(directory.path().join("executors/f/mine/stdout")).unwrap(), "fits\n");
     running.stop().await;
 }
 

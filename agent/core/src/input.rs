@@ -68,6 +68,17 @@ pub enum Input {
         /// What could not be written, for people.
         message: String,
     },
+    /// A custom executor has ended after the kernel killed some of its processes for lack of memory. Its exit follows.
+    ExecutorOomKilled {
+        /// Whose.
+        framework: FrameworkId,
+        /// Which.
+        executor: ExecutorId,
+        /// Which start of it.
+        token: String,
+        /// How it ended and why, for people.
+        message: String,
+    },
     /// An earlier run of the agent noted that it starts an executor, and ended before it did.
     ExecutorNeverRan {
         /// Whose.

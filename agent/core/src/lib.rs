@@ -122,6 +122,9 @@ impl Agent {
             Input::ExecutorLacksSpace { framework, executor, token, message } => {
                 self.on_executor_lacks_space(&framework, &executor, &token, &message);
             }
+            Input::ExecutorOomKilled { framework, executor, token, message } => {
+                self.on_executor_oom_killed(&framework, &executor, &token, &message);
+            }
             Input::ExecutorNeverRan { framework, executor, token } => {
                 self.on_executor_never_ran(&framework, &executor, &token);
             }

@@ -139,6 +139,14 @@ impl Agent {
         self.enter(framework, id, Phase::Dying, Some(self.config.shutdown_grace));
     }
 
+    pub(crate) fn on_executor_oom_killed(&mut self, framework: &FrameworkId, id: &ExecutorId, token: &str, how: &str) {
+        if let Some(executor) = self.frameworks.change_executor(framework, id).filter(|known| known.token == token) {
+            executor
+                .fault
+                .get_or_insert_with(|| (Reason::ContainerLimitationMemory, format!("the executor ended: {how}")));
+        }
+    }
+
     pub(crate) fn on_executor_exited(&mut self, framework: &FrameworkId, id: &ExecutorId, token: &str, message: &str) {
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         if executor.token != token || executor.phase == Phase::Resting {

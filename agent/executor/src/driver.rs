@@ -2,6 +2,7 @@
 
 use crate::{
     link,
+    oom_watch::OomWatch,
     options::{Error, Options},
     works::Works,
 };
@@ -47,6 +48,7 @@ pub(crate) enum Event {
 struct Driver {
     core: Executor,
     works: Works,
+    oom_watch: OomWatch,
     calls: Option<mpsc::Sender<ExecutorCall>>,
     abandoned: bool,
     start: Instant,
@@ -65,13 +67,16 @@ pub async fn run(options: Options) -> Result<(), Error> {
     let driver = Driver {
         core: Executor::new(options.identity.clone(), now(start)),
         works: Works::new(&options, events.clone()),
+        oom_watch: OomWatch::new(&options),
         calls: None,
         abandoned: false,
         start,
     };
+    let oom_watch = tokio::spawn(driver.oom_watch.clone().run(events.clone()));
     let link = tokio::spawn(link::keep(options, events));
     driver.run(incoming).await;
     link.abort();
+    oom_watch.abort();
     Ok(())
 }
 
@@ -132,7 +137,10 @@ impl Driver {
                 Some(Input::FromAgent(ToExecutor::Shutdown { grace: None }))
             }
             Event::Superseded => None,
-            Event::Input(input) => Some(input),
+            Event::Input(input) => {
+                self.oom_watch.note(&input);
+                Some(input)
+            }
         }
     }
 

@@ -1,10 +1,13 @@
 //! What keeps tasks apart on this machine.
 
-pub use crate::cgroup::{CGROUPS, Hierarchy, OTHERS, SCOPE, SLICE, scope_in};
+pub use crate::cgroup::{CGROUPS, Hierarchy, Limits, OTHERS, SCOPE, SLICE, container_cgroup, cpu_weight, scope_in};
 use std::{fmt, path::Path, str::FromStr};
 
 /// The environment variable by which an agent tells its executors what to use.
 pub const ISOLATION: &str = "PROFFER_ISOLATION";
+
+/// The environment variable by which an agent tells its executors the parent cgroup for containers.
+pub const CONTAINER_CGROUP: &str = "PROFFER_CONTAINER_CGROUP";
 
 /// What an operator asks for.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -78,6 +81,15 @@ impl Isolation {
                     Ok(Self::Posix)
                 }
             },
+        }
+    }
+
+    /// The cgroups, if there are any.
+    #[must_use]
+    pub const fn hierarchy(&self) -> Option<&Hierarchy> {
+        match self {
+            Self::Posix => None,
+            Self::Cgroups(hierarchy) => Some(hierarchy),
         }
     }
 

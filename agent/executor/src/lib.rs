@@ -27,6 +27,7 @@ mod launcher;
 pub mod layout;
 mod link;
 mod mounted;
+mod oom_watch;
 mod options;
 pub mod parts;
 mod probe;
@@ -42,6 +43,7 @@ pub mod visit;
 mod works;
 
 pub use driver::run;
+pub use executor_core::oom_cause;
 pub use launcher::{Error as LauncherError, launcher};
 pub use mounted::{COMMAND as MOUNTED, mounted};
 pub use options::{DOCKER_CONFIG, DOCKER_SOCKET, Error, Options, PIDS_MAX, PIDS_MAX_DEFAULT, SECCOMP_CONFIG_DIR};

@@ -103,6 +103,7 @@ impl Options {
                 socket: std::env::var_os(DOCKER_SOCKET).map(PathBuf::from),
                 credentials: std::env::var_os(DOCKER_CONFIG).map(PathBuf::from),
                 seccomp_profiles: std::env::var_os(SECCOMP_CONFIG_DIR).map(PathBuf::from),
+                cgroup_parent: std::env::var(isolation::CONTAINER_CGROUP).ok(),
                 rotation: kept.map_err(Error::KeepOutput)?.unwrap_or_default(),
             },
             cache: Layout::around(&directory).cache(),

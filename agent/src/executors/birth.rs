@@ -8,6 +8,8 @@ use std::{fs::File, io, io::Write};
 #[derive(Debug)]
 pub(super) struct Birth {
     doors: Vec<File>,
+    /// Those of a custom executor's cgroup with limits.
+    limited: Vec<File>,
     note: Note,
 }
 
@@ -16,7 +18,9 @@ impl Birth {
     pub(super) fn prepare(launcher: &Launcher, start: &ExecutorStart) -> io::Result<Self> {
         let run = launcher.layout.run(&start.framework, &start.info.id);
         let note = Note::begin(&run, &start.token, &launcher.boot_id)?;
-        Ok(Self { doors: launcher.escape.doors(&start.token), note })
+        let limited = launcher.limits.doors(&start.framework, &start.info.id, &start.token);
+        let limited = limited.map_err(|error| io::Error::other(format!("cannot create its cgroup: {error}")))?;
+        Ok(Self { doors: launcher.escape.doors(&start.token), limited, note })
     }
 
     /// Enters the control group, and notes which process it is. For the new process: this only makes system calls.
@@ -24,6 +28,9 @@ impl Birth {
         for mut door in &self.doors {
             // Where it cannot leave the agent's group, it does its work there.
             let _ = door.write_all(b"0");
+        }
+        for mut door in &self.limited {
+            door.write_all(b"0")?;
         }
         self.note.complete()
     }

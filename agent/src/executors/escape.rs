@@ -77,18 +77,7 @@ impl Escape {
 
     /// Kills all that is in the group of this start of an executor.
     pub(super) fn end(&self, token: &str) {
-        for group in self.0.iter().map(|home| home.join(group_name(token))) {
-            for _ in 0..LOOKS_MAX {
-                let processes = fs::read_to_string(group.join("cgroup.procs")).unwrap_or_default();
-                if processes.is_empty() {
-                    break;
-                }
-                for pid in processes.lines().filter_map(|line| line.parse().ok()).filter(|pid| *pid > 0) {
-                    // It may have ended meanwhile.
-                    let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
-                }
-            }
-        }
+        self.0.iter().for_each(|home| kill_all_in(&home.join(group_name(token))));
     }
 
     /// Removes the group of an executor that has ended, and those that others left. One that has processes stays.
@@ -108,8 +97,22 @@ impl Escape {
     }
 }
 
+/// Kills all processes of a group.
+pub(super) fn kill_all_in(group: &Path) {
+    for _ in 0..LOOKS_MAX {
+        let processes = fs::read_to_string(group.join("cgroup.procs")).unwrap_or_default();
+        if processes.is_empty() {
+            break;
+        }
+        for pid in processes.lines().filter_map(|line| line.parse().ok()).filter(|pid| *pid > 0) {
+            // It may have ended meanwhile.
+            let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
+        }
+    }
+}
+
 /// The name of an executor's group. Every user can read it, so it must not give the token away.
-fn group_name(token: &str) -> String {
+pub(super) fn group_name(token: &str) -> String {
     // Executors that an earlier version started have such tokens, and groups of the same name.
     if token.contains('-') { token.to_owned() } else { kit::secrets::hash(token)[..32].to_owned() }
 }
@@ -131,7 +134,7 @@ fn make_home(mount: &Path, own: &Path) -> io::Result<PathBuf> {
     Err(denied)
 }
 
-fn open_door(group: &Path) -> io::Result<File> {
+pub(super) fn open_door(group: &Path) -> io::Result<File> {
     File::options().write(true).open(group.join("cgroup.procs"))
 }
 

@@ -3,6 +3,7 @@
 use super::{
     command::{Place, command_and_user},
     escape::Escape,
+    limits::ExecutorLimits,
     outdated, output,
     process::{PROCESS, Process, end_all_of, never_ran},
 };
@@ -53,12 +54,14 @@ pub(crate) struct Launcher {
     pub(crate) environment: Vec<(String, String)>,
     pub(crate) boot_id: String,
     pub(crate) escape: Escape,
+    pub(crate) limits: ExecutorLimits,
 }
 
 /// Takes orders.
 #[derive(Debug, Clone)]
 pub(crate) struct Machine {
     orders: mpsc::Sender<Order>,
+    pub(crate) limits: ExecutorLimits,
 }
 
 /// How far the start of an executor is.
@@ -76,7 +79,7 @@ type Known = Arc<Mutex<HashMap<String, Stage>>>;
 impl Machine {
     pub(crate) fn start(launcher: Launcher, events: mpsc::Sender<Event>) -> Self {
         let (orders, mut incoming) = mpsc::channel(ORDERS_MAX);
-        let known = Known::default();
+        let (known, limits) = (Known::default(), launcher.limits.clone());
         tokio::spawn(async move {
             // Orders are carried out side by side: a slow start must not keep a kill waiting. Those about one executor
             // follow each other only after its end was reported.
@@ -88,7 +91,7 @@ impl Machine {
                 tokio::spawn(carry_out(order, launcher.clone(), Arc::clone(&known), events.clone()));
             }
         });
-        Self { orders }
+        Self { orders, limits }
     }
 
     pub(crate) async fn give(&self, order: Order) {
@@ -142,6 +145,17 @@ async fn carry_out(order: Order, launcher: Launcher, known: Known, events: mpsc:
         }
     };
     if !executor.is_built_in() {
+        let (limits, start) = (launcher.limits.clone(), token.clone());
+        let removal = tokio::task::spawn_blocking(move || {
+            let cause = limits.oom_cause(&start);
+            limits.remove(&start);
+            cause
+        });
+        if let Ok(Some(why)) = removal.await {
+            let (framework, executor, token) = (framework.clone(), executor.clone(), token.clone());
+            let message = format!("{message}; the kernel killed one of its processes because {why}");
+            let _ = events.send(Event::Input(Input::ExecutorOomKilled { framework, executor, token, message })).await;
+        }
         output::copied(&launcher.layout.executor_sandbox(&framework, &executor)).await;
     }
     lock(&known).remove(&token);

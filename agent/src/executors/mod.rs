@@ -3,6 +3,7 @@
 mod birth;
 mod command;
 mod escape;
+mod limits;
 pub(crate) mod machine;
 mod outdated;
 mod output;
@@ -13,5 +14,6 @@ pub(crate) mod server;
 pub(crate) mod socket;
 
 pub(crate) use escape::Escape;
+pub(crate) use limits::ExecutorLimits;
 pub(crate) use sandbox::PREVIOUS;
 pub(crate) use scope::Scope;

@@ -1,8 +1,9 @@
 //! The usage of containers, from the Docker engine. A slow engine only delays the values of containers.
 
-use super::{Usages, cgroups::without_cache, meter::Sample, rounds::Rounds};
+use super::{Usages, meter::Sample, rounds::Rounds};
 use agent_executor::docker::Engine;
 use futures::StreamExt;
+use kit::memory::without_cache;
 use proto_types::TaskKey;
 use std::time::{Duration, Instant};
 use tokio::time::timeout;

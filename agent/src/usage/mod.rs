@@ -23,6 +23,7 @@ use agent_executor::{docker::Engine, isolation::Isolation, layout::Layout};
 use kit::shutdown::CancellationToken;
 use membership::Member;
 use meter::{Meter, Sample};
+use proffer_proto::v1;
 use proto_types::{ExecutorId, FrameworkId, TaskKey, TaskState};
 use rounds::{Round, Rounds};
 use std::{
@@ -52,6 +53,8 @@ pub(crate) struct Sources {
     pub(crate) isolation: Isolation,
     pub(crate) engine: Engine,
     pub(crate) layout: Layout,
+    /// What is wrong with the machine, for `proffer status`.
+    pub(crate) problems: Vec<v1::AgentProblem>,
 }
 
 #[derive(Debug, Default)]
@@ -89,7 +92,7 @@ impl Usages {
         spawn(stop, local::keep_measuring(self.clone(), hierarchy, rounds()));
         spawn(stop, containers::keep_measuring(self.clone(), sources.engine, rounds()));
         spawn(stop, sandboxes::keep_measuring(self.clone(), sources.layout, rounds()));
-        spawn(stop, report::keep_reporting(self.clone(), member));
+        spawn(stop, report::keep_reporting(self.clone(), member, sources.problems));
     }
 
     /// Changes after each round of measurements.

@@ -1,7 +1,7 @@
 //! The usage of processes, from `/proc`.
 
 use super::meter::Sample;
-use nix::unistd::{SysconfVar, sysconf};
+use kit::memory::process_bytes;
 use std::{
     cell::OnceCell,
     collections::{BTreeMap, BTreeSet},
@@ -56,7 +56,8 @@ impl Families {
                 waiting.extend(relatives.get(&pid).into_iter().flatten());
             }
         }
-        sum(found)
+        let memory_bytes = Some(found.iter().filter_map(|pid| process_bytes(*pid)).sum());
+        sum(found).map(|sample| Sample { memory_bytes, ..sample })
     }
 }
 
@@ -71,35 +72,21 @@ fn relatives() -> BTreeMap<u32, Vec<u32>> {
     relatives
 }
 
-/// The usage of these processes, with the CPU time of their ended children. None if none of them exists.
+/// The threads and CPU time of these processes, with that of their ended children. None if none of them exists.
 pub(super) fn sum(pids: impl IntoIterator<Item = u32>) -> Option<Sample> {
-    let amounts = pids.into_iter().filter_map(|pid| {
-        let stat = Stat::of(pid)?;
-        Some((stat.own_ticks + stat.children_ticks, memory_bytes(pid)?, stat.threads))
-    });
-    amounts.reduce(|sum, one| (sum.0 + one.0, sum.1 + one.1, sum.2 + one.2)).map(sample)
+    let amounts =
+        pids.into_iter().filter_map(Stat::of).map(|stat| (stat.own_ticks + stat.children_ticks, stat.threads));
+    amounts.reduce(|sum, one| (sum.0 + one.0, sum.1 + one.1)).map(sample)
 }
 
 /// The usage of one process without its children.
 pub(super) fn single(pid: u32) -> Option<Sample> {
     let stat = Stat::of(pid)?;
-    Some(sample((stat.own_ticks, memory_bytes(pid)?, stat.threads)))
+    Some(Sample { memory_bytes: process_bytes(pid), ..sample((stat.own_ticks, stat.threads)) })
 }
 
-fn sample((ticks, memory_bytes, threads): (u64, u64, u64)) -> Sample {
-    let cpu = Some(Duration::from_millis(ticks * TICK_MS));
-    Sample { cpu, memory_bytes: Some(memory_bytes), threads: Some(threads), network: None }
-}
-
-fn memory_bytes(pid: u32) -> Option<u64> {
-    let page_bytes = u64::try_from(sysconf(SysconfVar::PAGE_SIZE).ok()??).ok()?;
-    Some(private_pages(&fs::read_to_string(format!("/proc/{pid}/statm")).ok()?)? * page_bytes)
-}
-
-/// The resident pages without those of files, from the text of `/proc/PID/statm`.
-fn private_pages(text: &str) -> Option<u64> {
-    let mut numbers = text.split_ascii_whitespace().skip(1).map(|number| number.parse::<u64>().ok());
-    Some(numbers.next()??.saturating_sub(numbers.next()??))
+fn sample((ticks, threads): (u64, u64)) -> Sample {
+    Sample { cpu: Some(Duration::from_millis(ticks * TICK_MS)), threads: Some(threads), ..Sample::default() }
 }
 
 #[cfg(test)]
@@ -116,7 +103,19 @@ mod tests {
         let stat = Stat { parent: 7, session: 40, own_ticks: 120, children_ticks: 7, threads: 5 };
         assert_eq!(Stat::parse(text), Some(stat));
         assert_eq!(Stat::parse("42 (a) S 9"), None);
-        assert_eq!((private_pages("1402 324 224 5 0 123 0\n"), private_pages("")), (Some(100), None));
+    }
+
+    #[test]
+    fn shared_pages_count_once() {
+        // Each subshell shares the 20 MB of the variable.
+        let line = "a=$(head -c 20000000 /dev/zero | tr '\\0' x); exec 3<&0; \
+            for n in 1 2 3 4 5 6 7; do read end <&3 & done; echo; wait";
+        let mut shell =
+            Command::new("sh").args(["-c", line]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        BufReader::new(shell.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();
+        let sample = Families::default().sample(shell.id()).unwrap();
+        shell.wait().unwrap();
+        assert!((19_000_000..130_000_000).contains(&sample.memory_bytes.unwrap()), "{sample:?}");
     }
 
     #[test]

@@ -32,7 +32,7 @@ const REFUSALS_MAX: u32 = 2;
 const LOOK: Duration = Duration::from_secs(1);
 
 /// Reports for ever: at each interval, and earlier when a task has its first values.
-pub(super) async fn keep_reporting(usages: Usages, member: Member) {
+pub(super) async fn keep_reporting(usages: Usages, member: Member, problems: Vec<v1::AgentProblem>) {
     let (mut leader, mut refusals, mut pause) = (None, 0, Duration::ZERO);
     loop {
         let listens = |(_, epoch): &(AgentId, Epoch)| leader != Some(*epoch) || refusals < REFUSALS_MAX;
@@ -48,7 +48,7 @@ pub(super) async fn keep_reporting(usages: Usages, member: Member) {
         }
         let current = usages.current();
         let interval = if current.tasks.is_empty() { usages.interval * IDLE_FACTOR } else { usages.interval };
-        match send(&member, &id, records(&id, &current), interval).await {
+        match send(&member, &id, records(&id, &current), &problems, interval).await {
             Ok(asked) => (pause, refusals) = (asked.min(PAUSE_MAX), 0),
             Err(status) if is_refusal(&status) => refusals += 1,
             Err(status) => debug!(%status, "the master did not accept the usage report"),
@@ -101,6 +101,7 @@ async fn send(
     member: &Member,
     id: &AgentId,
     records: Vec<v1::UsageRecord>,
+    problems: &[v1::AgentProblem],
     interval: Duration,
 ) -> Result<Duration, Status> {
     let mut pause_ms = 0;
@@ -110,6 +111,7 @@ async fn send(
                 agent_id: id.to_string(),
                 now_ms: kit::moment::now(),
                 records: part.to_vec(),
+                problems: problems.to_vec(),
                 interval_ms: u64::try_from(interval.as_millis()).unwrap_or(u64::MAX),
             };
             UsageServiceClient::new(channel).report_usage(report).await

@@ -320,6 +320,17 @@ pub(crate) fn launch_fetched(line: &str, uri: &str, tasks: &[&str]) -> master_me
     launch_command(Command { value: line.to_owned(), shell: true, uris, ..Command::default() }, tasks)
 }
 
+/// The same where the executor and each task have these resources.
+pub(crate) fn launch_sized(line: &str, resources: &str, tasks: &[&str]) -> master_message::Message {
+    let mut message = launch_custom(line, tasks);
+    let master_message::Message::Launch(launch) = &mut message else { unreachable!("it is a launch") };
+    let resources = proffer_proto::convert::resources_to_wire(&resources.parse().unwrap());
+    let launch = launch.launch.as_mut().unwrap();
+    launch.executor.as_mut().unwrap().resources.clone_from(&resources);
+    launch.tasks.iter_mut().for_each(|task| task.resources.clone_from(&resources));
+    message
+}
+
 fn launch_command(command: Command, tasks: &[&str]) -> master_message::Message {
     launch_on(Some(ExecutorInfo { id: "mine".to_owned(), command: Some(command), ..ExecutorInfo::default() }), tasks)
 }

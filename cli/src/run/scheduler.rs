@@ -4,7 +4,7 @@ use super::follow::{Follower, Progress};
 use crate::{reading::Sink, why};
 use anyhow::Result;
 use proffer_framework::{
-    Context, Explanation, FrameworkId, Handle, KillPolicy, Offer, Packing, Rejection, RejectionKind, Scheduler,
+    Context, Explanation, FrameworkId, Handle, KillPolicy, Offer, Packing, Reason, Rejection, RejectionKind, Scheduler,
     Subject, TaskId, TaskInfo, TaskState, TaskStatus, operator::Operator,
 };
 use std::{
@@ -268,7 +268,9 @@ impl Scheduler for RunScheduler {
         }
         if status.state.is_terminal() || status.state == TaskState::Unknown {
             let code = code_of(&status);
-            if code != 0 && (status.exit_code.is_none() || self.prefixes) && self.interrupted == 0 {
+            let is_unexplained = code != 0 && (status.exit_code.is_none() || self.prefixes);
+            let was_oom_killed = status.reason == Some(Reason::ContainerLimitationMemory);
+            if (is_unexplained || was_oom_killed) && self.interrupted == 0 {
                 let message = if status.message.is_empty() { String::new() } else { format!(": {}", status.message) };
                 eprintln!("proffer: {} is {}{}", status.task, status.state, kit::printable::lines(&message));
             }

@@ -99,10 +99,12 @@ impl Board {
         });
         let (clocks, security) = (clocks.collect(), keeper.problems(Wall(moment::now())));
         let history_trouble = self.events.trouble();
+        let setups = self.usages.setups(&snapshot);
         self.with_term(model, |term| {
             let observations = &mut term.observations;
             (observations.clocks, observations.security) = (clocks, security);
             observations.history_trouble = history_trouble;
+            observations.setups = setups;
         });
     }
 

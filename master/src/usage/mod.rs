@@ -15,6 +15,7 @@ pub(crate) use listing::Selection;
 
 use crate::{handle::Handle, read_model::Snapshot, security::Security};
 use kit::{gate::Caller, shutdown::CancellationToken};
+use master_core::problems::Setup;
 use proffer_proto::v1;
 use prometheus_client::registry::Registry;
 use proto_types::{
@@ -82,6 +83,11 @@ impl Usages {
     pub(crate) fn series(&self, subject: Option<&Subject>) -> v1::UsageSeries {
         let snapshot = self.handle.model().ok().map(|model| model.snapshot());
         snapshot.and_then(|snapshot| self.series_at(&snapshot, subject, self.now().wall)).unwrap_or_default()
+    }
+
+    /// What connected agents report about their machines.
+    pub(crate) fn setups(&self, snapshot: &Snapshot) -> Vec<Setup> {
+        self.reports().setups(snapshot)
     }
 
     /// The agents whose clocks differ by more than 2 seconds: by how many milliseconds they are ahead, and since when.

@@ -2,11 +2,15 @@
 
 use super::track::{Latest, Track, forget_old};
 use crate::read_model::Snapshot;
-use master_core::effect::AgentView;
+use kit::printable;
+use master_core::{
+    effect::{AgentStanding, AgentView},
+    problems::Setup,
+};
 use proffer_proto::v1;
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, Now, TaskKey,
-    subject::SubjectKind,
+    subject::{Subject, SubjectKind},
     time::{Monotonic, Wall},
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -27,6 +31,10 @@ const PAUSE_PER_AGENT: Duration = Duration::from_millis(2);
 /// Smaller differences between clocks are ignored, in milliseconds.
 const CLOCK_TOLERANCE_MS: u64 = 2000;
 
+/// The most problems of one agent, and the most characters in each of their texts.
+const PROBLEMS_MAX: usize = 16;
+const TEXT_MAX: usize = 1000;
+
 /// Everything that agents have reported.
 #[derive(Debug, Default)]
 pub(super) struct Reports {
@@ -40,6 +48,7 @@ pub(super) struct Agent {
     pub(super) machine: Track,
     pub(super) executors: BTreeMap<(FrameworkId, ExecutorId), Latest>,
     clock: Option<ClockDifference>,
+    problems: Vec<v1::AgentProblem>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -73,7 +82,7 @@ impl Reports {
             match SubjectKind::named(&subject.kind) {
                 Some(SubjectKind::Agent) => {
                     let requested = v1::Usage::requested(|name| view.used.scalar(name));
-                    self.note_machine(id, Latest { requested, ..latest }, report.now_ms);
+                    self.note_machine(id, Latest { requested, ..latest }, report);
                 }
                 Some(SubjectKind::Executor) => self.note_executor(snapshot, id, subject, latest),
                 Some(SubjectKind::Task) => self.note_task(snapshot, id, subject, latest),
@@ -83,13 +92,15 @@ impl Reports {
     }
 
     /// The machine's record begins each round of reports, so the executors of the previous round are dropped.
-    fn note_machine(&mut self, id: &AgentId, latest: Latest, clock_ms: u64) {
+    fn note_machine(&mut self, id: &AgentId, latest: Latest, report: &v1::UsageReport) {
         let objects = self.agents.len();
-        let new = || Agent { machine: Track::new(latest), executors: BTreeMap::new(), clock: None };
+        let new =
+            || Agent { machine: Track::new(latest), executors: BTreeMap::new(), clock: None, problems: Vec::new() };
         let agent = self.agents.entry(id.clone()).or_insert_with(new);
         agent.machine.note(latest, objects);
         agent.executors.clear();
-        agent.clock = ClockDifference::after(agent.clock, clock_ms, latest.time.wall);
+        agent.clock = ClockDifference::after(agent.clock, report.now_ms, latest.time.wall);
+        agent.problems = report.problems.iter().take(PROBLEMS_MAX).map(limited).collect();
     }
 
     fn note_executor(&mut self, snapshot: &Snapshot, agent: &AgentId, subject: &v1::Subject, latest: Latest) {
@@ -124,6 +135,24 @@ impl Reports {
         });
         differences.collect()
     }
+
+    /// The problems that the connected agents have reported last.
+    pub(super) fn setups(&self, snapshot: &Snapshot) -> Vec<Setup> {
+        let all = self.agents.iter().flat_map(|(id, agent)| agent.problems.iter().map(move |problem| (id, problem)));
+        let setups = all.filter_map(|(id, problem)| {
+            let view = snapshot.agents.get(id).filter(|view| view.standing == AgentStanding::Connected)?;
+            let v1::AgentProblem { state, reason, command } = problem.clone();
+            Some(Setup { agent: Subject::agent(id, &view.info.hostname), state, reason, command })
+        });
+        setups.collect()
+    }
+}
+
+/// Cuts the texts. The command is left out instead, because a part of a command is wrong.
+fn limited(problem: &v1::AgentProblem) -> v1::AgentProblem {
+    let line = |text: &str| printable::line(text, TEXT_MAX).into_owned();
+    let command = Some(line(&problem.command)).filter(|command| *command == problem.command).unwrap_or_default();
+    v1::AgentProblem { state: line(&problem.state), reason: line(&problem.reason), command }
 }
 
 impl ClockDifference {

@@ -87,8 +87,13 @@ impl World {
         let records =
             subjects.map(|subject| v1::UsageRecord { subject: Some(subject.into()), used, ..Default::default() });
         let now_ms = self.usages.now().wall.0.saturating_add_signed(ahead_ms);
-        let report =
-            v1::UsageReport { agent_id: agent.to_owned(), now_ms, records: records.collect(), interval_ms: 10_000 };
+        let report = v1::UsageReport {
+            agent_id: agent.to_owned(),
+            now_ms,
+            records: records.collect(),
+            interval_ms: 10_000,
+            problems: Vec::new(),
+        };
         self.usages.report(caller, &report)
     }
 

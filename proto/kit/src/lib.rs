@@ -16,6 +16,7 @@ pub mod guard;
 pub mod limits;
 pub mod listen;
 pub mod local;
+pub mod memory;
 pub mod metrics;
 pub mod moment;
 pub mod passwords;

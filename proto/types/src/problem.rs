@@ -10,6 +10,8 @@ pub enum ProblemKind {
     AgentUnreachable,
     /// An agent's disk is full.
     DiskFull,
+    /// An agent's machine lacks something that tasks need, such as a cgroup controller.
+    AgentSetup,
     /// A drain takes longer than it should.
     DrainOverdue,
     /// The leader changes often.
@@ -74,9 +76,10 @@ pub struct Problem {
 
 impl ProblemKind {
     /// Every kind.
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::AgentUnreachable,
         Self::DiskFull,
+        Self::AgentSetup,
         Self::DrainOverdue,
         Self::LeaderChanges,
         Self::ClockDifference,
@@ -101,6 +104,7 @@ impl ProblemKind {
         match self {
             Self::AgentUnreachable => "agent_unreachable",
             Self::DiskFull => "disk_full",
+            Self::AgentSetup => "agent_setup",
             Self::DrainOverdue => "drain_overdue",
             Self::LeaderChanges => "leader_changes",
             Self::ClockDifference => "clock_difference",

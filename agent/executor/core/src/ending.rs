@@ -108,6 +108,14 @@ impl Executor {
             Exit::OutOfMemory(ref message) => {
                 status = status.because(Reason::ContainerLimitationMemory, message.clone());
             }
+            Exit::AfterOomKill { code, signal, ref why } => {
+                let end = signal.map_or_else(|| format!("exited with code {}", code.unwrap_or(0)), killed_by);
+                let message = format!("{end}: one of its processes was killed because {why}");
+                status = status.because(Reason::ContainerLimitationMemory, message);
+                if code == Some(0) {
+                    status.state = TaskState::Finished;
+                }
+            }
             Exit::Unknown(ref message) => status = status.because(Reason::ExecutorTerminated, message.clone()),
         }
         note(&mut status, &exit);
@@ -123,7 +131,13 @@ impl Executor {
             (Why::Asked, None) => {
                 status = status.because(Reason::TaskKilledDuringLaunch, "killed before it was started");
             }
-            (Why::Asked, Some(_)) => "killed on request".clone_into(&mut status.message),
+            (Why::Asked, Some(exit)) => match exit.oom_cause() {
+                Some(why) => {
+                    let message = format!("killed on request; one of its processes was killed before, because {why}");
+                    status = status.because(Reason::ContainerLimitationMemory, message);
+                }
+                None => "killed on request".clone_into(&mut status.message),
+            },
             (Why::Group, _) => {
                 status = status.because(Reason::TaskGroupInvalid, "killed because another task of its group ended");
             }
@@ -170,6 +184,7 @@ fn note(status: &mut TaskStatus, exit: &Exit) {
         Exit::Code(code) | Exit::Explained { code, .. } => status.exit_code = Some(*code),
         Exit::Signal(signal) => status.signal = Some(*signal),
         Exit::OutOfMemory(_) => status.signal = Some(SIGKILL),
+        Exit::AfterOomKill { code, signal, .. } => (status.exit_code, status.signal) = (*code, *signal),
         Exit::Unknown(_) => {}
     }
 }

@@ -68,6 +68,15 @@ pub enum Input {
         /// Its CPU time and peak memory.
         usage: Usage,
     },
+    /// The kernel killed processes of a task for lack of memory, and the task still runs.
+    OomKilled {
+        /// Which.
+        task: TaskId,
+        /// How many it has killed since the task started.
+        count: u64,
+        /// Whether the task stayed within its limit.
+        is_machine_full: bool,
+    },
     /// A task's first process is over.
     Exited {
         /// Which.
@@ -105,8 +114,17 @@ pub enum Exit {
     },
     /// By this signal.
     Signal(i32),
-    /// It went over its memory limit; for people.
+    /// The kernel killed it for lack of memory; why, for people.
     OutOfMemory(String),
+    /// It ended after the kernel had killed another process of its task for lack of memory.
+    AfterOomKill {
+        /// Its exit code, unless a signal ended it.
+        code: Option<i32>,
+        /// The signal that ended it.
+        signal: Option<i32>,
+        /// Why the other process was killed, for people.
+        why: String,
+    },
     /// It is over and nobody saw how; for people.
     Unknown(String),
 }

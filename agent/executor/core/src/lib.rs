@@ -16,11 +16,13 @@ mod ending;
 mod health;
 mod input;
 mod launching;
+mod memory;
 mod reporting;
 mod task;
 mod tasks;
 
 pub use input::{Adoption, Effect, Exit, Input};
+pub use memory::oom_cause;
 
 use proto_types::{AgentId, ExecutorId, FrameworkId, Now, TaskId, TaskInfo, executing::TaskLaunch, time::Monotonic};
 use std::{
@@ -124,6 +126,7 @@ impl Executor {
             Input::Started { task, container } => self.on_running(&task, container, Duration::ZERO),
             Input::StartFailed { task, message } => self.on_start_failed(&task, message),
             Input::Measured { task, usage } => self.on_measured(&task, usage),
+            Input::OomKilled { task, count, is_machine_full } => self.on_oom_killed(&task, count, is_machine_full),
             Input::Exited { task, exit } => self.on_exited(&task, exit),
             Input::Probed { task, result } => self.on_probed(&task, result),
             Input::Adopted { task, adoption } => self.on_adopted(&task, adoption),

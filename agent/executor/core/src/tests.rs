@@ -172,6 +172,23 @@ fn a_launch_that_comes_twice_starts_nothing() {
 }
 
 #[test]
+fn a_kill_for_memory_is_reported_however_the_task_ends() {
+    let mut world = World::new();
+    for (name, code, signal, state) in [
+        ("a", Some(0), None, TaskState::Finished),
+        ("b", Some(7), None, TaskState::Failed),
+        ("c", None, Some(15), TaskState::Failed),
+    ] {
+        world.run(task(name));
+        world.exited(name, Exit::with_oom_kill(code, signal, crate::oom_cause(900, true)));
+        let last = world.last(name);
+        assert_eq!((last.state, last.exit_code, last.signal), (state, code, signal));
+        assert_eq!(last.reason, Some(Reason::ContainerLimitationMemory));
+        assert!(last.message.ends_with("the machine ran out of memory, although it stayed within its 900 MiB"));
+    }
+}
+
+#[test]
 fn a_failure_says_how() {
     let mut world = World::new();
     for (name, exit, message) in [

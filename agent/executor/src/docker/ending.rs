@@ -96,9 +96,6 @@ pub(super) async fn exit(docker: &Docker, id: &str) -> Result<Exit, Error> {
     let mut pause = FIRST_PAUSE;
     loop {
         let told = told(docker, id).await;
-        if let Some(exit) = told.as_ref().filter(|exit| exit.code == 0 && exit.error.is_empty()) {
-            return Ok(exit.clone());
-        }
         // Whether memory ran out is known only to those who ask, as is everything if nobody told.
         match state(docker, id).await {
             Ok(state) if !state.running => return Ok(state.exit),

@@ -60,6 +60,8 @@ pub struct Settings {
     pub credentials: Option<PathBuf>,
     /// The directory with seccomp profiles. None: tasks cannot name a profile.
     pub seccomp_profiles: Option<PathBuf>,
+    /// The parent cgroup for containers, as an absolute path in its tree. None: the engine chooses.
+    pub cgroup_parent: Option<String>,
     /// When output goes to another file.
     pub rotation: Rotation,
 }
@@ -68,6 +70,8 @@ pub struct Settings {
 pub(super) struct Shared {
     pub(super) settings: Settings,
     docker: OnceCell<(Docker, Brand)>,
+    /// The parent cgroup as this engine names it.
+    pub(super) cgroup_parent: OnceCell<Option<String>>,
     starts: Arc<Semaphore>,
     pulls: Arc<Semaphore>,
     /// Searches for credentials.
@@ -126,6 +130,7 @@ impl Engine {
         let shared = Shared {
             settings,
             docker: OnceCell::new(),
+            cgroup_parent: OnceCell::new(),
             starts: Arc::new(Semaphore::new(STARTS)),
             pulls: Arc::new(Semaphore::new(PULLS)),
             searches: Arc::new(Semaphore::new(PULLS)),
@@ -160,7 +165,8 @@ impl Engine {
         unwanted: &CancellationToken,
     ) -> Result<Started, Error> {
         let (docker, brand) = self.known().await?;
-        let body = self.prepare(spec, brand).await?;
+        let mut body = self.prepare(spec, brand).await?;
+        unless(unwanted, Box::pin(self.set_cgroup_parent(&docker, brand, &mut body))).await?;
         if spec.docker.force_pull {
             unless(unwanted, self.pull(&docker, spec, false, progress)).await?;
         }

@@ -8,6 +8,7 @@
 //! ```
 
 mod brand;
+mod cgroup;
 mod confinement;
 mod creation;
 mod credentials;

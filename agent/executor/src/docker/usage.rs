@@ -3,6 +3,7 @@
 use super::{Engine, Error};
 use bollard::{models::ContainerStatsResponse, query_parameters::StatsOptionsBuilder};
 use futures::StreamExt;
+use kit::memory::without_cache;
 use proto_types::metering::Usage;
 use std::{convert::Infallible, time::Duration};
 use tokio::time::sleep;
@@ -52,8 +53,9 @@ fn updated(before: Option<Usage>, sample: &ContainerStatsResponse) -> Option<Usa
     let (cpu, memory) = (sample.cpu_stats.as_ref()?.cpu_usage.as_ref()?, sample.memory_stats.as_ref()?);
     let total = cpu.total_usage.filter(|total| *total > 0)?;
     let in_kernel = cpu.usage_in_kernelmode.unwrap_or(0).min(total);
-    // Only version 1 of cgroups has a peak in the samples.
-    let peak = memory.max_usage.max(memory.usage).max(before.map(|before| before.memory_peak_bytes));
+    // The kernel's own peak includes the file cache.
+    let used = memory.usage.map(|bytes| without_cache(bytes, |name| memory.stats.as_ref()?.get(name).copied()));
+    let peak = used.max(before.map(|before| before.memory_peak_bytes));
     Some(Usage {
         cpu_user_ms: (total - in_kernel) / NANOSECONDS_PER_MILLISECOND,
         cpu_system_ms: in_kernel / NANOSECONDS_PER_MILLISECOND,

@@ -51,11 +51,6 @@ pub(super) fn exited(task_id: String, ended: ProcessExited) -> ProcessExited {
     ProcessExited { task_id, ..ended }
 }
 
-/// Whether a child ended by itself with 0.
-pub(super) fn is_success(ended: &ProcessExited) -> bool {
-    ended.code == Some(0)
-}
-
 /// Whether it was killed, as the kernel does it too when there is no memory.
 pub(super) fn was_killed(ended: &ProcessExited) -> bool {
     ended.signal == Some(libc::SIGKILL)

@@ -13,11 +13,6 @@ pub(super) fn holds_files(hierarchy: &Hierarchy, name: &Path) -> bool {
     usage.is_ok_and(|usage| usage > USUAL_BYTES) && number(&read(&hierarchy.memory_stat(name)), "shmem ") > 0
 }
 
-/// How many processes in the cgroup were killed for want of memory, ever.
-pub(super) fn oom_kills(hierarchy: &Hierarchy, name: &Path) -> u64 {
-    number(&read(&hierarchy.oom_kills(name)), "oom_kill ")
-}
-
 pub(super) fn number(text: &str, name: &str) -> u64 {
     text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
 }

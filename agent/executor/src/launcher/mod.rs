@@ -92,7 +92,6 @@ pub fn launcher(directory: &Path, choice: Choice) -> Result<(), Error> {
     // Written before the first cgroup is made: whoever comes after must find them all.
     let contents = Contents { cgroup: cgroup.clone(), earlier_cgroups: orphans.homes(), tasks: earlier.tasks };
     let records = Records::create(contents).map_err(Error::Records)?;
-    let pool = hierarchy.map(|hierarchy| Pool::new(hierarchy, &cgroup)).transpose();
-    let pool = pool.map_err(|error| isolation::Error::Cgroups(error.to_string()))?;
+    let pool = hierarchy.map(|hierarchy| Pool::new(hierarchy, cgroup));
     server::Server::new(pool, records, orphans)?.run()
 }

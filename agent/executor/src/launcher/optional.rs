@@ -14,9 +14,9 @@ const CPUACCT: &str = "cpuacct";
 
 /// Removes a cgroup from all trees, unless it still has processes.
 pub(super) fn remove_everywhere(hierarchy: &Hierarchy, name: &Path) {
-    if let Hierarchy::V1 { cpu, .. } = hierarchy {
+    if matches!(hierarchy, Hierarchy::V1 { .. }) {
         for controller in [CPUSET, CPUACCT] {
-            let _ = fs::remove_dir(beside(cpu, controller).join(name));
+            let _ = fs::remove_dir(hierarchy.home(controller).join(name));
         }
     }
     for tree in hierarchy.trees() {
@@ -26,10 +26,7 @@ pub(super) fn remove_everywhere(hierarchy: &Hierarchy, name: &Path) {
 
 /// Gives the cgroup `name` a cpuset with these cores, and returns its directory.
 pub(super) fn make_cpuset(hierarchy: &Hierarchy, name: &Path, cores: &[u32]) -> io::Result<PathBuf> {
-    let directory = match hierarchy {
-        Hierarchy::V1 { cpu, .. } => beside(cpu, CPUSET).join(name),
-        Hierarchy::V2 { root } => root.join(name),
-    };
+    let directory = hierarchy.home(CPUSET).join(name);
     for (parent, child) in descent(&directory, name) {
         match hierarchy {
             Hierarchy::V1 { .. } => inherit(parent, child)?,
@@ -48,22 +45,15 @@ pub(super) fn set_cores(directory: &Path, cores: &[u32]) -> io::Result<()> {
 
 /// Returns the directory that counts the CPU time of the cgroup `name`. Creates it if cpuacct has a tree of its own.
 pub(super) fn make_account(hierarchy: &Hierarchy, name: &Path) -> io::Result<PathBuf> {
-    match hierarchy {
-        Hierarchy::V2 { root } => Ok(root.join(name)),
-        Hierarchy::V1 { cpu, .. } if cpu.join("cpuacct.usage").exists() => Ok(cpu.join(name)),
-        Hierarchy::V1 { cpu, .. } => {
-            let home = beside(cpu, CPUACCT);
-            // Fails if the controller is not mounted.
-            fs::metadata(home.with_file_name("cpuacct.usage"))?;
-            fs::create_dir_all(home.join(name))?;
-            Ok(home.join(name))
-        }
+    let cpu = hierarchy.home("cpu").join(name);
+    if matches!(hierarchy, Hierarchy::V2 { .. }) || cpu.join("cpuacct.usage").exists() {
+        return Ok(cpu);
     }
-}
-
-/// Proffer's home in the version 1 tree of another controller.
-fn beside(home: &Path, controller: &str) -> PathBuf {
-    home.parent().unwrap_or(home).with_file_name(controller).join(home.file_name().unwrap_or_default())
+    let home = hierarchy.home(CPUACCT);
+    // Fails if the controller is not mounted.
+    fs::metadata(home.with_file_name("cpuacct.usage"))?;
+    fs::create_dir_all(home.join(name))?;
+    Ok(home.join(name))
 }
 
 /// Each directory from Proffer's home down to the cgroup `name`, after its parent.
@@ -93,7 +83,7 @@ mod tests {
         let top = tempfile::tempdir().unwrap();
         let (root, name) = (top.path().join("proffer"), Path::new("launcher/1"));
         fs::create_dir_all(root.join(name)).unwrap();
-        let cpuset = make_cpuset(&Hierarchy::V2 { root }, name, &[2, 3]).unwrap();
+        let cpuset = make_cpuset(&Hierarchy::V2 { root, controllers: vec!["cpu"] }, name, &[2, 3]).unwrap();
         assert_eq!(fs::read_to_string(cpuset.join("cpuset.cpus")).unwrap(), "2,3");
         for level in ["", "proffer", "proffer/launcher"] {
             assert_eq!(fs::read_to_string(top.path().join(level).join("cgroup.subtree_control")).unwrap(), "+cpuset");
@@ -103,8 +93,8 @@ mod tests {
     #[test]
     fn nothing_is_created_for_missing_controllers() {
         let top = tempfile::tempdir().unwrap();
-        let [cpu, memory] = ["cpu/proffer", "memory/proffer"].map(|home| top.path().join(home));
-        let (hierarchy, name) = (Hierarchy::V1 { cpu, memory, pids: None }, Path::new("launcher/1"));
+        let (hierarchy, name) =
+            (Hierarchy::V1 { mounts: top.path().into(), controllers: vec!["cpu"] }, Path::new("launcher/1"));
         assert!(make_cpuset(&hierarchy, name, &[0]).is_err() && make_account(&hierarchy, name).is_err());
         assert_eq!(fs::read_dir(top.path()).unwrap().count(), 0);
     }

@@ -129,9 +129,7 @@ impl Orphans {
     }
 
     fn cgroups_in(&self, home: &Path) -> Vec<PathBuf> {
-        let Some(Ok(entries)) = self.tree().map(|tree| fs::read_dir(tree.join(home))) else { return Vec::new() };
-        let directories = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-        directories.map(|entry| home.join(entry.file_name())).collect()
+        self.hierarchy.as_ref().map(|hierarchy| hierarchy.cgroups_of(home)).unwrap_or_default()
     }
 
     fn processes(&self, name: &Path) -> Vec<Pid> {
@@ -140,8 +138,8 @@ impl Orphans {
         text.lines().filter_map(|line| line.parse().ok().map(Pid::from_raw)).collect()
     }
 
-    fn tree(&self) -> Option<&Path> {
-        self.hierarchy.as_ref()?.trees().first().copied()
+    fn tree(&self) -> Option<PathBuf> {
+        self.hierarchy.as_ref()?.trees().into_iter().next()
     }
 
     /// Removes the cgroups that have become empty, and each home after its last.

@@ -7,7 +7,8 @@ use super::{
     nursery::Nursery,
     optional::{self, remove_everywhere},
 };
-use crate::cgroup::Hierarchy;
+use crate::cgroup::{self, Hierarchy};
+use kit::memory::OomKills;
 use nix::unistd::Pid;
 use proffer_proto::storage::v1::ProcessSpec;
 use std::{
@@ -56,7 +57,8 @@ impl Limits {
 #[derive(Debug)]
 pub(super) struct Pool {
     hierarchy: Hierarchy,
-    home: PathBuf,
+    /// The start of the names of its cgroups.
+    prefix: String,
     made: u64,
     idle: Vec<Slot>,
     /// Those whose last processes are still dying.
@@ -72,20 +74,16 @@ pub(super) struct Slot {
     cpuset: Option<PathBuf>,
     /// Present if its tasks report their usage.
     pub(super) meter: Option<Meter>,
-    oom_kills: u64,
+    /// Whether it was just seen to have no kills for lack of memory. It is not reused after one, so its counters start at 0.
+    is_clean: bool,
     /// Lives in the cgroup and bears its processes there.
     pub(super) nursery: Nursery,
 }
 
 impl Pool {
-    /// Cgroups below a directory of this name.
-    pub(super) fn new(hierarchy: Hierarchy, name: &str) -> io::Result<Self> {
-        let home = PathBuf::from(name);
-        for tree in hierarchy.trees() {
-            fs::create_dir_all(tree.join(&home))?;
-        }
-        hierarchy.open_for_children(&home)?;
-        Ok(Self { hierarchy, home, made: 0, idle: Vec::new(), dying: Vec::new() })
+    /// Cgroups whose names start with `prefix`.
+    pub(super) const fn new(hierarchy: Hierarchy, prefix: String) -> Self {
+        Self { hierarchy, prefix, made: 0, idle: Vec::new(), dying: Vec::new() }
     }
 
     /// A cgroup with these limits.
@@ -115,7 +113,7 @@ impl Pool {
 
     fn make(&mut self, limits: &Limits) -> io::Result<Slot> {
         self.made += 1;
-        let name = self.home.join(self.made.to_string());
+        let name = PathBuf::from(format!("{}-{}", self.prefix, self.made));
         let mut directories: BTreeSet<_> = self.hierarchy.trees().iter().map(|tree| tree.join(&name)).collect();
         directories.iter().try_for_each(fs::create_dir_all)?;
         let available = |made: io::Result<PathBuf>| {
@@ -129,18 +127,12 @@ impl Pool {
         let doors = directories.iter().map(|path| OpenOptions::new().write(true).open(path.join("cgroup.procs")));
         let nursery = Nursery::raise(&doors.collect::<io::Result<Vec<_>>>()?)?;
         let meter = limits.measured.then(|| Meter::new(&self.hierarchy, &name, account));
-        Ok(Slot { name, limits: limits.clone(), cpuset, meter, oom_kills: 0, nursery })
+        Ok(Slot { name, limits: limits.clone(), cpuset, meter, is_clean: false, nursery })
     }
 
     fn limit(&self, slot: &mut Slot, limits: &Limits) -> io::Result<()> {
-        let files = [
-            Some(self.hierarchy.cpu_share(&slot.name, limits.cpus_milli)),
-            Some(self.hierarchy.memory_limit(&slot.name, limits.memory_bytes)),
-            self.hierarchy.pids_limit(&slot.name, limits.pids_max),
-        ];
-        for (file, text) in files.into_iter().flatten() {
-            fs::write(file, text)?;
-        }
+        let Limits { cpus_milli, memory_bytes, pids_max, .. } = *limits;
+        self.hierarchy.set_limits(&slot.name, cgroup::Limits { cpus_milli, memory_bytes, pids_max })?;
         if let Some(cpuset) = slot.cpuset.as_ref().filter(|_| slot.limits.cores != limits.cores) {
             optional::set_cores(cpuset, &limits.cores)?;
         }
@@ -148,11 +140,20 @@ impl Pool {
         Ok(())
     }
 
-    /// Whether a process of the slot was killed for want of memory since this was last asked.
-    pub(super) fn was_out_of_memory(&self, slot: &mut Slot) -> bool {
-        let now = leftovers::oom_kills(&self.hierarchy, &slot.name);
-        let before = std::mem::replace(&mut slot.oom_kills, now);
-        slot.oom_kills > before
+    /// The processes of the slot's task that were killed for lack of memory.
+    pub(super) fn oom_kills(&self, slot: &mut Slot) -> OomKills {
+        let kills = self.hierarchy.oom_kills(&slot.name);
+        slot.is_clean = kills.count == 0;
+        kills
+    }
+
+    /// Samples the memory of the slot's task, if the task reports its usage.
+    pub(super) fn sample(&self, slot: &mut Slot) {
+        if let Some(meter) = &mut slot.meter
+            && let Some((used, mapped)) = self.hierarchy.memory_bytes(&slot.name)
+        {
+            meter.note_memory(used, mapped);
+        }
     }
 
     /// The processes in the slot besides its nursery, whose end is noticed.
@@ -170,6 +171,7 @@ impl Pool {
     pub(super) fn give_back(&mut self, mut slot: Slot, empty: bool) {
         if !empty {
             slot.meter.iter_mut().for_each(Meter::on_leftovers);
+            slot.is_clean = false;
             self.dying.push(slot);
         } else if self.is_as_new(&mut slot) {
             self.idle.push(slot);
@@ -184,8 +186,9 @@ impl Pool {
 
     /// Whether the next task will notice nothing of the last one.
     fn is_as_new(&self, slot: &mut Slot) -> bool {
-        // What was killed in it so far is not the next one's.
-        self.was_out_of_memory(slot);
+        if !std::mem::take(&mut slot.is_clean) && self.hierarchy.oom_kills(&slot.name).count > 0 {
+            return false;
+        }
         // A peak can only be reset if little memory is in use, and then files need not be asked for.
         let is_clean = match &mut slot.meter {
             Some(meter) if meter.has_peak() => meter.reset(),
@@ -227,6 +230,5 @@ impl Drop for Pool {
         for slot in std::mem::take(&mut self.idle) {
             self.remove(slot);
         }
-        remove_everywhere(&self.hierarchy, &self.home);
     }
 }

@@ -345,13 +345,10 @@ pub(super) fn exit(exited: &ProcessExited) -> Exit {
     if let Some(exit) = without_output(exited) {
         return exit;
     }
-    let out_of_memory = exited.out_of_memory.as_str();
     match (exited.code, exited.signal) {
-        // A shell ends with 128 + 9 if what it ran was killed.
-        (Some(code), _) if !out_of_memory.is_empty() && code != 137 => {
-            Exit::Explained { code, why: format!("one of its processes was killed because {out_of_memory}") }
+        (code, signal) if !exited.out_of_memory.is_empty() => {
+            Exit::with_oom_kill(code, signal, exited.out_of_memory.clone())
         }
-        _ if !out_of_memory.is_empty() => Exit::OutOfMemory(out_of_memory.to_owned()),
         (Some(code), _) => Exit::Code(code),
         (None, Some(signal)) => Exit::Signal(signal),
         (None, None) => Exit::Unknown("exit code unknown: the task ended while it was not supervised".to_owned()),

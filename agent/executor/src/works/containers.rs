@@ -11,10 +11,10 @@ use crate::{
     fetch::hex,
     sandbox::substitute_in_container,
 };
-use executor_core::{Adoption, Exit, Input};
+use executor_core::{Adoption, Exit, Input, oom_cause};
 use kit::shutdown::CancellationToken;
 use proto_types::{
-    FrameworkId, ResourceName, Scalar, TaskId,
+    FrameworkId, ResourceName, TaskId,
     container::{Container, Docker, Network, OF_TASK},
     executing::TaskLaunch,
     metering::{self, REPORT_USAGE},
@@ -32,8 +32,6 @@ use tokio::{sync::mpsc, task::JoinSet};
 /// Exit codes of a program that cannot be executed, or is not there, as shells and init processes tell them.
 const NOT_EXECUTABLE: i32 = 126;
 const NOT_FOUND: i32 = 127;
-/// The exit code of a program that was killed, by the kernel or by somebody.
-const KILLED: i32 = 128 + 9;
 
 /// The label that says whose a container is.
 const FRAMEWORK: &str = "proffer.framework";
@@ -160,7 +158,7 @@ impl Containers {
                         exited(&engine, &launch, &found.id, &events).await
                     } else {
                         let unknown = || Exit::Unknown("its container was created but never ran".to_owned());
-                        let exit = found.exit.map_or_else(unknown, |exit| exit_of(&launch, &exit));
+                        let exit = found.exit.map_or_else(unknown, |exit| exit_of(&launch, &exit, false));
                         adopted(Adoption::Exited(exit))
                     }
                 }
@@ -271,34 +269,33 @@ fn name(framework: &FrameworkId, task: &TaskId) -> String {
 
 async fn exited(engine: &Engine, launch: &TaskLaunch, id: &str, events: &mpsc::Sender<Event>) -> Input {
     let is_measured = metering::requests(&launch.task, REPORT_USAGE);
+    let kills_before = engine.oom_kills();
     let ended = Box::pin(engine.wait(id));
     let (ended, usage) = if is_measured { engine.measure(id, ended).await } else { (ended.await, None) };
     if let Some(usage) = usage {
         let _ = events.send(Event::Input(Input::Measured { task: launch.task.id.clone(), usage })).await;
     }
     let exit = match ended {
-        Ok(exit) => exit_of(launch, &exit),
+        Ok(exit) => {
+            let is_machine_full = exit.oom_killed && engine.oom_kills().since(kills_before).is_machine_full();
+            exit_of(launch, &exit, is_machine_full)
+        }
         Err(error) => Exit::Unknown(format!("exit code unknown: {}", kit::exit::chain(&error))),
     };
     Input::Exited { task: launch.task.id.clone(), exit }
 }
 
-fn exit_of(launch: &TaskLaunch, exit: &ContainerExit) -> Exit {
-    explain(exit, launch.task.resources.scalar(&ResourceName::Mem), &launch.sandbox)
+fn exit_of(launch: &TaskLaunch, exit: &ContainerExit, is_machine_full: bool) -> Exit {
+    let limit_mib = launch.task.resources.scalar(&ResourceName::Mem).milli() / 1000;
+    explain(exit, || oom_cause(limit_mib, is_machine_full), &launch.sandbox)
 }
 
-/// How a container ended that had so much memory, in MiB.
-fn explain(exit: &ContainerExit, limit: Scalar, sandbox: &Path) -> Exit {
+/// How a container ended.
+fn explain(exit: &ContainerExit, oom_cause: impl FnOnce() -> String, sandbox: &Path) -> Exit {
     let code = i32::try_from(exit.code).unwrap_or(-1);
     if exit.oom_killed {
-        // The engine says this of any process in the container. The first one was not killed if it has a code of its own.
-        return match code {
-            KILLED => Exit::OutOfMemory(format!("it used more than its {limit} MiB of memory")),
-            _ => Exit::Explained {
-                code,
-                why: format!("a process in it was killed because it used more than its {limit} MiB of memory"),
-            },
-        };
+        // The engine says this of any process in the container.
+        return Exit::with_oom_kill(Some(code), None, oom_cause());
     }
     if !exit.error.is_empty() {
         return Exit::Unknown(exit.error.clone());
@@ -326,10 +323,10 @@ mod tests {
         let sandbox = tempfile::tempdir().unwrap();
         let exit = |code, oom_killed| {
             let exit = ContainerExit { code, oom_killed, error: String::new() };
-            explain(&exit, Scalar::from_units(32), sandbox.path())
+            explain(&exit, || oom_cause(32, false), sandbox.path())
         };
-        let why = "a process in it was killed because it used more than its 32 MiB of memory".to_owned();
-        assert_eq!(exit(7, true), Exit::Explained { code: 7, why });
+        let why = "it used more than its 32 MiB of memory".to_owned();
+        assert_eq!(exit(7, true), Exit::AfterOomKill { code: Some(7), signal: None, why });
         assert_eq!(exit(137, true), Exit::OutOfMemory("it used more than its 32 MiB of memory".to_owned()));
         assert_eq!(
             [exit(7, false), exit(143, false), exit(127, false)],

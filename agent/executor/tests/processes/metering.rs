@@ -23,6 +23,9 @@ tests! {
     usage_excludes_earlier_tasks,
     usage_is_reported_however_a_task_ends,
     usage_survives_a_crash_of_the_executor,
+    the_peak_has_all_processes_and_no_file_cache,
+    a_kill_for_memory_is_reported_while_the_task_runs,
+    tasks_of_all_executors_are_siblings_without_swap,
 }
 
 /// Uses one second of CPU time, however busy the machine is.
@@ -126,4 +129,43 @@ async fn usage_survives_a_crash_of_the_executor() {
     world.launch_all(vec![task], false, true).await;
     assert!(usage(&world.end_of("t").await).1 >= 29);
     world.end().await;
+}
+
+async fn the_peak_has_all_processes_and_no_file_cache() {
+    require!(Cgroups);
+    let mut world = World::new().await;
+    let files = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let line = format!("head -c 40M /dev/zero > {0}; rm {0}", files.path().join("file").display());
+    assert!(usage(&world.outcome(measured("writer", &line)).await).1 < 20);
+    // Each of the two holds its buffer for as long as the busy loop runs, and through several samples.
+    let holder = format!("dd if=/dev/zero bs=20M count=1 | (head -c 1; {BURN})");
+    assert!(usage(&world.outcome(measured("pair", &format!("{holder} & {holder}; wait"))).await).1 >= 38);
+    world.end().await;
+}
+
+async fn a_kill_for_memory_is_reported_while_the_task_runs() {
+    require!(Cgroups);
+    let mut world = World::new().await;
+    world.launch(shell("t", "tail /dev/zero; exec sleep 1000")).await;
+    let status = world.until_reported("t", |status| status.reason.is_some()).await;
+    assert_eq!((status.state, status.reason), (TaskState::Running, Some(Reason::ContainerLimitationMemory)));
+    assert_eq!(status.message, "the kernel killed 1 of its processes because it used more than its 64 MiB of memory");
+    world.end().await;
+}
+
+async fn tasks_of_all_executors_are_siblings_without_swap() {
+    require!(Cgroups);
+    let mut parents = Vec::new();
+    for _ in 0..2 {
+        let mut world = World::new().await;
+        world.launch(shell("t", "exec sleep 1000")).await;
+        let cgroup = kit::memory::task_cgroup(world.running("t").await.container.unwrap().pid).unwrap();
+        let settings =
+            [("memory.swap.max", "0\n"), ("memory.memsw.limit_in_bytes", "67108864\n"), ("memory.swappiness", "0\n")];
+        let found = settings.iter().find_map(|(file, text)| Some((fs::read_to_string(cgroup.join(file)).ok()?, text)));
+        assert!(found.as_ref().is_none_or(|(is, expected)| is == **expected), "{found:?}");
+        parents.push(cgroup.parent().unwrap().to_owned());
+        world.end().await;
+    }
+    assert_eq!(parents[0], parents[1]);
 }

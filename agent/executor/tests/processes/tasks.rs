@@ -346,7 +346,10 @@ async fn what_was_killed_for_want_of_memory_is_not_the_next_ones() {
     let mut world = World::new().await;
     let mut task = shell("t", "tail /dev/zero; exit 0");
     task.resources = "cpus:0.5;mem:32".parse().unwrap();
-    assert_eq!(world.outcome(task).await.state, TaskState::Finished, "only its child is killed");
+    let status = world.outcome(task).await;
+    assert_eq!((status.state, status.reason), (TaskState::Finished, Some(Reason::ContainerLimitationMemory)));
+    assert!(status.message.ends_with("killed because it used more than its 32 MiB of memory"), "{}", status.message);
+    assert!(world.file("t", "stderr").contains("oom-kill"));
     let status = world.outcome(shell("u", "kill -KILL $$")).await;
     assert_eq!(status.reason, Some(Reason::CommandExecutorFailed), "{}", status.message);
     world.end().await;

@@ -10,12 +10,14 @@ mod cluster;
 mod outages;
 mod schedulers;
 mod servers;
+mod setup;
 mod tasks;
 
 pub use clocks::Clock;
 pub use cluster::{ELECTION_WINDOW, Election, ZooKeeperServer};
 pub use proto_types::server::ServerKey;
 pub use servers::{ServerReport, StoredServers, TooManyServers};
+pub use setup::Setup;
 
 use crate::effect::{AgentView, FrameworkView, TaskView};
 use proto_types::{
@@ -44,6 +46,8 @@ pub struct Observations {
     pub elections: Vec<Election>,
     /// The wrong clocks of agents.
     pub clocks: Vec<Clock>,
+    /// What agents report about their machines.
+    pub setups: Vec<Setup>,
     /// Empty: the cluster has no ZooKeeper.
     pub zookeeper: Vec<ZooKeeperServer>,
     /// Why the history cannot be written.
@@ -134,6 +138,7 @@ impl Survey {
         problems.extend(self.schedulers.problems(now));
         problems.extend(self.tasks.problems(&self.agents, &self.schedulers, now));
         problems.extend(clocks::problems(&clocks));
+        problems.extend(setup::problems(&observations.setups, now.wall));
         problems.extend(cluster::leader_changes(&observations.elections, now.wall));
         problems.extend(cluster::zookeeper(&observations.zookeeper, now.wall));
         problems.extend(observations.history_trouble.as_ref().map(|trouble| cluster::history(trouble, now.wall)));

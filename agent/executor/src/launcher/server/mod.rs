@@ -1,5 +1,6 @@
 //! The launcher's loop: requests in, records out, children waited for.
 
+mod memory;
 mod waiting;
 
 use super::{
@@ -53,6 +54,8 @@ pub(super) struct Server {
     guardians: BTreeSet<Pid>,
     fresh: Vec<LauncherRecord>,
     pace: Pace,
+    /// When the memory is sampled next. None: no task reports its usage.
+    sample_due: Option<Instant>,
     lonely_since: Option<Instant>,
     ending: bool,
 }
@@ -79,6 +82,7 @@ impl Server {
             guardians: BTreeSet::new(),
             fresh: Vec::new(),
             pace: Pace::default(),
+            sample_due: None,
             lonely_since: Some(Instant::now()),
             ending: false,
         })
@@ -102,6 +106,7 @@ impl Server {
             self.finish_left();
             self.look_after_orphans();
             self.tell();
+            self.sample_memory();
         }
         self.orphans.remove_cgroups();
         Ok(())
@@ -352,23 +357,10 @@ impl Server {
     /// A task is over; whatever is left of it in its cgroup or with its guardian is killed.
     fn finish(&mut self, task: &str, mut ended: ProcessExited) {
         let Some(mut process) = self.processes.remove(task) else { return };
-        if let Some(meter) = process.slot.as_mut().and_then(|slot| slot.meter.as_mut()) {
-            meter.measure(&mut ended);
-        }
-        if !children::is_success(&ended) {
-            ended.out_of_memory = self.out_of_memory(&mut process);
-        }
+        self.measure(&mut process, &mut ended);
         self.sweep(process.slot);
         let record = Record::Exited(children::exited(task.to_owned(), ended));
         self.fresh.push(LauncherRecord { record: Some(record) });
-    }
-
-    fn out_of_memory(&self, process: &mut Process) -> String {
-        let (Some(pool), Some(slot)) = (&self.pool, &mut process.slot) else { return String::new() };
-        if !pool.was_out_of_memory(slot) {
-            return String::new();
-        }
-        format!("it used more than its {} MiB of memory", process.memory_bytes / (1024 * 1024))
     }
 
     /// Ends what is left in a task's cgroup.

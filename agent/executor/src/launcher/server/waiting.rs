@@ -11,7 +11,7 @@ use std::os::fd::AsFd;
 /// Between looks at whether it is needed.
 const LONELY_INTERVAL_MS: u16 = 10_000;
 
-/// Between looks at processes that are nobody's children, and tries to write what could not be written.
+/// Between looks at processes that are nobody's children, tries to write what could not be written, and samples.
 const LOOK_INTERVAL_MS: u16 = 250;
 
 /// What happened while the launcher slept.
@@ -45,7 +45,11 @@ impl Server {
         }
         let timeout = if self.pace.is_holding() {
             PollTimeout::from(PATIENCE_MS)
-        } else if !self.orphans.is_empty() || !self.leaving.is_empty() || self.records.is_behind() {
+        } else if !self.orphans.is_empty()
+            || !self.leaving.is_empty()
+            || self.records.is_behind()
+            || self.sample_due.is_some()
+        {
             PollTimeout::from(LOOK_INTERVAL_MS)
         } else if self.lonely_since.is_some() {
             PollTimeout::from(LONELY_INTERVAL_MS)

@@ -1,0 +1,218 @@
+//! The cgroups of custom executors, with the limits of the executor plus its tasks.
+//!
+//! Limits rise before the executor hears of a task. They fall a little later, and only once the executor's memory fits.
+
+use super::escape::{group_name, kill_all_in, open_door};
+use agent_core::{Body, Change, Effect};
+use agent_executor::{
+    isolation::{Hierarchy, Limits},
+    oom_cause,
+};
+use proto_types::{ExecutorId, FrameworkId, ResourceName, Resources, TaskKey};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::{self, File},
+    io,
+    path::PathBuf,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+use tracing::{debug, warn};
+
+/// The time between attempts to lower limits.
+const LOWER_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Killed processes leave their cgroup within a few of these pauses.
+const REMOVE_PAUSE: Duration = Duration::from_millis(50);
+const REMOVE_ATTEMPTS: usize = 20;
+
+type Key = (FrameworkId, ExecutorId);
+
+/// The cgroups of all custom executors. Clones are the same.
+#[derive(Debug, Clone)]
+pub(crate) struct ExecutorLimits {
+    /// None: nothing is limited.
+    hierarchy: Option<Arc<Hierarchy>>,
+    pids_max: u32,
+    executors: Arc<Mutex<BTreeMap<Key, Executor>>>,
+}
+
+#[derive(Debug, Default)]
+struct Executor {
+    /// Empty until its start is known.
+    token: String,
+    /// Thousandths of cpus and bytes of memory: its own, and those of each active task.
+    own: (u64, u64),
+    tasks: BTreeMap<TaskKey, (u64, u64)>,
+    /// The limits of its cgroup. None: they are not set yet.
+    limits: Option<Limits>,
+}
+
+impl ExecutorLimits {
+    pub(crate) fn new(hierarchy: Option<Hierarchy>, pids_max: u32) -> Self {
+        Self { hierarchy: hierarchy.map(Arc::new), pids_max, executors: Arc::default() }
+    }
+
+    /// Follows the starts and ends of custom executors and their tasks, and raises their limits.
+    pub(crate) fn note(&self, effects: &[Effect]) {
+        let Some(hierarchy) = &self.hierarchy else { return };
+        let mut changed = BTreeSet::new();
+        for effect in effects {
+            changed.extend(self.note_one(&effect.body));
+        }
+        for key in changed {
+            if let Some(executor) = self.executors().get_mut(&key) {
+                let (wanted, old) = (executor.wanted(self.pids_max), executor.limits);
+                // After a restart of the agent, the executor may still use more than its tasks have now.
+                let kept = old.map_or_else(|| executor.memory_if_above(hierarchy, wanted), |old| old.memory_bytes);
+                let has_no_limit = wanted.memory_bytes == 0 && !executor.tasks.is_empty();
+                let memory_bytes = if has_no_limit { 0 } else { wanted.memory_bytes.max(kept) };
+                executor.set(hierarchy, Limits { memory_bytes, ..wanted });
+            }
+        }
+    }
+
+    /// Returns the executor whose limits may have changed.
+    fn note_one(&self, body: &Body) -> Option<Key> {
+        match body {
+            Body::StartExecutor(start) => self.change(&start.framework, &start.info.id, |executor| {
+                (executor.token, executor.own, executor.limits) =
+                    (start.token.clone(), amounts(&start.info.resources), None);
+            }),
+            Body::WatchExecutor { framework, executor, token } => {
+                self.change(framework, executor, |executor| executor.token.clone_from(token))
+            }
+            Body::Changed(Change::Executor(framework, id, view)) => {
+                self.change(framework, id, |executor| executor.own = amounts(&view.resources))
+            }
+            Body::Changed(Change::Task(key, task)) if !task.executor.is_built_in() => {
+                if let Some(info) = task.info.as_ref().filter(|_| !task.latest.state.is_terminal()) {
+                    return self.change(&key.framework, &task.executor, |executor| {
+                        executor.tasks.insert(key.clone(), amounts(&info.resources));
+                    });
+                }
+                self.executors().get_mut(&(key.framework.clone(), task.executor.clone()))?.tasks.remove(key);
+                None
+            }
+            Body::Changed(Change::TaskForgotten(key)) => {
+                // It may have ended and been forgotten in one step.
+                for executor in self.executors().values_mut() {
+                    executor.tasks.remove(key);
+                }
+                None
+            }
+            Body::Changed(Change::ExecutorEnded(framework, id)) => {
+                self.executors().remove(&(framework.clone(), id.clone()));
+                None
+            }
+            _ => None,
+        }
+    }
+
+    fn change(&self, framework: &FrameworkId, id: &ExecutorId, change: impl FnOnce(&mut Executor)) -> Option<Key> {
+        let key = (!id.is_built_in()).then(|| (framework.clone(), id.clone()))?;
+        change(self.executors().entry(key.clone()).or_default());
+        Some(key)
+    }
+
+    /// Makes the cgroup for this start of an executor. A process enters it by writing `0` to each of these files.
+    pub(super) fn doors(&self, framework: &FrameworkId, id: &ExecutorId, token: &str) -> io::Result<Vec<File>> {
+        let Some(hierarchy) = self.hierarchy.as_ref().filter(|_| !id.is_built_in()) else { return Ok(Vec::new()) };
+        let directories = self.directories(token);
+        directories.iter().try_for_each(fs::create_dir_all)?;
+        if let Some(executor) = self.executors().get_mut(&(framework.clone(), id.clone())) {
+            let wanted = executor.wanted(self.pids_max);
+            hierarchy.set_limits(&cgroup(token), wanted)?;
+            executor.limits = Some(wanted);
+        }
+        directories.iter().map(|directory| open_door(directory)).collect()
+    }
+
+    /// Why the kernel killed processes of this start of an executor for lack of memory, if it did.
+    pub(super) fn oom_cause(&self, token: &str) -> Option<String> {
+        let kills = self.hierarchy.as_ref()?.oom_kills(&cgroup(token));
+        let limits = self.executors().values().find(|executor| executor.token == token)?.limits?;
+        (kills.count > 0).then(|| oom_cause(limits.memory_bytes >> 20, kills.is_machine_full()))
+    }
+
+    /// Kills all processes in the cgroup of an executor that has ended, and removes the cgroup.
+    pub(super) fn remove(&self, token: &str) {
+        for directory in self.directories(token) {
+            for _ in 0..REMOVE_ATTEMPTS {
+                kill_all_in(&directory);
+                if fs::remove_dir(&directory).is_ok() || !directory.exists() {
+                    break;
+                }
+                std::thread::sleep(REMOVE_PAUSE);
+            }
+        }
+    }
+
+    /// Lowers the limits of executors whose tasks have ended, for ever.
+    pub(crate) async fn keep_lowering(self) {
+        loop {
+            tokio::time::sleep(LOWER_INTERVAL).await;
+            if !self.executors().is_empty() {
+                let limits = self.clone();
+                let _ = tokio::task::spawn_blocking(move || limits.lower()).await;
+            }
+        }
+    }
+
+    fn lower(&self) {
+        let Some(hierarchy) = &self.hierarchy else { return };
+        for executor in self.executors().values_mut() {
+            let wanted = executor.wanted(self.pids_max);
+            let Some(old) = executor.limits.filter(|old| *old != wanted) else { continue };
+            // 0 would lift the limit of an idle executor that has no memory of its own.
+            let fits = wanted.memory_bytes > 0 && executor.memory_if_above(hierarchy, wanted) == 0;
+            executor.set(hierarchy, if fits { wanted } else { Limits { memory_bytes: old.memory_bytes, ..wanted } });
+        }
+    }
+
+    fn directories(&self, token: &str) -> Vec<PathBuf> {
+        let trees = self.hierarchy.iter().flat_map(|hierarchy| hierarchy.trees());
+        trees.map(|tree| tree.join(cgroup(token))).collect()
+    }
+
+    fn executors(&self) -> MutexGuard<'_, BTreeMap<Key, Executor>> {
+        self.executors.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Executor {
+    fn wanted(&self, pids_max: u32) -> Limits {
+        let (cpus_milli, memory_bytes) = self.tasks.values().fold(self.own, |sum, one| (sum.0 + one.0, sum.1 + one.1));
+        Limits { cpus_milli, memory_bytes, pids_max }
+    }
+
+    /// The memory limit that it needs, with a quarter to spare, if it uses more than these limits allow. Otherwise 0.
+    fn memory_if_above(&self, hierarchy: &Hierarchy, limits: Limits) -> u64 {
+        let used = hierarchy.memory_bytes(&cgroup(&self.token)).map_or(0, |(used, _)| used);
+        if used > limits.memory_bytes { used + used / 4 } else { 0 }
+    }
+
+    fn set(&mut self, hierarchy: &Hierarchy, limits: Limits) {
+        let name = cgroup(&self.token);
+        // It has no cgroup before it starts, or if an agent of version 0.2 started it.
+        if self.limits == Some(limits) || !hierarchy.trees().iter().all(|tree| tree.join(&name).is_dir()) {
+            return;
+        }
+        match hierarchy.set_limits(&name, limits) {
+            Ok(()) => self.limits = Some(limits),
+            Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
+                debug!(%error, "an executor's memory is in use")
+            }
+            Err(error) => warn!(%error, cgroup = %name.display(), "cannot change the limits of an executor"),
+        }
+    }
+}
+
+fn cgroup(token: &str) -> PathBuf {
+    format!("executor-{}", group_name(token)).into()
+}
+
+fn amounts(resources: &Resources) -> (u64, u64) {
+    let [cpus, memory] = [ResourceName::Cpus, ResourceName::Mem].map(|name| resources.scalar(&name).milli());
+    (cpus, memory.saturating_mul(1 << 20) / 1000)
+}

@@ -1,0 +1,71 @@
+//! Problems that agents report about their own machines.
+
+use super::{SINGLE_MAX, SUBJECTS_MAX, names, on_machine};
+use proto_types::{
+    problem::{Problem, ProblemKind, Severity},
+    subject::Subject,
+    time::Wall,
+};
+use std::collections::BTreeMap;
+
+/// Something that an agent cannot do because of how its machine is set up.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Setup {
+    /// The agent, with its hostname as the name.
+    pub agent: Subject,
+    /// The end of the title, such as `has no cpu limits`.
+    pub state: String,
+    /// The cause and the fix.
+    pub reason: String,
+    /// A command for the agent's machine. Empty: there is none.
+    pub command: String,
+}
+
+pub(super) fn problems(setups: &[Setup], now: Wall) -> Vec<Problem> {
+    let mut by_state: BTreeMap<&str, Vec<&Setup>> = BTreeMap::new();
+    for setup in setups {
+        by_state.entry(&setup.state).or_default().push(setup);
+    }
+    let entries = by_state.values().flat_map(|same| same.chunks(if same.len() > SINGLE_MAX { same.len() } else { 1 }));
+    entries.map(|same| problem(same, now)).collect()
+}
+
+fn problem(same: &[&Setup], since: Wall) -> Problem {
+    let Setup { agent, state, reason, command } = same[0];
+    let (title, reason) = if same.len() == 1 {
+        (format!("Agent {} {state}", agent.name), reason.clone())
+    } else {
+        let hostnames = names(same.iter().map(|setup| setup.agent.name.as_str()));
+        (format!("Each of {} agents {state}", same.len()), format!("This affects {hostnames}. {reason}"))
+    };
+    Problem {
+        kind: ProblemKind::AgentSetup,
+        severity: Severity::Warning,
+        since,
+        subjects: same.iter().take(SUBJECTS_MAX).map(|setup| setup.agent.clone()).collect(),
+        title,
+        reason,
+        remedy: if command.is_empty() { "proffer agents".to_owned() } else { on_machine(&agent.name, command) },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_agents_with_the_same_problem_share_an_entry() {
+        let setup = |(host, state): (&str, &str)| Setup {
+            agent: Subject::agent(&host.parse().unwrap(), host),
+            state: format!("has no {state} limits"),
+            reason: "Delegate it.".to_owned(),
+            command: "cat /proc/cgroups".to_owned(),
+        };
+        let setups = [("a", "cpu"), ("b", "cpu"), ("c", "cpu"), ("d", "cpu"), ("e", "memory")].map(setup);
+        let found = problems(&setups, Wall(1));
+        let titles: Vec<_> = found.iter().map(|problem| problem.title.as_str()).collect();
+        assert_eq!(titles, ["Each of 4 agents has no cpu limits", "Agent e has no memory limits"]);
+        assert_eq!(found[0].reason, "This affects a, b, c, d. Delegate it.");
+        assert_eq!(found[1].remedy, "ssh -- e cat /proc/cgroups");
+    }
+}
