@@ -48,6 +48,12 @@ fn a_job_checkpoints_on_a_signal_requeues_itself_and_appends_its_output() {
 }
 
 #[test]
+fn a_kill_for_memory_decides_the_state_of_a_job_that_exits_with_0() {
+    e2e::require!(Cgroups);
+    check("memory");
+}
+
+#[test]
 fn steps_have_their_own_tasks_streams_and_exit_codes() {
     check("steps");
 }

@@ -93,6 +93,18 @@ impl Attempt {
         }
     }
 
+    /// A kill for lack of memory on any agent decides the outcome, also if the script went on or failed because of it.
+    pub(crate) fn note_oom_kills(&mut self) {
+        let killed = self.last_words.iter().find(|status| status.reason == Some(Reason::ContainerLimitationMemory));
+        let says_more = self.cause.as_ref().is_none_or(|cause| cause.verdict == Verdict::Ended(Outcome::Failed));
+        if let Some(status) = killed.filter(|_| says_more) {
+            let (exit_code, signal) =
+                self.cause.as_ref().map_or((Some(0), None), |cause| (cause.exit_code, cause.signal));
+            let (verdict, message) = (Verdict::Ended(Outcome::OutOfMemory), status.message.clone());
+            self.cause = Some(Last { verdict, exit_code, signal, message });
+        }
+    }
+
     /// How long an attempt with one task ran, in milliseconds. Its updates may have arrived together, so this uses the
     /// agent's clock. None: it did not run, or an earlier leader saw it start.
     pub(crate) fn ran_ms(&self) -> Option<u64> {
@@ -119,6 +131,8 @@ impl Last {
     /// What the last report on a task means.
     pub(crate) fn of(status: &TaskStatus) -> Self {
         let verdict = match (status.state, status.reason) {
+            // A script may exit with 0 although a part of it was killed.
+            (TaskState::Finished, Some(Reason::ContainerLimitationMemory)) => Verdict::Ended(Outcome::OutOfMemory),
             (TaskState::Finished, _) => Verdict::Succeeded,
             // What the master and the task's agent know nothing of was stored, and never launched.
             (TaskState::Dropped, _) | (TaskState::Unknown | TaskState::Gone, Some(Reason::Reconciliation)) => {

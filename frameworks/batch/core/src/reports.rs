@@ -160,6 +160,7 @@ impl Batch {
         attempt.end(id.rank as usize, last);
         let ends = attempt.is_done || attempt.cause.is_some();
         if attempt.is_over() {
+            attempt.note_oom_kills();
             self.conclude(id.element);
         } else if ends && attempt.killed.is_none() {
             self.kill(id.element);

@@ -8,6 +8,9 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 /// The longest piece: a request holds an environment.
 const PIECE_BYTES_MAX: u32 = 4 << 20;
 
+/// The answer for a task in which the kernel killed a process for lack of memory. Clients of version 0.2 ignore it.
+pub(super) const OOM_KILLED: &[u8] = b"\"oom_killed\"";
+
 /// What is to be run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Request {
@@ -41,7 +44,7 @@ pub(super) enum Kind {
     Resize = 6,
     /// Bytes from or for the task's `PMI_FD`.
     Pmi = 7,
-    /// The answer to an order, as JSON. For the task of a step: its usage, before its end.
+    /// The answer to an order, as JSON. For the task of a step: its usage and perhaps [`OOM_KILLED`], before its end.
     Answer = 8,
 }
 

@@ -116,6 +116,7 @@ fn numbered(job: &Entry, record: &StepRecord) -> StepEntry {
     row.end_ms = record.end_ms.or(row.end_ms);
     row.state = match record.result {
         None if row.end_ms.is_none() => State::Running,
+        Some(result) if result.out_of_memory => State::Ended(Outcome::OutOfMemory),
         Some(result) if result.exit_code == 0 => State::Ended(Outcome::Completed),
         Some(result) if result.signal == 0 => State::Ended(Outcome::Failed),
         _ => State::Ended(Outcome::Cancelled),

@@ -51,6 +51,9 @@ pub struct StepResult {
     pub signal: i32,
     /// The usage of its tasks and of the children that they waited for. The peak is that of the largest process.
     pub consumed: Option<Consumed>,
+    /// Whether the kernel killed one of its processes for lack of memory.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub out_of_memory: bool,
 }
 
 /// All recorded steps of a running job.

@@ -32,6 +32,16 @@ fn jobs_follow_each_other() {
 }
 
 #[test]
+fn a_job_with_a_kill_for_memory_has_not_succeeded() {
+    let mut world = World::new(&AGENTS);
+    let first = world.submit("ann", r#"{"command": ["x"]}"#);
+    let second = world.submit("ann", r#"{"command": ["x"], "dependency": "afterok:1"}"#);
+    world.end("1.1.0", TaskState::Finished, Some(Reason::ContainerLimitationMemory));
+    world.settle();
+    assert_eq!((world.outcome(first), world.outcome(second)), ("OUT_OF_MEMORY", "CANCELLED"));
+}
+
+#[test]
 fn arrays_follow_each_other_one_by_one() {
     let mut world = World::new(&AGENTS);
     world.submit("ann", r#"{"command": ["x"], "array": "1-3"}"#);

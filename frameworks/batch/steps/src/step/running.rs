@@ -71,6 +71,8 @@ pub(super) struct Running<'a> {
     cause: Option<i32>,
     /// The usage of the tasks that have ended.
     consumed: Option<Consumed>,
+    /// Whether the kernel has killed a process of a task for lack of memory.
+    out_of_memory: bool,
     /// The signals that have ended tasks.
     fatal_signals: BTreeSet<i32>,
 }
@@ -129,6 +131,7 @@ impl<'a> Running<'a> {
             worst: 0,
             cause: None,
             consumed: None,
+            out_of_memory: false,
             fatal_signals: BTreeSet::new(),
         })
     }
@@ -172,9 +175,9 @@ impl<'a> Running<'a> {
 
     /// The result, with this exit code unless a failure has ended the step.
     fn result(&self, otherwise: i32) -> StepResult {
-        let exit_code = self.cause.unwrap_or(otherwise);
+        let exit_code = self.cause.unwrap_or(otherwise).max(self.out_of_memory.into());
         let signal = self.fatal_signals.get(&(exit_code - 128)).copied().unwrap_or(0);
-        StepResult { exit_code, signal, consumed: self.consumed }
+        StepResult { exit_code, signal, consumed: self.consumed, out_of_memory: self.out_of_memory }
     }
 
     fn handle(&mut self, event: Event) {
@@ -184,6 +187,10 @@ impl<'a> Running<'a> {
                 (Kind::Error, Some(task)) => task.errors.write(&bytes, &mut self.writer),
                 (Kind::Input, _) => self.feed(rank),
                 (Kind::Pmi, _) => self.on_pmi(rank, &bytes),
+                (Kind::Answer, _) if bytes == crate::wire::OOM_KILLED => {
+                    self.out_of_memory = true;
+                    self.writer.complain(&format!("{}: task {rank}: Out Of Memory", self.layout.host(rank)));
+                }
                 (Kind::Answer, _) => {
                     self.consumed =
                         self.consumed.into_iter().chain(serde_json::from_slice(&bytes)).reduce(Consumed::plus);

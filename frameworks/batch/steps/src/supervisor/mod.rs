@@ -1,6 +1,7 @@
 //! The process that runs a job on one agent.
 
 mod environment;
+mod oom;
 mod process;
 mod records;
 mod script;
@@ -66,6 +67,8 @@ struct State {
     loans: BTreeMap<(u32, u32), (Variables, Link)>,
     /// The output files that a step has opened. Only its first task may truncate one.
     opened: BTreeSet<(u32, String)>,
+    /// The kills for lack of memory that tasks of steps have reported.
+    oom_kills_claimed: u64,
     is_held: bool,
     /// Whether the allocation outlives its holder.
     is_kept: bool,

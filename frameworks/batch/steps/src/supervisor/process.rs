@@ -30,6 +30,7 @@ pub(super) fn command(task: &Task, variables: &Variables, job_cpus: usize, kept:
     unsafe {
         command.pre_exec(move || {
             setsid()?;
+            super::oom::prefer_as_victim();
             inherited::apply(&inherited);
             if let Some(cores) = &cores {
                 sched_setaffinity(Pid::from_raw(0), cores)?;

@@ -74,6 +74,9 @@ async fn attend(
     }
     let status = child.wait().await.map_err(Error::here("cannot wait for the script"));
     supervisor.state().script = None;
+    if let Some(line) = supervisor.oom_line("batch", super::oom::kills()) {
+        let _ = errors.write_all(line.as_bytes());
+    }
     status
 }
 

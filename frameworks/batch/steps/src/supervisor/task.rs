@@ -1,7 +1,7 @@
 //! Runs one task, and connects its streams to the client.
 
 use super::{
-    Supervisor, process,
+    Supervisor, oom, process,
     streams::{Reader, Started, Writer},
     usage,
 };
@@ -9,9 +9,10 @@ use crate::{
     link::{self, Link},
     orders::{Mpi, Task},
     step::terminal,
-    wire::{self, Kind, Piece},
+    wire::{self, Kind, OOM_KILLED, Piece},
 };
 use batch_core::{Consumed, slurm::Variables};
+use kit::memory::OomKills;
 use nix::{libc, sys::signal::killpg, unistd::Pid};
 use std::{
     io,
@@ -61,8 +62,9 @@ pub(super) async fn run(
         wire::write(&mut link, Kind::Error, message.as_bytes()).await?;
         task.directory = Some("/tmp".to_owned());
     }
+    let kills_before = oom::kills();
     match Started::start(supervisor, &task, variables) {
-        Ok(started) => attend(supervisor, link, &task, started, lender).await,
+        Ok(started) => attend(supervisor, link, &task, started, lender, kills_before).await,
         Err(error) => {
             let program = task.command.first().map_or("", String::as_str);
             let message = format!("slurmstepd: error: execve(): {program}: {error}\n");
@@ -78,6 +80,7 @@ async fn attend(
     task: &Task,
     started: Started,
     lender: Option<Link>,
+    kills_before: OomKills,
 ) -> io::Result<()> {
     let Started { mut child, outputs, input, pmi, terminal, relay } = started;
     let group = child.id().map(u32::cast_signed).ok_or_else(|| io::Error::other("the process exited immediately"))?;
@@ -118,6 +121,10 @@ async fn attend(
         }
         if let Some(consumed) = consumed.filter(|_| task.place.is_some()) {
             let _ = pieces.send((Kind::Answer, serde_json::to_vec(&consumed)?)).await;
+        }
+        if let Some(line) = task.place.and_then(|(step, _)| supervisor.claim_oom_kills(step, kills_before, status)) {
+            let _ = pieces.send((Kind::Error, line.into_bytes())).await;
+            let _ = pieces.send((Kind::Answer, OOM_KILLED.to_vec())).await;
         }
         let code = task.place.and(status.signal()).map_or_else(|| crate::exit_code(status), |signal| -signal);
         let _ = pieces.send((Kind::End, code.to_string().into_bytes())).await;

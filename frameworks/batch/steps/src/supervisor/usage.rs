@@ -23,6 +23,7 @@ pub(super) fn measure(state: &State) -> Vec<Usage> {
     let pids =
         fs::read_dir("/proc").into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
     let processes: BTreeMap<i32, (i32, u64)> = pids.filter_map(|pid| Some((pid, parent_and_ticks(pid)?))).collect();
+    let mut shares = BTreeMap::<i32, u64>::new();
     for (pid, (_, ticks)) in &processes {
         let mut line =
             std::iter::successors(Some(*pid), |pid| processes.get(pid).map(|(parent, _)| *parent)).take(DEPTH_MAX);
@@ -30,12 +31,13 @@ pub(super) fn measure(state: &State) -> Vec<Usage> {
             continue;
         };
         let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-        let kib = |name| {
-            status.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse::<u64>().ok())
-        };
+        let kib = |name| kit::memory::field(&status, name).unwrap_or(0);
         task.cpu_ms += ticks * TICK_MS;
-        task.resident_kib += kib("VmHWM:").unwrap_or(0);
-        task.virtual_kib += kib("VmPeak:").unwrap_or(0);
+        // Peaks cannot be added, because processes may share their pages.
+        let together = shares.entry(task.pid).or_default();
+        *together += kit::memory::process_bytes(pid.cast_unsigned()).unwrap_or(0) / 1024;
+        task.resident_kib = task.resident_kib.max(*together).max(kib("VmHWM:").saturating_sub(kib("RssFile:")));
+        task.virtual_kib += kib("VmPeak:");
     }
     tasks.into_values().collect()
 }
