@@ -11,7 +11,8 @@ macro_rules! call {
 }
 
 const SCHEDULERS: [Route; 14] = [
-    call!("Scheduler", "Subscribe", Framework).changes("subscribe framework").stream(),
+    // The handler checks the roles, so that a refusal can name them.
+    call!("Scheduler", "Subscribe", Caller).changes("subscribe framework").stream(),
     call!("Scheduler", "Accept", Framework).changes("launch tasks"),
     call!("Scheduler", "Decline", Framework),
     call!("Scheduler", "Revive", Framework),
@@ -67,12 +68,13 @@ const ACCESS: [Route; 11] = [
     call!("Access", "CreateToken", Caller).changes("create token"),
     call!("Access", "Withdraw", Caller).changes("withdraw token"),
     call!("Access", "CloseToken", Operate).changes("close token"),
-    call!("Access", "AddUser", Operate).changes("add user"),
+    // The handler checks `operate` together with the new user's permissions, so that a refusal names all.
+    call!("Access", "AddUser", Caller).changes("add user"),
     call!("Access", "ChangeUser", Operate).changes("change user"),
     call!("Access", "RemoveUser", Operate).changes("remove user"),
-    call!("Access", "ChangeAuthority", Operate).changes("change certificate authority"),
+    call!("Access", "ChangeAuthority", Administrator).changes("change certificate authority"),
     call!("Access", "ListAudit", Operate),
-    call!("Backup", "ReadBackup", Operate).changes("create backup").stream(),
+    call!("Backup", "ReadBackup", Administrator).changes("create backup").stream(),
 ];
 
 const MONITORING: [Route; 13] = [

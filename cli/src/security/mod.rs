@@ -41,6 +41,8 @@ pub(crate) async fn own_permissions(operator: &mut Operator) -> Option<Permissio
 }
 
 /// The role that a user has named for a framework, or else the first of their own. None: the default role.
+///
+/// A user without any role asks for one with their name. The refusal would otherwise recommend all roles.
 pub(crate) async fn role_or_own(named: Option<String>, master: &MasterOption) -> Option<String> {
     if named.is_some() {
         return named;
@@ -48,7 +50,12 @@ pub(crate) async fn role_or_own(named: Option<String>, master: &MasterOption) ->
     // Without a credential there is nothing to ask.
     Ways::to("localhost").ok()?.credentials.first()?;
     let identity = call!(Operator::of(master.masters.to_vec()), who_am_i, v1::WhoAmIRequest {}).ok()?.identity?;
-    identity.permissions.parse::<Permissions>().ok()?.iter().find_map(|permission| match permission {
+    let permissions = identity.permissions.parse::<Permissions>().ok()?;
+    if !permissions.include_a_framework() {
+        let name = identity.principal.strip_prefix("user:")?;
+        return proto_types::Role::new(name).is_ok().then(|| name.to_owned());
+    }
+    permissions.iter().find_map(|permission| match permission {
         Permission::Framework(role) if role != "*" => Some(role.clone()),
         _ => None,
     })

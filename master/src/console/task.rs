@@ -117,10 +117,10 @@ pub(super) async fn follow(scene: Scene) -> Result<Response, Failure> {
 
 async fn may_read(scene: &Scene, key: &TaskKey) -> Result<(), Forbidden> {
     let caller = &scene.visit.caller;
-    match caller.require(&Permission::Operate) {
-        Err(_) if scene.is_own(key) || scene.shared.events.was_own_task(caller, key).await => Ok(()),
-        checked => checked,
+    if caller.may(&Permission::Operate) || scene.is_own(key) {
+        return Ok(());
     }
+    scene.shared.events.may_read_files(caller, key).await
 }
 
 fn key_of(framework: &str, id: &str) -> Option<TaskKey> {

@@ -11,6 +11,7 @@ mod viewer;
 pub(crate) use recorder::restored;
 
 use crate::{handle::Handle, security::Security};
+use access::{Forbidden, Permission};
 use history::{Event, EventFilter, EventLog};
 use kit::{gate::Caller, shutdown::CancellationToken};
 use membership::wire;
@@ -94,11 +95,20 @@ impl Events {
         self.log.query(&filter).await.ok()?.pop().map(wire::event)
     }
 
-    /// Whether a task that this leader no longer lists was the caller's, so that they may still read its files.
-    pub(crate) async fn was_own_task(&self, caller: &Caller, key: &TaskKey) -> bool {
+    /// For a caller who owns no listed task with this key: checks that it ended earlier, and was theirs.
+    ///
+    /// # Errors
+    /// The smallest permission with which they could read its files.
+    pub(crate) async fn may_read_files(&self, caller: &Caller, key: &TaskKey) -> Result<(), Forbidden> {
         // A listed task may be somebody else's that has the same id.
-        let is_unlisted = self.handle.model().is_ok_and(|model| !model.snapshot().tasks.contains_key(key));
-        is_unlisted && self.task_end(key).await.is_some_and(|end| Viewer(caller).owns(&wire::read_event(end)))
+        let snapshot = self.handle.model().map_err(|_| caller.lacks(&Permission::Operate))?.snapshot();
+        if snapshot.tasks.contains_key(key) {
+            return Err(caller.lacks(&crate::rpc::to_control(&snapshot, key)));
+        }
+        match self.task_end(key).await.map(wire::read_event) {
+            Some(end) if Viewer(caller).owns(&end) => Ok(()),
+            end => Err(caller.lacks(&end.as_ref().map_or(Permission::Operate, viewer::to_own))),
+        }
     }
 
     /// Waits until the events recorded so far can be listed.

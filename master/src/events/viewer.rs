@@ -54,6 +54,16 @@ impl Viewer<'_> {
     }
 }
 
+/// The smallest permission with which anybody owns the end of a task.
+pub(super) fn to_own(end: &Event) -> Permission {
+    let of = |kind: SubjectKind| end.subjects.iter().find(|subject| subject.kind == kind.name());
+    match of(SubjectKind::App) {
+        Some(app) if app.id.starts_with('/') => Permission::to_deploy(&app.id),
+        _ if of(SubjectKind::Job).is_some() || !end.owner.is_empty() => Permission::AllJobs,
+        _ => Permission::Operate,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

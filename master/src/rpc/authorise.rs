@@ -62,7 +62,19 @@ pub(super) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>
         Action::Kill(task) => sight.owns_task(snapshot, task),
         Action::Read(task) => sight.owns_task(snapshot, task) || caller.task.as_ref() == Some(task),
     };
-    if is_own { Ok(()) } else { caller.require(&Permission::Operate).map_err(forbidden) }
+    if is_own || caller.may(&Permission::Operate) {
+        return Ok(());
+    }
+    Err(forbidden(caller.lacks(&match action {
+        Action::Kill(task) | Action::Read(task) => to_control(snapshot, task),
+        _ => Permission::Operate,
+    })))
+}
+
+/// The smallest permission with which somebody else may kill a task and read its files.
+pub(crate) fn to_control(snapshot: &Snapshot, key: &TaskKey) -> Permission {
+    let info = snapshot.tasks.get(key).and_then(|task| task.info.as_ref());
+    info.map_or(Permission::Operate, |info| tasks::to_control(&info.labels))
 }
 
 /// A refusal as a status.

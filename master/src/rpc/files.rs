@@ -1,6 +1,6 @@
 //! Files of sandboxes and sessions in tasks: a caller's stream and the stream that an agent opens for it, joined.
 
-use super::authorise::{Action, authorise};
+use super::authorise::{Action, authorise, forbidden};
 use crate::{driver::Message, events::Events, handle::Handle};
 use futures::{Stream, StreamExt, stream, stream::BoxStream};
 use kit::gate::Caller;
@@ -95,8 +95,9 @@ impl Transfers {
         let place = locate(handle, principal, names).await?;
         caller.concerns(&place.key);
         let allowed = authorise(&caller, &handle.model()?.snapshot(), Action::Read(&place.key));
-        if allowed.is_err() && !self.was_own_task(&caller, &place.key).await {
-            allowed?;
+        if let Err(refusal) = allowed {
+            let history = self.history.get().and_then(Weak::upgrade).ok_or(refusal)?;
+            Box::pin(history.may_read_files(&caller, &place.key)).await.map_err(forbidden)?;
         }
         request.framework_id = place.key.framework.to_string();
         let answer = self.open(handle, &place, FileRequest::try_from(request)?, None).await?;
@@ -119,11 +120,6 @@ impl Transfers {
             return Err(Status::failed_precondition(why));
         }
         Ok(answer.pick(agent, |data| if let Data::Output(output) = data { Some(output) } else { None }))
-    }
-
-    async fn was_own_task(&self, caller: &Caller, key: &TaskKey) -> bool {
-        let Some(history) = self.history.get().and_then(Weak::upgrade) else { return false };
-        Box::pin(history.was_own_task(caller, key)).await
     }
 
     async fn open(

@@ -18,6 +18,7 @@ mod terminal;
 mod usage;
 mod watch;
 
+pub(crate) use authorise::to_control;
 pub(crate) use files::Transfers;
 pub(crate) use operator::Operators;
 pub(crate) use records::{agent_record, framework_record, role_record, task_record};

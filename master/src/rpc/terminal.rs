@@ -5,7 +5,7 @@ use super::{
     files::{self, Transfers},
 };
 use crate::{handle::Handle, read_model::Snapshot, security::Sight, shared::Shared};
-use access::{Forbidden, Permission, tasks};
+use access::{Forbidden, Permission, Permissions, tasks};
 use futures::{StreamExt, stream, stream::BoxStream};
 use kit::gate::Caller;
 use proffer_proto::{
@@ -121,7 +121,7 @@ fn path(action: Option<&Action>) -> Result<String, Invalid> {
 fn authorise(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> Result<Option<String>, Status> {
     let is_operator = caller.may(&Permission::Operate);
     if !is_operator && !owns(caller, snapshot, key) {
-        let Forbidden(why) = caller.lacks(&Permission::Operate);
+        let Forbidden(why) = caller.lacks(&missing_for_session(caller, snapshot, key));
         return Err(forbidden(Forbidden(format!("the task is not yours, and {why}"))));
     }
     let task =
@@ -141,6 +141,19 @@ fn authorise(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> Result<Opti
     let user = framework.and_then(|framework| framework.info.user.clone()).unwrap_or_else(|| ROOT.to_owned());
     caller.require(&Permission::RunAs(user.clone())).map_err(beyond)?;
     Ok(Some(user))
+}
+
+/// All that the caller lacks for a session in somebody else's task, short of `operate` where less is enough.
+fn missing_for_session(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> Permissions {
+    let mut needed = vec![super::to_control(snapshot, key)];
+    let info = snapshot.tasks.get(key).and_then(|task| task.info.as_ref());
+    if let Some(info) = info.filter(|_| needed != [Permission::Operate]) {
+        let framework = snapshot.frameworks.get(&key.framework).filter(|_| info.container.is_none());
+        let user = info.command.user.clone().or_else(|| framework?.info.user.clone());
+        needed.push(Permission::RunAs(user.unwrap_or_else(|| ROOT.to_owned())));
+        needed.extend(tasks::is_privileged(info).then_some(Permission::Privileged));
+    }
+    needed.into_iter().filter(|permission| !caller.may(permission)).collect()
 }
 
 /// As for killing, except that `jobs:all` does not reach the instances of apps.

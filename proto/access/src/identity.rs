@@ -152,9 +152,10 @@ impl Identity {
     /// Checks that it has all of these permissions.
     ///
     /// # Errors
-    /// The first that it lacks.
+    /// All that it lacks.
     pub fn require_all(&self, permissions: &Permissions) -> Result<(), Forbidden> {
-        permissions.iter().try_for_each(|permission| self.require(permission))
+        let missing: Permissions = permissions.iter().filter(|permission| !self.may(permission)).cloned().collect();
+        if missing == Permissions::default() { Ok(()) } else { Err(self.lacks(&missing)) }
     }
 
     /// The refusal for want of a permission.
@@ -167,7 +168,9 @@ impl Identity {
         let remedy = match self.kind {
             Kind::User => format!("{who} can grant it: proffer user change {} --may '{permission}'", self.name()),
             Kind::Service => {
-                format!("{who} can create a token with this permission: proffer token create service --may …")
+                let all = format!("{},{permission}", self.permissions);
+                let command = format!("proffer token create service --may '{}'", all.trim_start_matches(','));
+                format!("{who} can create a token with this permission: {command}")
             }
             Kind::Task => format!("a task can only access its own job or app; {who} can add a user for the task"),
             Kind::Agent | Kind::Master | Kind::Anonymous => format!("{who} can add a user with this permission"),
@@ -202,5 +205,12 @@ mod tests {
         let joe = Identity { unix_user: Some("joe".to_owned()), ..Identity::new(Kind::User, "joe") };
         let may = |user: &str| joe.may(&Permission::RunAs(user.to_owned()));
         assert_eq!((may("nobody"), may("joe"), may("root"), may("0")), (true, true, false, false));
+    }
+
+    #[test]
+    fn a_refusal_names_all_that_is_missing_and_a_service_keeps_what_it_has() {
+        let dns = Identity { permissions: "view".parse().unwrap(), ..Identity::new(Kind::Service, "dns") };
+        let why = dns.require_all(&"view,jobs,run-as:ann,run-as:nobody".parse().unwrap()).unwrap_err().0;
+        assert!(why.contains("permission jobs,run-as:ann;") && why.ends_with("'view,jobs,run-as:ann'"), "{why}");
     }
 }

@@ -63,6 +63,15 @@ impl Permission {
             _ => self == other,
         }
     }
+
+    /// The smallest permission that can be granted and includes this path. A secret's name may be no group's name.
+    #[must_use]
+    pub fn to_deploy(path: &str) -> Self {
+        let wanted = Self::Deploy(path.to_owned());
+        let groups = std::iter::successors(Some(path), |path| path.rsplit_once('/').map(|(group, _)| group));
+        let smallest = groups.filter_map(|group| deploy(group).ok()).find(|one| one.includes(&wanted));
+        smallest.unwrap_or_else(|| Self::Deploy("/".to_owned()))
+    }
 }
 
 fn is_within(path: &str, parent: &str) -> bool {
@@ -165,6 +174,13 @@ mod tests {
         assert!(!includes("framework:a", "framework:ab") && !includes("framework:a", "framework:*"));
         assert!(includes("run-as:*", "run-as:root") && !includes("run-as:joe", "run-as:joe:0"));
         assert!(includes("jobs:all", "jobs") && !includes("jobs", "jobs:all") && !includes("view", "operate"));
+    }
+
+    #[test]
+    fn the_smallest_permission_for_a_path_can_be_granted() {
+        let paths = ["/shop/db", "/shop/db_password", "/shop/DB/key", "/a_b"];
+        let smallest = paths.map(|path| Permission::to_deploy(path).to_string());
+        assert_eq!(smallest, ["deploy:/shop/db", "deploy:/shop", "deploy:/shop", "deploy:/"]);
     }
 
     #[test]

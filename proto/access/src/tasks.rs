@@ -74,6 +74,24 @@ pub fn is_for(caller: &Identity, labels: &Labels) -> bool {
         || labels.get(PATH_LABEL).is_some_and(|path| caller.may(&Permission::Deploy(path.clone())))
 }
 
+/// The smallest permission with which anybody may kill a task with these labels, and read its files.
+#[must_use]
+pub fn to_control(labels: &Labels) -> Permission {
+    match labels.get(PATH_LABEL) {
+        Some(path) if path.starts_with('/') => Permission::to_deploy(path),
+        None if labels.contains_key(OWNER_LABEL) => Permission::AllJobs,
+        _ => Permission::Operate,
+    }
+}
+
+/// Whether launching a task needs the permission `privileged`.
+#[must_use]
+pub fn is_privileged(task: &TaskInfo) -> bool {
+    let of_container = |Container::Docker(docker): &Container| privilege_of_container(docker).is_some();
+    privilege_of_command(&task.command, task.container.is_some()).is_some()
+        || task.container.as_ref().is_some_and(of_container)
+}
+
 fn unprivileged(caller: &Identity, part: &str) -> Forbidden {
     Forbidden(format!("{part} gives access to the agent's machine: {}", caller.lacks(&Permission::Privileged)))
 }

@@ -169,10 +169,13 @@ fn joins_stranger(task: &TaskInfo, instance: &[Arc<TaskInfo>]) -> bool {
 fn may_read_secret(caller: &Identity, source: &str) -> Result<(), Forbidden> {
     let name = source.strip_prefix("file:").unwrap_or(source);
     let is_in_directory = !source.starts_with("env:") && name.split('/').all(|part| !["", ".", ".."].contains(&part));
-    if is_in_directory && caller.may(&Permission::Deploy(format!("/{name}"))) {
-        return Ok(());
-    }
-    caller.require(&Permission::Privileged).map_err(|why| {
+    let is_privileged = caller.may(&Permission::Privileged);
+    let needed = if is_in_directory && !is_privileged {
+        Permission::to_deploy(&format!("/{name}"))
+    } else {
+        Permission::Privileged
+    };
+    caller.require(&needed).map_err(|why| {
         Forbidden(format!("the secret {source} is outside the groups that you may deploy to (file:GROUP/NAME): {why}"))
     })
 }

@@ -157,7 +157,7 @@ fn new_definitions_need_their_users_and_privileges() {
         (docker(json!({"privileged": true})), "privileged"),
         (json!({"container": {"type": "MESOS", "volumes": [volume]}}), "privileged"),
         (json!({"fetch": [{"uri": "file:///etc/hosts"}]}), "privileged"),
-        (secret("file:bank/password"), "privileged"),
+        (secret("file:bank/password"), "deploy:/bank/password"),
         (secret("file:shop/../bank/password"), "privileged"),
         (secret("file:/shop/secrets/bank/password"), "privileged"),
         (secret("env:SECRET"), "privileged"),

@@ -63,10 +63,8 @@ fn is_unix_user(user: &str) -> bool {
 
 /// Checks that the caller may manage an account. Nobody gets more through another account than they have themselves.
 pub(super) fn require_manager(caller: &Identity, account: &Account) -> Result<(), Refusal> {
-    caller.require(&Permission::Operate)?;
-    caller.require_all(&account.permissions)?;
-    account.unix_user.iter().try_for_each(|user| caller.require(&Permission::RunAs(user.clone())))?;
-    Ok(())
+    let own = account.permissions.iter().cloned().chain(account.unix_user.clone().map(Permission::RunAs));
+    Ok(caller.require_all(&own.chain([Permission::Operate]).collect())?)
 }
 
 impl Directory {

@@ -1,7 +1,7 @@
 //! The table of a server's routes: who may call each, and whether it changes something.
 
 use super::{Caller, Denial};
-use access::{Kind, Permission};
+use access::{Kind, Permission, Permissions};
 use axum::http::Method;
 use std::collections::HashMap;
 
@@ -19,6 +19,8 @@ pub enum Need {
     View,
     /// Who has the permission `operate`.
     Operate,
+    /// Who has every permission.
+    Administrator,
     /// Who may run a framework in some role.
     Framework,
     /// Agents, also those that are gone: they have to be told.
@@ -142,8 +144,9 @@ impl Need {
             Self::Caller => only(caller.kind != Kind::Agent, "users; an administrator can add one"),
             Self::View => caller.require(&Permission::View),
             Self::Operate => caller.require(&Permission::Operate),
-            Self::Framework if caller.permissions.include_a_framework() => Ok(()),
-            Self::Framework => Err(caller.lacks(&"framework:ROLE")),
+            Self::Administrator if caller.permissions.are_all() => Ok(()),
+            Self::Administrator => Err(caller.lacks(&Permissions::all())),
+            Self::Framework => only(caller.permissions.include_a_framework(), "schedulers that have subscribed"),
             Self::Agent => only(caller.kind == Kind::Agent, "agents, which join with `proffer token create agent`"),
             Self::Machine => only(caller.kind.is_machine(), "agents, masters and services that have joined"),
             Self::Master => only(caller.kind == Kind::Master, "masters, which join with `proffer token create master`"),
