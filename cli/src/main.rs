@@ -76,6 +76,7 @@ fn main() -> ExitCode {
     };
     let cli = match arguments::command()
         .try_get_matches_from(arguments)
+        .inspect(|matches| kit::purpose::state(&security::purpose(matches).unwrap_or_default()))
         .and_then(|matches| Cli::from_arg_matches(&matches))
     {
         Ok(cli) => cli,

@@ -62,7 +62,7 @@ const OPERATORS: [Route; 21] = [
     call!("Operator", "UnreserveResources", Operate).changes("unreserve"),
 ];
 
-const ACCESS: [Route; 11] = [
+const ACCESS: [Route; 12] = [
     call!("Access", "WhoAmI", Caller),
     call!("Access", "GetAccess", Caller),
     call!("Access", "CreateToken", Caller).changes("create token"),
@@ -73,6 +73,7 @@ const ACCESS: [Route; 11] = [
     call!("Access", "ChangeUser", Operate).changes("change user"),
     call!("Access", "RemoveUser", Operate).changes("remove user"),
     call!("Access", "ChangeAuthority", Administrator).changes("change certificate authority"),
+    call!("Access", "ExplainMissing", Caller),
     call!("Access", "ListAudit", Operate),
     call!("Backup", "ReadBackup", Administrator).changes("create backup").stream(),
 ];
@@ -111,7 +112,7 @@ const OTHERS: [Route; 11] = [
 /// Every call and every page of a master, and who may ask for it.
 #[must_use]
 pub fn routes() -> Table {
-    Table::new(
+    let table = Table::new(
         &[
             &SCHEDULERS[..],
             &MACHINES,
@@ -123,5 +124,6 @@ pub fn routes() -> Table {
             &web_console::ROUTES,
         ]
         .concat(),
-    )
+    );
+    Table { object: crate::rpc::refused::object, ..table }
 }

@@ -18,7 +18,7 @@ pub(super) async fn find_job(client: &BatchClient, name: &str) -> Result<Target>
     if let Ok(target) = name.parse() {
         return Ok(target);
     }
-    let jobs: Vec<ShownJob> = client.get(&[], &[("all", true.to_string())]).await?;
+    let jobs: Vec<ShownJob> = client.get(&[], &[("all", true.to_string()), ("name", name.to_owned())]).await?;
     let job = choose(&jobs, name).map_err(usage)?;
     let missing =
         || usage(format!("there is no job {name}; use a job's name or its number, such as 12, 12_3 or 12_1-5"));

@@ -1,6 +1,7 @@
 //! The commands for users, tokens, logins, the certificate authority and the audit log.
 
 mod account;
+mod attempt;
 pub(crate) mod audit;
 pub(crate) mod authority;
 pub(crate) mod join_commands;
@@ -8,6 +9,8 @@ pub(crate) mod login;
 pub(crate) mod token;
 pub(crate) mod user;
 mod withdraw;
+
+pub(crate) use attempt::{missing, purpose};
 
 use crate::master_option::MasterOption;
 use access::{Permission, Permissions};

@@ -31,7 +31,7 @@ pub const RELEASE_PATH: &str = "/v2/backup/release";
 /// The entries for a framework's table of routes.
 pub const ROUTES: [Route; 2] = [
     Route::new("GET", PATH, Need::Administrator).changes("create backup"),
-    Route::new("POST", RELEASE_PATH, Need::Administrator).changes("release after restore"),
+    Route::new("POST", RELEASE_PATH, Need::Operate).changes("release after restore"),
 ];
 
 /// A term whose framework waits for an operator after a restore.

@@ -7,7 +7,7 @@ use super::{
     sight::{Seen, Sight},
 };
 use crate::driver::Notice;
-use access::Forbidden;
+use access::{Forbidden, Permission};
 use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header},
     response::{IntoResponse, Response},
@@ -106,7 +106,8 @@ impl Call {
 
     fn unseen(&self, id: &PathId) -> Failure {
         self.caller.concerns(id);
-        self.refuse(self.caller.lacks(&"view"))
+        let needed = if self.caller.has_purpose() { Permission::Deploy(id.to_string()) } else { Permission::View };
+        self.refuse(self.caller.lacks(&needed))
     }
 
     /// The id of an app or pod, if the caller may change it. This is for requests that may be answered without the core,

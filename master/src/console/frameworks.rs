@@ -78,7 +78,7 @@ pub(super) async fn page(scene: Scene, Path(name): Path<String>) -> Result<Respo
     let found = FrameworkId::new(&name).ok().and_then(|id| scene.snapshot.frameworks.get_key_value(&id));
     let found = found.filter(|(id, framework)| scene.sees_framework(id, framework));
     let (id, framework) =
-        found.ok_or_else(|| Failure::not_found(format!("there is no framework {name} that you may see")))?;
+        found.ok_or_else(|| scene.missing(format!("there is no framework {name} that you may see")))?;
     let (subject, (tone, state)) = (Subject::new(SubjectKind::Framework, id), state(framework));
     let (why, timeline) = tokio::join!(scene.why(Question::FrameworkId(name.clone())), scene.timeline(&subject));
     let last_hour = match may_inspect(&scene, id) {

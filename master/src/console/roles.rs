@@ -67,7 +67,7 @@ fn share(scene: &Scene, role: &Role, view: &RoleView) -> Cell {
 pub(super) async fn page(scene: Scene, Path(name): Path<String>) -> Result<Response, Failure> {
     let found = Role::new(&name).ok().and_then(|role| scene.snapshot.roles.get_key_value(&role));
     let found = found.filter(|_| scene.sight.role(&name));
-    let (role, view) = found.ok_or_else(|| Failure::not_found(format!("there is no role {name} that you may see")))?;
+    let (role, view) = found.ok_or_else(|| scene.missing(format!("there is no role {name} that you may see")))?;
     let subject = Subject::new(SubjectKind::Role, role);
     let (why, timeline) = tokio::join!(scene.why(Question::Role(name.clone())), scene.timeline(&subject));
     let tasks = scene.snapshot.tasks.iter().filter(|(_, task)| task.role.is_within(role));

@@ -62,6 +62,14 @@ impl Scene {
         (Operators::of(&self.shared), request)
     }
 
+    /// The answer for an object that does not exist or is hidden. If it may be hidden, the audit log gets a refusal.
+    pub(super) fn missing(&self, message: String) -> Failure {
+        if !self.sight.is_complete() {
+            self.visit.caller.refused(self.visit.caller.lacks(&access::Permission::View));
+        }
+        Failure::not_found(message)
+    }
+
     /// What an object uses now.
     pub(super) fn used(&self, subject: &Subject) -> Option<v1::Usage> {
         self.shared.usages.latest(Some(subject))?.used

@@ -16,7 +16,7 @@ use web_console::{
 const LABELS_MAX: usize = 30;
 
 pub(super) async fn page(scene: Scene, Path((framework, id)): Path<(String, String)>) -> Result<Response, Failure> {
-    let unknown = || Failure::not_found(format!("there is no task {id} that you may see, and the history has none"));
+    let unknown = || scene.missing(format!("there is no task {id} that you may see, and the history has none"));
     let key = key_of(&framework, &id).ok_or_else(unknown)?;
     let subject = Subject::task(&key);
     let events = scene.events(Section::timeline_request(&subject)).await;

@@ -76,7 +76,7 @@ fn token_record(id: &str, token: &StoredToken) -> v1::TokenRecord {
 }
 
 /// The id of a token or machine. People also have the token itself at hand.
-fn id_of(text: String) -> String {
+pub(super) fn id_of(text: String) -> String {
     text.parse::<Token>().map_or(text, |token| token_id(&kit::secrets::hash(token.secret)).to_owned())
 }
 
@@ -254,6 +254,12 @@ impl AccessService for Administrators {
             }
         }
         Ok(Response::new(v1::ChangeAuthorityResponse {}))
+    }
+
+    async fn explain_missing(&self, request: Request<v1::ExplainMissingRequest>) -> Answer<v1::ExplainMissingResponse> {
+        let ((caller, _), keeper) = (caller(&request)?, self.security.keeper().await?);
+        super::refused::would_see(&caller, &keeper.model.snapshot(), request.get_ref()).map_err(forbidden)?;
+        Ok(Response::new(v1::ExplainMissingResponse {}))
     }
 
     async fn list_audit(&self, request: Request<v1::ListAuditRequest>) -> Answer<v1::ListAuditResponse> {

@@ -125,9 +125,12 @@ impl MembershipService for Members {
         Ok(Response::new(match proof.and_then(|proof| keeper.identify(&proof)) {
             Ok(verified) => {
                 let identity = Some(wire::identity(&verified.identity));
-                v1::IdentifyResponse { identity, expires_ms: verified.expires_ms, refusal: String::new() }
+                v1::IdentifyResponse { identity, expires_ms: verified.expires_ms, ..v1::IdentifyResponse::default() }
             }
             Err(Denial::Unavailable(why)) => return Err(Status::failed_precondition(why)),
+            Err(Denial::Lapsed { holder, why }) => {
+                v1::IdentifyResponse { refusal: why, holder, ..v1::IdentifyResponse::default() }
+            }
             Err(denial) => v1::IdentifyResponse { refusal: denial.to_string(), ..v1::IdentifyResponse::default() },
         }))
     }

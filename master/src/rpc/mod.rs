@@ -11,6 +11,7 @@ mod history;
 mod membership;
 mod operator;
 mod records;
+pub(crate) mod refused;
 mod rehearsal;
 mod scheduler;
 mod status;

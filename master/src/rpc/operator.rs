@@ -114,7 +114,15 @@ impl Operators {
             }
             _ => false,
         };
-        if is_own { Ok(()) } else { Err(forbidden(caller.lacks(&Permission::View))) }
+        match call {
+            _ if is_own => return Ok(()),
+            OperatorCall::ExplainFramework(id) => caller.concerns(id),
+            OperatorCall::ExplainRole(role) => caller.concerns(role),
+            OperatorCall::ExplainTask { task, .. } => caller.concerns(task),
+            OperatorCall::ExplainAgent(id) => caller.concerns(id),
+            _ => {}
+        }
+        Err(forbidden(caller.lacks(&Permission::View)))
     }
 
     async fn explain(&self, principal: Principal, call: OperatorCall) -> Result<Explanation, Status> {

@@ -55,7 +55,7 @@ impl Keeper {
             is_open: self.policy.is_local && !self.policy.is_strict && !self.policy.is_insecure,
             authorities: vec![authority::create(None, moment::now()).map_err(failed)?],
             operator_fingerprints: self.member.operator_fingerprints(),
-            recover_until_ms: 0,
+            ..Settings::default()
         };
         let (name, unix_user) = administrator(settings.is_open);
         let (token, new) = new_token(Kind::User, &name, settings.trusted());

@@ -43,7 +43,7 @@ pub(super) const OPEN: &str = "open";
 pub(crate) struct Keeper {
     pub(super) member: Member,
     pub(super) policy: Policy,
-    pub(super) model: Arc<ReadModel>,
+    pub(crate) model: Arc<ReadModel>,
     /// Empty: the cluster has no authority yet, or this master cannot read its records.
     pub(super) key: OnceLock<MasterKey>,
     pub(super) state: ArcSwap<State>,
@@ -266,7 +266,15 @@ impl Keeper {
         let (mut identity, expires_ms) = match proof {
             Proof::Token(token) if token.kind == Kind::Task => (self.identify_task(token)?, None),
             Proof::Token(token) => {
-                directory.identify_user(token, &kit::secrets::hash(&token.secret), moment::now()).map_err(denied)?
+                let hash = kit::secrets::hash(&token.secret);
+                directory.identify_user(token, &hash, moment::now()).map_err(|refusal| {
+                    match directory.holder(&hash) {
+                        Some(user) => {
+                            Denial::Lapsed { holder: format!("{}:{user}", Kind::User), why: refusal.to_string() }
+                        }
+                        None => denied(refusal),
+                    }
+                })?
             }
             Proof::Certified(principal) => (directory.identify_machine(principal).map_err(denied)?, None),
         };
@@ -288,9 +296,10 @@ impl Keeper {
             None if are_agents_missing => {
                 Err(Denial::Unavailable(format!("the agent of task {key} has not returned yet")))
             }
-            _ => Err(Denial::Unauthenticated(format!(
-                "the credential of task {key} has expired, because the task has ended"
-            ))),
+            _ => Err(Denial::Lapsed {
+                why: format!("the credential of task {key} has expired, because the task has ended"),
+                holder: Identity::of_task(key).principal.to_string(),
+            }),
         }
     }
 

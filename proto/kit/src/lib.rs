@@ -22,6 +22,7 @@ pub mod moment;
 pub mod passwords;
 pub mod printable;
 pub mod program;
+pub mod purpose;
 pub mod relay;
 pub mod requests;
 pub mod secrets;

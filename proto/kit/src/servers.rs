@@ -257,6 +257,10 @@ impl Servers {
         url: &Url,
         complete: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, Failure> {
+        let complete = |request: RequestBuilder| match crate::purpose::own() {
+            Some(purpose) => complete(request.header(crate::purpose::HEADER, purpose)),
+            None => complete(request),
+        };
         let ways = self.sender.ways(url)?;
         let tokens = || ways.credentials.iter().filter_map(Credential::token);
         let of_task = tokens().find(|token| token.kind == Kind::Task);

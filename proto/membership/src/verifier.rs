@@ -136,7 +136,10 @@ impl Member {
             async move { client.identify(request).await }
         });
         let answer = answer.await.map_err(|status| Denial::Unavailable(status.message().to_owned()))?;
-        let identity = answer.identity.ok_or(Denial::Unauthenticated(answer.refusal))?;
+        let identity = answer.identity.ok_or(match answer.holder.is_empty() {
+            true => Denial::Unauthenticated(answer.refusal),
+            false => Denial::Lapsed { holder: answer.holder, why: answer.refusal },
+        })?;
         let identity = wire::read_identity(identity).map_err(Denial::Unavailable)?;
         Ok(Verified { identity: Arc::new(identity), expires_ms: answer.expires_ms })
     }

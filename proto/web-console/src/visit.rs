@@ -87,7 +87,9 @@ impl<S: Sync> FromRequestParts<S> for Visit {
 }
 
 impl Fields {
-    fn parse(bytes: &[u8]) -> Self {
+    /// The fields in the body of a form, or behind the question mark of an address.
+    #[must_use]
+    pub fn parse(bytes: &[u8]) -> Self {
         Self(form_urlencoded::parse(bytes).into_owned().collect())
     }
 

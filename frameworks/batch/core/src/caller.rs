@@ -99,6 +99,15 @@ impl Caller {
         self.checked(view).map_or(Ok(()), |checked| checked.require_sight(job))
     }
 
+    /// Checks that the caller may see a job on which they are about to act.
+    ///
+    /// # Errors
+    /// The permission for acting on it, because that for seeing it would only lead to the next refusal.
+    pub fn require_sight_to_act(&self, view: &View, job: &Job) -> Result<(), Refused> {
+        let hidden = self.checked(view).filter(|checked| !checked.sees(job));
+        hidden.map_or(Ok(()), |checked| Err(checked.not_own(job, &Permission::AllJobs)))
+    }
+
     /// Whether the caller may read a job's environment.
     #[must_use]
     pub fn controls(&self, view: &View, job: &Job) -> bool {

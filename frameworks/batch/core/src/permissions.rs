@@ -107,7 +107,7 @@ impl Checked<'_> {
     }
 
     /// The refusal of a job, for which others than its owner need this permission. It does not name the owner.
-    fn not_own(self, job: &Job, permission: &Permission) -> Refused {
+    pub(crate) fn not_own(self, job: &Job, permission: &Permission) -> Refused {
         if self.owns(job) {
             return self.identity.lacks(&Permission::Jobs).into();
         }

@@ -2,12 +2,24 @@
 
 use access::Forbidden;
 use axum::{extract::Request, middleware::Next, response::Response};
-use batch_core::JobId;
+use batch_core::{Job, JobId, Refused, View};
 use kit::gate::Caller;
 
 /// Names a job as the object of a request.
 pub(super) fn concerns(caller: &Caller, job: JobId) {
     caller.concerns(format!("job {job}"));
+}
+
+/// Checks that the caller may see a job. A refusal names the job, and the permission for the caller's purpose.
+pub(super) fn require_sight(
+    audited: &Caller,
+    caller: &batch_core::Caller,
+    view: &View,
+    job: &Job,
+) -> Result<(), Refused> {
+    let checked =
+        if audited.has_purpose() { caller.require_sight_to_act(view, job) } else { caller.require_sight(view, job) };
+    checked.inspect_err(|_| concerns(audited, job.id))
 }
 
 /// Notes the job in the path of a request, and the refusal in its answer.

@@ -78,6 +78,7 @@ fn anonymous() -> String {
 pub(crate) async fn list(
     Extension(term): Leading,
     Identified(caller): Identified,
+    Extension(audited): Extension<kit::gate::Caller>,
     Query(filter): Query<Filter>,
 ) -> Result<Json<Vec<ShownJob>>, Failure> {
     let (view, now) = (term.view(), now());
@@ -97,6 +98,13 @@ pub(crate) async fn list(
     let shown = view.jobs.values().filter(|job| is_wanted(job)).map(|job| view.show(job, now));
     let in_state = |job: &ShownJob| filter.state.as_ref().is_none_or(|state| state.eq_ignore_ascii_case(&job.state));
     let mut jobs: Vec<ShownJob> = shown.filter(in_state).collect();
+    let named = filter.name.as_ref().filter(|_| jobs.is_empty() && !caller.sees_all());
+    if let Some(job) = named.and_then(|name| view.jobs.values().find(|job| job.spec.title() == name.as_str()))
+        && let Err(refused) = audit::require_sight(&audited, &caller, &view, job)
+    {
+        // The answer stays empty, so that nobody can find jobs by guessing their names.
+        audited.refused(access::Forbidden(refused.to_string()));
+    }
     name_impossible(&term, &view, &mut jobs).await;
     Ok(Json(jobs))
 }
@@ -135,9 +143,12 @@ pub(crate) async fn show(
     Extension(term): Leading,
     Identified(caller): Identified,
     Path(id): Path<JobId>,
+    Extension(audited): Extension<kit::gate::Caller>,
     Query(Detail { brief }): Query<Detail>,
 ) -> Result<Json<JobDetail>, Failure> {
     let view = term.view();
+    caller.require_lists(&view)?;
+    view.jobs.get(&id).map_or(Ok(()), |job| audit::require_sight(&audited, &caller, &view, job))?;
     let is_brief = brief && view.jobs.get(&id).is_some_and(|job| !job.is_over());
     let mut detail = if is_brief { view.brief(&caller, id, now())? } else { view.detail(&caller, id, now())? };
     if let Some(why) = detail.job.why.as_mut().filter(|_| !is_brief) {

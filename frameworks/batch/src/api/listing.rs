@@ -1,6 +1,6 @@
 //! Lists jobs and agents for Slurm's commands.
 
-use super::{Failure, caller::Identified, jobs::read};
+use super::{Failure, audit, caller::Identified, jobs::read};
 use crate::{agents::Agent, term::Term};
 use axum::{
     Extension, Json,
@@ -30,6 +30,7 @@ const NODES_PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) async fn jobs(
     Extension(term): Extension<Arc<Term>>,
     Identified(caller): Identified,
+    Extension(audited): Extension<kit::gate::Caller>,
     body: Bytes,
 ) -> Result<Response, Failure> {
     caller.require_lists(&term.view())?;
@@ -38,7 +39,7 @@ pub(crate) async fn jobs(
         timeout(JOBS_PATIENCE, term.agents.list(AGENTS_AGE)).await.ok().and_then(Result::ok).unwrap_or_default();
     let view = term.view();
     for (job, _) in selection.jobs.iter().filter_map(|target| view.resolve(target.number)) {
-        caller.require_sight(&view, job)?;
+        audit::require_sight(&audited, &caller, &view, job)?;
     }
     // A long list must not delay the scheduler.
     let listed = spawn_blocking(move || {

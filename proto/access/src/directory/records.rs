@@ -16,6 +16,9 @@ pub struct Settings {
     pub operator_fingerprints: Vec<String>,
     /// Until when expired certificates are renewed, in milliseconds since 1970.
     pub recover_until_ms: u64,
+    /// The hashes of the users' tokens that were withdrawn last, each with its user. The audit log names them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub withdrawn: Vec<(String, String)>,
 }
 
 /// A certificate authority of the cluster's own.

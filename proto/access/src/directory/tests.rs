@@ -277,3 +277,17 @@ fn only_administrators_admit_services_that_users_show_their_tokens_to() {
     assert!(world.create("olga", service("framework:x")).unwrap_err().contains("administrator"));
     world.create("olga", service("view")).unwrap();
 }
+
+#[test]
+fn the_user_of_a_token_is_known_after_it_is_withdrawn() {
+    let mut world = World::new();
+    world.add("ann", "joe", "jobs").unwrap();
+    for hash in ["1", "2"] {
+        world.create("ann", new_token(Kind::User, "joe", hash)).unwrap();
+    }
+    let ann = world.user("ann");
+    world.run(|directory| directory.withdraw(&ann, "1")).unwrap();
+    world.run(|directory| directory.remove_user(&ann, "joe")).unwrap();
+    assert_eq!(["1", "2", "3"].map(|hash| world.0.holder(hash)), [Some("joe"), Some("joe"), None]);
+    assert!(world.0.tokens.is_empty() && world.0.identify_user(&token(Kind::User), "1", NOW).is_err());
+}

@@ -1,7 +1,7 @@
 //! Creating, checking and withdrawing tokens.
 
 use super::{
-    Account, AccountChange, Change, Directory, Machine, Refusal, Revocation, StoredToken, check_name,
+    Account, AccountChange, Change, Directory, Machine, Refusal, Revocation, Settings, StoredToken, check_name,
     require_administrator, users::require_manager,
 };
 use crate::{Identity, Kind, Limits, Permission, Permissions, token::Token};
@@ -11,6 +11,9 @@ const ID_DIGITS: usize = 12;
 
 /// The most tokens of one user, who can create them without anybody's leave.
 const TOKENS_PER_USER_MAX: usize = 100;
+
+/// The most withdrawn tokens whose users are remembered.
+const WITHDRAWN_MAX: usize = 500;
 
 /// How long an expired token stays, so that its holder is told why it is refused. In milliseconds.
 const EXPIRED_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
@@ -141,7 +144,26 @@ impl Directory {
             token if token.kind == Kind::User => drop(self.managed(caller, &token.name)?),
             token => require_manager(caller, &token.account)?,
         }
-        Ok(self.machines_of(id).map(revoke).chain([Change::Token(id.to_owned(), None)]).collect())
+        let removal = [Change::Token(id.to_owned(), None)].into_iter().chain(self.remember(token));
+        Ok(self.machines_of(id).map(revoke).chain(removal).collect())
+    }
+
+    /// The change that remembers whose these tokens were. None: no user had one of them.
+    pub(super) fn remember<'a>(&self, tokens: impl IntoIterator<Item = &'a StoredToken>) -> Option<Change> {
+        let of_users = tokens.into_iter().filter(|token| token.kind == Kind::User);
+        let mut withdrawn: Vec<_> = of_users.map(|token| (token.hash.clone(), token.name.clone())).collect();
+        let settings = self.settings.as_ref().filter(|_| !withdrawn.is_empty())?;
+        withdrawn.extend(settings.withdrawn.iter().cloned());
+        withdrawn.truncate(WITHDRAWN_MAX);
+        Some(Change::Settings(Settings { withdrawn, ..settings.clone() }))
+    }
+
+    /// The user to whom the token with this hash was given, also if it has expired or was withdrawn.
+    #[must_use]
+    pub fn holder(&self, hash: &str) -> Option<&str> {
+        let stored = self.tokens.get(token_id(hash)).filter(|token| token.hash == hash && token.kind == Kind::User);
+        let withdrawn = || self.settings.as_ref()?.withdrawn.iter().find(|(known, _)| known == hash);
+        stored.map(|token| token.name.as_str()).or_else(|| withdrawn().map(|(_, user)| user.as_str()))
     }
 
     /// Closes a token: no more machines can join with it, but those that have joined stay. A token with machines stays

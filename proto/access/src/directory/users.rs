@@ -109,7 +109,8 @@ impl Directory {
         self.managed(caller, name)?;
         self.keep_an_administrator(name)?;
         let tokens = self.tokens_of(name).map(|(id, _)| Change::Token(id.clone(), None));
-        Ok(tokens.chain([Change::Account(name.to_owned(), None)]).collect())
+        let remembered = self.remember(self.tokens_of(name).map(|(_, token)| token));
+        Ok(tokens.chain([Change::Account(name.to_owned(), None)]).chain(remembered).collect())
     }
 
     /// The account of a user whom the caller may manage.

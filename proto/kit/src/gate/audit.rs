@@ -147,11 +147,13 @@ impl Pending {
         let (is_call, path) = (self.route.is_some_and(|route| route.method == GRPC), self.uri.path());
         let asked = if is_call { path.rsplit('/').next().unwrap_or_default() } else { self.method.as_str() };
         let action = self.caller.note().action.or(self.route.and_then(|route| route.action));
+        let purpose = self.caller.note().purpose.clone();
         let certified = self.caller.certified().filter(|_| self.caller.kind == Kind::Anonymous);
+        let claimed = self.caller.0.holder.clone().or_else(|| certified.map(|certified| certified.principal()));
         Event {
-            principal: certified.map_or_else(|| self.caller.principal.to_string(), |certified| certified.principal()),
+            principal: claimed.unwrap_or_else(|| self.caller.principal.to_string()),
             address: self.caller.0.address.clone(),
-            action: action.unwrap_or(asked).to_owned(),
+            action: action.or(purpose.as_deref()).unwrap_or(asked).to_owned(),
             object: passwords::hide(object.as_deref().unwrap_or(if is_call { "" } else { path })),
             outcome,
             message: passwords::hide(message),

@@ -29,6 +29,8 @@ pub(super) struct Known {
     pub(super) shown: Option<Arc<Shown>>,
     /// Why the caller's certificate is revoked, if it is that of an agent that is gone.
     pub(super) gone: Option<String>,
+    /// The principal to whom a refused token was given.
+    pub(super) holder: Option<String>,
     pub(super) note: Mutex<Note>,
 }
 
@@ -36,6 +38,8 @@ pub(super) struct Known {
 #[derive(Debug, Default)]
 pub(super) struct Note {
     pub(super) action: Option<&'static str>,
+    /// See [`crate::purpose`].
+    pub(super) purpose: Option<String>,
     pub(super) object: Option<String>,
     pub(super) refusal: Option<String>,
     /// A part of the object that was refused while the rest went on, and why.
@@ -45,8 +49,8 @@ pub(super) struct Note {
 
 impl Known {
     pub(super) fn new(identity: Arc<Identity>) -> Self {
-        let (proof, expires_ms, address, shown, gone, note) = Default::default();
-        Self { identity, proof, expires_ms, address, shown, gone, note }
+        let (proof, expires_ms, address, shown, gone, holder, note) = Default::default();
+        Self { identity, proof, expires_ms, address, shown, gone, holder, note }
     }
 }
 
@@ -115,6 +119,19 @@ impl Caller {
     /// Records the request as this action, whatever its route says.
     pub fn does(&self, action: &'static str) {
         self.note().action = Some(action);
+    }
+
+    /// Notes the [purpose](crate::purpose) that the caller has stated. A text that is none is ignored.
+    pub fn intends(&self, purpose: &str) {
+        if crate::purpose::is_valid(purpose) {
+            self.note().purpose = Some(purpose.to_owned());
+        }
+    }
+
+    /// Whether the caller looks an object up in order to act on it.
+    #[must_use]
+    pub fn has_purpose(&self) -> bool {
+        self.note().purpose.is_some()
     }
 
     /// Records the request as refused for this reason, whatever is answered. Returns the reason.

@@ -14,6 +14,14 @@ pub enum Denial {
     /// The credential is missing or not accepted.
     #[error("{0}")]
     Unauthenticated(String),
+    /// The token was withdrawn or has expired, and it is known whose it was.
+    #[error("{why}")]
+    Lapsed {
+        /// The principal to whom it was given.
+        holder: String,
+        /// Why it is refused.
+        why: String,
+    },
     /// The certificate is that of an agent that was marked gone.
     #[error("{0}")]
     Gone(String),
@@ -35,7 +43,9 @@ impl Denial {
     pub(super) fn response(self, is_call: bool) -> Response {
         let message = self.to_string();
         let (code, status) = match self {
-            Self::Unauthenticated(_) | Self::Gone(_) => (StatusCode::UNAUTHORIZED, Status::unauthenticated(&message)),
+            Self::Unauthenticated(_) | Self::Lapsed { .. } | Self::Gone(_) => {
+                (StatusCode::UNAUTHORIZED, Status::unauthenticated(&message))
+            }
             Self::Forbidden(_) => (StatusCode::FORBIDDEN, Status::permission_denied(&message)),
             Self::Limited(_) => (StatusCode::TOO_MANY_REQUESTS, Status::resource_exhausted(&message)),
             Self::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, Status::unavailable(&message)),

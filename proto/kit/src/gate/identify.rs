@@ -97,10 +97,16 @@ impl Gate {
             Ok(None) => Some(Denial::Unauthenticated(NO_CREDENTIAL.to_owned())),
             Err(denial) => Some(denial),
         };
-        if let Some(Denial::Gone(why)) = &denial {
-            known.gone = Some(why.clone());
+        match &denial {
+            Some(Denial::Gone(why)) => known.gone = Some(why.clone()),
+            Some(Denial::Lapsed { holder, .. }) => known.holder = Some(holder.clone()),
+            _ => {}
         }
-        (Caller(Arc::new(known)), denial)
+        let caller = Caller(Arc::new(known));
+        if let Some(purpose) = request.headers.get(crate::purpose::HEADER).and_then(|value| value.to_str().ok()) {
+            caller.intends(purpose);
+        }
+        (caller, denial)
     }
 
     /// Checks a proof. A standby that passes a request on is believed where it comes from and, if it was made with a

@@ -23,6 +23,7 @@ pub use routes::{GRPC, Need, Route, Table};
 use crate::tls::Keyring;
 use audit::Pending;
 use axum::{
+    body::Body,
     extract::{Request, State},
     http::{StatusCode, header},
     middleware::Next,
@@ -32,6 +33,13 @@ use failures::Failures;
 use routes::Index;
 use std::{fmt, sync::Arc, time::Duration};
 use usage::Usages;
+
+/// How long the body of a refused request is waited for, and how large it may be, to find its object.
+const REFUSED_PATIENCE: Duration = Duration::from_secs(1);
+const REFUSED_BYTES_MAX: usize = 16 * 1024;
+
+/// The longest such object in the audit log.
+const OBJECT_CHARACTERS_MAX: usize = 300;
 
 /// What a gate is made of.
 pub struct Parts {
@@ -75,6 +83,14 @@ impl Gate {
     pub(crate) fn keyring(&self) -> &Arc<Keyring> {
         &self.0.parts.keyring
     }
+
+    /// Tells the audit log the object of a request that no handler will read.
+    async fn name_object(&self, caller: &Caller, path: &str, body: Body) {
+        let read = tokio::time::timeout(REFUSED_PATIENCE, axum::body::to_bytes(body, REFUSED_BYTES_MAX)).await;
+        if let Some(object) = read.ok().and_then(Result::ok).and_then(|body| (self.0.parts.table.object)(path, &body)) {
+            caller.concerns(crate::printable::line(&object, OBJECT_CHARACTERS_MAX));
+        }
+    }
 }
 
 /// The layer that a listener puts around everything that it serves.
@@ -94,7 +110,13 @@ pub(crate) async fn check(State(gate): State<Gate>, request: Request, next: Next
     };
     let usage = match admitted {
         Ok(usage) => usage,
-        Err(denial) => return after(pending.refused(&denial), denial.response(is_call)).await,
+        Err(denial) => {
+            let is_final = matches!(denial, Denial::Forbidden(_) | Denial::Lapsed { .. });
+            if is_final && !is_stream && route.is_some_and(|route| route.action.is_some()) {
+                gate.name_object(&caller, parts.uri.path(), body).await;
+            }
+            return after(pending.refused(&denial), denial.response(is_call)).await;
+        }
     };
     let may_lose = need != Need::Nothing && !(caller.is_unchecked() && gate.0.parts.is_insecure);
     // The requests of agents go on for as long as their answers, and end with them.

@@ -53,6 +53,8 @@ pub struct Table {
     pub routes: Vec<Route>,
     /// Splits the path of a request into its parts, exactly as the server does.
     pub split: fn(&str) -> Vec<String>,
+    /// Finds the object of a change in its path and body. It is for the audit log, if the gate refuses the request.
+    pub object: fn(&str, &[u8]) -> Option<String>,
 }
 
 impl Route {
@@ -81,7 +83,7 @@ impl Table {
     pub fn new(routes: &[Route]) -> Self {
         let usual = [Route::new("GET", "/health", Need::Nothing), Route::new("GET", "/metrics", Need::View)];
         let split = |path: &str| path.split('/').skip(1).map(str::to_owned).collect();
-        Self { routes: usual.iter().chain(routes).copied().collect(), split }
+        Self { routes: usual.iter().chain(routes).copied().collect(), split, object: |_, _| None }
     }
 }
 

@@ -63,6 +63,10 @@ pub(super) fn keyword(word: &str, keywords: &[&'static str]) -> Option<&'static 
 pub(crate) async fn scontrol(arguments: &[String]) -> Result<i32, Failure> {
     let Options { command, oneliner, json, details, .. } = arguments::parse("scontrol", arguments)?;
     let (client, name, words) = (BatchClient::from_environment()?, &command[0], &command[1..]);
+    if let Some(verb @ ("hold" | "uhold" | "release" | "requeue" | "requeuehold" | "update")) = keyword(name, &COMMANDS)
+    {
+        kit::purpose::state(&format!("{verb} job"));
+    }
     match keyword(name, &COMMANDS) {
         Some("ping") => show::ping(&client).await,
         Some("version") => print(&format!("slurm {SLURM_VERSION}\n")).map(|()| 0),
