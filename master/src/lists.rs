@@ -17,6 +17,7 @@ pub(crate) fn cluster(model: &ReadModel, sight: &Sight) -> v1::Cluster {
     let snapshot = if sight.is_complete() { model.snapshot() } else { Arc::default() };
     let counts = &snapshot.counts;
     let standing = |standing| narrow(counts.agents.get(&standing).copied().unwrap_or(0));
+    let silent = narrow(counts.silent_agents);
     let elected = model.elected.duration_since(UNIX_EPOCH).unwrap_or_default();
     v1::Cluster {
         cluster_id: model.cluster.to_string(),
@@ -24,8 +25,8 @@ pub(crate) fn cluster(model: &ReadModel, sight: &Sight) -> v1::Cluster {
         leader: model.leader.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         elected_ms: u64::try_from(elected.as_millis()).unwrap_or(u64::MAX),
-        agents_connected: standing(AgentStanding::Connected),
-        agents_disconnected: standing(AgentStanding::Disconnected),
+        agents_connected: standing(AgentStanding::Connected).saturating_sub(silent),
+        agents_disconnected: standing(AgentStanding::Disconnected) + standing(AgentStanding::Recovered) + silent,
         agents_unreachable: standing(AgentStanding::Unreachable),
         frameworks_connected: narrow(counts.frameworks_connected),
         frameworks_disconnected: narrow(counts.frameworks_disconnected),

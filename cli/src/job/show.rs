@@ -57,7 +57,7 @@ fn describe(detail: &JobDetail) -> String {
         let _ = write!(text, "\n  {name:<10} {value}");
     };
     if let Some(why) = &job.why {
-        line(if job.ended_ms.is_some() { "why" } else { "waits" }, why.clone());
+        line(if job.ended_ms.is_some() || job.elements.waiting() == 0 { "why" } else { "waits" }, why.clone());
     }
     if let Some(restarts) = job.restarts() {
         line("restarts", restarts);

@@ -38,6 +38,7 @@ impl Listed for Measured<v1::AgentRecord> {
         json!({
             "id": agent.id, "hostname": info.hostname, "address": info.address, "state": state(agent),
             "duty": duty(agent), "since_ms": agent.since_ms, "disk_full": agent.disk_full, "drain": agent.drain.map(drain),
+            "silent_since_ms": agent.silent_since_ms,
             "unavailability": agent.unavailability.map(unavailability), "tasks": agent.tasks, "total": resources(&info.resources),
             "used": resources(&agent.used), "offered": resources(&agent.offered), "region": info.region,
             "zone": info.zone, "version": info.version, "isolation": info.isolation,
@@ -59,6 +60,7 @@ fn duty(agent: &v1::AgentRecord) -> String {
 /// What is the matter with an agent: what operators want of it, and where it stands if that is not here.
 pub(crate) fn condition(agent: &v1::AgentRecord) -> String {
     let condition = match (agent.state(), agent.duty()) {
+        _ if agent.silent_since_ms.is_some() => format!("{}, NOT ANSWERING", duty(agent)),
         (v1::AgentState::Connected, _) => duty(agent),
         (_, v1::AgentDuty::Active) => state(agent),
         _ => format!("{}, {}", duty(agent), state(agent)),

@@ -3,8 +3,15 @@
 use proffer_framework::operator::{Operator, OperatorError};
 use proffer_proto::v1::{AgentRecord, AgentState};
 use proto_types::AgentInfo;
-use std::{sync::Arc, time::Duration};
-use tokio::{sync::Mutex, time::Instant};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use tokio::{
+    sync::Mutex,
+    time::{Instant, timeout},
+};
+
+/// The greatest age of the list in which agents that are away are looked for, and the longest wait for it.
+const AWAY_AGE: Duration = Duration::from_secs(2);
+const AWAY_PATIENCE: Duration = Duration::from_millis(300);
 
 /// Asks the master, and remembers the last answer.
 pub(crate) struct Agents(Mutex<Source>);
@@ -36,6 +43,16 @@ impl Agents {
             source.last = present(source.operator.agents().await?).collect();
         }
         Ok(Arc::clone(&source.last))
+    }
+
+    /// The ids of the agents that do not answer the master. Empty if the master does not tell soon.
+    pub(crate) async fn away(&self) -> BTreeSet<String> {
+        let Ok(Ok(agents)) = timeout(AWAY_PATIENCE, Box::pin(self.list(AWAY_AGE))).await else {
+            return BTreeSet::new();
+        };
+        let records = agents.iter().map(|agent| &agent.record);
+        let away = records.filter(|one| one.state() != AgentState::Connected || one.silent_since_ms.is_some());
+        away.map(|one| one.id.clone()).collect()
     }
 }
 

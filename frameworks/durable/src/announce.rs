@@ -86,6 +86,9 @@ impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>>> Announcer<T> {
             problems: problems.iter().take(PROBLEMS_MAX).cloned().map(Into::into).collect(),
             ..self.announcements.borrow().clone()
         };
+        if !announcement.framework_id.is_empty() {
+            self.member.runs(&announcement.framework_id);
+        }
         replace_if_new(&self.announcements, announcement);
         if replace_if_new(&self.problems, problems.into()) {
             self.seat.touch();

@@ -173,6 +173,14 @@ pub struct AgentView {
     pub principal: Principal,
 }
 
+impl AgentView {
+    /// Whether it is connected, but does not answer.
+    #[must_use]
+    pub fn is_silent(&self) -> bool {
+        self.standing == AgentStanding::Connected && self.silent_since.is_some()
+    }
+}
+
 /// A framework as shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FrameworkView {

@@ -55,6 +55,7 @@ fn row(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Cell> {
 pub(super) fn state(agent: &AgentView) -> (Tone, &'static str) {
     match (agent.standing, agent.duty) {
         (AgentStanding::Gone, _) => (Tone::Off, "gone"),
+        _ if agent.is_silent() => (Tone::Warn, "does not answer"),
         (AgentStanding::Connected, _) if agent.disk_full => (Tone::Bad, "disk full"),
         (AgentStanding::Connected, Duty::Active) => (Tone::Good, "active"),
         (AgentStanding::Connected, Duty::Draining(_)) => (Tone::Busy, "draining"),

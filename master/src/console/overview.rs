@@ -42,10 +42,12 @@ fn figures(scene: &Scene) -> Vec<Figure> {
     let standing = |standing| counts.agents.get(&standing).copied().unwrap_or(0);
     let away = [AgentStanding::Unreachable, AgentStanding::Disconnected, AgentStanding::Recovered];
     let duties = counts.duties.iter().filter(|(duty, _)| **duty != "active").map(|(duty, count)| (*count, *duty));
-    let exceptions = list(away.into_iter().map(|one| (standing(one), one.name())).chain(duties));
+    let silent = [(counts.silent_agents, "not answering")];
+    let exceptions = list(away.into_iter().map(|one| (standing(one), one.name())).chain(silent).chain(duties));
     let connected = standing(AgentStanding::Connected);
     let usual = if connected == 0 { "none has joined" } else { "all in service" };
-    let agents = Figure::new("Agents", connected).of(connected + away.into_iter().map(standing).sum::<u64>());
+    let all = connected + away.into_iter().map(standing).sum::<u64>();
+    let agents = Figure::new("Agents", connected - counts.silent_agents).of(all);
     let tasks = |state| counts.tasks.get(&state).copied().unwrap_or(0);
     let others = [
         (tasks(TaskState::Staging) + tasks(TaskState::Starting), "starting"),

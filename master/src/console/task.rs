@@ -39,7 +39,7 @@ pub(super) async fn page(scene: Scene, Path((framework, id)): Path<(String, Stri
 
 /// The top of the page of a task that the master knows.
 async fn known(scene: &Scene, key: &TaskKey, task: &TaskView) -> Page {
-    let (tone, state) = tasks::state(task);
+    let (tone, state) = tasks::state_on_agent(scene, task);
     let subjects: Vec<_> = tasks::parent(key, task).into_iter().chain([Subject::task(key)]).collect();
     Page::new(key.task.as_str())
         .state(tone, state)

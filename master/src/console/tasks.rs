@@ -2,7 +2,7 @@
 
 use super::{scene::Scene, sections::amounts};
 use axum::response::Response;
-use master_core::effect::TaskView;
+use master_core::effect::{AgentStanding, TaskView};
 use proto_types::{TaskKey, TaskState, subject::Subject, wording};
 use std::{cmp::Reverse, sync::Arc};
 use web_console::{Area, Body, Cell, Filter, List, Page, Section, Tone, clock};
@@ -41,7 +41,7 @@ pub(super) fn passes(scene: &Scene, filter: &Filter, key: &TaskKey, task: &TaskV
 }
 
 fn row(scene: &Scene, key: &TaskKey, task: &TaskView) -> Vec<Cell> {
-    let (subject, (tone, state)) = (Subject::task(key), state(task));
+    let (subject, (tone, state)) = (Subject::task(key), state_on_agent(scene, task));
     let used = scene.used(&subject).filter(|_| !task.latest.state.is_terminal());
     let [cpus, memory] = match &task.info {
         Some(info) => amounts(used.as_ref(), |name| info.resources.scalar(name)),
@@ -68,6 +68,13 @@ pub(super) fn parent_link(scene: &Scene, key: &TaskKey, task: &TaskView) -> Opti
     let parent = parent(key, task)?;
     let name = if parent.id.starts_with('/') { String::new() } else { format!("{} {}", parent.kind.name(), parent.id) };
     Some(scene.places.link(parent.named(&name)))
+}
+
+/// The same as [`state`], but in doubt while the task's agent does not answer.
+pub(super) fn state_on_agent(scene: &Scene, task: &TaskView) -> (Tone, &'static str) {
+    let agent = scene.snapshot.agents.get(&task.agent);
+    let is_away = agent.is_some_and(|agent| agent.standing != AgentStanding::Connected || agent.is_silent());
+    if is_away && task.latest.state == TaskState::Running { (Tone::Warn, "running, agent away") } else { state(task) }
 }
 
 pub(super) fn state(task: &TaskView) -> (Tone, &'static str) {

@@ -13,6 +13,8 @@ pub(crate) struct Counts {
     pub(crate) duties: BTreeMap<&'static str, u64>,
     /// Connected agents whose disk is full.
     pub(crate) full_disks: u64,
+    /// Connected agents that do not answer.
+    pub(crate) silent_agents: u64,
     pub(crate) tasks: BTreeMap<TaskState, u64>,
     pub(crate) frameworks_connected: u64,
     pub(crate) frameworks_disconnected: u64,
@@ -46,6 +48,7 @@ impl Counts {
         let same = old.zip(new).is_some_and(|(old, new)| Arc::ptr_eq(&old.info, &new.info));
         if let Some(old) = old {
             self.full_disks -= u64::from(old.disk_full);
+            self.silent_agents -= u64::from(old.is_silent());
             self.used.subtract(&old.used);
             self.offered.subtract(&old.offered);
             if !same {
@@ -54,6 +57,7 @@ impl Counts {
         }
         if let Some(new) = new {
             self.full_disks += u64::from(new.disk_full);
+            self.silent_agents += u64::from(new.is_silent());
             self.used.add(&new.used);
             self.offered.add(&new.offered);
             if !same {

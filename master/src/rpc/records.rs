@@ -21,6 +21,7 @@ pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
         unavailability: view.unavailability.map(Into::into),
         reservations: view.reservations.iter().map(|info| (&**info).into()).collect(),
         disk_full: view.disk_full,
+        silent_since_ms: view.silent_since.filter(|_| view.is_silent()).map(|since| since.0),
     }
 }
 

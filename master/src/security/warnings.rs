@@ -1,7 +1,10 @@
 //! What an operator should do something about.
 
 use super::Keeper;
-use access::{Kind, directory::Directory};
+use access::{
+    Kind,
+    directory::{Directory, StoredToken},
+};
 use kit::moment;
 use master_core::{effect::AgentStanding, problems::names};
 use proffer_proto::v1::Warning;
@@ -184,6 +187,20 @@ impl Keeper {
     }
 }
 
+/// Whether a user's token expires soon and has not been replaced. One that is created for a week or less is meant to end.
+fn needs_successor(directory: &Directory, token: &StoredToken, now_ms: u64) -> bool {
+    let Some(expires) = token.expires_ms.filter(|expires| token.kind == Kind::User && now_ms <= *expires) else {
+        return false;
+    };
+    let lifetime = expires.saturating_sub(token.created_ms);
+    let replaces = |(_, other): (_, &StoredToken)| {
+        other.created_ms > token.created_ms && other.expires_ms.is_none_or(|end| end > expires)
+    };
+    lifetime > TOKEN_NOTICE_MS
+        && expires - now_ms < TOKEN_NOTICE_MS.min(lifetime / 3)
+        && !directory.tokens_of(&token.name).any(replaces)
+}
+
 fn of_expiry(directory: &Directory, now_ms: u64) -> [Option<Finding>; 5] {
     let working = || directory.machines.iter().filter(|(_, machine)| machine.revoked.is_none());
     let expired = working().filter(|(_, machine)| machine.expires_ms <= now_ms);
@@ -195,10 +212,8 @@ fn of_expiry(directory: &Directory, now_ms: u64) -> [Option<Finding>; 5] {
     let authorities = directory.settings.iter().flat_map(|settings| &settings.authorities);
     let signer = authorities.clone().last().filter(|signer| signer.expires_ms < now_ms + AUTHORITY_NOTICE_MS);
     let earlier = authorities.rev().skip(1).filter(|authority| !authority.is_retired);
-    let tokens = directory.tokens.iter().filter(|(_, token)| token.kind == Kind::User).filter_map(|(id, token)| {
-        let expires = token.expires_ms.filter(|expires| (now_ms..now_ms + TOKEN_NOTICE_MS).contains(expires))?;
-        Some(dated(&format!("{id} of {}", token.name), expires))
-    });
+    let tokens = directory.tokens.iter().filter(|(_, token)| needs_successor(directory, token, now_ms));
+    let tokens = tokens.filter_map(|(id, token)| Some(dated(&format!("{id} of {}", token.name), token.expires_ms?)));
     let waiting = || directory.outdated_machines().count();
     [
         EXPIRED.about(expired.map(|(name, machine)| dated(name, machine.expires_ms))),
@@ -215,7 +230,7 @@ fn of_expiry(directory: &Directory, now_ms: u64) -> [Option<Finding>; 5] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use access::directory::Admission;
+    use access::directory::{Account, Admission};
 
     #[test]
     fn a_certificate_is_named_when_its_renewal_is_overdue() {
@@ -228,5 +243,25 @@ mod tests {
         assert_eq!(on_day(16), "");
         assert!(on_day(21).starts_with("these certificates were not renewed and expire soon: agent:a"));
         assert!(on_day(30).starts_with("certificates have expired: agent:a"));
+    }
+
+    #[test]
+    fn a_token_is_only_named_if_it_is_long_lived_and_not_replaced() {
+        let token = |from: u64, until: u64| StoredToken {
+            hash: String::new(),
+            kind: Kind::User,
+            name: "joe".to_owned(),
+            account: Account::default(),
+            creator: String::new(),
+            created_ms: from * DAY_MS,
+            expires_ms: Some(until * DAY_MS),
+            uses_left: None,
+        };
+        let mut directory = Directory::default();
+        let cases = [(7, 7), (9, 3), (9, 8), (90, 82), (90, 84), (90, 91)];
+        let named = cases.map(|(until, day)| needs_successor(&directory, &token(0, until), day * DAY_MS));
+        assert_eq!(named, [false, false, true, false, true, false]);
+        directory.tokens.insert("new".to_owned(), token(84, 180));
+        assert!(!needs_successor(&directory, &token(0, 90), 85 * DAY_MS));
     }
 }

@@ -91,6 +91,8 @@ pub(crate) struct Held {
     pub(crate) given: Option<Given>,
     /// Whether a master has refused the certificate since it was issued.
     pub(crate) is_refused: bool,
+    /// The id of the framework that this server runs. Empty: none, or not known yet.
+    framework: String,
 }
 
 fn credential_of(keyring: &Arc<Keyring>) -> Credential {
@@ -272,7 +274,11 @@ impl Member {
     pub fn gate_with(&self, table: Table, server: String, verifier: Arc<dyn Verifier>) -> Gate {
         let (keyring, member) = (Arc::clone(&self.0.keyring), self.clone());
         let record = Box::new(move |seen| {
-            if let Some(action) = crate::actions::event(member.0.kind, &seen) {
+            if let Some(mut action) = crate::actions::event(member.0.kind, &seen) {
+                let framework = member.held().framework.clone();
+                for subject in action.subjects.iter_mut().filter(|subject| subject.framework_id.is_empty()) {
+                    subject.framework_id.clone_from(&framework);
+                }
                 member.record_event(action);
             }
             member.0.history.record(crate::audit::entry(&server, seen));
@@ -285,6 +291,11 @@ impl Member {
     pub fn linked(&self, channel: Channel, delay: Duration) {
         self.0.leader.remember(Some(channel));
         self.0.linked.send_replace(delay);
+    }
+
+    /// Says that this server runs a framework. Its apps and jobs may have the same ids as those of another one.
+    pub fn runs(&self, framework: &str) {
+        framework.clone_into(&mut self.held().framework);
     }
 
     /// Says that a master has refused the certificate. It asks for a new one, with its token if it has to.

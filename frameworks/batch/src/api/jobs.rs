@@ -106,7 +106,21 @@ pub(crate) async fn list(
         audited.refused(access::Forbidden(refused.to_string()));
     }
     name_impossible(&term, &view, &mut jobs).await;
+    name_doubts(&term, &view, &mut jobs).await;
     Ok(Json(jobs))
+}
+
+/// Says of running jobs that their agent is unreachable.
+async fn name_doubts(term: &Term, view: &View, jobs: &mut [ShownJob]) {
+    if jobs.iter().all(|job| job.elements.active == 0) {
+        return;
+    }
+    let away = term.agents.away().await;
+    for shown in jobs {
+        if let Some(doubt) = view.jobs.get(&shown.id).and_then(|job| view.doubt(job, &away)) {
+            shown.why = Some(shown.why.take().into_iter().fold(doubt, |doubt, why| format!("{doubt}; {why}")));
+        }
+    }
 }
 
 /// Says of jobs that no agent is large enough for them.
@@ -153,6 +167,9 @@ pub(crate) async fn show(
     let mut detail = if is_brief { view.brief(&caller, id, now())? } else { view.detail(&caller, id, now())? };
     if let Some(why) = detail.job.why.as_mut().filter(|_| !is_brief) {
         *why = why_with_numbers(&term, &view, id, why).await;
+    }
+    if !is_brief {
+        name_doubts(&term, &view, std::slice::from_mut(&mut detail.job)).await;
     }
     Ok(Json(detail))
 }

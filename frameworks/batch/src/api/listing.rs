@@ -70,6 +70,7 @@ fn node(Agent { info, record }: &Agent) -> Node {
     });
     let is_in_service = matches!(record.duty(), AgentDuty::Active | AgentDuty::Unspecified);
     let state = match (record.state(), is_in_service) {
+        _ if record.silent_since_ms.is_some() => NodeState::Down,
         (AgentState::Connected, true) if used.cpus == 0 => NodeState::Idle,
         (AgentState::Connected, true) if used.cpus < total.cpus => NodeState::Mixed,
         (AgentState::Connected, true) => NodeState::Allocated,

@@ -94,8 +94,8 @@ impl Survey {
         new: Option<&Arc<FrameworkView>>,
         now: Now,
     ) {
-        if old.is_some_and(|old| old.connected) && new.is_some_and(|new| !new.connected && !new.removed) {
-            self.servers.note_disconnection(id, now.wall);
+        if let Some(new) = new.filter(|new| !new.removed && old.is_some_and(|old| old.connected != new.connected)) {
+            self.servers.note_disconnection(id, (!new.connected).then_some(now));
         }
         self.schedulers.note_framework(id, new, now);
     }

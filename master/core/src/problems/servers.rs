@@ -19,6 +19,9 @@ const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// then its requests have been failing for the whole election.
 const FIRST_SILENCE_OF_BALANCER_MAX: Duration = Duration::from_secs(3);
 
+/// A scheduler subscribes again within this time if the master has only ended its stream, as it does for the first user.
+const RESUBSCRIPTION_MAX: Duration = Duration::from_secs(2);
+
 /// The largest difference between clocks that is no problem, in milliseconds.
 const CLOCK_DIFFERENCE_MAX_MS: u64 = 2000;
 
@@ -60,6 +63,8 @@ pub(super) struct Server {
     report: Option<Timing>,
     /// When its framework lost it, unless it has reported since.
     lost: Option<Wall>,
+    /// When its scheduler's connection ended, unless it has reported or a scheduler has subscribed since.
+    disconnected: Option<Now>,
 }
 
 /// What a report says about times.
@@ -126,7 +131,13 @@ impl ServerReport {
 
 impl Servers {
     pub(super) fn recover(stored: StoredServers, now: Now) -> Self {
-        let expected = |state: &ServerState| Server { state: state.clone(), heard: now, report: None, lost: None };
+        let expected = |state: &ServerState| Server {
+            state: state.clone(),
+            heard: now,
+            report: None,
+            lost: None,
+            disconnected: None,
+        };
         Self { known: stored.iter().map(|(key, state)| (key.clone(), expected(state))).collect(), stored }
     }
 
@@ -142,15 +153,15 @@ impl Servers {
         let timing = Some(report.timing(before.as_ref(), now));
         let mut state = report.state;
         if let Some(framework) = state.framework.as_ref().filter(|_| !state.is_standby) {
-            self.note_disconnection(framework, now.wall);
             for server in self.known.values_mut().filter(|server| server.leads(framework)) {
+                server.lost.get_or_insert(now.wall);
                 server.state.is_standby = true;
             }
         }
         // An instance only names its framework while it leads.
         let remembered = before.filter(|before| before.state.id == state.id).and_then(|before| before.state.framework);
         state.framework = state.framework.or(remembered);
-        self.known.insert(key, Server { state, heard: now, report: timing, lost: None });
+        self.known.insert(key, Server { state, heard: now, report: timing, lost: None, disconnected: None });
         Ok(())
     }
 
@@ -174,10 +185,10 @@ impl Servers {
         Ok(())
     }
 
-    /// The framework has lost the scheduler that it had.
-    pub(super) fn note_disconnection(&mut self, framework: &FrameworkId, now: Wall) {
+    /// The framework has lost its scheduler at this time. None: it has one again.
+    pub(super) fn note_disconnection(&mut self, framework: &FrameworkId, time: Option<Now>) {
         for server in self.known.values_mut().filter(|server| server.leads(framework)) {
-            server.lost.get_or_insert(now);
+            server.disconnected = time;
         }
     }
 
@@ -188,6 +199,8 @@ impl Servers {
     /// Marks the servers that have been silent for too long.
     pub(super) fn check_silence(&mut self, now: Now) {
         for (key, server) in &mut self.known {
+            let lasting = server.disconnected.filter(|time| now.monotonic.since(time.monotonic) >= RESUBSCRIPTION_MAX);
+            server.lost = server.lost.or(lasting.map(|time| time.wall));
             // A load balancer without an id has version 0.2, and needs longer to find a new leader.
             let is_urgent = server.report.is_none() && key.role == BALANCER && !server.state.id.is_empty();
             let patience = if is_urgent { FIRST_SILENCE_OF_BALANCER_MAX } else { SILENCE_MAX };

@@ -148,7 +148,11 @@ fn a_leading_instance_is_critical_until_a_standby_takes_over() {
         assert_eq!(surveyed.problems(), []);
         match is_frozen {
             true => surveyed.run(10, &[&second.standing_by()]),
-            false => surveyed.world.give(Input::SchedulerClosed { connection: scheduler.connection, too_slow: false }),
+            false => {
+                surveyed.world.give(Input::SchedulerClosed { connection: scheduler.connection, too_slow: false });
+                assert_eq!(surveyed.problems(), [], "it may subscribe again at once");
+                surveyed.run(2, &[&second.standing_by()]);
+            }
         }
         let down = surveyed.only();
         assert_eq!((&*down.title, down.severity), ("The marathon server at a:1 is down", Severity::Critical));

@@ -9,7 +9,7 @@ use proto_types::{
     time::Wall,
     wording::{count, span},
 };
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 /// After a restart of an agent, a master or this framework, the state of a task is known again within this time.
 const SILENCE_PATIENCE: Duration = Duration::from_secs(30);
@@ -55,6 +55,22 @@ impl Batch {
             }
         }
         self.view.silent = silent;
+    }
+}
+
+impl View {
+    /// Why a job may no longer be running, although its state says so. `away` has the ids of the agents that do not
+    /// answer. None: there is no reason to doubt it.
+    #[must_use]
+    pub fn doubt(&self, job: &Job, away: &BTreeSet<String>) -> Option<String> {
+        let on_agent = || {
+            let mut ranks =
+                job.elements.values().filter(|element| element.is_active()).flat_map(|element| &element.ranks);
+            ranks.find(|rank| away.contains(&rank.agent)).map(|rank| &rank.host)
+        };
+        let host = (job.tally.active > 0 && !away.is_empty()).then(on_agent).flatten();
+        let host = host.or(self.silent.get(&job.id).map(|silence| &silence.host))?;
+        Some(format!("agent {host} is unreachable, so the job may no longer be running"))
     }
 }
 

@@ -127,8 +127,15 @@ fn a_job_whose_task_is_unreachable_is_a_problem_until_the_agent_returns() {
     let (mut world, mut examiner) = (world(), Examiner::default());
     world.submit("ann", r#"{"command": ["x"]}"#);
     let task = world.tasks.keys().next().unwrap().clone();
+    let doubt = |world: &World, away: &[&str]| {
+        let view = world.view();
+        view.doubt(view.unended().next().unwrap(), &away.iter().map(|id| (*id).to_owned()).collect())
+    };
+    let agent = world.view().unended().next().unwrap().elements[&0].ranks[0].agent.clone();
+    assert!(doubt(&world, &["other"]).is_none() && doubt(&world, &[&agent]).is_some());
     world.update(&task, TaskState::Unreachable, None);
     world.pass(32);
+    assert!(doubt(&world, &[]).unwrap().ends_with("is unreachable, so the job may no longer be running"));
     assert_eq!(stuck(&mut examiner, &world), ["Job 1 (x) may no longer be running"]);
     world.update(&task, TaskState::Running, None);
     world.pass(2);

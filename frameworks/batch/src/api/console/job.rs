@@ -54,10 +54,10 @@ pub(super) async fn show(scene: Scene, Path(number): Path<String>) -> Result<Res
 /// The heading, the buttons, and why the job is in its state.
 async fn top(scene: &Scene, job: &Job) -> Page {
     let (problems, state) = (scene.problems(), cells::state_of(job));
-    let problem = problem_of(&problems, job);
+    let (problem, doubt) = (problem_of(&problems, job), scene.view.doubt(job, &scene.away));
     let page = Page::new(job.mention())
         .crumb(Cell::link("Jobs", "/ui"))
-        .state(if problem.is_some() { Tone::Warn } else { cells::tone(state) }, state)
+        .state(if problem.is_some() || doubt.is_some() { Tone::Warn } else { cells::tone(state) }, state)
         .summary(summary(job))
         .actions(actions::offered(scene, job));
     if let Some(problem) = problem {
@@ -69,7 +69,7 @@ async fn top(scene: &Scene, job: &Job) -> Page {
             "Room is reserved for {first}. This job can only use that room if its time limit ends before {first} starts"
         )
     });
-    match why(scene, job).await.into_iter().chain(behind).chain(retries).collect::<Vec<_>>() {
+    match doubt.into_iter().chain(why(scene, job).await).chain(behind).chain(retries).collect::<Vec<_>>() {
         sentences if sentences.is_empty() => page,
         sentences => page.section(Section::new("Why", Body::sentences(sentences))),
     }

@@ -22,7 +22,7 @@ use framework_durable::{Problems, now};
 use kit::gate::{Need, Route};
 use proffer_proto::v1;
 use proto_types::{problem::Problem, subject::Subject};
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 use tokio::sync::watch;
 use web_console::{Area, Body, Cluster, Frame, Page, Section, Visit, places::BATCH};
 
@@ -64,6 +64,8 @@ struct Scene {
     view: Arc<View>,
     console: Console,
     frame: Frame,
+    /// The ids of the agents that do not answer.
+    away: BTreeSet<String>,
 }
 
 /// The pages that the leader answers.
@@ -98,11 +100,11 @@ impl FromRequestParts<Api> for Scene {
         let term = term.ok_or_else(|| Failure::unavailable("this instance is not the leader"))?;
         caller.require_lists(&term.view())?;
         let visit = Visit::of(parts);
-        let frame = api.console.cluster.frame(BATCH, &visit).await;
+        let (frame, away) = tokio::join!(Box::pin(api.console.cluster.frame(BATCH, &visit)), term.agents.away());
         let view = term.view();
         let framework = view.framework.as_ref().map_or("", |id| id.as_str());
         let frame = Frame { places: frame.places.seen_from(BATCH, framework), ..frame };
-        Ok(Self { visit, caller, term, view, console: api.console.clone(), frame })
+        Ok(Self { visit, caller, term, view, console: api.console.clone(), frame, away })
     }
 }
 

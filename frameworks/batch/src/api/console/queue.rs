@@ -76,7 +76,8 @@ fn leading_cells(job: &Job) -> [Cell; 3] {
 fn queue_row(scene: &Scene, job: &Job, used: Option<&v1::Usage>, problems: &[Problem]) -> Vec<Cell> {
     let (now, problem, runs) = (now(), problem_of(problems, job), job.tally.active > 0);
     let [link, mut state, user] = leading_cells(job);
-    if problem.is_some() {
+    let doubt = scene.view.doubt(job, &scene.away);
+    if problem.is_some() || doubt.is_some() {
         state = Cell::state(Tone::Warn, cells::state_of(job));
     }
     if job.spec.array.is_some() {
@@ -89,7 +90,7 @@ fn queue_row(scene: &Scene, job: &Job, used: Option<&v1::Usage>, problems: &[Pro
     };
     let behind = scene.first_in_line(job).map(|first| format!("; room is reserved for {first}"));
     let waits = || Some(scene.view.why(job.id, now)? + &behind.unwrap_or_default());
-    let why = problem.map(|problem| problem.reason.clone()).or_else(waits);
+    let why = doubt.or(problem.map(|problem| problem.reason.clone())).or_else(waits);
     let time = Cell::number(cells::between(since_ms, now.wall.0));
     vec![link, state, user, Cell::number(job.spec.priority), time, cpus, memory, cells::sentence(why)]
 }
