@@ -54,6 +54,7 @@ mpi=(
 console=(
     "chromium:/usr/bin/chromium"
     "chromium-driver:/usr/bin/chromedriver"
+    "nginx-light:/usr/sbin/nginx"
     "prometheus:/usr/bin/promtool"
 )
 

@@ -33,7 +33,7 @@ async fn page(State(Console { model, usages, member }): State<Console>, visit: V
     let mut frame =
         Frame::new(format!("agent {}", agent.as_ref().map_or("", |agent| &agent.info.hostname)), Places::default());
     if agent.as_ref().is_some_and(|agent| agent.registered) {
-        frame.places = Places::at_master(&format!("{}://{master}", member.scheme()));
+        frame.places = Places::of(&format!("{}://{master}", member.scheme()), &[], &visit);
     } else {
         frame.master_down = Some("The agent is not connected to a master.".to_owned());
     }

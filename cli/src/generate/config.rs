@@ -7,13 +7,14 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 34] = [
+const EXAMPLES: [(&str, &str); 35] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
     ("allowed-hosts", "*.example.com"),
     ("attributes", "rack:r1;zone:a"),
     ("balancer", "lb1"),
     ("ca", "/etc/proffer/ca.pem"),
     ("certificate", "/etc/proffer/certificate.pem"),
+    ("console-url", "https://proffer.example.com/proffer/"),
     ("cores", "0-3"),
     ("default-network-name", "apps"),
     ("docker-config", "/etc/proffer/docker.json"),

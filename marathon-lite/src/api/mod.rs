@@ -188,8 +188,10 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
     let term = match who(&api.seat).await? {
         Leader::Here(term) => term,
         Leader::At(address) => {
-            let is_stream = call.segments.get(1).is_some_and(|name| name == "events");
-            return Ok(api.proxy.pass_on(&api.seat, &address, is_stream, parts, body).await?);
+            // The clients of a reverse proxy may not reach the leader's own address.
+            let is_redirected = call.segments.get(1).is_some_and(|name| name == "events")
+                && !kit::guard::proxy::is_passed_on(&parts.headers);
+            return Ok(api.proxy.pass_on(&api.seat, &address, is_redirected, parts, body).await?);
         }
     };
     if crate::balancers::may_be_balancer(&call) {

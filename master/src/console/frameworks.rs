@@ -16,7 +16,10 @@ use proto_types::{
     subject::{Subject, SubjectKind},
     wording,
 };
-use web_console::{Area, Body, Cell, Failure, Filter, List, Page, Section, Tone, clock};
+use web_console::{
+    Area, Body, Cell, Failure, Filter, List, Page, Section, Tone, clock,
+    places::{BATCH, MARATHON},
+};
 
 /// The pages that share one entry of the navigation.
 pub(super) const TABS: [(&str, &str); 2] = [("Frameworks", "/ui/frameworks"), ("Offers", "/ui/offers")];
@@ -48,7 +51,15 @@ fn row(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Vec<Cell> 
         _ => Cell::text(role_names(framework)),
     };
     let tasks = Cell::number(framework.tasks);
-    vec![scene.framework_link(id), Cell::state(tone, state), roles, tasks, cpus, memory, own_pages(framework)]
+    vec![
+        scene.framework_link(id),
+        Cell::state(tone, state),
+        roles,
+        tasks,
+        cpus,
+        memory,
+        own_pages(scene, id, framework),
+    ]
 }
 
 /// Users see that marathon-lite and the batch framework exist, but not what these use.
@@ -61,9 +72,11 @@ fn role_names(framework: &FrameworkView) -> String {
 }
 
 /// The link to its `webui_url`, while its scheduler is there.
-fn own_pages(framework: &FrameworkView) -> Cell {
+fn own_pages(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Cell {
     let url = &framework.info.webui_url;
-    Cell::text(url).to(Some(url.clone()).filter(|url| framework.connected && !url.starts_with('/')))
+    let announced = [MARATHON, BATCH].into_iter().find_map(|role| scene.places.on_framework(role, id.as_str(), "/"));
+    let named = Some(url.clone()).filter(|url| !url.starts_with('/') && scene.visit.can_follow(url, ""));
+    Cell::text(url).to(announced.or(named).filter(|_| framework.connected))
 }
 
 pub(super) fn state(framework: &FrameworkView) -> (Tone, &'static str) {
@@ -105,7 +118,7 @@ fn facts(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Body {
     };
     Body::listed_facts([
         ("Id", vec![Cell::code(id.as_str())]),
-        ("Web UI", (!info.webui_url.is_empty()).then(|| own_pages(framework)).into_iter().collect()),
+        ("Web UI", (!info.webui_url.is_empty()).then(|| own_pages(scene, id, framework)).into_iter().collect()),
         ("Roles", info.roles.iter().map(role).collect()),
         ("Requested", unless_empty(&framework.used, Cell::code)),
         ("Offered", unless_empty(&framework.offered, Cell::code)),

@@ -42,7 +42,7 @@ pub(crate) const ROUTES: [Route; 20] = [
     Route::new("GET", "/ui/frameworks/{id}", Caller),
     Route::new("GET", "/ui/offers", Caller),
     Route::new("GET", "/ui/roles", Caller),
-    Route::new("GET", "/ui/roles/{role}", Caller),
+    Route::new("GET", "/ui/roles/**", Caller),
     Route::new("GET", "/ui/history", Caller),
     Route::new("GET", "/ui/find", Caller),
     Route::new("POST", actions::DRAIN, Operate).changes("drain agent"),
@@ -66,7 +66,7 @@ pub(crate) fn router(shared: &Shared) -> Router {
         .route("/ui/frameworks/{id}", get(frameworks::page))
         .route("/ui/offers", get(offers::list_page))
         .route("/ui/roles", get(roles::list_page))
-        .route("/ui/roles/{role}", get(roles::page))
+        .route("/ui/roles/{*role}", get(roles::page))
         .route("/ui/history", get(history::page))
         .route("/ui/find", get(find::page))
         .route_layer(from_fn_with_state(Arc::clone(&shared.handle), crate::http::redirect))

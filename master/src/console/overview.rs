@@ -5,7 +5,7 @@ use axum::response::Response;
 use master_core::effect::AgentStanding;
 use proffer_proto::v1;
 use proto_types::{TaskState, wording};
-use web_console::{Area, Body, Cell, Figure, Page, Section, Tone, clock};
+use web_console::{Area, Body, Cell, Figure, Page, Section, Tone, clock, is_loopback, places};
 
 /// The most roles and events on this page.
 const ROWS_MAX: u32 = 8;
@@ -90,7 +90,13 @@ fn servers(scene: &Scene) -> Body {
             ("", true) => Cell::state(Tone::Good, "standby"),
             (why, _) => Cell::state(Tone::Off, "down").note(why),
         };
-        let address = Cell::text(&said.address).to(server.down.is_empty().then(|| said.url.clone()));
+        let address = match places::pages_of(server, &scene.visit) {
+            None if !said.url.is_empty() && !server.machine.is_empty() => {
+                let machine = if is_loopback(&server.machine) { "the leader's machine" } else { &server.machine };
+                Cell::text(&said.address).note(format!("only on {machine}"))
+            }
+            url => Cell::text(&said.address).to(url.filter(|_| server.down.is_empty()).map(str::to_owned)),
+        };
         Some(vec![Cell::text(&said.role), address, state, Cell::text(&said.version)])
     });
     Body::table(&["Role", "Address", "State", "Version"], leader.chain(others), "")

@@ -35,9 +35,9 @@ impl FromRequestParts<Shared> for Scene {
         Ok(Self {
             shared: shared.clone(),
             sight: Sight::of(visit.caller.identity()),
+            places: Places::of("", &status.servers, &visit),
             visit,
             snapshot: model.snapshot(),
-            places: Places::of("", &status.servers),
             status,
             leader: model.leader.clone(),
         })

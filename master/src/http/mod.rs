@@ -38,9 +38,14 @@ pub(crate) fn router(handle: &Arc<Handle>, metrics: Arc<Registry>) -> Router {
     kit::web::router(metrics).merge(api)
 }
 
-/// A standby sends everybody to the leader.
+/// A standby sends everybody to the leader. A proxy that names its path gets 503 instead, and can try another master:
+/// its visitors may not reach the leader's own address.
 pub(crate) async fn redirect(State(handle): State<Arc<Handle>>, request: Request, next: Next) -> Response {
     match handle.leader() {
+        Some(leader) if !handle.leads() && request.headers().contains_key(kit::guard::proxy::PREFIX) => {
+            let why = format!("this master does not lead; the proxy must pass the request to {leader}");
+            problem(StatusCode::SERVICE_UNAVAILABLE, None, why).into_response()
+        }
         Some(leader) if !handle.leads() => {
             let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
             let scheme = if Caller::of(request.extensions()).has_tls() { "https" } else { "http" };

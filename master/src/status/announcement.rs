@@ -36,8 +36,13 @@ pub(super) fn check(caller: &Caller, mut announcement: v1::Announcement) -> Resu
     require(!address.is_empty() && is_plain(address), "address: must be HOST:PORT")?;
     require(announcement.framework_name.len() <= TEXT_MAX, "framework_name: is too long")?;
     require(announcement.zookeeper_path.len() <= TEXT_MAX, "zookeeper_path: is too long")?;
-    let is_web = ["http://", "https://"].iter().any(|scheme| url.starts_with(scheme)) && is_plain(url);
-    require(url.is_empty() || is_web, "url: must be a short address that begins with http:// or https://")?;
+    for (field, url) in [("url", url), ("console_url", &announcement.console_url)] {
+        let is_web = ["http://", "https://"].iter().any(|scheme| url.starts_with(scheme)) && is_plain(url);
+        require(
+            url.is_empty() || is_web,
+            &format!("{field}: must be a short address that begins with http:// or https://"),
+        )?;
+    }
     require(server_id.is_empty() || is_word(server_id), "server_id: must be a short word in lower case")?;
     let framework = Some(framework_id).filter(|id| !id.is_empty()).map(|id| id.parse::<FrameworkId>()).transpose();
     let framework = framework.map_err(|error| Status::invalid_argument(format!("framework_id: {error}")))?;

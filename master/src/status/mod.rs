@@ -145,7 +145,7 @@ impl Board {
                 registry: self.registry(&term.observations.zookeeper),
                 is_secured: keeper.is_secured(),
                 authority: authority.map(|authority| authority.fingerprint.clone()).unwrap_or_default(),
-                console_url: self.console_url(),
+                console_url: self.security.member.console_url().map_or_else(|| self.url(), str::to_owned),
                 used_cpus_milli: used.cpus_milli,
                 used_memory_bytes: used.memory_bytes,
                 ..term.status()
@@ -165,7 +165,7 @@ impl Board {
         format!("ZooKeeper at {hosts}{path}, {} of {all} servers available", all - faulty)
     }
 
-    fn console_url(&self) -> String {
+    fn url(&self) -> String {
         format!("{}://{}/", self.security.member.scheme(), self.security.member.advertised())
     }
 }

@@ -55,8 +55,7 @@ impl Board {
     }
 
     pub(super) fn as_standby(&self) -> v1::Announcement {
-        let (role, address, url) =
-            (MASTER.to_owned(), self.security.member.advertised().to_owned(), self.console_url());
+        let (role, address, url) = (MASTER.to_owned(), self.security.member.advertised().to_owned(), self.url());
         v1::Announcement { role, address, url, is_standby: true, ..v1::Announcement::default() }
     }
 

@@ -6,6 +6,7 @@
 //! may lead visitors to it by any name, if they reach the proxy over TLS.
 
 mod names;
+pub mod proxy;
 
 pub use names::{HostPattern, host_of, own_names};
 
@@ -20,6 +21,7 @@ use axum::{
 use clap::Args;
 use futures::future::BoxFuture;
 use names::Names;
+use proxy::is_passed_on;
 use std::{net::IpAddr, sync::Arc};
 
 /// Names that operators can add to those that a listener accepts.
@@ -30,11 +32,11 @@ pub struct GuardOptions {
     /// the names in /etc/hosts are always allowed.
     #[arg(long, env = "PROFFER_ALLOWED_HOSTS", value_name = "HOST", value_delimiter = ',')]
     pub allowed_hosts: Vec<HostPattern>,
+    /// Address at which browsers reach this server's pages through a reverse proxy. Other servers link to it, and
+    /// pages from there may send requests. Default: browsers reach the server directly.
+    #[arg(long, value_name = "URL", value_parser = proxy::console_url)]
+    pub console_url: Option<url::Url>,
 }
-
-/// Headers that proxies add to the requests that they pass on.
-const PROXY_HEADERS: [&str; 6] =
-    ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
 
 /// Decides which requests a listener accepts. Cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -61,6 +63,8 @@ pub struct Asked {
     pub uri: Uri,
     /// The host and port in the request, if it came from another machine without TLS. Others could read a token then.
     pub plain_host: Option<String>,
+    /// See [`proxy::root`].
+    pub root: String,
 }
 
 impl Asked {
@@ -68,7 +72,8 @@ impl Asked {
         let is_remote = request.extensions().get().is_some_and(|Peer(peer)| !peer.ip().to_canonical().is_loopback());
         let is_exposed = is_remote && request.extensions().get::<Arc<Shown>>().is_none();
         let host = || request.headers().get(header::HOST).map(text).unwrap_or_default();
-        Self { uri: request.uri().clone(), plain_host: is_exposed.then(host) }
+        let root = proxy::root(request.uri(), request.headers());
+        Self { uri: request.uri().clone(), plain_host: is_exposed.then(host), root }
     }
 }
 
@@ -94,13 +99,18 @@ impl Guard {
     /// Accepts this machine's names and those of the options.
     #[must_use]
     pub fn new(options: &GuardOptions) -> Self {
-        Self(Arc::new(Rules { names: Names::new(options.allowed_hosts.clone()), ..Rules::default() }))
+        let (mut names, mut origins) = (Names::new(options.allowed_hosts.clone()), Vec::new());
+        if let Some(url) = &options.console_url {
+            names.add_own(url.host_str().unwrap_or_default());
+            origins.push(url.origin().ascii_serialization());
+        }
+        Self(Arc::new(Rules { names, origins, ..Rules::default() }))
     }
 
     /// Also accepts pages of these origins, such as `https://ui.example.com`; `*` stands for all.
     #[must_use]
     pub fn with_origins(self, origins: &[String]) -> Self {
-        Self(Arc::new(Rules { origins: origins.to_vec(), ..Rules::clone(&self.0) }))
+        Self(Arc::new(Rules { origins: [self.0.origins.as_slice(), origins].concat(), ..Rules::clone(&self.0) }))
     }
 
     /// Lets the gate identify callers and check their permissions.
@@ -193,10 +203,6 @@ fn needs_known_host(headers: &HeaderMap, arrived_at: IpAddr) -> bool {
     arrived_at.to_canonical().is_loopback() && !is_passed_on(headers)
 }
 
-fn is_passed_on(headers: &HeaderMap) -> bool {
-    PROXY_HEADERS.iter().any(|name| headers.contains_key(*name))
-}
-
 /// The remedy, in case the operator owns the page of this origin.
 fn hint(origin: &str) -> String {
     let host = origin.split_once("://").map(|(_, place)| host_of(place));
@@ -230,10 +236,21 @@ pub(crate) async fn check(State(guard): State<Guard>, request: Request, next: Ne
     let wants_page =
         request.headers().get(header::ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"text/html"));
     let page = guard.0.error_pages.filter(|_| wants_page).map(|pages| (pages, Asked::of(&request)));
+    // gRPC has neither redirects nor server-sent events.
+    let is_call = request
+        .headers()
+        .get(header::CONTENT_TYPE)
+        .is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
+    let root = (!is_call).then(|| proxy::root(request.uri(), request.headers()));
     match checked {
         Ok(()) => match (next.run(request).await, page) {
             (response, Some((pages, asked))) if response.status().as_u16() >= 400 => pages(asked, response).await,
-            (response, _) => response,
+            (mut response, _) => {
+                if let Some(root) = root {
+                    proxy::adapt(&mut response, &root);
+                }
+                response
+            }
         },
         Err(refusal) => {
             tracing::info!(path = request.uri().path(), "refused a request: {refusal}");

@@ -35,6 +35,12 @@ impl Member {
         &self.0.address
     }
 
+    /// Where browsers reach it through a reverse proxy. None: the operator has named no such address.
+    #[must_use]
+    pub fn console_url(&self) -> Option<&str> {
+        Some(self.0.console_url.as_str()).filter(|url| !url.is_empty())
+    }
+
     /// Sends the latest announcement to the leading master on every change and every second, until `stop` or until
     /// its sender is dropped. Does nothing if no master is named.
     pub fn announce(&self, announcements: watch::Receiver<Announcement>, stop: &CancellationToken) {
@@ -67,7 +73,7 @@ impl Member {
     pub fn stamp(&self, announcement: Announcement) -> Announcement {
         let (now_ms, version) = (moment::now(), env!("CARGO_PKG_VERSION").to_owned());
         let (server_id, started_ms) = (self.0.server_id.get().to_owned(), self.0.started_ms);
-        Announcement { now_ms, version, server_id, started_ms, ..announcement }
+        Announcement { now_ms, version, server_id, started_ms, console_url: self.0.console_url.clone(), ..announcement }
     }
 
     /// A new leader soon counts a silent server as down, so no attempt waits for one that went to a dead leader.

@@ -63,6 +63,8 @@ pub(crate) struct Inner {
     pub(crate) hosts: Vec<String>,
     /// What it advertises. May be empty.
     pub(crate) address: String,
+    /// Where browsers reach it through a reverse proxy. Empty: there is none.
+    pub(crate) console_url: String,
     pub(crate) files: Files,
     pub(crate) server_id: ServerId,
     pub(crate) started_ms: u64,
@@ -92,7 +94,7 @@ pub(crate) struct Held {
     /// Whether a master has refused the certificate since it was issued.
     pub(crate) is_refused: bool,
     /// The id of the framework that this server runs. Empty: none, or not known yet.
-    framework: String,
+    pub(crate) framework: String,
 }
 
 fn credential_of(keyring: &Arc<Keyring>) -> Credential {
@@ -153,6 +155,7 @@ impl Member {
             options,
             hosts: hosts::of(setup),
             address: setup.advertise.unwrap_or_default().to_owned(),
+            console_url: setup.guard.console_url.as_ref().map(ToString::to_string).unwrap_or_default(),
             files,
             server_id: ServerId::below(setup.directory),
             started_ms: kit::moment::now(),
@@ -168,7 +171,7 @@ impl Member {
             is_insecure: setup.is_insecure,
             held: Mutex::default(),
         }));
-        member.change(|held| *held = Held { state, issued, given, is_refused: false });
+        member.change(|held| *held = Held { state, issued, given, ..Held::default() });
         Ok(member)
     }
 

@@ -6,6 +6,7 @@ const RETRY_MS = 2000;
 const BURST = 8; // So many updates may follow each other at once.
 const SLOWDOWN = 40; // After that, updates are so many times their own duration apart, to spare a busy server.
 const OUTPUT_MAX = 200000; // Characters kept of each stream.
+const CHANGES = new URL("../changes", document.currentScript.src); // A proxy may put a path in front.
 
 // Updating the page.
 
@@ -47,7 +48,7 @@ async function load() {
 }
 
 function script(page) {
-  return page.querySelector("script[src^='/ui/assets/']")?.getAttribute("src");
+  return page.querySelector("script[src*='/ui/assets/']")?.getAttribute("src");
 }
 
 function outdated(why) {
@@ -96,7 +97,7 @@ let changes = null;
 function listen() {
   changes?.close();
   if (document.hidden) return;
-  const source = changes = new EventSource("/ui/changes");
+  const source = changes = new EventSource(CHANGES);
   source.onmessage = refresh;
   source.onerror = () => {
     source.close();

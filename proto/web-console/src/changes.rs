@@ -41,7 +41,7 @@ pub fn changes(sources: impl IntoIterator<Item = Ticks>) -> Response {
         goes_on.then_some(((), sources))
     });
     let events = stream::iter([()]).chain(later).map(|()| Ok::<_, Infallible>(Event::default().data("changed")));
-    ([("x-accel-buffering", "no")], Sse::new(events).keep_alive(KeepAlive::default())).into_response()
+    Sse::new(events).keep_alive(KeepAlive::default()).into_response()
 }
 
 #[cfg(test)]

@@ -57,10 +57,8 @@ impl Cluster {
     pub async fn frame(&self, server: &str, visit: &Visit) -> Frame {
         match self.status().await {
             Ok(status) => {
-                let leader = status.cluster.as_ref().map_or("", |cluster| &cluster.leader);
-                let url = format!("{}://{leader}", if status.is_secured { "https" } else { "http" });
                 let problems = if visit.caller.may(&Permission::View) { status.problems.len() } else { 0 };
-                Frame { problems, ..Frame::new(server, Places::of(&url, &status.servers)) }
+                Frame { problems, ..Frame::new(server, Places::of(&status.console_url, &status.servers, visit)) }
             }
             Err(why) => Frame { master_down: Some(why), ..Frame::new(server, Places::default()) },
         }

@@ -88,7 +88,7 @@ pub fn error_pages(asked: Asked, error: Response) -> BoxFuture<'static, Response
             (StatusCode::UNAUTHORIZED, None) => login::page(address, &message),
             (status, _) => page(status, &message),
         };
-        let mut response = render::answer(&page, Shown::default(), life, Text::default());
+        let mut response = render::answer(&page, Shown::default(), life, Text::default(), &asked.root);
         *response.status_mut() = error.status;
         if let Some(challenge) = error.headers.get(header::WWW_AUTHENTICATE) {
             // Browsers do not know this scheme, so they show the explanation before they ask for a password.
@@ -122,7 +122,8 @@ mod tests {
 
     /// The challenge and the page that a stranger gets.
     async fn refusal(address: &str, plain_host: Option<&str>) -> (HeaderValue, String) {
-        let asked = Asked { uri: address.parse().unwrap(), plain_host: plain_host.map(str::to_owned) };
+        let (uri, root) = (address.parse().unwrap(), String::new());
+        let asked = Asked { uri, plain_host: plain_host.map(str::to_owned), root };
         let error = (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, "Basic")], kit::gate::NO_CREDENTIAL);
         let (head, body) = error_pages(asked, error.into_response()).await.into_parts();
         let html = String::from_utf8(axum::body::to_bytes(body, usize::MAX).await.unwrap().to_vec()).unwrap();

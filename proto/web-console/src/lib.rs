@@ -55,7 +55,7 @@ pub use frame::{Area, Frame};
 pub use page::{Page, Section};
 pub use places::Places;
 pub use table::{Filter, List};
-pub use visit::{Fields, Visit, go_to};
+pub use visit::{Fields, Visit, go_to, is_loopback};
 
 use axum::{Router, routing::get};
 use kit::gate::{Need, Route};

@@ -107,6 +107,6 @@ impl Page {
     #[must_use]
     pub fn render(&self, frame: &Frame, area: Area, visit: &Visit) -> Response {
         let viewer = Text::name(if visit.caller.is_unchecked() { "" } else { visit.caller.principal.as_str() });
-        render::answer(self, frame.shown(area), render::Life::Live, viewer)
+        render::answer(self, frame.shown(area), render::Life::Live, viewer, &visit.root)
     }
 }

@@ -1,6 +1,6 @@
 //! The one address of every object's page, on whichever server has it.
 
-use crate::{Cell, text::abridged};
+use crate::{Cell, Visit, text::abridged};
 use proffer_proto::v1;
 use proto_types::subject::SubjectKind;
 use std::fmt::Write;
@@ -50,7 +50,8 @@ pub fn path(kind: SubjectKind, framework: &str, id: &str) -> Option<String> {
     match kind {
         SubjectKind::Agent => below("agents"),
         SubjectKind::Framework => below("frameworks"),
-        SubjectKind::Role => below("roles"),
+        // Proxies decode a slash in a path.
+        SubjectKind::Role => Some(format!("/ui/roles/{}", encode(id).replace("%2F", "/"))),
         SubjectKind::Deployment => below("deployments"),
         SubjectKind::Job => below("jobs"),
         SubjectKind::Task if !framework.is_empty() => below(&format!("tasks/{}", encode(framework))),
@@ -62,6 +63,17 @@ pub fn path(kind: SubjectKind, framework: &str, id: &str) -> Option<String> {
     }
 }
 
+/// Where a visitor finds the pages of a server. None: it has none that they can reach.
+#[must_use]
+pub fn pages_of<'a>(server: &'a v1::ServerRecord, visit: &Visit) -> Option<&'a str> {
+    let said = server.announcement.as_ref()?;
+    match said.console_url.as_str() {
+        "" => Some(said.url.as_str()).filter(|url| visit.can_follow(url, &server.machine)),
+        given => Some(given),
+    }
+    .filter(|url| is_safe(url))
+}
+
 impl Places {
     /// Only the master's pages are known, such as `https://m1:5050`.
     #[must_use]
@@ -71,16 +83,17 @@ impl Places {
 
     /// The pages of the master at this address, and of the frameworks that have announced themselves to it.
     #[must_use]
-    pub fn of(master_url: &str, servers: &[v1::ServerRecord]) -> Self {
-        let mut servers: Vec<_> = servers.iter().filter_map(|one| Some((one, one.announcement.as_ref()?))).collect();
-        servers.retain(|(_, said)| is_safe(&said.url));
-        servers.sort_by_key(|(server, said)| (!server.down.is_empty(), said.is_standby));
-        let place = |(_, said): (_, &v1::Announcement)| Place {
+    pub fn of(master_url: &str, servers: &[v1::ServerRecord], visit: &Visit) -> Self {
+        let servers = servers.iter().filter_map(|one| Some((one, one.announcement.as_ref()?, pages_of(one, visit)?)));
+        let mut servers: Vec<_> = servers.collect();
+        servers.sort_by_key(|(server, said, _)| (!server.down.is_empty(), said.is_standby));
+        let place = |(_, said, url): (_, &v1::Announcement, &str)| Place {
             role: said.role.clone(),
             framework: said.framework_id.clone(),
-            url: said.url.trim_end_matches('/').to_owned(),
+            url: url.trim_end_matches('/').to_owned(),
         };
-        Self { frameworks: servers.into_iter().map(place).collect(), ..Self::at_master(master_url) }
+        let master = visit.can_follow(master_url, "").then(|| master_url.trim_end_matches('/').to_owned());
+        Self { master, frameworks: servers.into_iter().map(place).collect() }
     }
 
     /// The same as seen from a framework, whose own pages are on this server. `role` is [`MARATHON`] or [`BATCH`].
@@ -137,11 +150,25 @@ mod tests {
     fn objects_are_found_on_the_leader_of_their_own_framework() {
         let servers =
             [server("http://b", "F", true), server("http://a/", "F", false), server("javascript:x", "G", false)];
-        let places = Places::of("https://m", &servers);
+        let places = Places::of("https://m", &servers, &Visit::at("/"));
         let page =
             |kind, id, framework| places.page(&Subject::new(kind, id).of(&FrameworkId::new(framework).unwrap()).into());
         assert_eq!(page(SubjectKind::App, "/shop/web", "F").unwrap(), "http://a/ui/apps/shop/web");
         assert_eq!(page(SubjectKind::Task, "a?b#c", "F").unwrap(), "https://m/ui/tasks/F/a%3Fb%23c");
         assert_eq!((page(SubjectKind::App, "/web", "G"), page(SubjectKind::Job, "1", "F")), (None, None));
+    }
+
+    #[test]
+    fn no_link_leads_to_the_visitors_own_machine() {
+        let (local, remote) = (Visit::at("http://localhost:5050/"), Visit::at("http://m1:5050/"));
+        let on = |machine: &str| v1::ServerRecord {
+            machine: machine.to_owned(),
+            ..server("http://127.0.0.1:9092", "", false)
+        };
+        let (here, mut elsewhere) = (on("127.0.0.1"), on("10.0.0.7"));
+        assert_eq!(pages_of(&here, &local), Some("http://127.0.0.1:9092"));
+        assert_eq!([pages_of(&here, &remote), pages_of(&elsewhere, &remote), pages_of(&elsewhere, &local)], [None; 3]);
+        elsewhere.announcement.as_mut().unwrap().console_url = "https://proxy/lb/".to_owned();
+        assert_eq!(pages_of(&elsewhere, &remote), Some("https://proxy/lb/"));
     }
 }

@@ -51,12 +51,14 @@ struct Context<'a> {
     viewer: Text,
     now: String,
     zone: String,
+    /// Stands before the paths of this server.
+    root: &'a str,
     assets: &'a str,
     version: &'static str,
 }
 
 /// The page as an answer with the status 200.
-pub(crate) fn answer(page: &Page, frame: Shown, life: Life, viewer: Text) -> Response {
+pub(crate) fn answer(page: &Page, frame: Shown, life: Life, viewer: Text, root: &str) -> Response {
     let (now, zone, version) = (clock::second(kit::moment::now()), clock::zone(), env!("CARGO_PKG_VERSION"));
     let headers = [
         (header::CONTENT_TYPE, "text/html; charset=utf-8"),
@@ -65,7 +67,7 @@ pub(crate) fn answer(page: &Page, frame: Shown, life: Life, viewer: Text) -> Res
         (header::REFERRER_POLICY, "same-origin"),
         (header::CACHE_CONTROL, "no-store"),
     ];
-    match html(&Context { page, frame, life, viewer, now, zone, assets: &assets::STAMP, version }) {
+    match html(&Context { page, frame, life, viewer, now, zone, root, assets: &assets::STAMP, version }) {
         Ok(html) => (headers, html).into_response(),
         Err(why) => {
             Failure::new(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot render the page: {why}")).into_response()

@@ -8,7 +8,7 @@ use axum::{
     response::{IntoResponse, Redirect, Response},
 };
 use kit::gate::Caller;
-use std::{convert::Infallible, str::FromStr};
+use std::{convert::Infallible, net::IpAddr, str::FromStr};
 use url::form_urlencoded;
 
 /// The script sends this header when it loads a page again.
@@ -28,6 +28,10 @@ pub struct Visit {
     pub path: String,
     /// Whether the script updates a page that is already shown.
     pub is_refresh: bool,
+    /// Stands before the paths of this server in links.
+    pub(crate) root: String,
+    /// Whether the browser seems to run on this machine.
+    is_local: bool,
 }
 
 /// The parameters of an address or, as an extractor, the fields of a posted form.
@@ -40,6 +44,21 @@ pub fn go_to(path: &str) -> Response {
     Redirect::to(path).into_response()
 }
 
+/// Whether a host, with or without a port, is always the machine that asks for it.
+#[must_use]
+pub fn is_loopback(host: &str) -> bool {
+    let host = kit::guard::host_of(host.trim());
+    let is_own = |address: IpAddr| address.to_canonical().is_loopback() || address.is_unspecified();
+    host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(is_own)
+}
+
+fn is_local(parts: &Parts) -> bool {
+    let named =
+        ["host", "x-forwarded-host", "x-forwarded-for"].into_iter().flat_map(|name| parts.headers.get_all(name));
+    let hosts = named.flat_map(|value| value.to_str().unwrap_or_default().split(','));
+    hosts.chain(parts.uri.host()).all(is_loopback)
+}
+
 impl Visit {
     /// The visit that a request is.
     #[must_use]
@@ -49,7 +68,17 @@ impl Visit {
             query: Fields::parse(parts.uri.query().unwrap_or_default().as_bytes()),
             path: parts.uri.path().to_owned(),
             is_refresh: parts.headers.contains_key(REFRESH),
+            root: kit::guard::proxy::root(&parts.uri, &parts.headers),
+            is_local: is_local(parts),
         }
+    }
+
+    /// Whether the visitor can follow a link to a server on this machine, by its host name or address. An address on
+    /// loopback would lead anybody else to their own machine.
+    #[must_use]
+    pub fn can_follow(&self, url: &str, machine: &str) -> bool {
+        let is_inside = url::Url::parse(url).is_ok_and(|url| url.host_str().is_some_and(is_loopback));
+        !is_inside || self.is_local && (machine.is_empty() || is_loopback(machine))
     }
 
     /// What was typed into the filter.

@@ -7,7 +7,8 @@ const LOOPBACK: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 const OUTSIDE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 5));
 
 fn guard(hosts: &[&str]) -> Guard {
-    Guard::new(&GuardOptions { allowed_hosts: hosts.iter().map(|host| host.parse().unwrap()).collect() })
+    let allowed_hosts = hosts.iter().map(|host| host.parse().unwrap()).collect();
+    Guard::new(&GuardOptions { allowed_hosts, ..GuardOptions::default() })
 }
 
 fn request(method: Method, headers: &[(&str, &str)]) -> Request {

@@ -45,5 +45,5 @@ pub async fn follow(source: &impl Source, task: &Task, visit: &Visit) -> Respons
         })
     });
     let events = events.map(|event: Value| Ok::<_, Infallible>(Event::default().data(event.to_string())));
-    ([("x-accel-buffering", "no")], Sse::new(events).keep_alive(KeepAlive::default())).into_response()
+    Sse::new(events).keep_alive(KeepAlive::default()).into_response()
 }

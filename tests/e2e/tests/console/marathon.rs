@@ -116,7 +116,7 @@ async fn a_crash_loop_is_shown_everywhere_until_it_is_rolled_back() -> Result<()
     let problem = until("the master knows the crash loop", || async { problems(cluster).await?.pop() }).await?;
     assert_eq!((problem.kind.as_str(), problem.title.as_str()), ("crash_loop", "/shop/web keeps failing"));
     assert!(problem.reason.contains("3”") && problem.reason.contains("a change to env.DB_HOST"), "{problem:?}");
-    admin.sees("/", &["keeps failing", "href=\"/ui/apps/shop/web\"", "env.DB_HOST"]).await?;
+    admin.sees("/", &["keeps failing", "href=\"./ui/apps/shop/web\"", "env.DB_HOST"]).await?;
     let page = admin.sees("/ui/apps/shop/web", &["keeps failing", "Roll back to ", "&lt;b&gt;no 42", &good]).await?;
     assert!(!page.contains("hunter2") && !page.contains("<b>no "), "{page}");
     let metrics = api.text("/metrics").await?;
@@ -127,7 +127,7 @@ async fn a_crash_loop_is_shown_everywhere_until_it_is_rolled_back() -> Result<()
     }
 
     let pressed = admin.press("rollback", &format!("app=/shop/web&version={good}&force=true")).await?;
-    assert_eq!(pressed, (303, "/ui/apps/shop/web".to_owned()));
+    assert_eq!(pressed, (303, "../../ui/apps/shop/web".to_owned()));
     until("the problem is gone", || async { problems(cluster).await.filter(Vec::is_empty) }).await?;
     let events = deployment_events(cluster, "/shop/web", 6).await?;
     let change = events.iter().find(|event| event.summary.ends_with("started: change env.DB_HOST of /shop/web"));
@@ -156,7 +156,7 @@ async fn viewers_see_and_change_only_what_they_may() -> Result<()> {
         assert!(!page.contains("vault"), "{page}");
     }
     assert_eq!(alice.get("/ui/apps/bank/vault").await?.status(), 403);
-    assert_eq!(outcome(&alice.get("/ui/apps/shop").await?), (303, "/ui/?q=%2Fshop%2F".to_owned()));
+    assert_eq!(outcome(&alice.get("/ui/apps/shop").await?), (303, "../../ui/?q=%2Fshop%2F".to_owned()));
     assert_eq!(alice.get("/ui/apps/shop/none").await?.status(), 404);
     let page = vera.sees("/ui/apps/bank/vault", &["1 of 1 running", "needs the permission"]).await?;
     assert!(!page.contains("up 42") && !page.contains("/ui/actions/"), "{page}");

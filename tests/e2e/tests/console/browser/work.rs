@@ -94,7 +94,7 @@ impl Desk<'_> {
         assert_eq!(browser.status().await?, 401);
         let text = browser.shows("paste your token as the password").await?;
         assert!(!text.contains("127.0.0.2"), "{text}");
-        browser.has("//a[.='Log in'][starts-with(@href, '/login')]").await
+        browser.has("//a[.='Log in'][contains(@href, '/login')]").await
     }
 
     async fn looks_but_cannot_act(&self) -> Result<()> {
@@ -184,7 +184,7 @@ impl Desk<'_> {
         self.open_on_master("/ui/tasks").await?;
         browser.fill("//form[@class='filter']/input[@name='q']", "talker").await?;
         browser.shows("1 of ").await?;
-        browser.click("//tbody//a[starts-with(@href, '/ui/tasks/')][contains(@href, 'talker')]").await?;
+        browser.click("//tbody//a[contains(@href, '/ui/tasks/')][contains(@href, 'talker')]").await?;
         browser.has("//pre[contains(., 'started')]").await?;
         self.mark_page().await?;
 

@@ -24,7 +24,8 @@ pub(super) fn request(objects: &Objects, case: &Case) -> Option<(String, String)
         Some("jobs") => &objects.job,
         _ => &group.deployment,
     };
-    let named = [("{id}", id.as_str()), ("{framework}", framework), ("{role}", OWNER), ("{file}", "skin.css")];
+    let named = [("{id}", id.as_str()), ("{framework}", framework), ("{file}", "skin.css")];
+    let path = if path == "roles/**" { format!("roles/{OWNER}") } else { path.to_owned() };
     let path = named
         .iter()
         .fold(path.replace("**", &format!("{}/app", group.path)), |path, (name, value)| path.replace(name, value));
