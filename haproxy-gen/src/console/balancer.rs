@@ -5,6 +5,7 @@ use crate::status::{Board, Report, Service, Status};
 use axum::{Router, extract::State, response::Response, routing::get};
 use haproxy_gen_core::model::{Server, ServerState};
 use proto_types::{
+    problem::Severity,
     subject::{Subject, SubjectKind},
     wording::count,
 };
@@ -38,7 +39,10 @@ async fn services(State((console, board)): Shared, visit: Visit) -> Response {
         filter.admits(&[&service.app, &service.name, &service.vhosts.join(" "), &servers_of(service).1])
     };
     let row = |service: &Service| {
-        let (tone, servers) = servers_of(service);
+        let (mut tone, servers) = servers_of(service);
+        if let Some(problem) = status.problems.iter().find(|one| one.subjects.iter().any(|app| app.id == service.app)) {
+            tone = if problem.severity == Severity::Critical { Tone::Bad } else { Tone::Warn };
+        }
         let query = web_console::places::encode(&service.name);
         vec![
             app(&service.app, &frame.places),

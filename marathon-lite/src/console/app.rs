@@ -21,12 +21,14 @@ pub(super) async fn page(scene: &Scene<'_>, id: &PathId) -> Result<Response, Fai
     );
     let output = output::section(scene, id, events.as_deref().unwrap_or_default()).await;
     let problems = problems(scene, &spec);
-    let standing = Standing::of(view, spec.clone(), problems.first(), *now);
+    let traffic = scene.traffic(Some(id));
+    let standing = Standing::of(view, spec.clone(), problems.first(), *now).with_traffic(traffic.first());
     let page = heading(id)
         .state(standing.tone, standing.state)
         .summary(standing.summary())
         .actions(actions::of_spec(scene, &spec, !problems.is_empty()))
         .section(scene.problems(problems))
+        .section(scene.traffic_section(&traffic))
         .section(why(scene, id))
         .section(instances::section(scene, &spec, &usage))
         .section(output)

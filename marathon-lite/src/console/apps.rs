@@ -22,15 +22,17 @@ const NONE: &str = "There are no apps yet. Add one: proffer app add /web cmd='py
 pub(super) async fn page(scene: &Scene<'_>) -> Response {
     let usage = scene.cluster.usage(SubjectKind::App, scene.framework(), None).await;
     let problems = scene.view.problems(scene.now);
-    let all = standings(scene, &problems);
+    let traffic = scene.traffic(None);
+    let all = standings(scene, &problems, &traffic);
     let running: u64 = all.iter().map(|one| u64::from(one.counts.running)).sum();
     let pods = all.iter().filter(|one| one.spec.is_pod()).count() as u64;
     let apps = count(all.len() as u64 - pods, "app");
     let specs = if pods == 0 { apps } else { format!("{apps} and {}", count(pods, "pod")) };
-    let (tone, state) = match problems.first() {
-        None => (Tone::Good, "no problems".to_owned()),
-        Some(worst) if worst.severity == Severity::Critical => (Tone::Bad, count(problems.len() as u64, "problem")),
-        Some(_) => (Tone::Warn, count(problems.len() as u64, "problem")),
+    let is_critical = problems.iter().any(|problem| problem.severity == Severity::Critical)
+        || traffic.iter().any(|problem| problem.severity == Severity::Critical.name());
+    let (tone, state) = match problems.len() + traffic.len() {
+        0 => (Tone::Good, "no problems".to_owned()),
+        found => (if is_critical { Tone::Bad } else { Tone::Warn }, count(found as u64, "problem")),
     };
     let list = List::new(scene.visit, &COLUMNS, NONE).of(all, passes, |one| {
         let used = usage.get(one.spec.id().as_str());
@@ -41,12 +43,13 @@ pub(super) async fn page(scene: &Scene<'_>) -> Response {
         .summary(format!("{specs}, {} running", count(running, "instance")))
         .tabs(&TABS, TABS[0].0)
         .section(scene.problems(problems))
+        .section(scene.traffic_section(&traffic))
         .section(Section::new("", list));
     scene.render(&page)
 }
 
 /// All apps and pods: those that need attention first, then by path.
-fn standings(scene: &Scene<'_>, problems: &[Problem]) -> Vec<Standing> {
+fn standings(scene: &Scene<'_>, problems: &[Problem], traffic: &[v1::Problem]) -> Vec<Standing> {
     let mut worst: BTreeMap<&str, &Problem> = BTreeMap::new();
     for problem in problems {
         for app in problem.subjects.iter().filter(|subject| subject.kind == SubjectKind::App) {
@@ -55,7 +58,8 @@ fn standings(scene: &Scene<'_>, problems: &[Problem]) -> Vec<Standing> {
     }
     let standing = |spec: RunSpec| {
         let problem = worst.get(spec.id().as_str()).copied();
-        Standing::of(&scene.view, spec, problem, scene.now)
+        let traffic = traffic.iter().find(|one| one.subjects.iter().any(|subject| subject.id == spec.id().as_str()));
+        Standing::of(&scene.view, spec, problem, scene.now).with_traffic(traffic)
     };
     let mut all: Vec<Standing> = scene.view.specs().map(standing).collect();
     let urgency = |one: &Standing| one.tone.min(Tone::Busy);

@@ -30,7 +30,10 @@ use framework_durable::{
     proxy::{Leader, Proxy, Unanswered, who},
 };
 use futures::StreamExt;
-use marathon_lite_core::app::{PathId, Timestamp};
+use marathon_lite_core::{
+    app::{PathId, Timestamp},
+    run_spec::RunSpec,
+};
 use proffer_proto::v1;
 use proto_types::{
     problem::Problem,
@@ -63,6 +66,8 @@ struct Scene<'a> {
     now: Timestamp,
     frame: Frame,
     cluster: &'a Cluster,
+    /// The problems that keep requests from apps, the worst first. Load balancers report them to the master.
+    traffic: Vec<v1::Problem>,
 }
 
 /// Adds the pages to the routes of the API. Both split a path in the same way as the gate.
@@ -135,7 +140,8 @@ impl Console {
         let mut frame = self.cluster.frame("marathon-lite", visit).await;
         let view = call.view(term);
         frame.places = frame.places.seen_from(MARATHON, view.framework.as_ref().map_or("", |id| id.as_str()));
-        Scene { visit, view, now: clock::timestamp(), frame, cluster: &self.cluster }
+        let traffic = self.cluster.traffic_problems().await;
+        Scene { visit, view, now: clock::timestamp(), frame, cluster: &self.cluster, traffic }
     }
 }
 
@@ -155,17 +161,34 @@ impl Scene<'_> {
         Section::new("", Body::problems(&problems, &self.frame.places))
     }
 
+    /// The problems with the traffic of an app or pod, or of all that the viewer sees.
+    fn traffic(&self, only: Option<&PathId>) -> Vec<v1::Problem> {
+        let is_meant = |subject: &v1::Subject| {
+            subject.kind == SubjectKind::App.name()
+                && ["", self.framework()].contains(&subject.framework_id.as_str())
+                && only.is_none_or(|id| id.as_str() == subject.id)
+                && PathId::parse(&subject.id).is_ok_and(|id| RunSpec::find(&self.view.root, &id).is_some())
+        };
+        self.traffic.iter().filter(|problem| problem.subjects.iter().any(is_meant)).cloned().collect()
+    }
+
+    /// The section with these problems, without those that also name an app that the viewer may not see.
+    fn traffic_section(&self, problems: &[v1::Problem]) -> Section {
+        let shown = problems.iter().filter(|problem| problem.subjects.iter().all(|subject| self.shows(subject)));
+        Section::new("", Body::problems(shown, &self.frame.places))
+    }
+
+    fn shows(&self, subject: &v1::Subject) -> bool {
+        subject.kind != SubjectKind::App.name() || PathId::parse(&subject.id).is_ok_and(|id| self.view.sight.shows(&id))
+    }
+
     /// The latest events of an object, without those that also name an app that the viewer may not see.
     ///
     /// # Errors
     /// Why the master does not tell.
     async fn events(&self, subject: &Subject) -> Result<Vec<v1::HistoryEvent>, String> {
         let mut events = self.cluster.events(Section::timeline_request(subject)).await?;
-        let is_shown = |subject: &v1::Subject| {
-            subject.kind != SubjectKind::App.name()
-                || PathId::parse(&subject.id).is_ok_and(|id| self.view.sight.shows(&id))
-        };
-        events.retain(|event| event.subjects.iter().all(is_shown));
+        events.retain(|event| event.subjects.iter().all(|subject| self.shows(subject)));
         Ok(events)
     }
 

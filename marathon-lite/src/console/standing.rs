@@ -1,6 +1,7 @@
 //! How an app or pod does, in a word and in numbers.
 
 use marathon_lite_core::{app::Timestamp, instances::Counts, run_spec::RunSpec, scheduler::View};
+use proffer_proto::v1;
 use proto_types::{
     Scalar,
     problem::{Problem, ProblemKind, Severity},
@@ -37,6 +38,14 @@ impl Standing {
             None => (Tone::Good, "running"),
         };
         Self { spec, counts, tone, state }
+    }
+
+    /// The same with the worst problem of its traffic, unless something is as wrong already.
+    pub(super) fn with_traffic(self, problem: Option<&v1::Problem>) -> Self {
+        let Some(problem) = problem else { return self };
+        let is_critical = problem.severity == Severity::Critical.name();
+        let (tone, state) = if is_critical { (Tone::Bad, "requests fail") } else { (Tone::Warn, "traffic problem") };
+        if tone < self.tone { Self { tone, state, ..self } } else { self }
     }
 
     /// The number of healthy instances. None: there are no health checks.

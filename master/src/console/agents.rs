@@ -88,10 +88,10 @@ pub(super) async fn page(scene: Scene, Path(id): Path<String>) -> Result<Respons
         .actions(actions::of_agent(&scene, id, agent))
         .section(scene.problems_of(std::slice::from_ref(&subject)))
         .section(Section::new("", Body::figures(figures)))
-        .section(Section::new("Tasks", tasks::list(&scene, tasks, "No task runs here.")))
         .section(scene.last_hour(Some(&subject)))
         .section(why)
-        .pair(timeline, Section::new("Details", facts(id, agent)));
+        .pair(timeline, Section::new("Details", facts(id, agent)))
+        .section(Section::new("Tasks", tasks::list(&scene, tasks, "No task runs here.")));
     Ok(scene.render(&page, Area::Agents))
 }
 

@@ -106,8 +106,8 @@ pub(super) async fn page(scene: Scene, Path(name): Path<String>) -> Result<Respo
         .actions(actions::of_framework(&scene, id, framework))
         .section(scene.problems_of(std::slice::from_ref(&subject)))
         .pair(why, Section::new("Details", facts(&scene, id, framework)))
-        .section(Section::new("Tasks", tasks))
-        .pair(last_hour, timeline);
+        .pair(last_hour, timeline)
+        .section(Section::new("Tasks", tasks));
     Ok(scene.render(&page, Area::Frameworks))
 }
 

@@ -2,6 +2,7 @@
 
 mod actions;
 mod agents;
+mod catalogue;
 mod drain;
 mod find;
 mod frameworks;

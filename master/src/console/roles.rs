@@ -75,8 +75,8 @@ pub(super) async fn page(scene: Scene, Path(name): Path<String>) -> Result<Respo
         .crumb(Cell::link("Roles", "/ui/roles"))
         .section(scene.problems_of(std::slice::from_ref(&subject)))
         .pair(why, Section::new("Details", facts(&scene, role, view)))
-        .section(Section::new("Tasks", tasks::list(&scene, tasks, "No task runs in this role.")))
-        .pair(scene.last_hour(Some(&subject)), timeline);
+        .pair(scene.last_hour(Some(&subject)), timeline)
+        .section(Section::new("Tasks", tasks::list(&scene, tasks, "No task runs in this role.")));
     Ok(scene.render(&page, Area::Roles))
 }
 

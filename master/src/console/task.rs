@@ -5,7 +5,8 @@ use access::{Forbidden, Permission};
 use axum::{extract::Path, response::Response};
 use master_core::effect::TaskView;
 use proffer_proto::v1::{self, explain_subject_request::Subject as Question};
-use proto_types::{TaskKey, container::Container, subject::Subject, wording::shell_word};
+use proto_types::{TaskKey, TaskState, container::Container, subject::Subject, wording::shell_word};
+use std::cmp::Reverse;
 use tonic::Status;
 use web_console::{
     Area, Body, Cell, Failure, Page, Section, Tone, clock,
@@ -26,15 +27,38 @@ pub(super) async fn page(scene: Scene, Path((framework, id)): Path<(String, Stri
         (None, Some(end)) => (remembered(&key, end), remembered_facts(&scene, end)),
         (None, None) => return Err(unknown()),
     };
+    let mut shown = events.clone();
+    if let (Ok(shown), Some(task)) = (&mut shown, scene.snapshot.tasks.get(&key).filter(|_| scene.sees_task(&key))) {
+        shown.extend(latest_report(task));
+        shown.sort_by_key(|event| Reverse(event.time_ms));
+    }
     let page = page
         .crumb(Cell::link("Tasks", "/ui/tasks"))
         .section(Section::new("Output", output_of(&scene, &key, end).await))
         .section(scene.last_hour(Some(&subject)))
         .pair(
             Section::new("Details", details),
-            Section::timeline(&subject, events.as_deref().map_err(String::as_str), &scene.places),
+            Section::timeline(&subject, shown.as_deref().map_err(String::as_str), &scene.places),
         );
     Ok(scene.render(&page, Area::Tasks))
+}
+
+/// The latest report of a task as an event, unless the history has it. The history records no starts.
+fn latest_report(task: &TaskView) -> Option<v1::HistoryEvent> {
+    let (status, host) = (&task.latest, &task.hostname);
+    let summary = match (status.state, status.healthy) {
+        (TaskState::Staging, _) => format!("Launched on {host}"),
+        (TaskState::Starting, _) => format!("Began to start on {host}"),
+        (TaskState::Running, None) if status.reason.is_none() => format!("Started on {host}"),
+        (TaskState::Running, None) => format!("Reported as running on {host}"),
+        (TaskState::Running, Some(true)) => format!("Reported as running and healthy on {host}"),
+        (TaskState::Running, Some(false)) => format!("Reported as running but unhealthy on {host}"),
+        (TaskState::Killing, _) => format!("Asked to stop on {host}"),
+        _ => return None,
+    };
+    let subjects = vec![Subject::agent(&task.agent, host).into()];
+    let (time_ms, is_failure) = (status.timestamp.0, status.healthy == Some(false));
+    Some(v1::HistoryEvent { time_ms, summary, subjects, is_failure, ..v1::HistoryEvent::default() })
 }
 
 /// The top of the page of a task that the master knows.

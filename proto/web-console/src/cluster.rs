@@ -15,7 +15,10 @@ use proffer_proto::v1::{
     self, history_service_client::HistoryServiceClient, operator_service_client::OperatorServiceClient,
     status_service_client::StatusServiceClient, usage_service_client::UsageServiceClient,
 };
-use proto_types::subject::{Subject, SubjectKind};
+use proto_types::{
+    problem::ProblemKind,
+    subject::{Subject, SubjectKind},
+};
 use std::{
     collections::BTreeMap,
     sync::Arc,
@@ -62,6 +65,16 @@ impl Cluster {
             }
             Err(why) => Frame { master_down: Some(why), ..Frame::new(server, Places::default()) },
         }
+    }
+
+    /// The cluster's problems with the traffic of apps. Empty if the master does not tell.
+    pub async fn traffic_problems(&self) -> Vec<v1::Problem> {
+        let Ok(status) = self.status().await else { return Vec::new() };
+        let is_of_app = |problem: &&v1::Problem| {
+            problem.kind == ProblemKind::Traffic.name()
+                && problem.subjects.iter().any(|subject| subject.kind == SubjectKind::App.name())
+        };
+        status.problems.iter().filter(is_of_app).cloned().collect()
     }
 
     /// The section with an object's latest events.

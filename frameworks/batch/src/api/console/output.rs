@@ -30,15 +30,16 @@ pub(super) async fn section(scene: &Scene, job: &Job, run: Option<&ShownRun>) ->
     if !may_read(scene, job) {
         return Section::new("Output", Body::down(NOT_ALLOWED));
     }
-    // The agent's files only include the sandbox, which says why the job could not create its file.
-    if let Some(file) = run.output.as_ref().filter(|_| run.end.as_ref().is_none_or(|end| end.exit_code == Some(0))) {
+    // The agent only serves the sandbox. It has a copy of a Slurm job's latest output, or says why a file is missing.
+    let is_elsewhere = job.spec.slurm.is_none() && run.end.as_ref().is_none_or(|end| end.exit_code == Some(0));
+    if let Some(file) = run.output.as_ref().or(job.spec.output.as_ref()).filter(|_| is_elsewhere) {
         let command = format!("Read it with `proffer job logs {}`.", job.title(run.index));
         return Section::new("Output", Body::sentences([format!("It goes to {file} on {}.", shown.host), command]));
     }
     let task = Task { framework: scene.framework().to_owned(), id: shown.id.clone(), agent: shown.agent.clone() };
     let last_lines = if run.end.is_some() && !scene.visit.is_refresh { last_lines(scene, &task).await } else { None };
     let body = output::live(&scene.console.cluster, &task, &last_lines.unwrap_or_default(), &scene.visit).await;
-    let file = run.output.as_ref().map(|file| format!("; its own output is in {file}")).unwrap_or_default();
+    let file = run.output.as_ref().map(|file| format!("; the whole output is in {file}")).unwrap_or_default();
     Section::new("Output", body).note(format!("task {} on {}{file}", shown.id, shown.host))
 }
 

@@ -1,6 +1,7 @@
 //! The process that runs a job on one agent.
 
 mod environment;
+mod mirror;
 mod oom;
 mod process;
 mod records;

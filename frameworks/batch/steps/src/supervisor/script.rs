@@ -35,6 +35,7 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<
         umask(Mode::from_bits_truncate(mask));
     }
     let (mut output, mut errors) = outputs(script).map_err(Error::here("cannot open the job's output"))?;
+    let _mirror = super::mirror::Mirror::start(script);
     let relay = Relay::insert([&mut output, &mut errors]).and_then(Relay::spawn);
     let relay = relay.map_err(Error::here("cannot create pipes for the job's output"))?;
     let status = attend(supervisor, script, limit, output, errors).await;

@@ -1,0 +1,119 @@
+//! Asks marathon-lite and the batch framework for their apps, pods and jobs. The master only knows those that have tasks.
+
+use super::scene::Scene;
+use access::Permission;
+use axum::http::{HeaderMap, Method, header};
+use futures::future::join_all;
+use kit::requests::Sender;
+use proffer_proto::v1;
+use proto_types::subject::{Subject, SubjectKind};
+use serde::{Deserialize, de::DeserializeOwned};
+use std::{sync::LazyLock, time::Duration};
+use web_console::{
+    is_loopback,
+    places::{BATCH, MARATHON},
+};
+
+/// How long a page waits for a framework.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+static SENDER: LazyLock<Sender> = LazyLock::new(|| {
+    Sender::new(|| {
+        // marathon-lite takes any other reader of its apps for a load balancer.
+        let builder = reqwest::Client::builder().user_agent(kit::servers::USER_AGENT);
+        builder.no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(PATIENCE)
+    })
+});
+
+/// What the viewer may see at the frameworks.
+#[derive(Default)]
+pub(super) struct Catalogue {
+    /// Each object, and its state if it is a job.
+    pub(super) objects: Vec<(Subject, String)>,
+    /// A sentence for each framework that does not tell.
+    pub(super) gaps: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Apps {
+    apps: Vec<App>,
+}
+
+#[derive(Deserialize)]
+struct App {
+    id: String,
+}
+
+#[derive(Deserialize)]
+struct Job {
+    id: u64,
+    name: String,
+    state: String,
+}
+
+/// All apps and pods, and the jobs that have not ended.
+pub(super) async fn read(scene: &Scene) -> Catalogue {
+    let servers = scene.status.servers.iter().filter_map(|server| Some((server, server.announcement.as_ref()?)));
+    // Only a service that may run a framework can announce its id, so only those get the viewer's token.
+    let leaders = servers.filter(|(_, said)| !said.is_standby && !said.framework_id.is_empty());
+    let answers = leaders.map(|(server, said)| async move { (said, Box::pin(objects(scene, server, said)).await) });
+    let mut catalogue = Catalogue::default();
+    for (said, answer) in join_all(answers.collect::<Vec<_>>()).await {
+        match answer {
+            Ok(objects) => catalogue.objects.extend(objects),
+            Err(why) => {
+                catalogue.gaps.push(format!("The {} server at {} was not searched: {why}", said.role, said.address))
+            }
+        }
+    }
+    catalogue
+}
+
+async fn objects(
+    scene: &Scene,
+    server: &v1::ServerRecord,
+    said: &v1::Announcement,
+) -> Result<Vec<(Subject, String)>, String> {
+    if !server.down.is_empty() {
+        return Err("it is down".to_owned());
+    }
+    if is_loopback(&said.address) && !is_loopback(&server.machine) {
+        return Err(format!("it only listens on {}", server.machine));
+    }
+    let subject =
+        |kind: SubjectKind, id: String| Subject { framework: said.framework_id.parse().ok(), ..Subject::new(kind, id) };
+    match said.role.as_str() {
+        MARATHON => {
+            let address = &said.address;
+            let (Apps { apps }, pods) =
+                tokio::try_join!(get::<Apps>(scene, address, "/v2/apps"), get::<Vec<App>>(scene, address, "/v2/pods"))?;
+            Ok(apps.into_iter().chain(pods).map(|app| (subject(SubjectKind::App, app.id), String::new())).collect())
+        }
+        // A refusal would fill the audit log while the page is open.
+        BATCH if scene.sight.is_complete() || scene.visit.caller.may(&Permission::Jobs) => {
+            let jobs: Vec<Job> = get(scene, &said.address, "/v1/jobs").await?;
+            let named = |Job { id, name, state }: Job| {
+                (subject(SubjectKind::Job, id.to_string()).named(&format!("{id} {name}")), state.to_lowercase())
+            };
+            Ok(jobs.into_iter().map(named).collect())
+        }
+        _ => Ok(Vec::new()),
+    }
+}
+
+/// Asks with the viewer's token, so that the framework decides what they see.
+async fn get<T: DeserializeOwned>(scene: &Scene, address: &str, path: &str) -> Result<T, String> {
+    let mut headers = HeaderMap::new();
+    let has_credential = scene.visit.caller.pass_on(&mut headers);
+    // The framework would take the request for this master's own.
+    if has_credential && !headers.contains_key(header::AUTHORIZATION) {
+        return Err("that needs a token".to_owned());
+    }
+    let credential = has_credential.then(|| scene.shared.security.member.credential());
+    let url = reqwest::Url::parse(&format!("http://{address}{path}")).map_err(|error| error.to_string())?;
+    let request = SENDER.request(credential.as_ref(), &Method::GET, &url).map_err(|error| error.to_string())?;
+    let failed = |error: reqwest::Error| kit::exit::chain(&error.without_url());
+    let response = request.headers(headers).send().await.map_err(failed)?;
+    let body = response.error_for_status().map_err(failed)?.bytes().await.map_err(failed)?;
+    serde_json::from_slice(&body).map_err(|error| error.to_string())
+}
