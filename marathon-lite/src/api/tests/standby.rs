@@ -58,6 +58,15 @@ async fn streams_are_sent_to_the_leader() {
 }
 
 #[tokio::test]
+async fn the_client_of_a_proxy_is_not_sent_to_the_leader() {
+    let leader = World::answering(deployed(None));
+    let standby = standby(&serve(&leader).await);
+    // Without `Accept`, the leader's answer ends.
+    let got = standby.send(Method::GET, "/v2/events", &[("x-forwarded-prefix", "/services")], "").await;
+    assert_eq!((got.status.as_u16(), got.header("via")), (405, "1.1 h1:8080"));
+}
+
+#[tokio::test]
 async fn loops_and_dead_leaders_are_noticed() {
     let standby = standby("127.0.0.1:1");
     let looped = standby.send(Method::GET, "/v2/apps", &[("via", "1.1 h9:80, 1.1 h1:8080")], "").await;

@@ -73,4 +73,8 @@ if (pageWidth > screenWidth) {
   const first = [...document.querySelectorAll("body *")].filter(sticksOut).slice(0, 3).map(name);
   faults.set("width", `the page scrolls sideways: it is ${pageWidth} pixels wide, because of ${first}`);
 }
+// On a desktop, sentences in tables wrap instead of leaving their card.
+for (const card of screenWidth >= 1280 ? document.querySelectorAll(".scrolls:has(.prose)") : []) {
+  if (card.scrollWidth > card.clientWidth) faults.set("table", `a table is cut off: it is ${card.scrollWidth} pixels wide`);
+}
 return [...faults.values()];

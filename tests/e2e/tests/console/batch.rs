@@ -188,3 +188,53 @@ async fn a_standby_serves_live_pages_and_repeats_no_event_as_leader() -> Result<
     assert_eq!((page.matches("was submitted by").count(), page.matches("started on n1").count()), (1, 1), "{page}");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn jobs_show_their_output_their_own_history_and_a_silent_agent() -> Result<()> {
+    let site = Site::new()?;
+    let (_master, agent) = (site.found("--ping-interval 500ms --ping-misses 1000").await?, agent(&site, "n1").await?);
+    let (_first, first) = batch(&site, "first", "").await?;
+    let (_second, second) = batch(&site, "second", "--framework-name other").await?;
+    site.eventually("status --json", |status| {
+        let status: Value = serde_json::from_str(status).unwrap_or_default();
+        (0..2).all(|at| status["servers"][at]["framework_id"].as_str().is_some_and(|id| !id.is_empty()))
+    })
+    .await?;
+    let (file, user) =
+        (site.home().join("job.out"), nix::unistd::User::from_uid(nix::unistd::getuid())?.context("a user")?.name);
+    let script = "#!/bin/sh\necho answer $((6 * 7)); exec sleep 600";
+    first.post("/v1/jobs", json!({"script": script, "slurm": {}, "output": file, "run_as": user, "mem": 64})).await?;
+    second.submit("true", json!({"name": "patient", "held": true})).await?;
+    first.sees("/ui/jobs/1", &["answer 42", "the whole output is in"]).await?;
+
+    let master = User::new(&site.run("user add eve --may view --quiet").await?, &site.masters)?;
+    master.sees("/ui/find?q=patient", &[">1 patient<", "pending"]).await?;
+    let detail: Value = serde_json::from_str(&first.sees("/v1/jobs/1", &["RUNNING"]).await?)?;
+    let text = |pointer: &str| detail.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+    master.sees(&format!("/ui/tasks/{}/1.1.0", text("/framework")), &["Started on "]).await?;
+    let page =
+        master.sees(&format!("/ui/agents/{}", text("/runs/0/tasks/0/agent")), &["<h2>Tasks", "<h2>Last hour"]).await?;
+    assert!(page.find("<h2>Last hour") < page.find("<h2>Tasks"), "{page}");
+
+    assert_eq!(second.press("cancel", "1").await?, 303);
+    second.sees("/ui/jobs/1", &["asked to cancel"]).await?;
+    assert!(!first.sees("/ui/jobs/1", &["asked to submit"]).await?.contains("asked to cancel"));
+
+    assert!(site.refusal("", "history 1").await?.contains("/1"));
+    assert!(site.run("history other/1").await?.contains("asked to cancel"));
+    assert!(!site.run("history batch/1").await?.contains("asked to cancel"));
+
+    agent.stop().await?;
+    let seen = async {
+        site.eventually("status", |status| {
+            status.contains("n1 is unreachable") && status.contains("0 connected, 1 away")
+        })
+        .await?;
+        site.eventually("agents", |agents| agents.contains("NOT ANSWERING")).await?;
+        first.sees("/v1/jobs", &["agent n1 is unreachable"]).await?;
+        first.sees("/ui", &["n1 is unreachable"]).await
+    };
+    let seen = seen.await;
+    agent.signal(nix::sys::signal::Signal::SIGCONT)?;
+    seen.map(drop)
+}

@@ -52,6 +52,7 @@ async fn an_unreachable_agent_is_a_problem_until_its_remedy_is_run() -> Result<(
     assert_eq!(problem["subjects"][0]["name"], "rack2-07");
     let ran = site.run_as("", "status").await?;
     assert!(ran.code == Some(1) && ran.output.contains("warning: Agent rack2-07 is unreachable"), "{ran:?}");
+    assert!(ran.output.contains("0 connected, 1 away"), "{ran:?}");
 
     site.run(problem["remedy"].as_str().and_then(|remedy| remedy.strip_prefix("proffer ")).context("remedy")?).await?;
     site.eventually("status", |status| status.ends_with("No problems.")).await.map(drop)

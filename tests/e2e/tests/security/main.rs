@@ -5,6 +5,8 @@ mod client;
 mod clients;
 mod cluster;
 mod namespaces;
+mod proxy;
+mod refusals;
 mod secrets;
 mod support;
 mod table;

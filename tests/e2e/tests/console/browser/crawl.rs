@@ -57,6 +57,12 @@ async fn no_page_has_errors_or_faint_text_or_is_too_wide() -> Result<()> {
     }
     crawl.check("not-found", &format!("https://{master}/ui/agents/%3Cb%3Enone"), 404).await?;
     crawl.check("find", &format!("https://{master}/ui/find?q=shop"), 200).await?;
+    crawl.browser.open(&format!("https://{master}/ui/find?q=warehouse")).await?;
+    crawl.browser.shows("/analytics/warehouse").await?;
+    crawl.browser.open(&format!("https://{marathon}/ui/apps/shop/search")).await?;
+    for text in ["requests fail", "/shop/search gets no traffic"] {
+        crawl.browser.shows(text).await?;
+    }
     crawl.check("healthy-app", &format!("https://{marathon}/ui/apps/shop/web"), 200).await?;
     crawl.follow_links(addresses.iter().map(|address| format!("https://{address}/")).collect()).await?;
 
@@ -82,7 +88,7 @@ async fn plant(roles: &AllRoles) -> Result<()> {
     let script = format!("echo '{AWKWARD}'; [ $PROFFER_ARRAY_TASK_ID = 2 ] && exit 1; sleep 600");
     for job in [
         json!({"name": "render", "command": ["sh", "-c", script], "cpus": 0.25, "array": "1-9%2"}),
-        json!({"name": "train", "command": ["true"], "cpus": 64}),
+        json!({"name": "train-a-model-with-a-name-as-long-as-people-like-to-give-them", "command": ["true"], "cpus": 64}),
     ] {
         batch.post("/v1/jobs", &job).await?;
     }

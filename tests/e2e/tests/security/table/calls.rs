@@ -149,6 +149,7 @@ fn of_access(method: &str, variant: &str, objects: &Objects) -> Vec<u8> {
         ("AddUser", set) => message!(UserRequest { name: format!("new-{set}"), account: granting(set) }),
         ("ChangeUser", _) => message!(UserRequest { name: "new-viewer", account: granting("jobs") }),
         ("RemoveUser", _) => message!(RemoveUserRequest { name: "new-viewer" }),
+        ("ExplainMissing", _) => message!(ExplainMissingRequest { kind: "framework", name: OWNER }),
         ("ChangeAuthority", _) => {
             message!(ChangeAuthorityRequest { step: v1::change_authority_request::Step::RecoverMs(1) })
         }
