@@ -29,7 +29,9 @@ pub(crate) struct Options {
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.master.operator();
     for task in &options.tasks {
-        let tasks = search_tasks(&mut operator, task, Scope::Tasks).await?.ok_or_else(|| missing_task(task))?;
+        let Some(tasks) = search_tasks(&mut operator, task, Scope::Tasks).await? else {
+            return Err(missing_task(&mut operator, task).await);
+        };
         let found = tasks.only(task)?;
         if is_over(found) {
             eprintln!("{}/{} has already ended: {}", found.framework_id, found.id, state_name(found.latest.as_ref()));

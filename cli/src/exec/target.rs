@@ -13,7 +13,7 @@ pub(crate) async fn running_task(operator: &mut Operator, name: &str) -> Result<
         return Ok(tasks.first(name).clone());
     }
     let Some(Object::Tasks(tasks)) = Box::pin(look_up(operator, name, Scope::Tasks)).await? else {
-        return Err(missing_task(name));
+        return Err(missing_task(operator, name).await);
     };
     let task = tasks.current()[0];
     bail!("task {} is not running: it is {}", task.id, state_name(task.latest.as_ref()))

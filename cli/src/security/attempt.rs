@@ -6,7 +6,7 @@ use clap::ArgMatches;
 use proffer_framework::operator::{Operator, v1};
 
 /// The commands with subcommands that act on objects.
-const GROUPS: [&str; 8] = ["agent", "app", "deployment", "group", "job", "maintenance", "pod", "reservation"];
+const GROUPS: [&str; 7] = ["agent", "app", "deployment", "group", "job", "maintenance", "pod"];
 
 /// Their subcommands that only look.
 const LOOKING: [&str; 5] = ["list", "show", "versions", "wait", "why"];

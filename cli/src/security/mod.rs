@@ -37,12 +37,6 @@ pub(crate) async fn overview(operator: &mut Operator, with_machines: bool) -> Re
     call!(operator, get_access, v1::GetAccessRequest { without_machines: !with_machines })
 }
 
-/// The caller's permissions. None if the master does not say.
-pub(crate) async fn own_permissions(operator: &mut Operator) -> Option<Permissions> {
-    let identity = call!(operator, who_am_i, v1::WhoAmIRequest {}).ok()?.identity?;
-    identity.permissions.parse().ok()
-}
-
 /// The role that a user has named for a framework, or else the first of their own. None: the default role.
 ///
 /// A user without any role asks for one with their name. The refusal would otherwise recommend all roles.

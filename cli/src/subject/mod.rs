@@ -7,8 +7,7 @@ pub(crate) mod trust;
 
 pub(crate) use tasks::{Owner, Tasks, path_of};
 
-use crate::security::own_permissions;
-use access::{Permission, Permissions};
+use crate::security::missing;
 use anyhow::{Result, bail};
 use names::{Named, matching};
 use proffer_framework::operator::{Operator, TaskFilter, v1};
@@ -114,9 +113,10 @@ async fn look_up_tasks(operator: &mut Operator, name: &str, scope: Scope) -> Res
     })
 }
 
-/// The message for a name that means no task.
-pub(crate) fn missing_task(name: &str) -> anyhow::Error {
-    anyhow::anyhow!("there is no task {name}, and no app, pod or job of this name has one")
+/// The error for a name that means no task.
+pub(crate) async fn missing_task(operator: &mut Operator, name: &str) -> anyhow::Error {
+    let message = format!("there is no task {name}, and no app, pod or job of this name has one");
+    Box::pin(missing(operator, "task", name, message)).await
 }
 
 /// The tasks that a name means. A new leader learns of tasks from the agents: as long as some have not told it, the name
@@ -146,7 +146,7 @@ fn may_have_more_to_tell(agent: &v1::AgentRecord) -> bool {
 pub(crate) async fn find_framework(operator: &mut Operator, name: &str) -> Result<v1::FrameworkRecord> {
     match search_framework(operator, name).await? {
         Some(framework) => Ok(framework),
-        None => bail!("there is no framework {name}"),
+        None => Err(Box::pin(missing(operator, "framework", name, format!("there is no framework {name}"))).await),
     }
 }
 
@@ -189,21 +189,13 @@ pub(crate) async fn find_agents(operator: &mut Operator, names: &[String]) -> Re
     let mut found: Vec<v1::AgentRecord> = Vec::new();
     for name in names {
         let Some(Object::Agent(agent)) = resolve(&lists, name, Scope::Agents)? else {
-            let permissions = if agents.is_empty() { own_permissions(operator).await } else { None };
-            let hidden = permissions.and_then(|permissions| hidden_agent(&permissions, name));
-            bail!("{}", hidden.unwrap_or_else(|| missing_agent(agents, name)))
+            return Err(Box::pin(missing(operator, "agent", name, missing_agent(agents, name))).await);
         };
         if found.iter().all(|known| known.id != agent.id) {
             found.push(*agent);
         }
     }
     Ok(found)
-}
-
-/// The message for callers without `view`, from whom the master hides all agents.
-fn hidden_agent(permissions: &Permissions, name: &str) -> Option<String> {
-    (!permissions.include(&Permission::View))
-        .then(|| format!("cannot look up agent {name}, because you lack the permission view; see `proffer whoami`"))
 }
 
 /// Why no agent is meant by this name.
@@ -290,14 +282,6 @@ mod tests {
         assert_eq!(agent_name(&agents[0]), "one (A1)");
         assert_eq!(missing_agent(&agents, "one"), "agent one (A4) was marked as gone; there is no other agent one");
         assert_eq!(missing_agent(&agents, "three"), "there is no agent three");
-    }
-
-    #[test]
-    fn a_hidden_agent_is_not_reported_as_missing() {
-        let hidden = |permissions: &str| hidden_agent(&permissions.parse().unwrap(), "one");
-        assert!(hidden("jobs").unwrap().contains("you lack the permission view"));
-        assert_eq!(hidden("view"), None);
-        assert_eq!(hidden("operate"), None);
     }
 
     #[test]

@@ -4,6 +4,7 @@ use super::{
     Object, Owner, Scope, Tasks, framework_names, gone_agent, look_up, look_up_tasks, missing_task, path_of,
     search_framework, search_tasks,
 };
+use crate::security::missing;
 use anyhow::{Result, bail};
 use proffer_framework::operator::{Operator, OperatorError, v1};
 use proffer_proto::convert::status::is_unknown_call;
@@ -105,7 +106,10 @@ async fn best_subject(operator: &mut Operator, name: &str) -> Result<v1::Subject
     }
     match gone_agent(&operator.agents().await?, name) {
         Some(agent) => Ok(with_id(SubjectKind::Agent.name(), "", &agent.id)),
-        None => bail!("the history has no task, app, agent, job or framework {name}"),
+        None => {
+            let message = format!("the history has no task, app, agent, job or framework {name}");
+            Err(Box::pin(missing(operator, "", name, message)).await)
+        }
     }
 }
 
@@ -143,7 +147,7 @@ pub(crate) async fn locate(operator: &mut Operator, name: &str) -> Result<Locate
             return Ok(Located::Past(place));
         }
     }
-    Err(missing_task(name))
+    Err(missing_task(operator, name).await)
 }
 
 /// The event of a task's end. None: the history has none, or cannot be read.

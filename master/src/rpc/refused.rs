@@ -85,10 +85,11 @@ fn to_reach(snapshot: &Snapshot, name: &str) -> Option<Permission> {
     if name.starts_with('/') {
         return Some(Permission::to_deploy(name));
     }
-    if name.starts_with(|first: char| first.is_ascii_digit()) && name.chars().all(|one| "0123456789_.".contains(one)) {
+    let last = name.rsplit('/').next()?;
+    if last.starts_with(|first: char| first.is_ascii_digit()) && last.chars().all(|one| "0123456789_.".contains(one)) {
         return Some(Permission::AllJobs);
     }
-    let (id, frameworks) = (name.rsplit('/').next()?.parse::<proto_types::TaskId>().ok()?, snapshot.frameworks.keys());
+    let (id, frameworks) = (last.parse::<proto_types::TaskId>().ok()?, snapshot.frameworks.keys());
     let keys = frameworks.map(|framework| proto_types::TaskKey { framework: framework.clone(), task: id.clone() });
     keys.map(|key| to_control(snapshot, &key)).find(|permission| *permission != Permission::Operate)
 }
