@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Writes completions, man pages, example configurations and the license: manuals.sh BINARY SHARE-DIRECTORY
+# Writes completions, man pages, example configurations and the licenses: manuals.sh BINARY SHARE-DIRECTORY
 set -euo pipefail
 proffer=$1 share=$2
 here=$(dirname "$0")
@@ -19,3 +19,5 @@ for file in "$here"/config/*.toml; do
     "$proffer" generate config "$role" >"$share/doc/proffer/examples/$role.toml"
 done
 install -m 644 "$here/../LICENSE" "$share/doc/proffer/"
+"$here/licenses.sh" >"$share/doc/proffer/third-party-licenses.txt"
+gzip -9n <"$here/../CHANGELOG.md" >"$share/doc/proffer/NEWS.gz"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Builds the image proffer:VERSION and saves it as a file: build.sh BINARY VERSION OUTPUT
+# Builds the image proffer:VERSION from a directory with bin/ and share/, and saves it: build.sh PREFIX VERSION OUTPUT
 # The image gets this machine's glibc and CA certificates. The engine's list of images stays as it was.
 set -euo pipefail
-proffer=$1 tag=proffer:$2 output=$3
+proffer=$1/bin/proffer documents=$1/share/doc/proffer tag=proffer:$2 output=$3
 context=$(mktemp -d)
 previous=$(docker images --quiet "$tag")
 
@@ -24,7 +24,7 @@ done
 for file in /etc/ssl/certs/ca-certificates.crt /usr/share/doc/libc6/copyright; do
     install -D -m 644 "$file" "$root$file"
 done
-install -D -m 644 -t "$root/usr/share/doc/proffer" "$(dirname "$0")/../../LICENSE"
+install -D -m 644 -t "$root/usr/share/doc/proffer" "$documents"/{LICENSE,third-party-licenses.txt}
 install -d -m 1777 "$root/tmp"
 echo 'proffer:x:65532:65532::/var/lib/proffer:/nonexistent' >"$root/etc/passwd"
 echo 'proffer:x:65532:' >"$root/etc/group"

@@ -16,6 +16,14 @@ check "the tarball has completions" test -s "$work/share/bash-completion/complet
 root=$work/package
 dpkg-deb --raw-extract ./*.deb "$root"
 check "the package has the same binary" cmp "$root/usr/bin/proffer" proffer-*-linux
+check "the maintainer has an address" prints '<.*@.*>$' dpkg-deb --field ./*.deb Maintainer
+check "the package has a changelog" prints '^proffer (' zcat "$root/usr/share/doc/proffer/changelog.gz"
+check "prerm leaves stopping to Debian's tools" fails grep systemctl "$root/DEBIAN/prerm"
+for licenses in proffer-*-licenses.txt {"$work","$root/usr"}/share/doc/proffer/third-party-licenses.txt; do
+    for text in '^tokio [0-9.]*: MIT$' 'Copyright.* Tokio Contributors' '^Mozilla Public License Version 2.0'; do
+        check "${licenses#"$work"/} has $text" grep -- "$text" "$licenses"
+    done
+done
 for role in master agent marathon batch haproxy-gen dns; do
     config=/etc/proffer/$role.toml
     check "$role has a unit" grep -- "--config $config" "$root/lib/systemd/system/proffer-$role.service"

@@ -34,6 +34,7 @@ docker load --quiet --input "$dist"/proffer-*-image.tar.gz >/dev/null
 check "the image's user is not root" prints '^[1-9]' docker inspect --format '{{.Config.User}}' "$image"
 
 start "$name" --network none "$image" master
+check "the image has the licenses" sh -c "docker cp $name:/usr/share/doc/proffer - | tar -t | grep third-party"
 await "the image runs a master" docker exec "$name" proffer role set research --weight 2
 
 start "$name-marathon" --network "container:$name" "$image" marathon --master localhost:5050

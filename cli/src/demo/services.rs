@@ -49,8 +49,12 @@ struct Service {
 /// Runs the parts. `http` is where HAProxy listens, if there is one.
 pub(super) async fn run(marathon: &str, http: Option<u16>) -> Result<Vec<Part>> {
     let marathon = Marathon::at(marathon)?;
-    let client =
-        Client::builder().no_proxy().timeout(ANSWER_TIMEOUT).build().context("cannot create an HTTP client")?;
+    let client = Client::builder()
+        .tls_certs_only([])
+        .no_proxy()
+        .timeout(ANSWER_TIMEOUT)
+        .build()
+        .context("cannot create an HTTP client")?;
     let service = Service { marathon, client };
     say(&format!("a web server as a service, with {FEW} instances"));
     let deployed =

@@ -32,7 +32,9 @@ impl Visitors {
     /// Waits until a virtual host is served at this port of this machine, and asks for it from then on.
     pub(super) async fn start(port: u16, host: &str) -> Result<Self> {
         let url = format!("http://127.0.0.1:{port}/");
-        let client = |kept| Client::builder().no_proxy().timeout(PATIENCE).pool_max_idle_per_host(kept).build();
+        let client = |kept| {
+            Client::builder().tls_certs_only([]).no_proxy().timeout(PATIENCE).pool_max_idle_per_host(kept).build()
+        };
         let (first, begun) = (client(1)?, Instant::now());
         while let Err(error) = ask(&first, &url, host).await {
             if begun.elapsed() > PATIENCE {
