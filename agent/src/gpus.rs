@@ -1,44 +1,66 @@
 //! The GPUs of this machine, and those that an operator names.
 
-use proto_types::{GpuDevice, Resources};
-use std::{collections::BTreeSet, fs, path::Path};
+mod amd;
+mod cdi;
+mod machine;
+mod nvidia;
 
-/// Where NVIDIA's driver describes the GPUs, and where their device files are.
-const DRIVER: &str = "/proc/driver/nvidia/gpus";
-const DEVICES: &str = "/dev";
+use crate::{options::Options, start::AgentError};
+use agent_executor::{isolation::Isolation, layout::Layout};
+use machine::Machine;
+use proffer_proto::v1::AgentProblem;
+use proto_types::{GpuDevice, Resources};
+use std::path::Path;
 
 /// More GPUs than a machine has.
 const RANGE_MAX: usize = 1024;
 
-/// The GPUs that this machine has, in the order of `nvidia-smi`: by UUID, or by index if the driver doesn't tell the UUID.
+/// The GPUs of this machine that have their device files, in the order of `nvidia-smi`: by UUID, or by index if the driver
+/// doesn't tell the UUID.
 #[must_use]
 pub fn detected() -> Vec<GpuDevice> {
-    detected_in(Path::new(DRIVER), Path::new(DEVICES))
+    Machine::scan(Path::new("/")).usable()
 }
 
-fn detected_in(driver: &Path, devices: &Path) -> Vec<GpuDevice> {
-    let names = |directory: &Path| {
-        let entries = fs::read_dir(directory).into_iter().flatten().filter_map(Result::ok);
-        entries.filter_map(|entry| entry.file_name().into_string().ok()).collect::<BTreeSet<String>>()
-    };
-    let minors: BTreeSet<u32> =
-        names(devices).iter().filter_map(|name| name.strip_prefix("nvidia")?.parse().ok()).collect();
-    let mut uuids = Vec::new();
-    // Sorted by their addresses on the bus, as NVIDIA numbers them.
-    for address in names(driver) {
-        let text = fs::read_to_string(driver.join(address).join("information")).unwrap_or_default();
-        let field =
-            |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.trim().strip_prefix(':')).map(str::trim);
-        // A container sees the descriptions of all GPUs, but only the device files of its own.
-        if field("Device Minor").and_then(|minor| minor.parse().ok()).is_some_and(|minor| minors.contains(&minor)) {
-            // Until a GPU was used, some drivers write question marks.
-            uuids.push(field("GPU UUID").and_then(|uuid| GpuDevice::new(uuid).ok()));
+/// The GPUs at the start of an agent.
+#[derive(Debug)]
+pub(crate) struct Gpus {
+    pub(crate) machine: Machine,
+    /// Those of `--gpu-devices`.
+    pub(crate) named: Option<Vec<GpuDevice>>,
+}
+
+impl Gpus {
+    /// Finds the GPUs, and tells the executors.
+    pub(crate) fn find(options: &Options, isolation: &Isolation, layout: &Layout) -> Result<Self, AgentError> {
+        let named = options.gpu_devices.as_deref().map(named).transpose();
+        let named = named.map_err(|problem| AgentError::Option { option: "--gpu-devices", problem })?;
+        let machine = Machine::scan(&std::path::absolute(&options.gpu_root).unwrap_or_default());
+        let may_restrict = isolation.hierarchy().is_some() && nix::unistd::geteuid().is_root();
+        let inventory = machine.inventory(options.unrestricted_gpus || !may_restrict);
+        if !inventory.gpus.is_empty() && !options.unrestricted_gpus && !may_restrict {
+            tracing::warn!("every process task can open every GPU, because restricting them needs root and cgroups");
         }
+        // An agent must also start on a full disk.
+        if let Err(error) = agent_executor::gpus::publish(layout, &inventory) {
+            tracing::warn!(%error, "cannot tell the executors about the GPUs; restart the agent when the disk has room");
+        }
+        Ok(Self { machine, named })
     }
-    if uuids.len() < minors.len() {
-        uuids = vec![None; minors.len()];
+
+    /// What `proffer status` lists.
+    pub(crate) fn problems(&self) -> Vec<AgentProblem> {
+        let missing: Vec<&str> = self.machine.missing_files(self.named.as_deref()).into_iter().collect();
+        let Some(first) = missing.first() else { return Vec::new() };
+        let others = if missing.len() > 1 { format!(" and {} more", missing.len() - 1) } else { String::new() };
+        let reason = format!(
+            "The driver lists GPUs that tasks cannot use without {first}{others}. Create the files and restart the \
+             agent, or name the GPUs to use with --gpu-devices."
+        );
+        tracing::warn!("{reason}");
+        let command = if self.machine.is_amd { "ls -l /dev/kfd /dev/dri" } else { "nvidia-smi -L" };
+        vec![AgentProblem { state: "has GPUs without device files".to_owned(), reason, command: command.to_owned() }]
     }
-    uuids.into_iter().enumerate().map(|(index, uuid)| uuid.unwrap_or_else(|| GpuDevice::from_index(index))).collect()
 }
 
 /// The GPUs that `--gpu-devices` names: indexes, ranges of them, and UUIDs, with commas or spaces between them. `none` stands for
@@ -108,27 +130,6 @@ mod tests {
 
     fn texts(gpus: &[GpuDevice]) -> Vec<String> {
         gpus.iter().map(ToString::to_string).collect()
-    }
-
-    #[test]
-    fn gpus_are_found_by_uuid_in_the_order_of_the_bus() {
-        let place = tempfile::tempdir().unwrap();
-        let (driver, devices) = (place.path().join("gpus"), place.path().join("dev"));
-        fs::create_dir_all(&devices).unwrap();
-        assert_eq!(detected_in(&driver, &devices), []);
-        for name in ["nvidia0", "nvidia2", "nvidiactl", "nvidia-uvm", "null"] {
-            fs::write(devices.join(name), "").unwrap();
-        }
-        assert_eq!(texts(&detected_in(&driver, &devices)), ["0", "1"], "without descriptions");
-        for (address, uuid, minor) in
-            [("0000:81:00.0", "GPU-b", 0), ("0000:01:00.0", "GPU-????????", 2), ("0000:41:00.0", "GPU-c", 1)]
-        {
-            fs::create_dir_all(driver.join(address)).unwrap();
-            let text =
-                format!("Model: \t\t NVIDIA H200\nIRQ:   \t\t 57\nGPU UUID: \t {uuid}\nDevice Minor: \t {minor}\n");
-            fs::write(driver.join(address).join("information"), text).unwrap();
-        }
-        assert_eq!(texts(&detected_in(&driver, &devices)), ["0", "GPU-b"]);
     }
 
     #[test]

@@ -51,6 +51,12 @@ pub struct Options {
     /// this machine, or the number given in --resources.
     #[arg(long, value_name = "LIST", env = "PROFFER_AGENT_GPU_DEVICES")]
     pub gpu_devices: Option<String>,
+    /// Let process tasks open the device files of all GPUs. Default: with cgroups, only those of their own GPUs.
+    #[arg(long)]
+    pub unrestricted_gpus: bool,
+    /// The directory with the proc, sys, dev, etc and var in which GPUs are looked for. Tests imitate GPUs with it.
+    #[arg(long, hide = true, default_value = "/")]
+    pub gpu_root: PathBuf,
     /// Cores for tasks that request exclusive cores, such as `0-3,8`; `none` turns pinning off. Default: the cores that
     /// the agent may run on.
     #[arg(long, value_name = "LIST", env = "PROFFER_AGENT_CORES")]

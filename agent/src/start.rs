@@ -13,7 +13,8 @@ use crate::{
         socket::Socket,
     },
     gone::Gone,
-    gpus, http,
+    gpus::{self, Gpus},
+    http,
     joining::Joining,
     journal::JournalError,
     link::{Connector, data::Files},
@@ -183,7 +184,8 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let (listener, address) = kit::listen::tcp(options.listen, options.insecure || joining.is_member()).await?;
     let scope = Scope::hold().await;
     let isolation = Isolation::detect(options.isolation.into()).map_err(AgentError::Isolation)?;
-    let config = config(&options, &isolation, address, layout.root())?;
+    let gpus = Gpus::find(&options, &isolation, &layout)?;
+    let config = config(&options, &isolation, &gpus, address, layout.root())?;
     let claim = claim_cores(&options, &config.info)?;
     let config = Config { cores: claim.cores.clone(), ..config };
     info!(
@@ -230,7 +232,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     tokio::spawn(
         stop.clone().run_until_cancelled_owned(cpu_shares::run(isolation.hierarchy().cloned(), model.clone())),
     );
-    let problems = missing_limits::problems(isolation.hierarchy());
+    let problems = [missing_limits::problems(isolation.hierarchy()), gpus.problems()].concat();
     usages.start(
         Sources { isolation, engine: engine.clone(), layout: layout.clone(), problems },
         member.clone(),
@@ -348,21 +350,20 @@ fn claim_cores(options: &Options, agent: &AgentInfo) -> Result<Claim, AgentError
 fn config(
     options: &Options,
     isolation: &Isolation,
+    found: &Gpus,
     address: SocketAddr,
     directory: &std::path::Path,
 ) -> Result<Config, AgentError> {
-    let detected = gpus::detected();
-    let named = options.gpu_devices.as_deref().map(gpus::named).transpose();
-    let named = named.map_err(|problem| AgentError::Option { option: "--gpu-devices", problem })?;
-    let found = named.as_ref().unwrap_or(&detected).len();
-    let resources = detect::resources_with(options.resources.as_deref(), directory, found);
+    let (detected, named) = (found.machine.usable(), found.named.as_deref());
+    let count = named.unwrap_or(&detected).len();
+    let resources = detect::resources_with(options.resources.as_deref(), directory, count);
     let resources = resources.map_err(AgentError::Resources)?;
     for name in resources.iter().map(|resource| &resource.kind.name) {
         if let Some(usual) = name.probably_meant() {
             warn!("--resources: {name} is a custom resource, not {usual}; write {usual} if you mean the standard one");
         }
     }
-    let gpus = gpus::of_agent(&resources, named.as_deref(), &detected)
+    let gpus = gpus::of_agent(&resources, named, &detected)
         .map_err(|problem| AgentError::Option { option: "--resources", problem })?;
     if let Some(gpus) = gpus.as_ref().filter(|gpus| !gpus.is_empty()) {
         info!(?gpus, "GPUs that tasks may use");
@@ -380,6 +381,8 @@ fn config(
     Ok(Config {
         info,
         gpus,
+        gpu_indexes: found.machine.indexes(),
+        has_amd_gpus: found.machine.is_amd,
         kill_grace: options.kill_grace,
         registration_timeout: options.executor_registration_timeout,
         reconnect_timeout: options.executor_reconnect_timeout,
@@ -413,6 +416,10 @@ fn launcher(options: &Options, isolation: &Isolation, layout: &Layout, socket: P
         environment: variables.collect(),
         boot_id: boot_id.to_owned(),
         escape: Escape::find(),
-        limits: ExecutorLimits::new(isolation.hierarchy().cloned(), options.task_pids_max),
+        limits: ExecutorLimits::new(
+            isolation.hierarchy().cloned(),
+            options.task_pids_max,
+            agent_executor::gpus::denied_without_gpus(layout),
+        ),
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::sabotage::Sabotage;
 use proto_types::{AgentInfo, GpuDevice};
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 /// How often the shell must give [`crate::Input::Tick`]. Coarser, and timeouts are late by as much; finer, and an idle
 /// agent wakes for nothing.
@@ -16,6 +16,10 @@ pub struct Config {
     /// The GPUs that tasks may get, at least as many as there are in the resources. None: the machine has none that are known,
     /// and tasks see whatever there is.
     pub gpus: Option<Vec<GpuDevice>>,
+    /// The index of each name of a GPU, for programs that may open all GPUs of the machine. Other GPUs go by their names.
+    pub gpu_indexes: BTreeMap<GpuDevice, usize>,
+    /// Whether the GPUs are AMD's, and not NVIDIA's.
+    pub has_amd_gpus: bool,
     /// The cores that tasks may be pinned to, in the order of preference. Empty: no task is pinned.
     pub cores: Vec<u32>,
     /// A secret that differs in every run of this agent. The tokens of executors are derived from it.
@@ -51,6 +55,8 @@ impl Default for Config {
         Self {
             info: AgentInfo::default(),
             gpus: None,
+            gpu_indexes: BTreeMap::new(),
+            has_amd_gpus: false,
             cores: Vec::new(),
             nonce: String::new(),
             kill_grace: Duration::from_secs(5),

@@ -7,12 +7,8 @@ use std::{
     sync::Arc,
 };
 
-/// The variable from which programs learn their GPUs.
-const CUDA: &str = "CUDA_VISIBLE_DEVICES";
-/// The same for NVIDIA's container runtime and programs that start containers.
-const NVIDIA: &str = "NVIDIA_VISIBLE_DEVICES";
-/// How CUDA numbers GPUs. Its default differs from that of NVIDIA's other tools.
-const ORDER: (&str, &str) = ("CUDA_DEVICE_ORDER", "PCI_BUS_ID");
+/// These choose among the GPUs that ROCm shows, so values from elsewhere would hide a process's GPUs.
+const AFTER_ROCM: [&str; 3] = [GpuDevice::CUDA_VARIABLE, "HIP_VISIBLE_DEVICES", "GPU_DEVICE_ORDINAL"];
 
 impl Agent {
     /// GPUs for something with these resources. None if the agent does not know its GPUs.
@@ -39,8 +35,14 @@ impl Agent {
     }
 
     fn free_gpus(&self) -> Vec<GpuDevice> {
-        let held: BTreeSet<&GpuDevice> = self.held_gpus().collect();
-        self.config.gpus.iter().flatten().filter(|gpu| !held.contains(gpu)).cloned().collect()
+        // An earlier start may have assigned a GPU by its index, before the driver told its UUID.
+        let identity = |gpu: &GpuDevice| self.gpu_index(gpu).unwrap_or_else(|| gpu.clone());
+        let held: BTreeSet<GpuDevice> = self.held_gpus().map(identity).collect();
+        self.config.gpus.iter().flatten().filter(|gpu| !held.contains(&identity(gpu))).cloned().collect()
+    }
+
+    fn gpu_index(&self, gpu: &GpuDevice) -> Option<GpuDevice> {
+        self.config.gpu_indexes.get(gpu).copied().map(GpuDevice::from_index)
     }
 
     /// The GPUs of all that is not over.
@@ -81,25 +83,49 @@ impl Agent {
         }
         let mut info = Arc::unwrap_or_clone(info);
         let is_contained = matches!(info.container, Some(Container::Docker(_)));
-        show(&mut info.command.environment, gpus, is_contained);
+        self.set_gpu_variables(&mut info.command.environment, gpus, is_contained);
         Arc::new(info)
+    }
+
+    /// Sets the variables by which programs find these GPUs. They win over what a user's own environment says, which may
+    /// come from another machine. The built-in executor renumbers the GPUs of a process that cannot open the others.
+    pub(crate) fn set_gpu_variables(
+        &self,
+        environment: &mut BTreeMap<String, String>,
+        gpus: &[GpuDevice],
+        is_contained: bool,
+    ) {
+        let mut set = |name: &str, value: String| drop(environment.insert(name.to_owned(), value));
+        let has_nvidia = !gpus.is_empty() && !self.config.has_amd_gpus;
+        set(GpuDevice::RUNTIME_VARIABLE, if has_nvidia { list(gpus.iter().cloned()) } else { "void".to_owned() });
+        // A container has no other GPUs, and numbers its own from 0.
+        if is_contained {
+            return;
+        }
+        if !gpus.is_empty() {
+            set(GpuDevice::INDEXES_VARIABLE, list(gpus.iter().map(|gpu| self.gpu_number(gpu))));
+        }
+        let visible = list(gpus.iter().map(|gpu| self.gpu_index(gpu).unwrap_or_else(|| gpu.clone())));
+        if self.config.has_amd_gpus {
+            set(GpuDevice::ROCM_VARIABLE, visible);
+            environment.retain(|name, _| !AFTER_ROCM.contains(&name.as_str()));
+            return;
+        }
+        if has_nvidia && visible.bytes().all(|byte| byte.is_ascii_digit() || byte == b',') {
+            set(GpuDevice::CUDA_ORDER.0, GpuDevice::CUDA_ORDER.1.to_owned());
+        }
+        set(GpuDevice::CUDA_VARIABLE, visible);
+    }
+
+    /// The index of a GPU, or else its position among those of the agent.
+    fn gpu_number(&self, gpu: &GpuDevice) -> GpuDevice {
+        let written = || gpu.to_string().parse().ok();
+        let position = || self.config.gpus.iter().flatten().position(|own| own == gpu);
+        let number = self.config.gpu_indexes.get(gpu).copied().or_else(written).or_else(position);
+        number.map_or_else(|| gpu.clone(), GpuDevice::from_index)
     }
 }
 
-/// Sets the variables by which programs find these GPUs. They win over what a user's own environment says, which may come from
-/// another machine.
-pub(crate) fn show(environment: &mut BTreeMap<String, String>, gpus: &[GpuDevice], is_contained: bool) {
-    let names = gpus.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
-    let of_runtime = if gpus.is_empty() { "void".to_owned() } else { names.clone() };
-    environment.insert(NVIDIA.to_owned(), of_runtime);
-    // A container has no other GPUs, and numbers its own from 0.
-    if is_contained {
-        return;
-    }
-    if names.bytes().any(|byte| byte.is_ascii_digit())
-        && names.bytes().all(|byte| byte.is_ascii_digit() || byte == b',')
-    {
-        environment.insert(ORDER.0.to_owned(), ORDER.1.to_owned());
-    }
-    environment.insert(CUDA.to_owned(), names);
+fn list(gpus: impl Iterator<Item = GpuDevice>) -> String {
+    gpus.map(|gpu| gpu.to_string()).collect::<Vec<_>>().join(",")
 }

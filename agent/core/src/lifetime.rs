@@ -5,7 +5,6 @@ use crate::{
     executors::{Executor, Phase},
     fact::{ExecutorStart, Fact},
     frameworks::Standing,
-    gpus::show,
     tasks::Delivery,
     timers::Timer,
 };
@@ -47,7 +46,7 @@ impl Agent {
     fn start(&mut self, framework: &FrameworkId, id: &ExecutorId, mut start: ExecutorStart) {
         let written = self.append(Fact::ExecutorStarting(Box::new(start.clone())));
         if !start.gpus.is_empty() {
-            show(&mut start.info.command.environment, &start.gpus, false);
+            self.set_gpu_variables(&mut start.info.command.environment, &start.gpus, false);
         }
         self.out.push(written, Body::StartExecutor(Box::new(start)));
         self.enter(framework, id, Phase::Starting, Some(self.config.registration_timeout));

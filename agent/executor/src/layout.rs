@@ -6,6 +6,7 @@
 //! agent.sock                            where executors connect (or a short link to it elsewhere)
 //! secured                               there while the cluster has users, whose tasks are kept apart more strictly
 //! security/, history/                   the agent's credentials and its audit log
+//! gpus                                  the GPUs of the machine, for executors; missing if it has none
 //! journal/                              the agent's journal
 //! sandboxes/FRAMEWORK/TASK/             a task's files: what people list and read
 //! secrets/FRAMEWORK/TASK/N              a task's secret files, until it has ended
@@ -77,6 +78,12 @@ impl Layout {
     #[must_use]
     pub fn socket(&self) -> PathBuf {
         self.root.join("agent.sock")
+    }
+
+    /// The file in which the agent tells its executors the GPUs of the machine.
+    #[must_use]
+    pub fn gpus(&self) -> PathBuf {
+        self.root.join("gpus")
     }
 
     /// The agent's journal.

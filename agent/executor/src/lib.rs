@@ -16,6 +16,7 @@ pub mod docker;
 mod driver;
 mod environment;
 pub mod fetch;
+pub mod gpus;
 mod guard;
 mod handover;
 mod hearing;

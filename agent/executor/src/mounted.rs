@@ -79,8 +79,9 @@ pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entr
     arguments.extend([END.to_owned(), user_text(spec.user.take().as_ref()), std::mem::take(&mut spec.program)]);
     arguments.append(&mut spec.arguments);
     (spec.program, spec.arguments) = (OWN_PROGRAM.to_owned(), arguments);
-    let variables = std::mem::take(&mut spec.environment).into_iter();
-    spec.environment = variables.map(|(name, value)| (held(name), value)).collect();
+    for environment in spec.devices.iter_mut().map(|devices| &mut devices.environment).chain([&mut spec.environment]) {
+        *environment = std::mem::take(environment).into_iter().map(|(name, value)| (held(name), value)).collect();
+    }
     Ok(())
 }
 

@@ -1,5 +1,8 @@
 //! The cgroups of custom executors, with the limits of the executor plus its tasks.
 //!
+//! An executor can open no GPU until it or one of its tasks has one, and all from then on: programs number the GPUs that
+//! they can open, so allowing them one by one would change the numbers of running tasks.
+//!
 //! Limits rise before the executor hears of a task. They fall a little later, and only once the executor's memory fits.
 
 use super::escape::{group_name, kill_all_in, open_door};
@@ -8,6 +11,7 @@ use agent_executor::{
     isolation::{Hierarchy, Limits},
     oom_cause,
 };
+use proffer_proto::storage::v1::DeviceNumber;
 use proto_types::{ExecutorId, FrameworkId, ResourceName, Resources, TaskKey};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,6 +38,8 @@ pub(crate) struct ExecutorLimits {
     /// None: nothing is limited.
     hierarchy: Option<Arc<Hierarchy>>,
     pids_max: u32,
+    /// The devices of all GPUs. Empty: none is denied.
+    gpus: Arc<[DeviceNumber]>,
     executors: Arc<Mutex<BTreeMap<Key, Executor>>>,
 }
 
@@ -46,11 +52,13 @@ struct Executor {
     tasks: BTreeMap<TaskKey, (u64, u64)>,
     /// The limits of its cgroup. None: they are not set yet.
     limits: Option<Limits>,
+    /// Whether it or one of its tasks has had a GPU.
+    has_gpus: bool,
 }
 
 impl ExecutorLimits {
-    pub(crate) fn new(hierarchy: Option<Hierarchy>, pids_max: u32) -> Self {
-        Self { hierarchy: hierarchy.map(Arc::new), pids_max, executors: Arc::default() }
+    pub(crate) fn new(hierarchy: Option<Hierarchy>, pids_max: u32, gpus: Vec<DeviceNumber>) -> Self {
+        Self { hierarchy: hierarchy.map(Arc::new), pids_max, gpus: gpus.into(), executors: Arc::default() }
     }
 
     /// Follows the starts and ends of custom executors and their tasks, and raises their limits.
@@ -62,6 +70,10 @@ impl ExecutorLimits {
         }
         for key in changed {
             if let Some(executor) = self.executors().get_mut(&key) {
+                if executor.has_gpus && !self.gpus.is_empty() {
+                    // Before its start it has no cgroup, and then gets one without the restriction.
+                    let _ = hierarchy.allow_devices(&cgroup(&executor.token));
+                }
                 let (wanted, old) = (executor.wanted(self.pids_max), executor.limits);
                 // After a restart of the agent, the executor may still use more than its tasks have now.
                 let kept = old.map_or_else(|| executor.memory_if_above(hierarchy, wanted), |old| old.memory_bytes);
@@ -78,6 +90,7 @@ impl ExecutorLimits {
             Body::StartExecutor(start) => self.change(&start.framework, &start.info.id, |executor| {
                 (executor.token, executor.own, executor.limits) =
                     (start.token.clone(), amounts(&start.info.resources), None);
+                executor.has_gpus |= !start.gpus.is_empty();
             }),
             Body::WatchExecutor { framework, executor, token } => {
                 self.change(framework, executor, |executor| executor.token.clone_from(token))
@@ -89,6 +102,7 @@ impl ExecutorLimits {
                 if let Some(info) = task.info.as_ref().filter(|_| !task.latest.state.is_terminal()) {
                     return self.change(&key.framework, &task.executor, |executor| {
                         executor.tasks.insert(key.clone(), amounts(&info.resources));
+                        executor.has_gpus |= info.resources.gpus() != Ok(0);
                     });
                 }
                 self.executors().get_mut(&(key.framework.clone(), task.executor.clone()))?.tasks.remove(key);
@@ -118,12 +132,16 @@ impl ExecutorLimits {
     /// Makes the cgroup for this start of an executor. A process enters it by writing `0` to each of these files.
     pub(super) fn doors(&self, framework: &FrameworkId, id: &ExecutorId, token: &str) -> io::Result<Vec<File>> {
         let Some(hierarchy) = self.hierarchy.as_ref().filter(|_| !id.is_built_in()) else { return Ok(Vec::new()) };
-        let directories = self.directories(token);
+        let mut directories = self.directories(token);
         directories.iter().try_for_each(fs::create_dir_all)?;
         if let Some(executor) = self.executors().get_mut(&(framework.clone(), id.clone())) {
             let wanted = executor.wanted(self.pids_max);
             hierarchy.set_limits(&cgroup(token), wanted)?;
             executor.limits = Some(wanted);
+            if !executor.has_gpus && !self.gpus.is_empty() {
+                let denied = hierarchy.deny_devices(&cgroup(token), &self.gpus);
+                directories.extend(denied.inspect_err(|error| warn!(%error, "an executor can open all GPUs")));
+            }
         }
         directories.iter().map(|directory| open_door(directory)).collect()
     }
@@ -137,7 +155,8 @@ impl ExecutorLimits {
 
     /// Kills all processes in the cgroup of an executor that has ended, and removes the cgroup.
     pub(super) fn remove(&self, token: &str) {
-        for directory in self.directories(token) {
+        let of_devices = self.hierarchy.iter().map(|hierarchy| hierarchy.device_cgroup(&cgroup(token)));
+        for directory in self.directories(token).into_iter().chain(of_devices) {
             for _ in 0..REMOVE_ATTEMPTS {
                 kill_all_in(&directory);
                 if fs::remove_dir(&directory).is_ok() || !directory.exists() {

@@ -16,6 +16,17 @@ pub struct GpuDevice(Arc<str>);
 pub struct InvalidGpuDevice(String);
 
 impl GpuDevice {
+    /// The variable from which programs for CUDA learn their GPUs. Those for ROCm obey it too.
+    pub const CUDA_VARIABLE: &str = "CUDA_VISIBLE_DEVICES";
+    /// The variable from which programs for ROCm learn their GPUs.
+    pub const ROCM_VARIABLE: &str = "ROCR_VISIBLE_DEVICES";
+    /// The variable for NVIDIA's container runtime and programs that start containers.
+    pub const RUNTIME_VARIABLE: &str = "NVIDIA_VISIBLE_DEVICES";
+    /// The variable with the numbers of a process's GPUs among all of its machine.
+    pub const INDEXES_VARIABLE: &str = "PROFFER_GPU_INDEXES";
+    /// Makes CUDA number GPUs as NVIDIA's other tools do.
+    pub const CUDA_ORDER: (&str, &str) = ("CUDA_DEVICE_ORDER", "PCI_BUS_ID");
+
     /// The GPU with this name.
     ///
     /// # Errors

@@ -48,6 +48,8 @@ pub enum Requirement {
     Docker,
     /// The test may create cgroups with the memory controller, in version 1 or 2.
     Cgroups,
+    /// The test may create cgroups of version 2, which may be mounted beside version 1 and have no controllers.
+    UnifiedCgroups,
     /// The kernel has the cpuset controller.
     Cpusets,
     /// The test may mount file systems. In a container, even root often may not.
@@ -67,6 +69,9 @@ impl Requirement {
             Self::Cgroups => {
                 can_create_in(&cgroups.join("memory")) || (has_controller("memory") && can_create_in(cgroups))
             }
+            Self::UnifiedCgroups => [cgroups.to_owned(), cgroups.join("unified")]
+                .iter()
+                .any(|tree| tree.join("cgroup.controllers").exists() && can_create_in(tree)),
             Self::Cpusets => cgroups.join("cpuset/cpuset.cpus").exists() || has_controller("cpuset"),
             Self::Mounts => succeeds("unshare --mount mount -t tmpfs tmpfs /tmp"),
             Self::NetworkNamespaces => succeeds("unshare --net ip link add one type veth peer name other"),
@@ -82,6 +87,7 @@ impl Requirement {
             Self::Root => "root".to_owned(),
             Self::Docker => "a Docker engine".to_owned(),
             Self::Cgroups => "permission to create cgroups".to_owned(),
+            Self::UnifiedCgroups => "permission to create cgroups of version 2".to_owned(),
             Self::Cpusets => "the cpuset controller".to_owned(),
             Self::Mounts => "permission to mount file systems".to_owned(),
             Self::NetworkNamespaces => "permission to create network namespaces".to_owned(),

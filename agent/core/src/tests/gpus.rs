@@ -1,6 +1,6 @@
 use super::world::{World, custom, key, resources, status, task};
 use proto_types::{GpuDevice, TaskInfo, TaskState, container};
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 /// An agent with these GPUs that a master has admitted.
 fn world(gpus: &[&str]) -> World {
@@ -79,7 +79,7 @@ fn parts_of_gpus_are_refused() {
 
 #[test]
 fn programs_find_their_gpus_in_their_environment() {
-    let world = world(&["GPU-a"]);
+    let world = world(&["GPU-a", "GPU-b"]);
     let shown = |task: Arc<TaskInfo>, gpus: &[&str]| {
         let gpus: Vec<GpuDevice> = gpus.iter().map(|gpu| GpuDevice::new(gpu).unwrap()).collect();
         let environment = &world.agent.show_gpus(task, &gpus).command.environment;
@@ -93,14 +93,47 @@ fn programs_find_their_gpus_in_their_environment() {
     assert_eq!(shown(Arc::clone(&process), &[]), "CUDA_VISIBLE_DEVICES= NVIDIA_VISIBLE_DEVICES=void");
     assert_eq!(
         shown(Arc::clone(&process), &["GPU-a", "GPU-b"]),
-        "CUDA_VISIBLE_DEVICES=GPU-a,GPU-b NVIDIA_VISIBLE_DEVICES=GPU-a,GPU-b"
+        "CUDA_VISIBLE_DEVICES=GPU-a,GPU-b NVIDIA_VISIBLE_DEVICES=GPU-a,GPU-b PROFFER_GPU_INDEXES=0,1"
     );
     assert_eq!(
         shown(process, &["1", "0"]),
-        "CUDA_DEVICE_ORDER=PCI_BUS_ID CUDA_VISIBLE_DEVICES=1,0 NVIDIA_VISIBLE_DEVICES=1,0"
+        "CUDA_DEVICE_ORDER=PCI_BUS_ID CUDA_VISIBLE_DEVICES=1,0 NVIDIA_VISIBLE_DEVICES=1,0 PROFFER_GPU_INDEXES=1,0"
     );
     let mut contained = TaskInfo::clone(&task("t", "cpus:1"));
     contained.container = Some(container::Container::Docker(container::Docker::default()));
     assert_eq!(shown(Arc::new(contained.clone()), &["GPU-a"]), "NVIDIA_VISIBLE_DEVICES=GPU-a");
     assert_eq!(shown(Arc::new(contained), &[]), "NVIDIA_VISIBLE_DEVICES=void");
+}
+
+#[test]
+fn processes_get_indexes_for_the_gpus_that_the_agent_found() {
+    let mut world = world(&["GPU-a"]);
+    let gpu = GpuDevice::new("GPU-a").unwrap();
+    world.config.gpu_indexes = [(gpu.clone(), 3)].into();
+    for (is_amd, expected) in [
+        (
+            false,
+            "CUDA_DEVICE_ORDER=PCI_BUS_ID CUDA_VISIBLE_DEVICES=3 NVIDIA_VISIBLE_DEVICES=GPU-a PROFFER_GPU_INDEXES=3",
+        ),
+        (true, "NVIDIA_VISIBLE_DEVICES=void PROFFER_GPU_INDEXES=3 ROCR_VISIBLE_DEVICES=3"),
+    ] {
+        world.config.has_amd_gpus = is_amd;
+        restart(&mut world);
+        let mut environment: BTreeMap<String, String> = [("CUDA_VISIBLE_DEVICES".to_owned(), "7".to_owned())].into();
+        world.agent.set_gpu_variables(&mut environment, std::slice::from_ref(&gpu), false);
+        let variables: Vec<String> = environment.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        assert_eq!(variables.join(" "), expected);
+    }
+}
+
+#[test]
+fn a_gpu_stays_assigned_when_the_agent_learns_its_uuid() {
+    let mut world = world(&["0", "1"]);
+    world.launch(&[task("old", "cpus:1;gpus:1")]);
+    let [a, b] = ["GPU-a", "GPU-b"].map(|name| GpuDevice::new(name).unwrap());
+    world.config.gpu_indexes = [(a.clone(), 0), (b.clone(), 1)].into();
+    world.config.gpus = Some(vec![a, b]);
+    restart(&mut world);
+    world.launch(&[task("new", "cpus:1;gpus:1")]);
+    assert_eq!(gpus(&world, ["old", "new"]), ["0", "GPU-b"]);
 }

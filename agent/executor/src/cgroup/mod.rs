@@ -3,6 +3,7 @@
 //! The cgroups of all tasks and custom executors are siblings, because the kernel only compares the CPU weights of siblings.
 
 mod containers;
+mod devices;
 mod limits;
 
 pub use containers::container_cgroup;

@@ -3,8 +3,7 @@
 use super::{Error, Spec, brand::Brand, confinement::confine, options, user};
 use crate::{PIDS_MAX_DEFAULT, beneath::make_directory, directories, kept::KEEP_OUTPUT, layout::Layout};
 use bollard::models::{
-    ContainerCreateBody, DeviceRequest, HostConfig, HostConfigLogConfig, Mount, MountType, PortBinding, PortMap,
-    ResourcesUlimits,
+    ContainerCreateBody, HostConfig, HostConfigLogConfig, Mount, MountType, PortBinding, PortMap, ResourcesUlimits,
 };
 use proto_types::{
     ResourceName,
@@ -74,7 +73,6 @@ fn host(spec: &Spec, ports: &[container::PortMapping], brand: Brand) -> Result<H
         binds: Some(binds),
         mounts: Some(mounts),
         ulimits: Some(limits(spec)),
-        device_requests: gpus(spec).map(|request| vec![request]),
         log_config: Some(log(brand)),
         ..HostConfig::default()
     })
@@ -104,20 +102,6 @@ fn log(brand: Brand) -> HostConfigLogConfig {
     };
     let config = options.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     HostConfigLogConfig { typ: Some(driver.to_owned()), config: Some(config) }
-}
-
-/// The GPUs of the task: the devices that its agent has assigned. An agent of the first release assigns none; the engine
-/// then gives the first ones of the machine.
-fn gpus(spec: &Spec) -> Option<DeviceRequest> {
-    let count = i64::try_from(spec.task.resources.scalar(&ResourceName::Gpus).milli() / 1000).unwrap_or(i64::MAX);
-    let capabilities = Some(vec![vec!["gpu".to_owned()]]);
-    let request = if spec.gpus.is_empty() {
-        DeviceRequest { count: Some(count), capabilities, ..DeviceRequest::default() }
-    } else {
-        let devices = spec.gpus.iter().map(ToString::to_string).collect();
-        DeviceRequest { device_ids: Some(devices), capabilities, ..DeviceRequest::default() }
-    };
-    (count > 0).then_some(request)
 }
 
 fn arguments(spec: &Spec) -> Option<Vec<String>> {

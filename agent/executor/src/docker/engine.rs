@@ -8,7 +8,7 @@ use super::{
     error::{Error, has_ended, lacks_image, lacks_init, status},
     first_process::add_init,
     follow::Follow,
-    joining,
+    gpus, joining,
     logs::Output,
     pull,
 };
@@ -167,6 +167,7 @@ impl Engine {
         let (docker, brand) = self.known().await?;
         let mut body = self.prepare(spec, brand).await?;
         unless(unwanted, Box::pin(self.set_cgroup_parent(&docker, brand, &mut body))).await?;
+        Box::pin(gpus::add(&docker, brand, spec, &mut body)).await?;
         if spec.docker.force_pull {
             unless(unwanted, self.pull(&docker, spec, false, progress)).await?;
         }

@@ -18,6 +18,7 @@ mod error;
 mod finding;
 mod first_process;
 mod follow;
+mod gpus;
 mod joining;
 mod logins;
 mod logs;

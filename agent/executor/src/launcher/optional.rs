@@ -15,6 +15,7 @@ const CPUACCT: &str = "cpuacct";
 /// Removes a cgroup from all trees, unless it still has processes.
 pub(super) fn remove_everywhere(hierarchy: &Hierarchy, name: &Path) {
     if matches!(hierarchy, Hierarchy::V1 { .. }) {
+        let _ = fs::remove_dir(hierarchy.device_cgroup(name));
         for controller in [CPUSET, CPUACCT] {
             let _ = fs::remove_dir(hierarchy.home(controller).join(name));
         }

@@ -10,7 +10,7 @@ use super::{
 use crate::cgroup::{self, Hierarchy};
 use kit::memory::OomKills;
 use nix::unistd::Pid;
-use proffer_proto::storage::v1::ProcessSpec;
+use proffer_proto::storage::v1::{DeviceNumber, ProcessSpec};
 use std::{
     collections::BTreeSet,
     fs::{self, OpenOptions},
@@ -34,6 +34,8 @@ pub(super) struct Limits {
     /// Empty: not pinned.
     cores: Vec<u32>,
     measured: bool,
+    /// Devices that its processes must not open.
+    denied: Vec<DeviceNumber>,
 }
 
 impl Limits {
@@ -44,12 +46,15 @@ impl Limits {
             pids_max: spec.pids_max.unwrap_or(EARLIER_PIDS_MAX),
             cores: spec.cores.clone(),
             measured: spec.measured,
+            denied: spec.devices.as_ref().map(|devices| devices.denied.clone()).unwrap_or_default(),
         }
     }
 
     /// Whether one cgroup can serve both. A nursery enters its trees only once.
     fn needs_same_controllers(&self, other: &Self) -> bool {
-        self.cores.is_empty() == other.cores.is_empty() && self.measured == other.measured
+        self.cores.is_empty() == other.cores.is_empty()
+            && self.measured == other.measured
+            && self.denied == other.denied
     }
 }
 
@@ -76,8 +81,20 @@ pub(super) struct Slot {
     pub(super) meter: Option<Meter>,
     /// Whether it was just seen to have no kills for lack of memory. It is not reused after one, so its counters start at 0.
     is_clean: bool,
+    /// Whether the devices of its limits are denied.
+    is_restricted: bool,
     /// Lives in the cgroup and bears its processes there.
     pub(super) nursery: Nursery,
+}
+
+impl Slot {
+    /// Asks for a process, whose variables count only the GPUs that it can open here.
+    pub(super) fn ask(&mut self, spec: &ProcessSpec) -> io::Result<()> {
+        let Some(devices) = spec.devices.as_ref().filter(|_| self.is_restricted) else { return self.nursery.ask(spec) };
+        let mut spec = spec.clone();
+        spec.environment.extend(devices.environment.clone());
+        self.nursery.ask(&spec)
+    }
 }
 
 impl Pool {
@@ -123,11 +140,22 @@ impl Pool {
         let cpuset =
             is_pinned.then(|| optional::make_cpuset(&self.hierarchy, &name, &limits.cores)).and_then(available);
         let account = limits.measured.then(|| optional::make_account(&self.hierarchy, &name)).and_then(available);
-        directories.extend(cpuset.iter().chain(&account).cloned());
+        let denied = (!limits.denied.is_empty()).then(|| self.hierarchy.deny_devices(&name, &limits.denied));
+        let devices =
+            denied.and_then(|made| made.inspect_err(|error| tracing::warn!(%error, "a task can open all GPUs")).ok());
+        directories.extend(cpuset.iter().chain(&account).chain(&devices).cloned());
         let doors = directories.iter().map(|path| OpenOptions::new().write(true).open(path.join("cgroup.procs")));
         let nursery = Nursery::raise(&doors.collect::<io::Result<Vec<_>>>()?)?;
         let meter = limits.measured.then(|| Meter::new(&self.hierarchy, &name, account));
-        Ok(Slot { name, limits: limits.clone(), cpuset, meter, is_clean: false, nursery })
+        Ok(Slot {
+            name,
+            limits: limits.clone(),
+            cpuset,
+            meter,
+            is_clean: false,
+            is_restricted: devices.is_some(),
+            nursery,
+        })
     }
 
     fn limit(&self, slot: &mut Slot, limits: &Limits) -> io::Result<()> {

@@ -2,6 +2,7 @@
 
 use crate::{
     environment::{Place, environment, with_machine},
+    gpus,
     ipc::Entrance,
     layout::Layout,
     mounted,
@@ -53,6 +54,7 @@ pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entranc
             .collect::<Result<_, _>>()?,
         cpus_milli: task.resources.scalar(&ResourceName::Cpus).milli(),
         cores: metering::cores(task),
+        devices: gpus::restriction(&gpus::read(&Layout::around(sandbox)), &launch.gpus),
         measured: metering::requests(task, REPORT_USAGE),
         pids_max: Some(command.pids_max.unwrap_or(place.pids_max)),
         memory_bytes: task.resources.scalar(&ResourceName::Mem).milli() * (1024 * 1024 / 8) / 125,

@@ -3,21 +3,24 @@
 use std::collections::BTreeMap;
 
 /// The variables from which programs, and programs that start containers, learn their GPUs.
-pub(crate) const VARIABLES: [&str; 2] = ["CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES"];
+pub(crate) const VARIABLES: [&str; 3] = ["CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES"];
+
+/// The numbers of the GPUs among all of the machine, which Slurm's variables have. Agents before 0.3 don't set it.
+pub(crate) const INDEXES: &str = "PROFFER_GPU_INDEXES";
 
 /// How many tasks of the job run on the same agent. The client says it; servers know the rest.
 pub(super) const LOCAL_TASKS: &str = "PROFFER_LOCAL_TASKS";
 /// Which of them it is.
 const LOCAL_ID: &str = "PROFFER_LOCALID";
 
-/// Holds the GPUs of the job's first task where MPICH was started without the usual variables.
-const KEPT: &str = "PROFFER_GPU_DEVICES";
+/// Hold the values of [`VARIABLES`] for the job's first task where MPICH was started without them.
+const KEPT: [&str; 3] = ["PROFFER_GPU_DEVICES", "PROFFER_NVIDIA_DEVICES", "PROFFER_ROCR_DEVICES"];
 
 /// The variables by which a process beside the job's first task finds the GPUs of that task, if they are missing.
 pub(super) fn kept(variable: impl Fn(&str) -> Option<String>) -> BTreeMap<String, String> {
-    let Some(gpus) = variable(KEPT) else { return BTreeMap::new() };
-    let missing = VARIABLES.iter().filter(|name| variable(name).is_none());
-    missing.map(|name| ((*name).to_owned(), gpus.clone())).collect()
+    let missing = VARIABLES.into_iter().zip(KEPT).filter(|(name, _)| variable(name).is_none());
+    let kept = missing.filter_map(|(name, kept)| Some((name.to_owned(), variable(kept)?)));
+    kept.filter(|(_, gpus)| !gpus.is_empty()).collect()
 }
 
 /// The variables by which a task finds its part of the GPUs that this process has. None if they cannot be divided, or if it is
@@ -51,8 +54,9 @@ mod tests {
     #[test]
     fn variables_that_were_taken_away_come_back() {
         let of = |present: &[&str]| kept(|name| present.contains(&name).then(|| "GPU-a".to_owned()));
-        assert_eq!(of(&[KEPT]).into_keys().collect::<Vec<_>>(), VARIABLES);
-        assert!(of(&[KEPT, VARIABLES[0], VARIABLES[1]]).is_empty() && of(&[]).is_empty());
+        assert_eq!(of(&KEPT).into_keys().collect::<Vec<_>>(), VARIABLES);
+        assert!(of(&[KEPT, VARIABLES].concat()).is_empty() && of(&[]).is_empty());
+        assert!(kept(|name| KEPT.contains(&name).then(String::new)).is_empty(), "an empty list would hide all GPUs");
     }
 
     #[test]

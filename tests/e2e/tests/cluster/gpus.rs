@@ -1,4 +1,4 @@
-//! GPUs that are no more than names: tasks are told theirs, and the engine hands on what it is told.
+//! Imitated GPUs: tasks are told theirs and cannot open others, and the engine hands on what it is told.
 
 use anyhow::{Context, Result};
 use e2e::{
@@ -7,11 +7,11 @@ use e2e::{
     image,
     scheduler::{Scheduler, launch, scalar, shell},
 };
-use proffer_proto::v1::{Container, Docker, TaskInfo, TaskState, container};
+use proffer_proto::v1::{Container, Docker, ExecutorInfo, TaskInfo, TaskState, container, operation};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    os::unix::fs::PermissionsExt,
+    os::unix::fs::{PermissionsExt, symlink},
     path::Path,
 };
 
@@ -127,5 +127,142 @@ async fn containers_get_different_gpus_from_the_engine() -> Result<()> {
     }
     devices.sort();
     assert_eq!(devices, [vec!["0".to_owned()], vec!["1".to_owned(), "2".to_owned()]]);
+    Ok(())
+}
+
+/// Harmless devices that stand for GPUs.
+const STAND_INS: [&str; 3] = ["/dev/zero", "/dev/full", "/dev/random"];
+
+fn imitate(root: &Path, description: &str, text: &str, file: &str, stand_in: Option<&str>) -> Result<()> {
+    for path in [description, file] {
+        fs::create_dir_all(root.join(path).parent().context("it is in a directory")?)?;
+    }
+    fs::write(root.join(description), text)?;
+    Ok(stand_in.map_or(Ok(()), |device| symlink(device, root.join(file)))?)
+}
+
+fn imitate_nvidia(root: &Path, minor: usize, stand_in: Option<&str>) -> Result<()> {
+    let text = format!("GPU UUID: \t GPU-{minor}x\nDevice Minor: \t {minor}\n");
+    let description = format!("proc/driver/nvidia/gpus/0000:0{minor}:00.0/information");
+    imitate(root, &description, &text, &format!("dev/nvidia{minor}"), stand_in)
+}
+
+/// An agent that looks for GPUs below this directory.
+async fn with_gpu_root(root: &Path, flags: &[&str]) -> Result<Cluster> {
+    fs::set_permissions(root, fs::Permissions::from_mode(0o777))?;
+    let mut plan = Plan::agents(1, "cpus:4;mem:1024");
+    plan.agents[0]
+        .extend(["--gpu-root", &root.display().to_string()].iter().chain(flags).map(|flag| (*flag).to_owned()));
+    plan.start().await
+}
+
+/// Prints the last digits of the files that it can open, and then the variables.
+fn opening(id: &str, files: &Path, variables: &str, gpus: u64) -> TaskInfo {
+    let files = files.display();
+    let open = format!("for n in 0 1 2; do (true <{files}$n) 2>/dev/null && printf $n; done");
+    with_gpus(shell(id, &format!("echo \"$({open}) {variables}\"; sleep 1000")), gpus)
+}
+
+#[tokio::test]
+async fn processes_can_only_open_their_own_gpus_and_count_them_from_zero() -> Result<()> {
+    e2e::require!(Root, Cgroups);
+    let root = tempfile::tempdir()?;
+    for (minor, device) in STAND_INS.into_iter().enumerate() {
+        imitate_nvidia(root.path(), minor, Some(device))?;
+    }
+    let variables = "$CUDA_VISIBLE_DEVICES $PROFFER_GPU_INDEXES $NVIDIA_VISIBLE_DEVICES";
+    let task = |id: &str, gpus| opening(id, &root.path().join("dev/nvidia"), variables, gpus);
+    let restricted = ["0 0 0 GPU-0x", "12 0,1 1,2 GPU-1x,GPU-2x", "   void"];
+    let open = ["012 0 0 GPU-0x", "012 1,2 1,2 GPU-1x,GPU-2x", "012   void"];
+    for (flag, expected) in
+        [("--isolation=cgroups", restricted), ("--isolation=posix", open), ("--unrestricted-gpus", open)]
+    {
+        let cluster = with_gpu_root(root.path(), &[flag]).await?;
+        let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
+        run(&mut scheduler, vec![task("one", 1), task("two", 2), task("none", 0)]).await?;
+        let lines = printed(&cluster, &scheduler, &["one", "two", "none"]).await?;
+        assert_eq!(["one", "two", "none"].map(|id| lines[id].as_str()), expected, "{flag}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn processes_and_containers_get_their_own_amd_gpus() -> Result<()> {
+    e2e::require!(Root, Cgroups, Docker);
+    image::busybox(&image::engine().await?).await?;
+    let root = tempfile::tempdir()?;
+    for (node, device) in STAND_INS.into_iter().enumerate() {
+        let description = format!("sys/class/kfd/kfd/topology/nodes/{node}/properties");
+        let text = format!("simd_count 304\ndrm_render_minor 13{node}\n");
+        imitate(root.path(), &description, &text, &format!("dev/dri/renderD13{node}"), Some(device))?;
+    }
+    symlink("/dev/null", root.path().join("dev/kfd"))?;
+    let cluster = with_gpu_root(root.path(), &[]).await?;
+    let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
+    let variables = "$ROCR_VISIBLE_DEVICES ${CUDA_VISIBLE_DEVICES-unset}";
+    let task = |id: &str, gpus| opening(id, &root.path().join("dev/dri/renderD13"), variables, gpus);
+    // The files are not in the container's /dev, and its other file systems may forbid opening devices.
+    let listing = shell("", &format!("cd {}/dev; echo $(find . -type c | sort); sleep 1000", root.path().display()));
+    let container = TaskInfo { command: listing.command, ..contained("container", 1) };
+    run(&mut scheduler, vec![container, task("process", 2)]).await?;
+    let lines = printed(&cluster, &scheduler, &["container", "process"]).await?;
+    assert_eq!((lines["container"].as_str(), lines["process"].as_str()), ("./dri/renderD130 ./kfd", "12 0,1 unset"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_custom_executor_opens_gpus_only_once_it_has_a_task_with_one() -> Result<()> {
+    e2e::require!(Root, Cgroups);
+    let root = tempfile::tempdir()?;
+    imitate_nvidia(root.path(), 0, Some(STAND_INS[0]))?;
+    let cluster = with_gpu_root(root.path(), &["--executor-registration-timeout=1h"]).await?;
+    let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
+    let place = root.path().display();
+    let line = format!("while :; do (true <{place}/dev/nvidia0); echo $? >{place}/status; sleep 0.1; done");
+    let executor = ExecutorInfo { id: "own".to_owned(), command: shell("", &line).command, ..ExecutorInfo::default() };
+    for (id, gpus, expected) in [("without", 0, "2\n"), ("with", 1, "0\n")] {
+        let mut launch = launch(vec![with_gpus(shell(id, "unused"), gpus)]);
+        if let Some(operation::Operation::Launch(launch)) = &mut launch.operation {
+            launch.executor = Some(executor.clone());
+        }
+        let offer = scheduler.offer().await?;
+        assert_eq!(scheduler.accept(&offer, vec![launch]).await?[0].rejection, None);
+        let status = || fs::read_to_string(root.path().join("status")).ok().filter(|status| status == expected);
+        e2e::wait::until("the executor has tried its GPU", || async { status() }).await?;
+    }
+    scheduler.kill("without").await?;
+    scheduler.kill("with").await
+}
+
+#[tokio::test]
+async fn gpus_without_device_files_are_a_problem() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    imitate_nvidia(root.path(), 0, None)?;
+    let cluster = with_gpu_root(root.path(), &["--usage-interval=1s"]).await?;
+    e2e::wait::until("status names the missing file", || async {
+        let mut status = tokio::process::Command::new(cluster.binary());
+        status.args(["status", "--master", &cluster.address]).envs(cluster.pass.environment());
+        let printed = String::from_utf8(status.output().await.ok()?.stdout).ok()?;
+        printed.contains("has GPUs without device files").then_some(())
+    })
+    .await
+}
+
+#[tokio::test]
+async fn nvidia_smi_loads_the_driver_after_a_boot() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let (place, card) = (root.path().display(), root.path().join("sys/bus/pci/devices/0000:00:00.0"));
+    imitate_nvidia(&root.path().join("loaded"), 0, Some(STAND_INS[0]))?;
+    fs::create_dir_all(&card)?;
+    fs::write(card.join("vendor"), "0x10de\n")?;
+    fs::write(card.join("class"), "0x030200\n")?;
+    fs::write(root.path().join("nvidia-smi"), format!("#!/bin/sh\nmv {place}/loaded/* {place}\n"))?;
+    fs::set_permissions(root.path().join("nvidia-smi"), fs::Permissions::from_mode(0o755))?;
+    let mut plan = Plan::agents(1, "cpus:4;mem:1024");
+    plan.agents[0].push(format!("--gpu-root={place}"));
+    plan.environment.push(("PATH".to_owned(), format!("{place}:/usr/bin:/bin")));
+    let cluster = plan.start().await?;
+    let offer = Scheduler::subscribe(&cluster.address, "e2e").await?.offer().await?;
+    assert!(offer.resources.iter().any(|resource| resource.name == "gpus"), "{offer:?}");
     Ok(())
 }

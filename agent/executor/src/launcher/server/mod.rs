@@ -181,11 +181,11 @@ impl Server {
         let Some(pool) = &mut self.pool else { return Ok(()) };
         let unmade = |error| format!("cannot create its cgroup: {error}");
         let mut slot = pool.take(&limits).map_err(unmade)?;
-        if slot.nursery.ask(spec).is_err() {
+        if slot.ask(spec).is_err() {
             // It was killed while it had nothing to do, which is not this task's fault.
             pool.give_back(slot, true);
             slot = pool.take_fresh(&limits).map_err(unmade)?;
-            if let Err(error) = slot.nursery.ask(spec) {
+            if let Err(error) = slot.ask(spec) {
                 pool.give_back(slot, true);
                 return Err(format!("cannot start it in its cgroup: {error}"));
             }

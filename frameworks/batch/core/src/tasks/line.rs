@@ -27,11 +27,12 @@ const ONE_MACHINE: &str = r#"export OMPI_MCA_btl="${OMPI_MCA_btl-tcp,self}"
 /// MPICH gives the variables of the first agent to all processes, but each agent has other GPUs. Without these variables, the
 /// processes get those of their own agents; the first agent is then asked like the others.
 const MPICH_WITH_GPUS: &str = r#"export PROFFER_GPU_DEVICES="$CUDA_VISIBLE_DEVICES"
+export PROFFER_NVIDIA_DEVICES="$NVIDIA_VISIBLE_DEVICES" PROFFER_ROCR_DEVICES="$ROCR_VISIBLE_DEVICES"
 programs="$PROFFER_SANDBOX/mpi-programs"
 mkdir -p "$programs" || exit
 for name in mpirun mpiexec mpirun.mpich mpiexec.mpich mpiexec.hydra; do
   program=$(command -v "$name") && "$program" --version 2>/dev/null | grep -q HYDRA || continue
-  printf '#!/bin/sh\nunset CUDA_VISIBLE_DEVICES NVIDIA_VISIBLE_DEVICES\nexport HYDRA_LAUNCHER_AUTOFORK=0\nexec "%s" "$@"\n' \
+  printf '#!/bin/sh\nunset CUDA_VISIBLE_DEVICES NVIDIA_VISIBLE_DEVICES ROCR_VISIBLE_DEVICES\nexport HYDRA_LAUNCHER_AUTOFORK=0\nexec "%s" "$@"\n' \
     "$program" >"$programs/$name" && chmod 700 "$programs/$name" || exit
 done
 export PATH="$programs:$PATH"

@@ -10,7 +10,7 @@ use std::{
 };
 
 /// Variables of the supervisor that differ from agent to agent.
-const LOCAL: [&str; 17] = [
+const LOCAL: [&str; 19] = [
     "CUDA_DEVICE_ORDER",
     "CUDA_VISIBLE_DEVICES",
     "MESOS_SANDBOX",
@@ -21,12 +21,14 @@ const LOCAL: [&str; 17] = [
     "PROFFER_CPUS",
     "PROFFER_DISK",
     "PROFFER_GPUS",
+    gpus::INDEXES,
     "PROFFER_HOSTNAME",
     "PROFFER_MEM",
     "PROFFER_PROGRAM",
     "PROFFER_SANDBOX",
     "PROFFER_TASK_ID",
     "PROFFER_TASK_TOKEN",
+    "ROCR_VISIBLE_DEVICES",
     "SLURM_CPUS_ON_NODE",
 ];
 
@@ -105,7 +107,11 @@ impl Site {
     }
 
     fn gpus(&self) -> Vec<&str> {
-        self.variable(gpus::VARIABLES[0]).split_terminator(',').collect()
+        self.list(if self.own.contains_key(gpus::INDEXES) { gpus::INDEXES } else { gpus::VARIABLES[0] })
+    }
+
+    fn list(&self, name: &str) -> Vec<&str> {
+        self.variable(name).split_terminator(',').collect()
     }
 
     /// The environment of the job's script.
@@ -144,6 +150,10 @@ impl Site {
     pub(super) fn localised(&self, foreign: Variables) -> io::Result<Variables> {
         let mut variables = self.defaults.clone();
         variables.extend(foreign);
+        if self.own.contains_key(gpus::INDEXES) {
+            // The list for another maker's GPUs would hide those of this agent.
+            variables.retain(|name, _| !gpus::VARIABLES.contains(&name.as_str()));
+        }
         variables.extend(self.overrides.clone());
         if variables.get("TMPDIR").is_none_or(|path| std::fs::create_dir_all(path).is_err()) {
             variables.insert("TMPDIR".to_owned(), "/tmp".to_owned());
@@ -161,10 +171,43 @@ impl Site {
         variables.extend(gpus::own(variables, |name| self.own.get(name).cloned()));
         let all = self.gpus();
         let Some(positions) = positions.filter(|_| !all.is_empty()) else { return };
-        let chosen: Vec<&str> = positions.iter().map(|position| all[*position as usize % all.len()]).collect();
-        variables.insert("SLURM_GPUS_ON_NODE".to_owned(), chosen.len().to_string());
-        for name in gpus::VARIABLES.into_iter().chain(["SLURM_STEP_GPUS"]) {
-            variables.insert(name.to_owned(), chosen.join(","));
+        let chosen = |all: &[&str]| {
+            positions.iter().map(|position| all[*position as usize % all.len()]).collect::<Vec<_>>().join(",")
+        };
+        variables.insert("SLURM_GPUS_ON_NODE".to_owned(), positions.len().to_string());
+        variables.insert("SLURM_STEP_GPUS".to_owned(), chosen(&all));
+        for name in gpus::VARIABLES {
+            let own = self.list(name);
+            if own.len() == all.len() && own != ["void"] {
+                variables.insert(name.to_owned(), chosen(&own));
+            }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The variables of a task that gets the second of its job's GPUs.
+    fn second_of(own: &[(&str, &str)]) -> String {
+        let site = Site::bare(own.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect());
+        let mut variables = Variables::new();
+        site.choose_gpus(&mut variables, Some(&[1]));
+        variables.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn each_variable_names_the_gpus_of_a_step_in_its_own_way() {
+        let [cuda, nvidia, rocm] = gpus::VARIABLES;
+        let of_slurm = "SLURM_GPUS_ON_NODE=1 SLURM_STEP_GPUS=5";
+        assert_eq!(
+            second_of(&[(gpus::INDEXES, "4,5"), (cuda, "0,1"), (nvidia, "GPU-a,GPU-b")]),
+            format!("{cuda}=1 {nvidia}=GPU-b {of_slurm}")
+        );
+        assert_eq!(
+            second_of(&[(gpus::INDEXES, "4,5"), (rocm, "0,1"), (nvidia, "void")]),
+            format!("{rocm}=1 {of_slurm}")
+        );
     }
 }

@@ -1,0 +1,1 @@
+cgroup_versions=(2 1)
