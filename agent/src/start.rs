@@ -52,6 +52,10 @@ use tracing::{info, warn};
 /// Events that may wait for the driver. Whoever brings more waits: links and executors are read no faster than that.
 const EVENTS_MAX: usize = 4096;
 
+/// The limit of open files, as in the packaged unit. Executors need a few for each task. Tasks inherit it, and some programs
+/// are slow with a much higher one.
+const OPEN_FILES: u64 = 131_072;
+
 /// How long tasks and executors get to end when the agent is to stop them too, beyond their grace.
 const END_ALL_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -150,6 +154,7 @@ pub struct Running {
 /// It cannot start, or an operator has given it up.
 pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), AgentError> {
     agent_executor::umask::set_usual();
+    kit::limits::raise_open_files_to(OPEN_FILES);
     let Some(prepared) = shutdown.run_until_cancelled(prepare(&options)).await else { return Ok(()) };
     let (directory, joining) = prepared?;
     let running = begin(options, directory, joining).await?;
@@ -184,6 +189,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let (listener, address) = kit::listen::tcp(options.listen, options.insecure || joining.is_member()).await?;
     let scope = Scope::hold().await;
     let isolation = Isolation::detect(options.isolation.into()).map_err(AgentError::Isolation)?;
+    Scope::warn_about_restarts(isolation.hierarchy());
     let gpus = Gpus::find(&options, &isolation, &layout)?;
     let config = config(&options, &isolation, &gpus, address, layout.root())?;
     let claim = claim_cores(&options, &config.info)?;

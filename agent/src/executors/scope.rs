@@ -4,7 +4,10 @@
 //! is no place for tasks either, because systemd kills all of it at a restart. So an agent that runs as root asks systemd for
 //! a delegated scope, which all agents of the machine share. systemd removes the scope after its last process.
 
-use agent_executor::isolation::{CGROUPS, OTHERS, SCOPE, SLICE, scope_in};
+use agent_executor::{
+    isolation::{CGROUPS, Hierarchy, OTHERS, SCOPE, SLICE, scope_in},
+    trees::Tree,
+};
 use nix::unistd::Uid;
 use std::{fs, io, path::Path, process::Stdio, time::Duration};
 use tokio::{
@@ -49,6 +52,21 @@ impl Scope {
         }
         warn!(%error, "systemd did not provide {SCOPE}, so tasks get control groups that systemd does not manage");
         None
+    }
+
+    /// Warns if the tasks are below the cgroup in which systemd starts the agent. The kernel puts no process into a cgroup
+    /// whose children have controllers.
+    pub(crate) fn warn_about_restarts(hierarchy: Option<&Hierarchy>) {
+        let Some(Hierarchy::V2 { root, .. }) = hierarchy else { return };
+        let own = Tree::all().iter().find(|tree| tree.is_unified()).map(|tree| tree.mount().join(tree.own()));
+        if own.is_some_and(|own| {
+            root.parent() == Some(own.as_path()) && own.extension().is_some_and(|kind| kind == "service")
+        }) {
+            warn!(
+                "tasks are in the agent's own unit. With KillMode=process, systemd cannot restart it while a task runs \
+                 (219/CGROUP). Set DelegateSubgroup=agent, or before systemd 254 use the two units in docs/agents.md"
+            );
+        }
     }
 }
 

@@ -26,6 +26,9 @@ pub const SCOPE: &str = "proffer-tasks.scope";
 /// The slice of that unit.
 pub const SLICE: &str = "system.slice";
 
+/// The slice of an agent that is not root, and the unit in it that the manual delegates to the agent's user.
+const USER_UNIT: (&str, &str) = ("proffer.slice", "proffer-tasks.service");
+
 /// The directory below each root in which Proffer's cgroups lie.
 const HOME: &str = "proffer";
 
@@ -194,10 +197,14 @@ impl Hierarchy {
     }
 }
 
-/// The directory of systemd's scope for tasks in the tree at `root`, if the scope exists.
+/// The directory of systemd's unit for tasks in the tree at `root`, if that unit exists.
 #[must_use]
 pub fn scope_in(root: &Path) -> Option<PathBuf> {
-    Some(root.join(SLICE).join(SCOPE)).filter(|scope| scope.is_dir())
+    let (slice, unit) = USER_UNIT;
+    // Only root can move processes there from outside the slice.
+    let is_in_slice = Tree::all().iter().any(|tree| tree.is_unified() && tree.own().starts_with(slice));
+    let of_user = (is_in_slice && !nix::unistd::geteuid().is_root()).then(|| root.join(slice).join(unit));
+    Some(of_user.unwrap_or_else(|| root.join(SLICE).join(SCOPE))).filter(|scope| scope.is_dir())
 }
 
 /// Makes the home of Proffer's cgroups in `place`, and tries the permission with a cgroup in it.
