@@ -28,6 +28,7 @@ registry=(
 )
 traffic=(
     "haproxy:/usr/sbin/haproxy"
+    "iproute2:/bin/ss"
     "openssl:/usr/bin/openssl"
 )
 database=(

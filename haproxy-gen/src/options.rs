@@ -113,7 +113,8 @@ struct ServiceOptions {
 /// How HAProxy serves them.
 #[derive(Debug, Clone, Args)]
 struct TrafficOptions {
-    /// Address at which HAProxy listens, unless a label names another one; * for all addresses.
+    /// Address at which HAProxy listens, unless a label names another one; * for all addresses, and 0.0.0.0 for
+    /// those of IPv4.
     #[arg(long, env = "PROFFER_HAPROXY_BIND", default_value = "*", value_name = "ADDRESS", value_parser = bind)]
     bind: BindAddress,
     /// HTTP port for virtual hosts; 0 for none.
@@ -135,7 +136,7 @@ struct TrafficOptions {
     /// Directory with templates that replace the built-in ones of the same names.
     #[arg(long, env = "PROFFER_HAPROXY_TEMPLATES", value_name = "DIRECTORY")]
     templates: Option<PathBuf>,
-    /// Syslog server for HAProxy's logs, such as "127.0.0.1:514 local0".
+    /// Syslog server for HAProxy's messages and its access log, such as "127.0.0.1:514 local0".
     #[arg(long, value_name = "ADDRESS")]
     syslog: Option<String>,
     /// Maximum number of connections. Default: derived from the limit of open files.
@@ -211,6 +212,19 @@ impl Options {
         }
     }
 
+    /// Whether `*` can include IPv6. If HAProxy cannot get one of its ports, it serves nothing at all.
+    fn can_use_ipv6(&self) -> bool {
+        let (traffic, is_taken) = (&self.traffic, kit::listen::is_taken);
+        let ports = [traffic.http_port, traffic.https_port, traffic.appid_port].into_iter().filter_map(chosen);
+        let taken = ports.filter(|_| traffic.bind == BindAddress::Any).find(|port| {
+            is_taken((Ipv6Addr::UNSPECIFIED, *port).into()) && !is_taken((Ipv4Addr::UNSPECIFIED, *port).into())
+        });
+        if let Some(port) = taken {
+            tracing::warn!("HAProxy listens only on IPv4, because another program has port {port} for IPv6");
+        }
+        taken.is_none() && kit::listen::is_here(Ipv6Addr::UNSPECIFIED.into())
+    }
+
     /// What the templates are told. `directory` is where HAProxy's files are.
     pub(crate) fn params(&self, own: SocketAddr, directory: &str, runtime_socket: &str) -> Params {
         let traffic = &self.traffic;
@@ -223,6 +237,7 @@ impl Options {
         let seconds = traffic.hard_stop_after.and_then(|limit| u32::try_from(limit.as_secs()).ok()).unwrap_or(u32::MAX);
         Params {
             address: traffic.bind.to_string(),
+            ipv6: self.can_use_ipv6(),
             http_port: chosen(traffic.http_port),
             https_port: chosen(traffic.https_port),
             appid_port: chosen(traffic.appid_port),

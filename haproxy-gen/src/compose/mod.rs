@@ -25,7 +25,7 @@ use haproxy_gen_core::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{Ipv4Addr, SocketAddr},
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 use templates::Templates;
 
@@ -218,9 +218,9 @@ fn likeness(app: &App, files: Digest) -> Digest {
 }
 
 fn is_taken(address: BindAddress, port: u16) -> bool {
-    let address = match address {
-        BindAddress::Any => Ipv4Addr::UNSPECIFIED.into(),
-        BindAddress::One(address) => address,
-    };
-    kit::listen::is_taken(SocketAddr::new(address, port))
+    let is_taken = |address| kit::listen::is_taken(SocketAddr::new(address, port));
+    match address {
+        BindAddress::Any => is_taken(Ipv4Addr::UNSPECIFIED.into()) || is_taken(Ipv6Addr::UNSPECIFIED.into()),
+        BindAddress::One(address) => is_taken(address),
+    }
 }

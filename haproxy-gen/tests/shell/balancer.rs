@@ -31,9 +31,10 @@ pub(crate) fn options(haproxy: &Path, directory: &Path, source: &str, http: u16,
     let (dir, http) = (directory.display().to_string(), http.to_string());
     let haproxy = ["--haproxy", haproxy.to_str().expect("a plain path")];
     let own = ["x", "--dir", &dir, "--marathon", source, "--listen", "127.0.0.1:0", "--stats", "127.0.0.1:0"];
-    let ports = ["--bind", "127.0.0.1", "--http-port", &http, "--appid-port", "0"];
+    let ports = ["--http-port", &http, "--appid-port", "0"];
+    let bind: &[&str] = if flags.contains(&"--bind") { &[] } else { &["--bind", "127.0.0.1"] };
     let https: &[&str] = if flags.contains(&"--https-port") { &[] } else { &["--https-port", "0"] };
-    Arguments::parse_from(own.iter().chain(&ports).chain(https).chain(&haproxy).chain(flags)).options
+    Arguments::parse_from(own.iter().chain(&ports).chain(bind).chain(https).chain(&haproxy).chain(flags)).options
 }
 
 /// A haproxy-gen. It has to be ended with [`Balancer::stop`].

@@ -3,6 +3,7 @@
 mod api;
 mod balancer;
 mod certificates;
+mod listeners;
 mod name_server;
 mod names;
 mod outages;

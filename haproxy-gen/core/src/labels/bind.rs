@@ -12,7 +12,7 @@ use std::{
 /// The address a service listens at.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum BindAddress {
-    /// All of them.
+    /// All of them, of both families.
     #[default]
     Any,
     /// One.
@@ -46,7 +46,7 @@ impl BindAddress {
 
 impl From<IpAddr> for BindAddress {
     fn from(address: IpAddr) -> Self {
-        if address.is_unspecified() && address.is_ipv4() { Self::Any } else { Self::One(address) }
+        Self::One(address)
     }
 }
 

@@ -160,7 +160,7 @@ fn choices() {
     for bad in ["start", "ftp://x.org/", "https://*.x.org/", "https:///a", "https://x.org/%[src]"] {
         refused("HTTP_BACKEND_REDIR", bad);
     }
-    assert_eq!(port("BIND_ADDR", "0.0.0.0").bind_address, Some(BindAddress::Any));
+    assert_eq!(port("BIND_ADDR", "0.0.0.0").bind_address, Some(BindAddress::One([0, 0, 0, 0].into())));
     assert_eq!(port("BIND_ADDR", "::1").bind_address.unwrap().to_string(), "::1");
     assert_eq!(port("BIND_ADDR", "ipv6@[::1]").bind_address.unwrap().to_string(), "::1");
     assert_eq!(port("BIND_ADDR", "localhost").bind_address.unwrap().to_string(), "127.0.0.1");

@@ -7,6 +7,8 @@ use serde::Serialize;
 pub struct Params {
     /// The address that the load balancer's own frontends listen at.
     pub address: String,
+    /// Whether the machine has IPv6. HAProxy's own `*` stands only for IPv4.
+    pub ipv6: bool,
     /// The port of virtual hosts; none for no such frontend.
     pub http_port: Option<u16>,
     /// The port of virtual hosts over TLS. The frontend is only there when there is a certificate for it.
@@ -61,6 +63,7 @@ impl Default for Params {
     fn default() -> Self {
         Self {
             address: "*".to_owned(),
+            ipv6: false,
             http_port: Some(80),
             https_port: Some(443),
             appid_port: Some(9091),
