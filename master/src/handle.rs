@@ -133,7 +133,12 @@ impl Handle {
         let call = CallId(self.next());
         let (answer, reply) = oneshot::channel();
         let input = Input::Operate { call, principal, body };
-        self.ask(Message::Operate { call, answer, input }, reply).await
+        match self.ask(Message::Operate { call, answer, input }, reply).await? {
+            OperatorReply::Recovering => Err(Status::unavailable(
+                "the task is not known, but some agents have not returned to the new leader yet; try again",
+            )),
+            reply => Ok(reply),
+        }
     }
 
     async fn ask<T>(&self, message: Message, reply: oneshot::Receiver<Result<T, Refusal>>) -> Result<T, Status> {

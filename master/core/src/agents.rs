@@ -276,6 +276,11 @@ impl Agents {
         self.by_id.get_mut(id)
     }
 
+    /// Whether some agent of the registry still has time to return to this master.
+    pub(crate) fn are_awaited(&self) -> bool {
+        self.unheard.iter().filter_map(|id| self.get(id)).any(|agent| agent.standing == AgentStanding::Recovered)
+    }
+
     /// Whether tasks may run on some agent that this master does not know of.
     pub(crate) fn may_hold_unknown_tasks(&self) -> bool {
         !self.unheard.is_empty()

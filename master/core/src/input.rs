@@ -201,6 +201,8 @@ pub enum OperatorReply {
         /// On which link; none: the agent is not connected.
         link: Option<LinkId>,
     },
+    /// Of `KillTask` and `LocateTask`: the task is not known, but an agent that is yet to return may have it.
+    Recovering,
     /// Of the rest.
     Done,
 }

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 impl Master {
     pub(crate) fn on_operate(&mut self, call: CallId, principal: &Principal, body: OperatorCall) {
+        let is_about_task = matches!(body, OperatorCall::KillTask { .. } | OperatorCall::LocateTask { .. });
         let reply = match body {
             OperatorCall::ExplainFramework(id) => self.explain_framework(&id).map(OperatorReply::Explanation),
             OperatorCall::ExplainTask { framework, task } => {
@@ -87,6 +88,12 @@ impl Master {
                 let found = self.find_task(framework.clone(), task).and_then(|key| self.locate(&key));
                 found.or_else(|refusal| self.locate_as_told(framework, agent).ok_or(refusal))
             }
+        };
+        let reply = match reply {
+            Err(Refusal::NotFound(_)) if is_about_task && (self.agents.are_awaited() || self.expects_lost_agents()) => {
+                Ok(OperatorReply::Recovering)
+            }
+            reply => reply,
         };
         self.out.operator_reply(self.last_removal, call, reply);
     }

@@ -1,6 +1,7 @@
 //! Files of sandboxes and sessions in tasks: a caller's stream and the stream that an agent opens for it, joined.
 
 use super::authorise::{Action, authorise, forbidden};
+use super::shares::{Share, Shares};
 use crate::{driver::Message, events::Events, handle::Handle};
 use futures::{Stream, StreamExt, stream, stream::BoxStream};
 use kit::gate::Caller;
@@ -34,6 +35,7 @@ const ASKED_MAX: usize = 1024;
 pub(crate) struct Transfers {
     asked: Mutex<BTreeMap<String, Asked>>,
     history: OnceLock<Weak<Events>>,
+    shares: Shares,
 }
 
 /// A stream that somebody waits for.
@@ -100,17 +102,20 @@ impl Transfers {
             Box::pin(history.may_read_files(&caller, &place.key)).await.map_err(forbidden)?;
         }
         request.framework_id = place.key.framework.to_string();
+        let share = self.shares.take(&place.agent, &caller, false)?;
         let answer = self.open(handle, &place, FileRequest::try_from(request)?, None).await?;
-        Ok(answer.pick(place.agent, |data| if let Data::Chunk(chunk) = data { Some(chunk) } else { None }))
+        Ok(answer.pick(place.agent, share, |data| if let Data::Chunk(chunk) = data { Some(chunk) } else { None }))
     }
 
     /// Has the task's agent open a stream for a session, which must be authorised, and passes on what both sides send.
     pub(super) async fn session(
         &self,
         handle: &Handle,
+        caller: &Caller,
         place: &Place,
         inputs: ToAgent,
     ) -> Result<BoxStream<'static, Result<v1::ExecOutput, Status>>, Status> {
+        let share = self.shares.take(&place.agent, caller, true)?;
         // An agent that knows no sessions answers this harmless request, so the caller does not wait for a timeout.
         let (key, path) = (place.key.clone(), String::new());
         let request = FileRequest { key, path, action: FileAction::List, offset: 0, length: None, whole: false };
@@ -119,7 +124,7 @@ impl Transfers {
             let why = format!("agent {agent} is too old for exec and cp; upgrade it (its tasks keep running)");
             return Err(Status::failed_precondition(why));
         }
-        Ok(answer.pick(agent, |data| if let Data::Output(output) = data { Some(output) } else { None }))
+        Ok(answer.pick(agent, share, |data| if let Data::Output(output) = data { Some(output) } else { None }))
     }
 
     async fn open(
@@ -208,12 +213,13 @@ impl Answer {
     fn pick<T: Send + 'static>(
         self,
         agent: AgentId,
+        share: Share,
         kind: fn(Data) -> Option<T>,
     ) -> BoxStream<'static, Result<T, Status>> {
         let Self { data, wanted, .. } = self;
         let picked = data.filter_map(move |message| {
             // Held by the stream: when the caller goes away it is dropped, and the agent's stream ends.
-            let _held = &wanted;
+            let _held = (&wanted, &share);
             std::future::ready(match message.map(|message| message.data) {
                 Ok(Some(Data::Error(error))) if error.not_found => Some(Err(Status::not_found(error.message))),
                 Ok(Some(Data::Error(error))) => Some(Err(Status::failed_precondition(error.message))),

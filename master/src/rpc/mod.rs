@@ -14,6 +14,7 @@ mod records;
 pub(crate) mod refused;
 mod rehearsal;
 mod scheduler;
+mod shares;
 mod status;
 mod terminal;
 mod usage;

@@ -83,7 +83,7 @@ impl Terminals {
         let rest = rest.map(|input| v1::MasterData { input: Some(input), only_user: None });
         // The session ends with the caller's interest in its output, not with its input.
         let inputs = stream::iter([v1::MasterData { input: first, only_user }]).chain(rest).chain(stream::pending());
-        self.transfers.session(&self.handle, &place, inputs.boxed()).await
+        self.transfers.session(&self.handle, &caller, &place, inputs.boxed()).await
     }
 }
 

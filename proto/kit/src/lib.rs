@@ -6,6 +6,7 @@
 pub mod advertise;
 pub mod api_address;
 mod authority;
+mod calls;
 pub mod channel;
 pub mod configuration;
 pub mod credentials;

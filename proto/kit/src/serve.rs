@@ -2,6 +2,7 @@
 
 use crate::{
     authority::Renamed,
+    calls::{HTTP2_STREAMS_MAX, Limited},
     gate::{self, Caller},
     guard::{self, ArrivedAt, Guard},
     listen::{Connection, Listener},
@@ -126,8 +127,9 @@ where
         .timer(TokioTimer::new())
         .keep_alive_interval(KEEPALIVE_INTERVAL)
         .keep_alive_timeout(KEEPALIVE_TIMEOUT)
+        .max_concurrent_streams(HTTP2_STREAMS_MAX)
         .adaptive_window(false);
-    let service = TowerToHyperService::new(MapRequest::new(router, move |mut request: Request<_>| {
+    let service = TowerToHyperService::new(MapRequest::new(Limited::new(router), move |mut request: Request<_>| {
         let extensions = request.extensions_mut();
         if let Ends::Tcp(peer, arrived_at) | Ends::Tls(peer, arrived_at, _) = ends {
             extensions.insert(peer);

@@ -245,6 +245,7 @@ pub fn operator_reply(result: &Result<OperatorReply, Refusal>) -> impl Display {
         Ok(OperatorReply::Explanation(explanation)) => f.write_str(&explanation.summary),
         Ok(OperatorReply::Killed(framework)) => write!(f, "killed a task of {framework}"),
         Ok(OperatorReply::Located { framework, agent, .. }) => write!(f, "a task of {framework} on {agent}"),
+        Ok(OperatorReply::Recovering) => f.write_str("not known while agents return"),
         Ok(OperatorReply::Done) => f.write_str("done"),
         Err(refusal) => write!(f, "refused: {refusal}"),
     })

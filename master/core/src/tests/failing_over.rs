@@ -35,6 +35,21 @@ fn a_restarted_master_knows_its_agents_and_frameworks() {
 }
 
 #[test]
+fn no_task_is_called_unknown_until_the_agents_are_back() {
+    let mut world = World::new();
+    let (scheduler, agent) = (world.scheduler("f", &["*"]), world.agent("cpus:4"));
+    let key = world.run(&scheduler, "t", "cpus:1");
+    world.fail_over();
+    let locate = |id: &str| OperatorCall::LocateTask { framework: None, task: task_id(id), agent: None };
+    let kill = OperatorCall::KillTask { framework: None, task: task_id("t"), policy: Default::default() };
+    assert_eq!([locate("t"), kill].map(|call| world.operate(call)), [const { Ok(OperatorReply::Recovering) }; 2]);
+    let held = world.held(&key, "cpus:1", TaskState::Running, &[1]);
+    world.register(Some(&agent.id), "cpus:4", vec![held]);
+    assert!(matches!(world.operate(locate("t")), Ok(OperatorReply::Located { .. })));
+    assert!(matches!(world.operate(locate("other")), Err(Refusal::NotFound(_))));
+}
+
+#[test]
 fn people_still_find_tasks_that_were_over_before_this_master_led() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
