@@ -34,6 +34,7 @@ impl Joining {
             masters: Some(options.masters.clone()),
             listen: options.listen,
             advertise: options.hostname.as_deref(),
+            framework: None,
             guard: &options.guard,
             is_insecure: options.insecure,
         })?;
@@ -125,6 +126,7 @@ mod tests {
                 masters: None,
                 listen: ([127, 0, 0, 1], 0).into(),
                 advertise: None,
+                framework: None,
                 guard: &GuardOptions::default(),
                 is_insecure,
             });

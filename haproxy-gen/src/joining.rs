@@ -53,6 +53,7 @@ impl Applicant<'_> {
             masters,
             listen: self.listen,
             advertise: None,
+            framework: None,
             guard: self.guard,
             is_insecure: self.is_insecure,
         };

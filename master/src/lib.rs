@@ -165,6 +165,7 @@ async fn join(options: &Options, address: &str) -> Result<Member, membership::Er
         masters: options.zk.clone().map(Masters::Elected),
         listen: options.listen,
         advertise: Some(address),
+        framework: None,
         guard: &options.guard,
         is_insecure: options.insecure,
     })?;

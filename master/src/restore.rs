@@ -163,6 +163,7 @@ fn open(directory: &Path) -> Result<Member, membership::Error> {
         masters: None,
         listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
         advertise: None,
+        framework: None,
         guard: &GuardOptions::default(),
         is_insecure: false,
     })

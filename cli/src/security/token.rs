@@ -184,7 +184,7 @@ impl Listed for v1::MachineRecord {
     fn cells(&self) -> Vec<String> {
         let state =
             if self.revoked.is_empty() { expiry(Some(self.expires_ms)) } else { format!("revoked: {}", self.revoked) };
-        let hosts = self.hosts.iter().map(String::as_str).filter(|host| !kit::credentials::is_loopback(host));
+        let hosts = self.hosts.iter().map(String::as_str).filter(|host| !membership::is_shared_host(host));
         vec![self.principal.clone(), self.token_id.clone(), state, hosts.collect::<Vec<_>>().join(",")]
     }
 

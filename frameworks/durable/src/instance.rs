@@ -175,6 +175,7 @@ fn setup<D: Defaults>(options: &Options<D>) -> Setup<'_> {
         masters: options.master.parse().ok(),
         listen: options.listen,
         advertise: options.advertise.as_deref(),
+        framework: Some(&options.framework_name),
         guard: &options.guard,
         is_insecure: options.insecure,
     }

@@ -21,6 +21,7 @@ mod verifier;
 pub mod wire;
 
 pub use events::RESTORED;
+pub use hosts::is_shared_host;
 pub use member::{Member, Setup};
 pub use options::Options;
 pub use stored::{DIRECTORY, credential_in};

@@ -47,6 +47,8 @@ pub struct Setup<'a> {
     pub listen: SocketAddr,
     /// The address or host name under which others find it, if the operator has named one.
     pub advertise: Option<&'a str>,
+    /// The name of the framework that it runs, if any.
+    pub framework: Option<&'a str>,
     /// Further names of it.
     pub guard: &'a GuardOptions,
     /// Whether callers without a credential may do everything.

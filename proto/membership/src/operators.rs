@@ -31,6 +31,7 @@ impl Given {
         let wrong = |why: String| error("--certificate", path, why);
         let mut chain = certificate::read(&text("--certificate", path)?).map_err(|why| wrong(why.to_string()))?;
         let details = certificate::details(&chain[0]).ok_or_else(|| wrong("it is damaged".to_owned()))?;
+        certificate::check_supported(&chain[0]).map_err(|why| wrong(why.to_string()))?;
         let mut fingerprints = Vec::new();
         if let Some(ca) = &options.ca {
             let roots = certificate::read(&text("--ca", ca)?).map_err(|why| error("--ca", ca, why))?;

@@ -2,12 +2,12 @@
 
 use super::PROVIDER;
 use access::{Kind, token::FINGERPRINT_DIGITS};
+use external_tls::{SUPPORTED_KEYS, pem::tidy};
 use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
-    server::ParsedCertificate,
     sign::CertifiedKey,
 };
-use x509_parser::{prelude::FromDer, time::ASN1Time};
+use x509_parser::{prelude::FromDer, public_key::PublicKey, time::ASN1Time, x509::X509Version};
 
 /// What a certificate says its holder is: the organisational unit (OU) of its subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +75,16 @@ pub enum Unusable {
     /// There is no key.
     #[error("it has no complete, unencrypted private key in PEM format")]
     NoKey,
-    /// The key is of another certificate, or of an unknown sort.
+    /// The key is of an unknown sort or size.
+    #[error("its key is not supported; use {SUPPORTED_KEYS}")]
+    UnsupportedKey,
+    /// The certificate has no extensions.
+    #[error(
+        "it has X.509 version 1, but version 3 is needed; issue it with an extension, for example with `openssl req \
+         -x509 -CA FILE -CAkey FILE -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:HOST`"
+    )]
+    OldVersion,
+    /// The key is of another certificate.
     #[error("the key cannot be used with the certificate: {0}")]
     WrongKey(String),
 }
@@ -99,10 +108,31 @@ pub(super) fn is_authority(certificate: &CertificateDer<'_>) -> bool {
     x509_parser::certificate::X509Certificate::from_der(certificate).is_ok_and(|(_, parsed)| parsed.is_ca())
 }
 
+/// Checks that a server's certificate has a version and a key that TLS can use here.
+///
+/// # Errors
+/// Which of them it lacks.
+pub fn check_supported(certificate: &CertificateDer<'_>) -> Result<(), Unusable> {
+    let (_, parsed) =
+        x509_parser::certificate::X509Certificate::from_der(certificate).map_err(|_| Unusable::Damaged)?;
+    if parsed.version() != X509Version::V3 {
+        return Err(Unusable::OldVersion);
+    }
+    let key = parsed.public_key();
+    let is_supported = match key.parsed() {
+        Ok(PublicKey::RSA(key)) => (2048..=4096).contains(&key.key_size()),
+        Ok(PublicKey::EC(key)) => [256, 384].contains(&key.key_size()),
+        _ => key.algorithm.algorithm == x509_parser::oid_registry::OID_SIG_ED25519,
+    };
+    if is_supported { Ok(()) } else { Err(Unusable::UnsupportedKey) }
+}
+
 /// The fingerprint of a certificate's public key. None: the certificate is damaged.
 #[must_use]
 pub fn fingerprint(certificate: &CertificateDer<'_>) -> Option<String> {
-    let mut hash = crate::secrets::hash(ParsedCertificate::try_from(certificate).ok()?.subject_public_key_info());
+    // This parser also reads version 1, which a CA may have.
+    let (_, parsed) = x509_parser::certificate::X509Certificate::from_der(certificate).ok()?;
+    let mut hash = crate::secrets::hash(parsed.public_key().raw);
     hash.truncate(FINGERPRINT_DIGITS);
     Some(hash)
 }
@@ -126,15 +156,10 @@ pub fn read(text: &str) -> Result<Vec<CertificateDer<'static>>, Unusable> {
 /// The text has no key, or that of another certificate.
 pub fn with_key(chain: Vec<CertificateDer<'static>>, text: &str) -> Result<CertifiedKey, Unusable> {
     let key = PrivateKeyDer::from_pem_slice(tidy(text).as_bytes()).map_err(|_| Unusable::NoKey)?;
-    CertifiedKey::from_der(chain, key, &PROVIDER).map_err(|error| match error {
+    let signer = PROVIDER.key_provider.load_private_key(key).map_err(|_| Unusable::UnsupportedKey)?;
+    let certified = CertifiedKey::new(chain, signer);
+    certified.keys_match().map(|()| certified).map_err(|error| match error {
         rustls::Error::InconsistentKeys(_) => Unusable::WrongKey("it belongs to another certificate".to_owned()),
         error => Unusable::WrongKey(error.to_string()),
     })
-}
-
-/// Editors add byte order marks, indentation and other line endings.
-fn tidy(text: &str) -> String {
-    let lines =
-        text.split(['\r', '\n']).map(|line| line.trim_matches(|one: char| one.is_whitespace() || one == '\u{feff}'));
-    lines.filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
 }

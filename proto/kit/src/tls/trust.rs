@@ -28,6 +28,12 @@ pub enum Flaw {
     /// It is that of an authority, which cannot identify a server.
     #[error("is itself a CA; create one with basicConstraints=CA:FALSE")]
     Authority,
+    /// An authority in its chain has an unsupported key, or has signed with an unsupported hash.
+    #[error(
+        "has a signature that cannot be checked; a CA's key must be {}, and it must sign with SHA-256 or SHA-384",
+        external_tls::SUPPORTED_KEYS
+    )]
+    Signature,
     /// Its chain does not hold.
     #[error("is not valid: {0}")]
     Invalid(String),
@@ -96,6 +102,10 @@ impl Signed {
                 Ok(()) => return Ok(Self { details, authority }),
                 Err(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {}
                 Err(_) if is_authority(own) => flaw = Flaw::Authority,
+                Err(rustls::Error::InvalidCertificate(
+                    CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+                    | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
+                )) => flaw = Flaw::Signature,
                 Err(error) => flaw = Flaw::Invalid(error.to_string()),
             }
         }

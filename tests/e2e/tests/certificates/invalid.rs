@@ -69,3 +69,37 @@ async fn a_clock_that_is_off_by_a_day_is_named() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn unsupported_keys_and_versions_are_named() -> Result<()> {
+    let site = Site::new()?;
+    let script = r#"
+        new() { name=$1; curve=$2; shift 2
+            openssl req -newkey ec -pkeyopt ec_paramgen_curve:$curve -nodes -subj /CN=$name -keyout $name.key "$@"; }
+        new large P-521 -x509 -out large.pem
+        new signed P-256 -x509 -out signed.pem -CA large.pem -CAkey large.key -addext basicConstraints=CA:FALSE
+        openssl req -x509 -newkey rsa:1024 -nodes -subj /CN=small -keyout small.key -out small.pem"#;
+    assert!(std::process::Command::new("sh").args(["-ec", script]).current_dir(site.home()).output()?.status.success());
+    std::fs::write(site.home().join("old.pem"), VERSION_1)?;
+    for (flags, expected) in [
+        ("--certificate large.pem --key large.key", "large.pem: its key is not supported; use ECDSA with P-256"),
+        ("--certificate small.pem --key small.key", "RSA with 2048"),
+        ("--certificate old.pem --key signed.key", "old.pem: it has X.509 version 1"),
+        ("--certificate signed.pem --key signed.key --ca large.pem", "a CA's key must be ECDSA with P-256"),
+    ] {
+        let said = last_words(&site, "agent", flags).await?;
+        assert!(said.contains(expected), "{said}");
+    }
+    Ok(())
+}
+
+/// Newer versions of OpenSSL create such a certificate only on request.
+const VERSION_1: &str = "-----BEGIN CERTIFICATE-----
+MIIBGDCBvwIUV8WSDC6HjfNC9/de3qpHp+A7774wCgYIKoZIzj0EAwIwDjEMMAoG
+A1UEAwwDb2xkMCAXDTI2MTIyNjE1MTA0MVoYDzIxMjYxMjAyMTUxMDQxWjAOMQww
+CgYDVQQDDANvbGQwWTATBgcqhkjOPQIBBggqhkjOPQMBBwNCAAR9Kz9qeQVh3h2M
+TxXyDY2yntRvzBx1UHu/Fcstre0cJRrqr6zvm5XFA5qsF6CyUguXbHCiprJrkx9v
+ZUN/q81QMAoGCCqGSM49BAMCA0gAMEUCIQDhpknl/8HnNllMjSVfs3WW0GRDbC4j
+Q7rQma6xOT80xwIgEhrM4wSb7foY6DuPjLJFIxhcjN9NhTrBHnBAtfed1fI=
+-----END CERTIFICATE-----
+";

@@ -138,3 +138,24 @@ async fn a_token_shows_its_machines_and_can_be_closed_without_disconnecting_them
     assert!(ran.code == Some(0) && ran.errors.contains("disconnects 1 machine:\n  agent:"), "{ran:?}");
     site.connected(0).await
 }
+
+#[tokio::test]
+async fn other_clients_can_use_the_names_in_dns() -> Result<()> {
+    let site = e2e::site::Site::new()?;
+    let _master = site.found("").await?;
+    let (token, marathon) = (site.run("token create service --quiet").await?, e2e::site::address()?);
+    let _marathon = site.start("marathon", &format!("marathon --join {token} --listen {marathon}"))?;
+    site.eventually("app list", |_| true).await?;
+    std::fs::write(site.home().join("ca.pem"), site.run("ca show").await?)?;
+    for (address, name, is_accepted) in [
+        (&site.masters, "leader.proffer", true),
+        (&site.masters, "master0.mesos", true),
+        (&marathon, "marathon.proffer", true),
+        (&marathon, "leader.proffer", false),
+    ] {
+        let line = format!("-sS --noproxy * --cacert ca.pem --connect-to ::{address} https://{name}/health");
+        let curl = std::process::Command::new("curl").args(line.split(' ')).current_dir(site.home()).output()?;
+        assert_eq!(curl.status.success(), is_accepted, "{name}: {}", String::from_utf8_lossy(&curl.stderr));
+    }
+    Ok(())
+}
