@@ -32,6 +32,7 @@ pub struct Options {
     pub advertise: Option<String>,
     /// ZooKeeper address: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH. ZooKeeper elects the leader and stores
     /// the registry.
+    /// For TLS, append ?ca=FILE&cert=FILE&key=FILE. For SASL, add the parameter auth=sasl.
     #[arg(long, env = "PROFFER_ZK", hide_env_values = true, value_name = "ADDRESS")]
     pub zk: Option<Address>,
     /// ZooKeeper session timeout. The servers may enforce a minimum and maximum.

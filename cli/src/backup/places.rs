@@ -71,7 +71,7 @@ impl Places {
             _ => return None,
         };
         let of_up = |dir: &PathBuf| match &self.zk {
-            Some(zk) => format!("{}-{role}", zk.reveal()).parse().ok().map(Place::ZooKeeper),
+            Some(zk) => Some(Place::ZooKeeper(zk.of_framework(role))),
             None => Some(Place::Directory(dir.join(role))),
         };
         let named = zk.clone().map(Place::ZooKeeper).or_else(|| directory.clone().map(Place::Directory));

@@ -5,6 +5,7 @@ mod man;
 mod page;
 mod reference;
 pub(crate) mod zookeeper;
+mod zookeeper_tls;
 
 use crate::arguments::ROLES;
 use anyhow::{Context, Result};

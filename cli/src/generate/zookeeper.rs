@@ -1,5 +1,6 @@
 //! `proffer generate zookeeper`: configures this machine as one server of a ZooKeeper ensemble.
 
+use super::zookeeper_tls::{self, Tls, TlsOptions};
 use crate::{output, security::join_commands::quoted, usage};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
@@ -36,6 +37,8 @@ pub(crate) struct Options {
     /// Restart the system's service `zookeeper` afterwards.
     #[arg(long)]
     restart: bool,
+    #[command(flatten)]
+    tls: TlsOptions,
 }
 
 /// A server's address or name. It is shown as in `HOST:PORT`.
@@ -79,7 +82,13 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let own = hosts[id - 1].own_address();
     let data = std::path::absolute(&options.data_dir).context("--data-dir")?;
     check_stored_id(&data, id)?;
-    write_configuration(&options.config_dir, &configuration(&hosts, &data, own))?;
+    let directory = std::path::absolute(&options.config_dir).context("--config-dir")?;
+    let tls = options.tls.read()?;
+    if let Some(tls) = &tls {
+        tls.install(&directory, &data)?;
+    }
+    let certificates = tls.as_ref().map(|_| directory.as_path());
+    write_configuration(&directory, &configuration(&hosts, &data, own, certificates))?;
     // Debian makes myid a link into its configuration, so the file is written in place.
     write(&data.join("myid"), &format!("{id}\n"))?;
     eprintln!(
@@ -96,7 +105,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         eprintln!("# Restart ZooKeeper to use it: service zookeeper restart");
     }
     eprintln!("# When all servers run, start the first master. Run this command on one machine only:");
-    Ok(output::text(&first_master(&hosts, own))?)
+    Ok(output::text(&first_master(&hosts, own, tls.as_ref()))?)
 }
 
 fn hosts(texts: &[String]) -> Result<Vec<Host>> {
@@ -136,10 +145,13 @@ fn check_stored_id(data: &Path, id: usize) -> Result<()> {
     }
 }
 
-fn configuration(hosts: &[Host], data: &Path, own: Option<IpAddr>) -> String {
+/// `certificates` is the directory of the files for TLS, if it is used.
+fn configuration(hosts: &[Host], data: &Path, own: Option<IpAddr>, certificates: Option<&Path>) -> String {
     // The file has the format of Java's properties.
-    let data = data.display().to_string().replace('\\', r"\\").replace('\n', r"\n");
-    let mut text = format!("{SETTINGS}dataDir={data}\nclientPort=2181\n");
+    let escaped = |path: &Path| path.display().to_string().replace('\\', r"\\").replace('\n', r"\n");
+    let clients =
+        certificates.map_or_else(|| "clientPort=2181\n".to_owned(), |path| zookeeper_tls::settings(&escaped(path)));
+    let mut text = format!("{SETTINGS}dataDir={}\n{clients}", escaped(data));
     // Debian resolves a machine's own name to 127.0.1.1, where the other servers could not reach it.
     if own.is_none_or(|own| own.is_loopback()) {
         text.push_str("quorumListenOnAllIPs=true\n");
@@ -177,10 +189,11 @@ fn restart() -> Result<()> {
 }
 
 /// The command that starts a new cluster, with a new password for its paths in ZooKeeper.
-fn first_master(hosts: &[Host], own: Option<IpAddr>) -> String {
+fn first_master(hosts: &[Host], own: Option<IpAddr>, tls: Option<&Tls>) -> String {
+    let (port, parameters) = tls.map_or((2181, ""), |tls| (zookeeper_tls::PORT, tls.parameters.as_str()));
     let password = &kit::secrets::hash(kit::secrets::random::<32>())[..32];
-    let servers: Vec<String> = hosts.iter().map(|host| format!("{host}:2181")).collect();
-    let zookeeper = format!("zk://proffer:{password}@{}/proffer", servers.join(","));
+    let servers: Vec<String> = hosts.iter().map(|host| format!("{host}:{port}")).collect();
+    let zookeeper = format!("zk://proffer:{password}@{}/proffer{parameters}", servers.join(","));
     let listen = SocketAddr::new(own.filter(|own| !own.is_loopback()).unwrap_or([0, 0, 0, 0].into()), 5050).to_string();
     format!("proffer master --zk {} --listen {} --dir /var/lib/proffer/master", quoted(&zookeeper), quoted(&listen))
 }
@@ -196,7 +209,7 @@ mod tests {
     #[test]
     fn hosts_are_read_as_people_write_them() {
         let hosts = read(&["ZK1 10.0.0.6\r\n", "", "2001:db8::7"]).unwrap();
-        let text = configuration(&hosts, Path::new("/data"), Some([10, 0, 0, 6].into()));
+        let text = configuration(&hosts, Path::new("/data"), Some([10, 0, 0, 6].into()), None);
         let servers = "server.1=zk1:2888:3888\nserver.2=10.0.0.6:2888:3888\nserver.3=[2001:db8::7]:2888:3888\n";
         assert!(text.ends_with(&format!("dataDir=/data\nclientPort=2181\n{servers}")), "{text}");
     }

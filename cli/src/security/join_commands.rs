@@ -63,13 +63,11 @@ fn commands(created: &v1::CreatedToken, known: &[v1::Announcement]) -> (&'static
 /// would start a second, empty framework instead of a standby.
 fn framework_address(of_masters: &str, role: &str, known: &[v1::Announcement]) -> String {
     let is_instance = |one: &&v1::Announcement| one.role == role && ["", role].contains(&one.framework_name.as_str());
-    // A password may contain a slash.
-    let servers = of_masters.rfind('@').unwrap_or("zk://".len());
-    let path = of_masters[servers..].find('/').map_or(of_masters.len(), |offset| servers + offset);
+    let Ok(masters) = of_masters.parse::<coordination::Address>() else { return own_variable(role) };
     match known.iter().filter(is_instance).map(|one| one.zookeeper_path.as_str()).max() {
-        None => quoted(&format!("{of_masters}-{role}")).into_owned(),
+        None => quoted(&masters.of_framework(role).reveal()).into_owned(),
         Some("") => own_variable(role),
-        Some(own) => quoted(&format!("{}{own}", &of_masters[..path])).into_owned(),
+        Some(own) => quoted(&masters.with_path(own).reveal()).into_owned(),
     }
 }
 
@@ -123,9 +121,9 @@ mod tests {
     fn a_standby_gets_the_path_of_the_running_framework_and_never_a_guess() {
         let address = |path: &str| {
             let running = v1::Announcement { role: "batch".into(), zookeeper_path: path.into(), ..Default::default() };
-            framework_address("zk://ann:a/b@zk1,zk2/proffer/east", "batch", &[running])
+            framework_address("zk://ann:a/b@zk1:1,zk2:2/proffer/east?ca=/x", "batch", &[running])
         };
-        assert_eq!(address("/batch"), "zk://ann:a/b@zk1,zk2/batch");
+        assert_eq!(address("/batch"), "'zk://ann:a/b@zk1:1,zk2:2/batch?ca=/x'");
         assert!(address("").starts_with("\"${PROFFER_BATCH_ZK:?"));
     }
 

@@ -242,7 +242,8 @@ impl Layout {
             Role::Batch => Some(("PROFFER_BATCH_ZK", "batch")),
             _ => None,
         };
-        variables.extend(own.map(|(name, path)| (name, format!("{}-{path}", election.trim_end_matches('/')))));
+        let masters = election.parse::<coordination::Address>().ok();
+        variables.extend(own.zip(masters).map(|((name, role), masters)| (name, masters.of_framework(role).reveal())));
         variables
     }
 

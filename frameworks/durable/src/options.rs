@@ -49,6 +49,7 @@ pub struct Options<D: Defaults> {
     pub master: String,
     /// ZooKeeper address with this framework's own path: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH.
     /// ZooKeeper elects one of several instances and stores the framework's state.
+    /// For TLS, append ?ca=FILE&cert=FILE&key=FILE. For SASL, add the parameter auth=sasl.
     #[arg(long, env = variable::<D>("ZK"), hide_env_values = true, value_name = "ADDRESS")]
     pub zk: Option<Address>,
     /// ZooKeeper session timeout. The servers may enforce a minimum and maximum.

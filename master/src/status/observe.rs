@@ -124,10 +124,11 @@ impl Board {
     }
 
     async fn examine_zookeeper(&self, model: &ReadModel) {
-        let Some(servers) = self.zookeeper.as_ref().map(coordination::Address::servers) else { return };
+        let Some(ensemble) = &self.zookeeper else { return };
+        let servers = ensemble.servers();
         let mut previous = vec![None; servers.len()];
         loop {
-            let faults = coordination::zookeeper::examine_servers(servers).await;
+            let faults = coordination::zookeeper::examine_servers(ensemble).await;
             // A fault counts at its second sighting, since servers pause while they elect their own leader.
             let lasting = faults.iter().zip(&previous).map(|(fault, previous)| previous.as_ref().and(fault.clone()));
             let states =

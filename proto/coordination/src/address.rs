@@ -1,5 +1,10 @@
-//! `zk://user:password@host:port,host:port/path`: where a cluster's ZooKeeper is.
+//! `zk://user:password@host:port,host:port/path?ca=file`: where a cluster's ZooKeeper is.
 
+mod security;
+
+pub(crate) use security::Login;
+
+use security::Security;
 use std::{fmt, str::FromStr};
 
 /// What an address begins with.
@@ -15,6 +20,7 @@ pub struct Address {
     path: String,
     /// `user:password`.
     credentials: Option<String>,
+    security: Box<Security>,
 }
 
 /// The text is no address.
@@ -49,17 +55,38 @@ impl Address {
         self.credentials.as_deref()
     }
 
+    /// How the servers are checked. None: connections are not encrypted.
+    pub(crate) fn tls(&self) -> Option<&external_tls::Settings> {
+        self.security.tls.as_ref()
+    }
+
+    pub(crate) fn login(&self) -> Login {
+        self.security.login
+    }
+
+    /// Another path in the same ZooKeeper. It must begin with a slash.
+    #[must_use]
+    pub fn with_path(&self, path: &str) -> Self {
+        Self { path: path.to_owned(), ..self.clone() }
+    }
+
+    /// The usual place of a framework of these masters: their path, a hyphen and its role.
+    #[must_use]
+    pub fn of_framework(&self, role: &str) -> Self {
+        self.with_path(&format!("{}-{role}", self.path))
+    }
+
     /// Another path in the same ZooKeeper, below this one.
     #[must_use]
     pub fn below(&self, name: &str) -> Self {
-        Self { path: format!("{}/{name}", self.path), ..self.clone() }
+        self.with_path(&format!("{}/{name}", self.path))
     }
 
     /// The address in full, with the password: for another process, not for people.
     #[must_use]
     pub fn reveal(&self) -> String {
         let credentials = self.credentials.as_ref().map(|credentials| format!("{credentials}@")).unwrap_or_default();
-        format!("{SCHEME}{credentials}{}{}", self.servers.join(","), self.path)
+        format!("{SCHEME}{credentials}{}{}{}", self.servers.join(","), self.path, self.security.parameters)
     }
 }
 
@@ -77,6 +104,10 @@ impl FromStr for Address {
         if credentials.is_some_and(|credentials| !credentials.contains(':') || credentials.starts_with(':')) {
             return Err(wrong("before the @ there must be USER:PASSWORD".to_owned()));
         }
+        let (rest, security) = Security::split(rest).map_err(wrong)?;
+        if security.login != Login::Digest && credentials.is_none() {
+            return Err(wrong("SASL needs USER:PASSWORD before an @".to_owned()));
+        }
         let (servers, path) = match rest.find('/') {
             Some(at) => rest.split_at(at),
             None => (rest, ""),
@@ -92,7 +123,12 @@ impl FromStr for Address {
             return Err(wrong("the path /zookeeper is reserved for ZooKeeper".to_owned()));
         }
         let servers = servers.split(',').map(server).collect::<Result<_, _>>().map_err(wrong)?;
-        Ok(Self { servers, path: path.to_owned(), credentials: credentials.map(str::to_owned) })
+        Ok(Self {
+            servers,
+            path: path.to_owned(),
+            credentials: credentials.map(str::to_owned),
+            security: Box::new(security),
+        })
     }
 }
 
@@ -123,7 +159,7 @@ impl fmt::Display for Address {
         if let Some((user, _)) = self.credentials.as_deref().and_then(|credentials| credentials.split_once(':')) {
             write!(f, "{user}:***@")?;
         }
-        write!(f, "{}{}", self.servers.join(","), self.path)
+        write!(f, "{}{}{}", self.servers.join(","), self.path, self.security.parameters)
     }
 }
 
@@ -150,6 +186,32 @@ mod tests {
     }
 
     #[test]
+    fn parameters_stay_with_every_path() {
+        let address: Address = "zk://ann:a?b=c@a/p/?key=/k&ca=system&cert=/c&auth=sasl\r\n".parse().unwrap();
+        assert_eq!((address.path(), address.credentials(), address.login()), ("/p", Some("ann:a?b=c"), Login::Sasl));
+        assert_eq!(address.tls().unwrap().identity, Some(("/c".into(), "/k".into())));
+        let parameters = "?auth=sasl&ca=system&cert=/c&key=/k";
+        assert_eq!(address.of_framework("batch").to_string(), format!("zk://ann:***@a:2181/p-batch{parameters}"));
+        assert_eq!(address.below("id").reveal(), format!("zk://ann:a?b=c@a:2181/p/id{parameters}"));
+        assert_eq!("zk://a/why?".parse::<Address>().unwrap().path(), "/why?");
+    }
+
+    #[test]
+    fn whatever_is_accepted_is_passed_on_unchanged() {
+        use rand::{RngExt, SeedableRng, rngs::StdRng};
+        let pieces = ["?", "&", "=", "/", "ca=", "cert=", "key=", "auth=", "sasl", "system", "x", "?ca=/y"];
+        let mut random = StdRng::seed_from_u64(1);
+        for _ in 0..5000 {
+            let length = random.random_range(0..7);
+            let rest: String = (0..length).map(|_| pieces[random.random_range(0..pieces.len())]).collect();
+            if let Ok(address) = format!("zk://ann:secret@a/p?ca=/z&{rest}").parse::<Address>() {
+                assert!(address.tls().is_some(), "{rest}");
+                assert_eq!(address.reveal().parse::<Address>(), Ok(address), "{rest}");
+            }
+        }
+    }
+
+    #[test]
     fn what_is_wrong_is_said() {
         for (text, problem) in [
             ("a:1/p", "does not begin"),
@@ -159,6 +221,13 @@ mod tests {
             ("zk://a:1/../p", "not a valid ZooKeeper path"),
             ("zk://a:1/zookeeper/x", "reserved for ZooKeeper"),
             ("zk://ann@a:1/p", "USER:PASSWORD"),
+            ("zk://a/p?tls", "ca=FILE"),
+            ("zk://a/p?ssl=true", "ca=FILE"),
+            ("zk://a/p?ca=a&ca=b", "twice"),
+            ("zk://a/p?cert=a", "needs ca"),
+            ("zk://a/p?ca=a&key=b", "needs cert"),
+            ("zk://a/p?auth=sasl", "USER:PASSWORD before"),
+            ("zk://u:p@a/p?auth=gssapi", "Kerberos"),
             ("zk://a:x/p", "port"),
             ("zk://a:0/p", "port"),
             ("zk://a,,b/p", "no host"),

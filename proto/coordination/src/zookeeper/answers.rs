@@ -4,7 +4,7 @@ use coordination_core::Answer;
 use zookeeper_client::Error;
 
 /// Why no session begins where the servers reject the login.
-pub(super) const LOGIN_REJECTED: &str = "the servers reject the login; check the user in zk://USER:PASSWORD@... (the scheme is \"digest\"; SASL is not supported)";
+pub(super) const LOGIN_REJECTED: &str = "the servers reject the login; check the user and the password in zk://USER:PASSWORD@..., and add ?auth=sasl if the servers demand SASL";
 
 /// The answer that an error stands for.
 pub(super) fn from_error(error: Error) -> Answer {

@@ -1,13 +1,13 @@
 //! One session's client.
 
-use super::{answers, diagnosis, watches::Watches};
-use crate::Address;
+use super::{answers, diagnosis, tunnel::Tunnels, watches::Watches};
+use crate::{Address, address::Login};
 use coordination_core::{Answer, Mode, Paths, Request};
 use futures::FutureExt;
 use std::{sync::Arc, time::Duration};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_util::sync::CancellationToken;
-use zookeeper_client::{Acls, CreateMode, Error, OneshotWatcher, SessionState, StateWatcher};
+use zookeeper_client::{Acls, CreateMode, Error, OneshotWatcher, SaslOptions, SessionState, StateWatcher};
 
 /// How long the first request of a session may take.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -58,25 +58,47 @@ pub(super) struct Client {
 impl Client {
     /// Begins a session with one of the servers.
     pub(super) async fn begin(address: &Address, session_timeout: Duration) -> Result<Self, NoSession> {
+        let silence = (session_timeout / SILENCE_PARTS).clamp(SILENCE.0, SILENCE.1);
         let mut connector = zookeeper_client::Client::connector()
             .with_session_timeout(session_timeout)
-            .with_connection_timeout((session_timeout / SILENCE_PARTS).clamp(SILENCE.0, SILENCE.1))
+            .with_connection_timeout(silence)
             // Only requests that servers of all versions know.
             .with_server_version(3, 4, 0)
             .with_fail_eagerly();
         let mut acls = Acls::anyone_all();
         if let Some(credentials) = address.credentials() {
-            connector = connector.with_auth("digest", credentials.as_bytes());
+            if address.login() != Login::Sasl {
+                connector = connector.with_auth("digest", credentials.as_bytes());
+            }
+            if let Some((user, password)) = credentials.split_once(':').filter(|_| address.login() != Login::Digest) {
+                connector = connector.with_sasl(SaslOptions::digest_md5(user.to_owned(), password.to_owned()));
+            }
             acls = Acls::creator_all();
         }
-        let zookeeper = match timeout(BEGIN_TIMEOUT, connector.connect(&address.servers().join(","))).await {
+        let tunnels = match address.tls() {
+            Some(tls) => Some(Tunnels::open(address.servers(), tls, silence).await),
+            None => None,
+        };
+        let tunnels = tunnels.transpose().map_err(|error| NoSession::Unreachable(error.to_string()))?;
+        let servers = tunnels.as_ref().map_or(address.servers(), |tunnels| tunnels.addresses.as_slice()).join(",");
+        let zookeeper = match timeout(BEGIN_TIMEOUT, connector.connect(&servers)).await {
             Ok(Ok(zookeeper)) => zookeeper,
             Ok(Err(Error::AuthFailed)) => {
                 let (path, why) = (address.path().to_owned(), answers::LOGIN_REJECTED.to_owned());
                 return Err(NoSession::Refused { path, why });
             }
-            Ok(Err(_)) | Err(_) => return Err(NoSession::Unreachable(diagnosis::why(address.servers()).await)),
+            Ok(Err(_)) | Err(_) => return Err(NoSession::Unreachable(diagnosis::why(address).await)),
         };
+        if let Some(tunnels) = tunnels {
+            // While the library may still connect to these ports, no other process must get them.
+            let mut state = zookeeper.state_watcher();
+            tokio::spawn(async move {
+                while !state.state().is_terminated() {
+                    state.changed().await;
+                }
+                drop(tunnels);
+            });
+        }
         let (watches, changes) = Watches::new();
         let (state, watches, ending) = (zookeeper.state_watcher(), Arc::new(watches), CancellationToken::new());
         Ok(Self { zookeeper, state, acls, watches, changes, ending })

@@ -1,8 +1,11 @@
 //! Asks ZooKeeper's servers how they are, for example to find out why they begin no session.
 
+use super::tunnel;
+use crate::Address;
+use external_tls::Settings;
 use std::{io, time::Duration};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     net::TcpStream,
     time::timeout,
 };
@@ -17,16 +20,17 @@ const ANSWER_MAX: u64 = 4096;
 const COMMAND: &[u8] = b"srvr";
 
 /// Says for each server why it begins no session.
-pub(super) async fn why(servers: &[String]) -> String {
-    let states = examine_servers(servers).await.into_iter().zip(servers).map(|(fault, server)| {
+pub(super) async fn why(address: &Address) -> String {
+    let states = examine_servers(address).await.into_iter().zip(address.servers()).map(|(fault, server)| {
         format!("{server}: {}", fault.as_deref().unwrap_or("runs, but did not open a session in time"))
     });
     states.collect::<Vec<_>>().join("; ")
 }
 
 /// Asks all servers at once how they are. Returns the fault of each, in their order, or none if it serves.
-pub async fn examine_servers(servers: &[String]) -> Vec<Option<String>> {
-    let asked: Vec<_> = servers.iter().cloned().map(|server| tokio::spawn(examine(server))).collect();
+pub async fn examine_servers(address: &Address) -> Vec<Option<String>> {
+    let asked: Vec<_> =
+        address.servers().iter().map(|server| tokio::spawn(examine(server.clone(), address.tls().cloned()))).collect();
     let mut faults = Vec::new();
     for server in asked {
         faults.push(server.await.unwrap_or_else(|error| Some(error.to_string())));
@@ -34,15 +38,16 @@ pub async fn examine_servers(servers: &[String]) -> Vec<Option<String>> {
     faults
 }
 
-async fn examine(server: String) -> Option<String> {
-    Some(match timeout(PATIENCE, ask(&server)).await {
-        Err(_) => "no answer in time".to_owned(),
-        Ok(Err(error)) => error.to_string(),
-        Ok(Ok(answer)) if answer.is_empty() => {
-            "closes new connections. It limits the connections per address (maxClientCnxns in zoo.cfg, 60 by default) \
-             and in total (maxCnxns); stop programs that hold connections, or raise the limit"
-                .to_owned()
-        }
+async fn examine(server: String, tls: Option<Settings>) -> Option<String> {
+    // A port for the other protocol stays silent or closes the connection.
+    let port = if tls.is_some() { "is this its secureClientPort?" } else { "if it expects TLS, add ?ca=FILE" };
+    Some(match timeout(PATIENCE, Box::pin(ask(&server, tls.as_ref()))).await {
+        Err(_) => format!("no answer in time ({port})"),
+        Ok(Err(error)) => external_tls::explain(&error),
+        Ok(Ok(answer)) if answer.is_empty() => format!(
+            "closes new connections ({port}). It limits the connections per address (maxClientCnxns in zoo.cfg, 60 by \
+             default) and in total (maxCnxns); stop programs that hold connections, or raise the limit"
+        ),
         Ok(Ok(answer)) if answer.contains("not currently serving") => {
             "runs, but its ensemble has no majority".to_owned()
         }
@@ -51,18 +56,26 @@ async fn examine(server: String) -> Option<String> {
 }
 
 /// A server's answer. It is empty if the server closed the connection first.
-async fn ask(server: &str) -> io::Result<String> {
+async fn ask(server: &str, tls: Option<&Settings>) -> io::Result<String> {
+    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
     let mut answer = Vec::new();
     let asked = async {
         // The server may close the connection before `connect` has returned.
-        let mut stream = TcpStream::connect(server).await?;
-        stream.write_all(COMMAND).await?;
-        stream.take(ANSWER_MAX).read_to_end(&mut answer).await
+        match tls {
+            Some(tls) => send_command(tunnel::connect(server, tls).await?, &mut answer).await,
+            None => send_command(TcpStream::connect(server).await?, &mut answer).await,
+        }
     };
     match asked.await {
-        Err(error) if !matches!(error.kind(), io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe) => Err(error),
+        Err(error) if !matches!(error.kind(), ConnectionReset | BrokenPipe | UnexpectedEof) => Err(error),
         _ => Ok(String::from_utf8_lossy(&answer).into_owned()),
     }
+}
+
+async fn send_command(mut stream: impl AsyncRead + AsyncWrite + Unpin, answer: &mut Vec<u8>) -> io::Result<usize> {
+    stream.write_all(COMMAND).await?;
+    stream.flush().await?;
+    stream.take(ANSWER_MAX).read_to_end(answer).await
 }
 
 #[cfg(test)]
@@ -93,7 +106,7 @@ mod tests {
         let full = server(None).await;
         let alone = server(Some("This ZooKeeper instance is not currently serving requests\n")).await;
         let busy = server(Some("srvr is not executed because it is not in the whitelist.\n")).await;
-        let why = why(&[closed.clone(), full.clone(), alone.clone(), busy.clone()]).await;
+        let why = why(&format!("zk://{closed},{full},{alone},{busy}/p").parse().unwrap()).await;
         assert!(why.contains(&format!("{closed}: Connection refused")), "{why}");
         assert!(why.contains(&format!("{full}: closes new connections")) && why.contains("maxClientCnxns"), "{why}");
         assert!(why.contains(&format!("{alone}: runs, but its ensemble has no majority")), "{why}");

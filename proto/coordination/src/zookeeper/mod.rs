@@ -14,6 +14,7 @@ mod node;
 mod server;
 mod sightings;
 mod store;
+mod tunnel;
 mod watches;
 
 pub use detector::Detector;

@@ -1,6 +1,7 @@
 //! Leading and following through a real ZooKeeper.
 
 mod objects;
+mod security;
 mod servers;
 mod takeover;
 
