@@ -39,6 +39,22 @@ prints() {
     echo "$output" | grep -qE -- "$pattern"
 }
 
+# busy NAME: prints a shell line that keeps the first core busy.
+busy() {
+    echo "exec taskset 1 sh -c 'printf busy-$1 >/proc/self/comm; while :; do :; done'"
+}
+
+ticks() {
+    cat /proc/[0-9]*/stat 2>/dev/null | awk -v name="(busy-$1)" '$2 == name { print $14 + $15; found = 1 } END { exit !found }'
+}
+
+# has_ratio A B RATIO: whether the busy task A gets that many times the CPU time of B, give or take a third.
+has_ratio() {
+    a=$(ticks "$1") && b=$(ticks "$2") && sleep 5 && a=$(($(ticks "$1") - a)) && b=$(($(ticks "$2") - b)) || return
+    echo "$a and $b ticks"
+    [ "$b" -gt 0 ] && [ $((3 * a)) -ge $((2 * $3 * b)) ] && [ $((3 * a)) -le $((4 * $3 * b)) ]
+}
+
 ip link set lo up
 # shellcheck source=/dev/null
 . /topic.sh
