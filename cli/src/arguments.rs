@@ -118,6 +118,9 @@ pub(crate) enum Command {
     /// Run a job of sbatch, srun or salloc on one agent; agents start this.
     #[command(hide = true)]
     JobSupervisor,
+    /// Print the long script of the current job; jobs start this.
+    #[command(hide = true)]
+    JobScript,
     /// Run the command of a job and copy its output to the job's files; jobs start this.
     #[command(hide = true)]
     JobOutput {

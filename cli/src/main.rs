@@ -128,6 +128,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Job(options) => job::run(*options).await,
         Command::Slurm(action) => slurm::run(action),
         Command::JobSupervisor => job::code(batch_steps::supervise().await),
+        Command::JobScript => job::code(batch_steps::print_script().await.map(|()| 0)),
         Command::StepPlaceholder { step, nodes } => job::code(batch_steps::mpi::lend(step, &nodes).await),
         Command::JobOutput { command } => job::code(batch_steps::run_with_output(&command).await),
         Command::StepServer => Ok(roles::step_server().await),

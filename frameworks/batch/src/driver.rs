@@ -1,7 +1,10 @@
 //! The batch framework's part of the driver: inputs for the core, and what its deeds mean.
 
 use crate::term::Term;
-use batch_core::{Answer, Batch, Body, Command, Event, Input, Refused, RequestId, slurm::BRIEFING};
+use batch_core::{
+    Answer, Batch, Body, Command, Event, Input, Refused, RequestId,
+    slurm::{BRIEFING, SCRIPT_JOB},
+};
 use framework_durable::{Keeper, Report, Requests, Shell};
 use membership::Member;
 use proffer_framework::{Acceptance, Context};
@@ -35,7 +38,8 @@ impl BatchShell {
         let mut addresses = None;
         for task in launches.flat_map(|launch| &mut launch.tasks) {
             let variables = &task.command.environment;
-            let Some(own) = variables.get("PROFFER_BATCH").filter(|_| variables.contains_key(BRIEFING)) else {
+            let calls_back = variables.contains_key(BRIEFING) || variables.contains_key(SCRIPT_JOB);
+            let Some(own) = variables.get("PROFFER_BATCH").filter(|_| calls_back) else {
                 continue;
             };
             let addresses = addresses.get_or_insert_with(|| member.discovery()?.for_jobs("batch", &self.name, own));

@@ -38,6 +38,11 @@ fn wrong_scripts_and_options_are_rejected_at_submission() {
 }
 
 #[test]
+fn agents_download_long_scripts_with_the_credential_of_the_task() {
+    check_on(&Site::secured(), "long");
+}
+
+#[test]
 fn scripts_submit_each_other() {
     check("chain");
 }

@@ -106,7 +106,7 @@ impl Job {
         let gpu = if gpus.milli() == 1000 { "GPU" } else { "GPUs" };
         let suitable = fits.iter().filter(|(_, count)| *count > 0).count();
         let old = agents.clone().filter(|info| demand.needs_upgrade(info)).count();
-        let upgrade = if old > 0 { format!("{old} must be upgraded to run Slurm jobs, ") } else { String::new() };
+        let upgrade = if old > 0 { format!("{old} must be upgraded to run this job, ") } else { String::new() };
         Some(format!(
             "{}: {suitable} of {} can run one of its tasks, {upgrade}and none has more than {cpus} {cpu}, {mem} MiB or \
              {gpus} {gpu}, so it will never start",

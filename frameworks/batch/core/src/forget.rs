@@ -50,6 +50,9 @@ impl Batch {
             self.submissions.remove(submission);
         }
         self.outbox.remove(&Key::Job(id));
+        if job.spec.long_script().is_some() {
+            self.outbox.remove(&Key::Script(id));
+        }
         for index in job.elements.keys() {
             self.outbox.remove(&Key::Element(ElementId { job: id, index: *index }));
         }

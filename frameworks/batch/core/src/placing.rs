@@ -11,6 +11,9 @@ use std::{cmp::Reverse, collections::BTreeSet};
 /// Agents of this version cannot supervise jobs that follow Slurm's conventions.
 const VERSION_WITHOUT_SUPERVISOR: &str = "0.1.0";
 
+/// Agents of these versions cannot download long scripts.
+const VERSIONS_WITHOUT_DOWNLOAD: [&str; 2] = ["0.1.0", "0.2.0"];
+
 /// MiB per cpu for [`Memory::Share`] and [`Memory::All`] while a master of an earlier release hides the agents' sizes.
 const MEM_PER_CPU_UNKNOWN: u64 = 512;
 
@@ -40,6 +43,7 @@ pub(crate) struct Demand<'a> {
     pub(crate) constraints: &'a [NodeConstraint],
     /// Hostnames that must be among its agents.
     required_hosts: Option<&'a BTreeSet<String>>,
+    has_long_script: bool,
 }
 
 /// Everything that decides whether an element fits. If one element does not fit, no other of the same shape does.
@@ -52,6 +56,7 @@ pub(crate) struct Shape {
     slurm: Option<(Memory, u32, Option<u32>)>,
     gpu_spread: Option<GpuSpread>,
     required_hosts: BTreeSet<String>,
+    has_long_script: bool,
 }
 
 impl Shape {
@@ -65,6 +70,7 @@ impl Shape {
             slurm: spec.slurm.as_ref().map(|slurm| (slurm.memory, slurm.gpus_per_node, slurm.nodes_max)),
             gpu_spread: spec.gpu_spread(),
             required_hosts: spec.slurm.as_ref().map(|slurm| slurm.required_hosts.clone()).unwrap_or_default(),
+            has_long_script: spec.long_script().is_some(),
         }
     }
 }
@@ -101,6 +107,7 @@ impl<'a> Demand<'a> {
             needs_port: spec.is_led(),
             constraints: &spec.constraints,
             required_hosts: spec.slurm.as_ref().map(|slurm| &slurm.required_hosts).filter(|hosts| !hosts.is_empty()),
+            has_long_script: spec.long_script().is_some(),
         }
     }
 
@@ -123,7 +130,8 @@ impl<'a> Demand<'a> {
 
     /// Whether the agent is too old for this job.
     pub(crate) fn needs_upgrade(&self, agent: &AgentInfo) -> bool {
-        self.memory.is_some() && agent.version == VERSION_WITHOUT_SUPERVISOR
+        (self.memory.is_some() && agent.version == VERSION_WITHOUT_SUPERVISOR)
+            || (self.has_long_script && VERSIONS_WITHOUT_DOWNLOAD.contains(&agent.version.as_str()))
     }
 
     /// What each task needs on an agent, and what all of them need once.

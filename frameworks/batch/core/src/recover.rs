@@ -3,6 +3,7 @@
 use crate::{
     Batch, Config, Element, ElementId, Job, JobId, Phase,
     attempts::{Attempt, RankState},
+    placing::Shape,
     stored::{Key, StoredJob},
 };
 use proto_types::{FrameworkId, Now};
@@ -18,6 +19,13 @@ pub struct Unreadable {
     pub why: String,
 }
 
+/// Objects that belong to a job, which may be read after them.
+#[derive(Default)]
+struct Parts {
+    scripts: Vec<(JobId, String)>,
+    elements: Vec<(ElementId, Element)>,
+}
+
 impl Batch {
     /// Goes on where the leader before was, from everything that is stored.
     ///
@@ -29,14 +37,17 @@ impl Batch {
         now: Now,
     ) -> Result<Self, Unreadable> {
         let mut batch = Self::new(config, now);
-        let (mut elements, mut is_restored) = (Vec::new(), false);
+        let (mut parts, mut is_restored) = (Parts::default(), false);
         for (key, bytes) in objects {
             let (key, bytes) = (key.as_ref(), bytes.as_ref());
             let Some(name) = Key::parse(key) else { continue };
             is_restored |= name == Key::Restored;
-            batch.take(name, bytes, &mut elements).map_err(|why| Unreadable { key: key.to_owned(), why })?;
+            batch.take(name, bytes, &mut parts).map_err(|why| Unreadable { key: key.to_owned(), why })?;
         }
-        for (id, element) in elements {
+        for (id, script) in parts.scripts {
+            batch.take_up_script(id, script);
+        }
+        for (id, element) in parts.elements {
             batch.take_up(id, element);
         }
         let jobs: Vec<JobId> = batch.view.jobs.keys().copied().collect();
@@ -54,6 +65,13 @@ impl Batch {
         Ok(batch)
     }
 
+    fn take_up_script(&mut self, id: JobId, script: String) {
+        // An earlier release forgets a job without its script.
+        let Some(job) = self.view.job_mut(id) else { return self.outbox.remove(&Key::Script(id)) };
+        Arc::make_mut(&mut job.spec).script = Some(script);
+        job.shape = Arc::new(Shape::of(&job.spec));
+    }
+
     fn take_up_job(&mut self, id: JobId) {
         let Some(job) = self.view.job_mut(id) else { return };
         // Only now it is known what was begun.
@@ -66,7 +84,7 @@ impl Batch {
         }
     }
 
-    fn take(&mut self, key: Key, bytes: &[u8], elements: &mut Vec<(ElementId, Element)>) -> Result<(), String> {
+    fn take(&mut self, key: Key, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
         let text = || std::str::from_utf8(bytes).map_err(|error| error.to_string());
         match key {
             Key::Framework => {
@@ -84,7 +102,8 @@ impl Batch {
                 job.submission = stored.submission;
                 self.view.jobs.insert(id, Arc::new(job));
             }
-            Key::Element(id) => elements.push((id, read(bytes)?)),
+            Key::Script(id) => parts.scripts.push((id, text()?.to_owned())),
+            Key::Element(id) => parts.elements.push((id, read(bytes)?)),
             Key::Usage(user) => self.view.shares.recover(user, read(bytes)?),
         }
         Ok(())

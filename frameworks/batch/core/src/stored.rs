@@ -1,7 +1,7 @@
 //! What is stored, and under which keys. The format is JSON; fields that are missing have their defaults, so that what an
 //! earlier version wrote is read.
 
-use crate::{Cancelled, Element, ElementId, Job, JobId, Spec, shares::Usage};
+use crate::{Cancelled, Element, ElementId, Job, JobId, Spec, shares::Usage, spec::PLACEHOLDER};
 use durable_core::RESTORED_KEY;
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, fmt};
@@ -19,6 +19,8 @@ pub(crate) enum Key {
     Restore,
     /// A job, without its elements.
     Job(JobId),
+    /// The script of a job, if it is long. It is written once.
+    Script(JobId),
     /// An element that was begun or is over.
     Element(ElementId),
     /// What a user used.
@@ -55,6 +57,7 @@ impl Key {
                 _ => None,
             },
             Some(("jobs", id)) => Some(Self::Job(id.parse().ok()?)),
+            Some(("scripts", id)) => Some(Self::Script(id.parse().ok()?)),
             Some(("usage", user)) => Some(Self::Usage(user.to_owned())),
             Some(("elements", rest)) => {
                 let (job, index) = rest.split_once('/')?;
@@ -73,6 +76,7 @@ impl fmt::Display for Key {
             Self::Restored => f.write_str(RESTORED_KEY),
             Self::Restore => f.write_str("last-restore"),
             Self::Job(id) => write!(f, "jobs/{id}"),
+            Self::Script(id) => write!(f, "scripts/{id}"),
             Self::Element(ElementId { job, index }) => write!(f, "elements/{job}/{index}"),
             Self::Usage(user) => write!(f, "usage/{user}"),
         }
@@ -80,10 +84,14 @@ impl fmt::Display for Key {
 }
 
 pub(crate) fn job(job: &Job) -> Vec<u8> {
+    let spec = match job.spec.long_script() {
+        Some(_) => Cow::Owned(Spec { script: Some(PLACEHOLDER.to_owned()), ..Spec::clone(&job.spec) }),
+        None => Cow::Borrowed(&*job.spec),
+    };
     json(&StoredJob {
         user: Cow::Borrowed(&job.user),
         submitted_ms: job.submitted_ms,
-        spec: Cow::Borrowed(&job.spec),
+        spec,
         cancelled: job.cancelled.clone(),
         cancelled_by: job.cancelled_by,
         next_ms: job.next_ms,

@@ -34,6 +34,9 @@ impl Batch {
         self.last = job.last_number();
         self.outbox.put(&Key::Last, self.last.to_string().into_bytes());
         self.outbox.put(&Key::Job(id), crate::stored::job(&job));
+        if let Some(script) = job.spec.long_script() {
+            self.outbox.put(&Key::Script(id), script.as_bytes().to_vec());
+        }
         if let Some(begin) = job.spec.begin_ms {
             self.queue.wake_at(begin, ElementId { job: id, index: 0 });
         }

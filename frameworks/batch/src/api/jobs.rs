@@ -21,6 +21,9 @@ const IMPOSSIBLE: &str = "impossible";
 /// So many different needs of jobs in one list are looked into: each time the master looks at all agents.
 const EXPLAINED_MAX: usize = 8;
 
+/// The largest submission, in bytes. In JSON, a script may be a few times as long as in its file.
+pub(super) const SUBMISSION_BYTES_MAX: usize = 16 << 20;
+
 pub(super) type Leading = Extension<Arc<Term>>;
 pub(super) type Answered = Result<Json<Value>, Failure>;
 
@@ -208,6 +211,16 @@ async fn explain(term: &Term, view: &View, id: JobId) -> Option<Numbers> {
     Some(Numbers { text: format!("{numbers}, so it will never start"), is_impossible: true })
 }
 
+pub(super) fn read_spec(body: Result<Bytes, BytesRejection>) -> Result<Spec, Failure> {
+    let body = body.map_err(|refusal| match refusal.status() {
+        status @ StatusCode::PAYLOAD_TOO_LARGE => {
+            Failure::new(status, "the request is larger than the limit of 16 MiB")
+        }
+        status => Failure::new(status, refusal.body_text()),
+    })?;
+    read(&body, "job")
+}
+
 pub(crate) async fn submit(
     Extension(term): Leading,
     caller: Identified,
@@ -215,11 +228,7 @@ pub(crate) async fn submit(
     Query(Submitter { user, request_id }): Query<Submitter>,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<(StatusCode, Json<Submitted>), Failure> {
-    let body = body.map_err(|refusal| match refusal.status() {
-        status @ StatusCode::PAYLOAD_TOO_LARGE => Failure::new(status, "the request is larger than the limit of 2 MiB"),
-        status => Failure::new(status, refusal.body_text()),
-    })?;
-    let spec: Spec = read(&body, "job")?;
+    let spec = read_spec(body)?;
     term.await_restore_check().await;
     // Each user has ids of their own.
     let request_id = request_id.filter(|id| !id.is_empty());

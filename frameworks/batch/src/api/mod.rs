@@ -21,7 +21,7 @@ pub use routes::routes;
 use crate::term::Term;
 use axum::{
     Router,
-    extract::{Request, State},
+    extract::{DefaultBodyLimit, Request, State},
     http::{HeaderMap, StatusCode},
     middleware::{self, Next},
     response::{IntoResponse, Response},
@@ -50,7 +50,7 @@ pub(crate) struct Api {
 /// The routes.
 pub(crate) fn router(api: Api) -> Router {
     let led = Router::new()
-        .route("/v1/jobs", get(jobs::list).post(jobs::submit))
+        .route("/v1/jobs", get(jobs::list).post(jobs::submit).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
         .route("/v1/jobs/listing", post(listing::jobs))
         .route("/v1/jobs/{id}", get(jobs::show).delete(jobs::cancel))
         .route("/v1/jobs/{id}/progress", get(progress::wait))

@@ -10,6 +10,7 @@
 //! connection, and is killed when that connection breaks. Steps need neither the batch framework nor a master.
 
 pub mod control;
+mod download;
 mod gpus;
 mod hosts;
 pub mod inherited;
@@ -24,6 +25,7 @@ mod supervisor;
 mod tls;
 mod wire;
 
+pub use download::print_script;
 pub use hosts::{Allocation, Host};
 pub use job_output::run_with_output;
 pub use shell::{run_all, shell};

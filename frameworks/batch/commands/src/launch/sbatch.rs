@@ -81,7 +81,7 @@ fn text_of(mut bytes: Vec<u8>) -> Result<String, &'static str> {
             "Batch script contains DOS line breaks (\\r\\n). Convert it with dos2unix.",
         ),
         (first_line.contains(&b'\r'), "Batch script contains old Mac line breaks (\\r). Convert it with mac2unix."),
-        (is_too_long, "Batch script is longer than the limit of 120 KiB. Call it from a short script."),
+        (is_too_long, "Batch script is longer than the limit of 4 MiB. Call it from a short script."),
     ];
     if let Some((_, why)) = faults.into_iter().find(|(is_so, _)| *is_so) {
         return Err(why);

@@ -59,7 +59,7 @@ impl Cluster {
         }
         let like = if constraints.is_empty() { String::new() } else { format!(" with {constraints:.200}") };
         if admitted.iter().all(|agent| demand.needs_upgrade(agent)) {
-            return Some(format!("Every agent{like} needs an upgrade to run Slurm jobs."));
+            return Some(format!("Every agent{like} needs an upgrade to run this job."));
         }
         let least = job.spec.least_resources().quantities();
         let most = |name| admitted.iter().map(|agent| agent.resources.scalar(name)).max().unwrap_or_default();

@@ -9,6 +9,9 @@ pub const BRIEFING: &str = "PROFFER_BRIEFING";
 /// The variable with the text of the script.
 pub const SCRIPT: &str = "PROFFER_SCRIPT";
 
+/// The variable with the job's number, if the script is too long for [`SCRIPT`] and must be downloaded.
+pub const SCRIPT_JOB: &str = "PROFFER_SCRIPT_JOB";
+
 /// The prefix of numbered variables that each hold one `NAME=VALUE` of the submitter. Wrapped like this, they don't affect
 /// the supervisor, and `/bin/sh` does not drop bash's exported functions, such as `module`.
 pub const EXPORTED: &str = "PROFFER_EXPORTED_";

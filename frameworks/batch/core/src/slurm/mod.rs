@@ -7,7 +7,7 @@ mod settings;
 mod steps;
 mod variables;
 
-pub use briefing::{BRIEFING, Briefing, Capacity, EXPORTED, SCRIPT, Script};
+pub use briefing::{BRIEFING, Briefing, Capacity, EXPORTED, SCRIPT, SCRIPT_JOB, Script};
 pub use pattern::Particulars;
 pub use settings::{CLUSTER, GpuSpread, Inherited, Memory, PARTITION, Slurm, Warning};
 pub use steps::{STEP_TEXT_MAX, STEPS_MAX, StepRecord, StepReport, StepResult};

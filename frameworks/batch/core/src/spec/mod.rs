@@ -5,11 +5,14 @@ mod constraint;
 mod dependency;
 mod pieces;
 mod schedule;
+mod script;
 
 pub use array::{Array, ELEMENTS_MAX, InvalidArray};
 pub use constraint::{InvalidConstraint, NodeConstraint};
 pub use dependency::{Condition, Dependencies, Dependency, InvalidDependency};
 pub use schedule::{InvalidSchedule, Schedule};
+pub(crate) use script::PLACEHOLDER;
+pub use script::SCRIPT_BYTES_MAX;
 
 use crate::slurm::{Memory, Slurm};
 use proto_types::{Resource, ResourceName, Resources, Scalar, scheduling::ACCEPT_BYTES_MAX, wording};
@@ -18,9 +21,6 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// The most tasks that one element of a job may have: all of them are launched by one call.
 pub const TASKS_MAX: u32 = 5000;
-
-/// The longest script, in bytes. It travels in a variable of the environment, and Linux takes no longer ones.
-pub const SCRIPT_BYTES_MAX: usize = 120 << 10;
 
 /// The size of a task without its command and environment, in bytes.
 const TASK_BYTES: usize = 1500;
@@ -186,17 +186,7 @@ impl Spec {
         if self.script.is_none() && !has_program && self.docker.is_none() && self.slurm.is_none() {
             return wrong("command", "is missing; give a program with its arguments, or a script");
         }
-        if let Some(script) = &self.script {
-            if !script.starts_with("#!") {
-                return wrong("script", "must begin with #! and its interpreter, such as #!/bin/sh");
-            }
-            if script.len() > SCRIPT_BYTES_MAX {
-                return wrong(
-                    "script",
-                    "is longer than 120 KiB; put it where the agents can read it, and call it from a short script",
-                );
-            }
-        }
+        self.check_script()?;
         if self.environment.keys().any(|name| name.is_empty() || name.contains(['=', '\0'])) {
             return wrong("environment", "a name must not be empty or contain =");
         }
@@ -352,12 +342,13 @@ impl Spec {
 
     /// The least number of bytes that describe all tasks of one element.
     fn launch_weight(&self) -> usize {
+        let bare = self.weight() - self.script.as_ref().map_or(0, String::len);
+        let first = bare + self.inline_script().map_or(0, str::len);
         if !self.is_led() {
-            return self.tasks() as usize * self.weight();
+            return self.tasks() as usize * first;
         }
-        let script = self.script.as_ref().map_or(0, String::len);
-        let further = if self.slurm.is_some() { TASK_BYTES } else { self.weight() - script };
-        self.weight() + (self.nodes.unwrap_or(1) as usize - 1) * further
+        let further = if self.slurm.is_some() { TASK_BYTES } else { bare };
+        first + (self.nodes.unwrap_or(1) as usize - 1) * further
     }
 
     /// After how long it is ended.

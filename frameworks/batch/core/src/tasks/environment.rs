@@ -1,7 +1,7 @@
 //! What a task finds in its environment, under names of Proffer's own and under Slurm's, which many programs look for.
 
 use super::Attempt;
-use crate::slurm::{SCRIPT, STEP_HOSTS, STEP_KEY};
+use crate::slurm::{STEP_HOSTS, STEP_KEY};
 use std::collections::BTreeMap;
 
 /// The environment of one task.
@@ -44,8 +44,8 @@ pub(super) fn environment(attempt: &Attempt<'_>, rank: u32) -> BTreeMap<String, 
     }
     // What the user says wins, but a script is what the job is.
     environment.extend(spec.environment.clone());
-    if let Some(script) = spec.script.as_ref().filter(|_| rank == 0 || !attempt.is_led()) {
-        environment.insert(SCRIPT.to_owned(), script.clone());
+    if rank == 0 || !attempt.is_led() {
+        environment.extend(attempt.script_variables());
     }
     environment
 }

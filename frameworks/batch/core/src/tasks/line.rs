@@ -104,8 +104,12 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
         }
     }
     if spec.script.is_some() {
-        let _ = writeln!(line, "printf %s \"$PROFFER_SCRIPT\" >{SCRIPT} && chmod 700 {SCRIPT} || exit");
-        line.push_str("unset PROFFER_SCRIPT\n");
+        let print = match spec.long_script() {
+            Some(_) => "\"$PROFFER_PROGRAM\" job-script",
+            None => "printf %s \"$PROFFER_SCRIPT\"",
+        };
+        let _ = writeln!(line, "{print} >{SCRIPT} && chmod 700 {SCRIPT} || exit");
+        line.push_str("unset PROFFER_SCRIPT PROFFER_SCRIPT_JOB\n");
     }
     let particulars = Particulars {
         job: attempt.job.id.0,

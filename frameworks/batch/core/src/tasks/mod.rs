@@ -7,7 +7,10 @@ mod supervised;
 
 pub(crate) use size::check_size;
 
-use crate::{ANONYMOUS, Element, ElementId, Job, Rank, RankId};
+use crate::{
+    ANONYMOUS, Element, ElementId, Job, Rank, RankId,
+    slurm::{SCRIPT, SCRIPT_JOB, Variables},
+};
 use access::tasks::OWNER_LABEL;
 use proto_types::{
     KillPolicy, ResourceName, Resources, TaskInfo,
@@ -91,6 +94,18 @@ impl Attempt<'_> {
     fn labels(&self) -> BTreeMap<String, String> {
         let owner = (self.job.user != ANONYMOUS).then(|| (OWNER_LABEL.to_owned(), self.job.user.clone()));
         owner.into_iter().chain(["job", JOB_LABEL].map(|label| (label.to_owned(), self.job.id.to_string()))).collect()
+    }
+
+    /// The variables that hold the script, or say where to download it.
+    fn script_variables(&self) -> Variables {
+        let spec = &self.job.spec;
+        let mut variables = Variables::new();
+        variables.extend(spec.inline_script().map(|text| (SCRIPT.to_owned(), text.to_owned())));
+        if spec.long_script().is_some() {
+            variables.insert(SCRIPT_JOB.to_owned(), self.job.id.to_string());
+            variables.insert("PROFFER_BATCH".to_owned(), self.address.to_owned());
+        }
+        variables
     }
 
     /// What people call its element: `12`, or `12_3` with an array.

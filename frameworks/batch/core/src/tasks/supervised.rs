@@ -3,7 +3,7 @@
 use super::Attempt;
 use crate::{
     Rank,
-    slurm::{BRIEFING, Briefing, EXPORTED, SCRIPT, STEP_KEY, Script, Slurm, Variables},
+    slurm::{BRIEFING, Briefing, EXPORTED, STEP_KEY, Script, Slurm, Variables},
 };
 use proto_types::task::Command;
 
@@ -19,7 +19,7 @@ pub(super) fn command(attempt: &Attempt<'_>, slurm: &Slurm, node: u32) -> Comman
         environment = attempt.job.variables(attempt.id.index, element);
         let exported = spec.environment.iter().enumerate();
         environment.extend(exported.map(|(at, (name, value))| (format!("{EXPORTED}{at}"), format!("{name}={value}"))));
-        environment.extend(spec.script.clone().map(|text| (SCRIPT.to_owned(), text)));
+        environment.extend(attempt.script_variables());
     }
     let own = [
         (BRIEFING, serde_json::to_string(&briefing).unwrap_or_else(|_| unreachable!("it only has texts and integers"))),

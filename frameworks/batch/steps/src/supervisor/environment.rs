@@ -1,7 +1,7 @@
 //! The environment of scripts and tasks: that of their submitter, corrected for this agent.
 
 use crate::{Allocation, Error, gpus, links, mpi::Launchers};
-use batch_core::slurm::{BRIEFING, EXPORTED, SCRIPT, Variables};
+use batch_core::slurm::{BRIEFING, EXPORTED, SCRIPT, SCRIPT_JOB, Variables};
 use nix::unistd::{Gid, Uid, User};
 use std::{
     io,
@@ -119,7 +119,7 @@ impl Site {
         let (exported, own): (Vec<_>, Vec<_>) = self.own.iter().partition(|(name, _)| name.starts_with(EXPORTED));
         let exported = exported.into_iter().filter_map(|(_, pair)| pair.split_once('='));
         let describes_job = |name: &str| {
-            let is_internal = [BRIEFING, SCRIPT].contains(&name) || DEFAULTS.contains(&name);
+            let is_internal = [BRIEFING, SCRIPT, SCRIPT_JOB].contains(&name) || DEFAULTS.contains(&name);
             (name.starts_with("SLURM_") || name.starts_with("PROFFER_")) && !is_internal
         };
         let own = own

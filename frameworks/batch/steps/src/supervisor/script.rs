@@ -5,8 +5,8 @@ use super::{
     process::{self, about, open_output},
     records::now_ms,
 };
-use crate::{Error, orders::Task};
-use batch_core::slurm::{SCRIPT, Script};
+use crate::{Error, download, orders::Task};
+use batch_core::slurm::{SCRIPT, SCRIPT_JOB, Script};
 use kit::relay::Relay;
 use nix::sys::stat::{Mode, umask};
 use std::{
@@ -24,6 +24,9 @@ use tokio::process::Child;
 
 /// The agent's clock for the time limit starts at most this much earlier than the supervisor's.
 const START_DELAY: Duration = Duration::from_secs(1);
+
+/// The name of the script in the sandbox.
+const FILE: &str = "slurm_script";
 
 /// Runs the script to its end. `limit` is when the agent will end the job.
 pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<Instant>) -> Result<ExitStatus, Error> {
@@ -78,6 +81,10 @@ async fn attend(
     if let Some(line) = supervisor.oom_line("batch", super::oom::kills()) {
         let _ = errors.write_all(line.as_bytes());
     }
+    if supervisor.site.own.contains_key(SCRIPT_JOB) {
+        // The sandboxes of an array would fill the disk with copies.
+        let _ = fs::remove_file(supervisor.site.sandbox().join(FILE));
+    }
     status
 }
 
@@ -89,11 +96,19 @@ fn outputs(script: &Script) -> io::Result<(File, File)> {
     Ok((output, errors))
 }
 
+async fn text(supervisor: &Supervisor) -> io::Result<String> {
+    if !supervisor.site.own.contains_key(SCRIPT_JOB) {
+        return Ok(supervisor.site.variable(SCRIPT).to_owned());
+    }
+    let download = supervisor.ending.run_until_cancelled(Box::pin(download::script(&supervisor.site.own))).await;
+    download.ok_or(io::ErrorKind::Interrupted)?.map_err(|error| io::Error::other(kit::exit::chain(&error)))
+}
+
 async fn start(supervisor: &Supervisor, script: &Script, output: File, errors: &File) -> io::Result<Child> {
-    let (path, text) = (supervisor.site.sandbox().join("slurm_script"), supervisor.site.variable(SCRIPT));
+    let (path, text) = (supervisor.site.sandbox().join(FILE), text(supervisor).await?);
     fs::OpenOptions::new().write(true).create_new(true).mode(0o700).open(&path)?.write_all(text.as_bytes())?;
     let input = Path::new(script.input.as_deref().unwrap_or("/dev/null"));
-    let start = login_shell(text, supervisor.site.tools()).unwrap_or_default();
+    let start = login_shell(&text, supervisor.site.tools()).unwrap_or_default();
     let command = [&start, &[path.display().to_string()][..], &script.arguments].concat();
     let task = Task { command, inherited: script.inherited.clone(), ..Task::default() };
     let mut command = process::command(&task, &supervisor.site.of_script().await?, 0, None);
