@@ -2,11 +2,14 @@
 
 use crate::{
     Spec,
-    slurm::{GpuSpread, Memory},
+    slurm::{GpuSpread, Memory, hostlist},
     spec::NodeConstraint,
 };
 use proto_types::{AgentInfo, ResourceName, Scalar, resources::Quantities};
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 /// Agents of this version cannot supervise jobs that follow Slurm's conventions.
 const VERSION_WITHOUT_SUPERVISOR: &str = "0.1.0";
@@ -50,6 +53,7 @@ pub(crate) struct Demand<'a> {
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Shape {
     amounts: [u64; 4],
+    gres: BTreeMap<String, u64>,
     layout: (u32, Option<u32>, Option<u32>, bool, bool),
     time_limit_seconds: Option<u64>,
     constraints: Vec<NodeConstraint>,
@@ -64,6 +68,7 @@ impl Shape {
     pub(crate) fn of(spec: &Spec) -> Self {
         Self {
             amounts: [spec.cpus, spec.mem, spec.disk, spec.gpus].map(f64::to_bits),
+            gres: spec.gres.clone(),
             layout: (spec.tasks(), spec.nodes, spec.tasks_per_node, spec.exclusive, spec.is_led()),
             time_limit_seconds: spec.time_limit_seconds,
             constraints: spec.constraints.clone(),
@@ -190,8 +195,9 @@ impl<'a> Demand<'a> {
         let mut usable: Vec<_> = fits.iter().copied().zip(agents).filter(|((_, count), _)| *count > 0).collect();
         usable.sort_by_key(|((_, count), _)| Reverse(*count));
         let mut missing = hosts.clone();
-        let (required, others): (Vec<_>, Vec<_>) =
-            usable.into_iter().partition(|(_, agent)| missing.remove(&agent.hostname));
+        let (required, others): (Vec<_>, Vec<_>) = usable
+            .into_iter()
+            .partition(|(_, agent)| missing.extract_if(.., |name| hostlist::means(name, &agent.hostname)).count() > 0);
         let chosen: Vec<(usize, u32)> = required.into_iter().chain(others).map(|(fit, _)| fit).collect();
         let mut counts = nodes as usize..=(self.nodes_max.unwrap_or(nodes) as usize).min(chosen.len());
         counts.find_map(|count| self.spread_over(count, &chosen[..count])).filter(|_| missing.is_empty())

@@ -7,6 +7,7 @@ use crate::{
 };
 use proto_types::Now;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A job in a list.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -55,6 +56,9 @@ pub struct JobDetail {
     /// The `slurm` part of its description. It stands apart because earlier clients reject unknown fields in `spec`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slurm: Option<Box<Slurm>>,
+    /// The `gres` of its description, which stands apart for the same reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub gres: BTreeMap<String, u64>,
     /// Those of its elements that were begun.
     pub runs: Vec<ShownRun>,
 }
@@ -179,7 +183,7 @@ impl View {
         caller.require_lists(self)?;
         let job = self.jobs.get(&id).ok_or(Refused::NotFound(id))?;
         caller.require_sight(self, job)?;
-        let mut spec = Spec { slurm: None, ..(*job.spec).clone() };
+        let mut spec = Spec { slurm: None, gres: BTreeMap::new(), ..(*job.spec).clone() };
         if !caller.controls(self, job) {
             spec.environment.clear();
         }
@@ -189,6 +193,7 @@ impl View {
             framework: self.framework.as_ref().map(ToString::to_string).unwrap_or_default(),
             spec,
             slurm: job.spec.slurm.clone(),
+            gres: job.spec.gres.clone(),
             runs: Vec::new(),
         })
     }

@@ -1,7 +1,7 @@
 //! Where the tasks of a job are, as its environment says.
 
 use crate::Error;
-use batch_core::slurm::{STEP_HOSTS, STEP_KEY, SUPERVISED, Variables};
+use batch_core::slurm::{STEP_HOSTS, STEP_KEY, SUPERVISED, Variables, hostlist};
 
 /// The agents of a running job, and the key to them.
 #[derive(Debug, Clone)]
@@ -42,7 +42,7 @@ impl Allocation {
     pub fn position(&self, host: &str) -> Result<usize, Error> {
         let exact = self.hosts.iter().position(|one| one.name == host);
         // Open MPI and `hostname -s` drop the domain.
-        let short = || self.hosts.iter().position(|one| one.name.split('.').next() == Some(host));
+        let short = || self.hosts.iter().position(|one| hostlist::means(host, &one.name));
         exact.or_else(short).ok_or_else(|| {
             let names: Vec<&str> = self.hosts.iter().map(|one| one.name.as_str()).collect();
             Error::Usage(format!("{host} is not an agent of this job; its agents are {}", names.join(", ")))

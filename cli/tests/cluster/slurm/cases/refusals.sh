@@ -12,3 +12,7 @@ refused "Invalid --time specification" sbatch -t soon good.sh
 refused "Invalid --mem specification" sbatch --mem=much good.sh
 refused "not permitted with --wrap" sbatch --wrap true good.sh
 refused "No command given" srun -n 1
+refused "Invalid node name specified" sbatch --exclude=nosuch good.sh
+refused "Invalid node name specified" srun -w nosuch true
+refused "Invalid node name nosuch" squeue -w nosuch
+refused "Invalid generic resource (gres) specification" sbatch --gres=nosuch:500 good.sh

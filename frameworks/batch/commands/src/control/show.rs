@@ -77,10 +77,8 @@ async fn jobs(client: &BatchClient, id: Option<&str>, form: Form) -> Result<(), 
 
 async fn agents(client: &BatchClient, list: Option<&str>, form: Form) -> Result<(), Failure> {
     let (mut wanted, mut nodes) = (arguments::hosts(list)?, nodes::fetch(client).await?);
-    nodes.retain(|node| list.is_none() || wanted.contains(&node.name));
-    for node in &nodes {
-        wanted.remove(&node.name);
-    }
+    nodes.retain(|node| list.is_none() || wanted.iter().any(|name| nodes::is_named(node, name)));
+    wanted.retain(|name| !nodes.iter().any(|node| nodes::is_named(node, name)));
     match wanted.first() {
         Some(missing) => not_found("Node", missing),
         None if form.json => json::print("nodes", nodes.iter().map(json::node)),

@@ -4,7 +4,7 @@ use crate::{
     Failure, JobOptions,
     options::{
         Tool,
-        texts::{Gpus, NodeCount},
+        texts::{Gpus, Gres, NodeCount},
     },
     submission::{GpuRequest, hosts},
 };
@@ -16,6 +16,7 @@ pub(super) const IN_RESERVING_STEP: &str = "PROFFER_STEP_RESERVES";
 
 /// The wish of a step in an existing job.
 pub(super) fn of(options: &JobOptions, variables: &Variables, job: &Allocation) -> Result<Wish, Failure> {
+    check_gres(options, variables)?;
     let inherited = |name: &str| variables.get(name)?.parse::<u32>().ok().filter(|count| *count > 0);
     let required = hosts(options, "nodelist")?.iter().map(|host| job.position(host)).collect::<Result<Vec<_>, _>>()?;
     let mut excluded: Vec<usize> =
@@ -56,6 +57,21 @@ pub(super) fn of(options: &JobOptions, variables: &Variables, job: &Allocation) 
     // A terminal or an outer step must not block the steps that are started in it.
     wish.overlap = options.has("overlap") || options.has("pty") || variables.contains_key(IN_RESERVING_STEP);
     add_amounts(wish, options, variables, job)
+}
+
+/// Checks that the job has the custom resources that the step asks for. All its steps share them.
+fn check_gres(options: &JobOptions, variables: &Variables) -> Result<(), Failure> {
+    let Some(given) = options.last_of(&["gres"]) else { return Ok(()) };
+    let of_job = variables.get("SLURM_JOB_GRES").and_then(|text| text.parse::<Gres>().ok()).unwrap_or_default().custom;
+    for (name, amount) in given.parse::<Gres>()?.custom {
+        let present = of_job.get(&name).copied().unwrap_or(0);
+        if amount > present {
+            return Err(Failure::Other(format!(
+                "Invalid generic resource (gres) specification: the step needs {amount} {name}, and the job has {present}"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// The number of tasks with so many cpus that fit on the job's first agents.

@@ -20,7 +20,10 @@ pub(super) const SHARED: &[(&str, &str)] = &[
     ("mem-per-cpu=AMOUNT", "Memory per CPU. Default in Slurm's commands: the agent's memory divided by its CPUs"),
     ("mem-per-gpu=AMOUNT", "Memory per GPU"),
     ("G gpus=[MODEL:]COUNT", "GPUs: in total in Slurm's commands, per task in `job submit`"),
-    ("gres=gpu[:MODEL]:COUNT", "GPUs: per agent in Slurm's commands, per task in `job submit`"),
+    (
+        "gres=NAME[:MODEL]:COUNT",
+        "GPUs or custom resources, such as gpu:2,nvme:500: per agent in Slurm's commands, per task in `job submit`",
+    ),
     ("gpus-per-node=[MODEL:]COUNT", "GPUs per agent"),
     ("gpus-per-task=[MODEL:]COUNT", "GPUs per task"),
     (
@@ -32,7 +35,7 @@ pub(super) const SHARED: &[(&str, &str)] = &[
     ("ntasks-per-gpu=COUNT", "Tasks per GPU"),
     ("exclusive?=user", "Use agents exclusively. In a step: use only the CPUs that its tasks need"),
     ("C constraint=CONDITION", "Required attributes of agents: rack=r1, rack!=r1, ssd or !ssd, joined with & or |"),
-    ("w nodelist=HOSTS", "Agents to use: n[1-3],x"),
+    ("w nodelist=HOSTS", "Agents to use: n[1-3],x. Names may lack their domain"),
     ("x exclude=HOSTS", "Agents not to use"),
     (
         "t time=TIME",

@@ -2,7 +2,7 @@
 
 use batch_core::slurm::Warning;
 use nix::sys::signal::Signal;
-use std::{str::FromStr, time::Duration};
+use std::{collections::BTreeMap, str::FromStr, time::Duration};
 
 /// How long a job may run: `90s`, `2h 30m`; or as with Slurm `30` (minutes), `1:30:00`, `2-12:00:00`. Zero means unlimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,9 +19,14 @@ pub(crate) struct Gpus {
     pub(crate) model: Option<String>,
 }
 
-/// The GPUs in a list of generic resources: `gpu:a100:2,tmp:10`. Scratch space in the list is not reserved.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Gres(pub(crate) Gpus);
+/// A list of generic resources: `gpu:a100:2,nvme:10`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Gres {
+    /// None if the list says nothing about GPUs.
+    pub(crate) gpus: Option<Gpus>,
+    /// The amounts of other resources, by name.
+    pub(crate) custom: BTreeMap<String, u64>,
+}
 
 /// The least and the most agents: `2` or `2-4`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -112,19 +117,33 @@ impl FromStr for Gres {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, &'static str> {
-        let mut gpus = Gpus::default();
-        for part in text.split_terminator(',').map(|part| part.trim_start_matches("gres:").trim_start_matches("gres/"))
-        {
+        let mut gres = Self::default();
+        for part in text.split_terminator(',') {
+            let part = part.trim().trim_start_matches("gres:").trim_start_matches("gres/");
             let (name, amount) = part.split_once(':').unwrap_or((part, "1"));
-            let name = name.to_ascii_lowercase();
-            if name == "gpu" && gpus.count == 0 {
-                gpus = amount.parse()?;
-            } else if !["none", "tmp", "scratch", "disk", "nvme", "ssd"].iter().any(|word| name.contains(word)) {
+            if name.eq_ignore_ascii_case("none") {
+                gres.gpus.get_or_insert_default();
+            } else if !name.eq_ignore_ascii_case("gpu") {
+                let amount = count_with_suffix(amount).filter(|_| !name.is_empty());
+                let amount =
+                    amount.ok_or("write a name and a whole number, such as nvme:500; only GPUs have models")?;
+                let sum = gres.custom.entry(name.to_owned()).or_default();
+                *sum = sum.saturating_add(amount);
+            } else if gres.gpus.replace(amount.parse()?).is_some_and(|earlier| earlier.count > 0) {
                 return Err("only GPUs of one model can be assigned; write gpu:2 or gpu:a100:2");
             }
         }
-        Ok(Self(gpus))
+        gres.custom.retain(|_, amount| *amount > 0);
+        Ok(gres)
     }
+}
+
+/// Reads `500` or `2K`. As in Slurm, the suffixes are powers of 1024.
+fn count_with_suffix(text: &str) -> Option<u64> {
+    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
+    let suffix = text[digits.len()..].to_ascii_uppercase();
+    let power = ["", "K", "M", "G", "T", "P"].iter().position(|one| *one == suffix.trim_end_matches('B'))?;
+    digits.parse::<u64>().ok()?.checked_mul(1 << (10 * power))
 }
 
 impl FromStr for NodeCount {
@@ -198,7 +217,19 @@ mod tests {
             assert_eq!(text.parse::<Mebibytes>().unwrap().0, mebibytes, "{text}");
         }
         assert!("4X".parse::<Mebibytes>().is_err() && "G".parse::<Mebibytes>().is_err());
-        assert_eq!(["gpu", "gpu:2,tmp:10", "gpu:a100:4"].map(|text| text.parse::<Gres>().unwrap().0.count), [1, 2, 4]);
-        assert!("nic:1".parse::<Gres>().is_err());
+    }
+
+    #[test]
+    fn generic_resources_are_gpus_or_custom_ones() {
+        let gpus = |text: &str| text.parse::<Gres>().unwrap().gpus.map(|gpus| gpus.count);
+        assert_eq!(
+            ["gpu", "gpu:2,tmp:10", "gpu:a100:4", "none", "nic"].map(gpus),
+            [Some(1), Some(2), Some(4), Some(0), None]
+        );
+        let custom = "nic,gres:nvme:2k,nic:2,fpga:0".parse::<Gres>().unwrap().custom;
+        assert_eq!(custom, BTreeMap::from([("nic".to_owned(), 3), ("nvme".to_owned(), 2048)]));
+        assert!(
+            ["fpga:x:1", ":1", "nic:1.5", "nic:99999P", "gpu:1,gpu:2"].iter().all(|text| text.parse::<Gres>().is_err())
+        );
     }
 }

@@ -17,6 +17,11 @@ pub(crate) async fn fetch(client: &BatchClient) -> Result<Vec<Node>, Failure> {
     Ok(nodes)
 }
 
+/// Whether a user's name, which may lack the domain, means this agent.
+pub(crate) fn is_named(node: &Node, name: &str) -> bool {
+    hostlist::means(name, &node.name)
+}
+
 /// The sort key of a hostname.
 pub(crate) fn order(host: &str) -> (String, i128) {
     natural(host.to_owned())

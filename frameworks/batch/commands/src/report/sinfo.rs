@@ -116,7 +116,7 @@ impl Options {
             let is_hidden = if is_down { self.responding } else { self.dead };
             self.has_partition()
                 && !is_hidden
-                && (hosts.is_empty() || hosts.contains(&node.name))
+                && (hosts.is_empty() || hosts.iter().any(|name| nodes::is_named(node, name)))
                 && (states.is_empty() || names.any(|name| states.iter().any(|state| state == name)))
                 && (!self.list_reasons || node.state.reason().is_some())
         });

@@ -145,6 +145,13 @@ pub(crate) async fn squeue(arguments: &[String]) -> Result<i32, Failure> {
     let (client, layout) = (BatchClient::from_environment()?, options.layout());
     layout.invalid.iter().for_each(|name| eprintln!("squeue: error: Invalid job format specification: {name}"));
     let selection = options.selection(options.json || layout.columns().any(|(_, name, ..)| DETAILED.contains(name)))?;
+    if !selection.hosts.is_empty() {
+        let nodes = super::nodes::fetch(&client).await?;
+        let is_unknown = |name: &&String| !nodes.iter().any(|node| super::nodes::is_named(node, name));
+        if let Some(name) = selection.hosts.iter().find(is_unknown) {
+            return Err(Failure::Other(format!("Invalid node name {name}")));
+        }
+    }
     let order = options.sort.as_deref().unwrap_or(if options.start { "S" } else { "P,t,-p" });
     loop {
         let listing = entry::listing(&client, &selection).await?;

@@ -26,8 +26,10 @@ impl GpuRequest {
     /// Reads all options about GPUs.
     pub(crate) fn of(options: &JobOptions) -> Result<Self, Failure> {
         let mut request = Self::default();
-        if let Some(given) = options.last_of(&["gpus", "gres"]).filter(|given| given.origin != Origin::Slurm) {
-            let gpus = if given.name == "gres" { given.parse::<Gres>()?.0 } else { given.parse()? };
+        let of_gres = options.get::<Gres>("gres")?.and_then(|gres| gres.gpus);
+        let names: &[&str] = if of_gres.is_some() { &["gpus", "gres"] } else { &["gpus"] };
+        if let Some(given) = options.last_of(names).filter(|given| given.origin != Origin::Slurm) {
+            let gpus = if given.name == "gres" { of_gres.unwrap_or_default() } else { given.parse()? };
             return Ok(Self { per_task: Some(gpus.count), model: gpus.model, ..request });
         }
         let mut count = |gpus: Option<Gpus>| {
@@ -35,7 +37,7 @@ impl GpuRequest {
             request.model = model.or(request.model.take());
             Some(count)
         };
-        let per_node = count(options.get("gpus-per-node")?.or(options.get("gres")?.map(|Gres(gpus)| gpus)));
+        let per_node = count(options.get("gpus-per-node")?.or(of_gres));
         let (per_task, total) = (count(options.get("gpus-per-task")?), count(options.get("gpus")?));
         Ok(Self { per_task, per_node, total, ..request })
     }
@@ -57,6 +59,11 @@ pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<(), Failure> 
         return Err(given.invalid("write a number"));
     }
     let (memory, mem) = memory(options, spec.cpus, gpus_each)?;
+    spec.gres = options.get::<Gres>("gres")?.unwrap_or_default().custom;
+    if spec.slurm.is_none() && options.last_of(&["gres"]).is_some_and(|given| given.origin == Origin::Slurm) {
+        // The option is per agent, and the job only has amounts per task.
+        spec.gres.values_mut().for_each(|amount| *amount = amount.div_ceil(sharing as u64));
+    }
     let has_layout = spec.tasks.or(spec.nodes).or(spec.tasks_per_node).or(gpus.per_task).is_some();
     match (&mut spec.slurm, memory) {
         (Some(slurm), _) => {

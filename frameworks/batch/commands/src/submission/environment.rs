@@ -138,6 +138,7 @@ fn for_slurm(spec: &Spec, options: &JobOptions, own: &Variables) -> Result<Varia
         ("SLURM_GPU_BIND", options.get("gpu-bind")?.or(single)),
         ("SLURM_NTASKS", tasks.clone()),
         ("SLURM_NPROCS", tasks),
+        ("SLURM_JOB_GRES", options.text("gres").filter(|_| !spec.gres.is_empty()).map(str::to_owned)),
         ("SLURM_CPUS_PER_TASK", options.text("cpus-per-task").map(|_| spec.cpus.floor().max(1.0).to_string())),
         ("SLURM_OPEN_MODE", options.text("open-mode").map(|mode| format!("{mode:.1}").to_lowercase())),
         ("SLURM_OVERCOMMIT", options.has("overcommit").then(|| "1".to_owned())),

@@ -4,6 +4,7 @@ mod agents;
 mod amounts;
 mod environment;
 mod files;
+mod names;
 mod settings;
 mod shown;
 
@@ -22,7 +23,7 @@ use batch_core::{
 };
 use batch_steps::inherited;
 use nix::unistd::{Uid, User};
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
 /// Options that only jobs with Slurm's conventions can honour.
 const ONLY_FOR_SLURM: [&str; 3] = ["signal", "input", "open-mode"];
@@ -33,6 +34,8 @@ pub struct Submission {
     /// All its options, with those of its script.
     pub options: JobOptions,
     pub(crate) spec: Spec,
+    /// The hosts that its options name.
+    hosts: BTreeSet<String>,
     /// Things that the user should know.
     notes: Vec<String>,
 }
@@ -91,7 +94,8 @@ impl Submission {
         notes.extend(
             head.foreign.iter().map(|mark| format!("{mark} lines are ignored; write their options in #SBATCH lines")),
         );
-        Ok(Self { options, spec, notes })
+        let hosts = &hosts(&options, "nodelist")? | &hosts(&options, "exclude")?;
+        Ok(Self { options, spec, hosts, notes })
     }
 
     /// Checks the job without submitting it, and prints the notes as `command`.
@@ -109,6 +113,7 @@ impl Submission {
     /// # Errors
     /// The framework cannot be reached, or rejects the job.
     pub async fn submit(&self, client: &BatchClient, user: Option<String>, command: &str) -> Result<JobId, Refusal> {
+        let unchecked = names::check(client, &self.hosts, &self.spec).await?;
         let (user, body) = match client.recognition().await? {
             Recognition::Known { owner, unix_user } => {
                 (user.or(Some(owner)), serde_json::to_value(self.mapped_to(unix_user)))
@@ -119,7 +124,7 @@ impl Submission {
         let Submitted { id, warning, hosts } = client.submit(user, &body).await?;
         let directory = self.spec.directory.as_deref().filter(|_| self.spec.slurm.is_some());
         let unshared = directory.and_then(|directory| files::warning(Path::new(directory), &hosts));
-        self.print_notes(command, warning.into_iter().chain(unshared));
+        self.print_notes(command, unchecked.into_iter().chain(warning).chain(unshared));
         Ok(id)
     }
 

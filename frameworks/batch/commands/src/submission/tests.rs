@@ -45,6 +45,14 @@ fn amounts_mean_what_they_mean_to_slurm() {
 }
 
 #[test]
+fn custom_resources_do_not_replace_gpus() {
+    assert_eq!(spec("--gres=gpu:2,nvme:5").resources_per_node().to_string(), "gpus:2;nvme:5");
+    let script = "#!/bin/sh\n#PROFFER --gpus 1 --gres nvme:5".to_owned();
+    let spec = Submission::of_proffer(JobOptions::default(), vec!["a".to_owned()], Some(script)).unwrap().spec;
+    assert_eq!(spec.resources().to_string(), "cpus:1;mem:512;gpus:1;nvme:5");
+}
+
+#[test]
 fn a_short_list_of_hosts_may_grow() {
     let grows = |line| spec(line).slurm.map(|slurm| (slurm.required_hosts.len(), slurm.nodes_max)).unwrap();
     assert_eq!(
@@ -114,7 +122,7 @@ fn options_are_honoured_noted_or_rejected() {
     assert!(notes[0].ends_with("here: --mail-type") && notes[1].starts_with("#PBS"), "{notes:?}");
     for (line, name) in [
         ("--deadline=noon", "--deadline"),
-        ("--gres=fpga:1", "--gres"),
+        ("--gres=fpga:x:1", "--gres"),
         ("-n 0", "--ntasks"),
         ("-a 0-100000", "100000"),
     ] {

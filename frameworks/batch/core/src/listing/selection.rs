@@ -132,7 +132,8 @@ impl Selection {
         let mut ranks = start.and(element).into_iter().flat_map(|element| &element.ranks);
         overlaps(job.submitted_ms, end)
             && self.states.as_ref().is_none_or(|states| states.iter().any(was_in))
-            && (self.hosts.is_empty() || ranks.any(|rank| self.hosts.contains(&rank.host)))
+            && (self.hosts.is_empty()
+                || ranks.any(|rank| self.hosts.iter().any(|name| crate::slurm::hostlist::means(name, &rank.host))))
     }
 
     fn bounds(&self, now_ms: u64) -> (u64, u64) {

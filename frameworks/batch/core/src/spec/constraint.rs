@@ -1,6 +1,7 @@
 //! On which agents a job may run.
 
 use super::Spec;
+use crate::slurm::hostlist;
 use proto_types::{
     AgentInfo,
     constraints::{Constraint, Predicate, Selector},
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
 
 /// What an agent must be like: `rack=r1`, `rack!=r1`, `ssd` (it has that attribute) or `!ssd`. The names `hostname`,
-/// `region` and `zone` mean the agent's own. `|` separates alternatives.
+/// `region` and `zone` mean the agent's own, and a hostname may lack its domain. `|` separates alternatives.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct NodeConstraint(Vec<Constraint>);
@@ -23,7 +24,11 @@ impl NodeConstraint {
     /// Whether this agent is like that.
     #[must_use]
     pub fn admits(&self, agent: &AgentInfo) -> bool {
-        self.0.iter().any(|alternative| alternative.admits(agent))
+        self.0.iter().any(|alternative| match (&alternative.selector, &alternative.predicate) {
+            (Selector::Hostname, Predicate::Equals(name)) => hostlist::means(name, &agent.hostname),
+            (Selector::Hostname, Predicate::NotEquals(name)) => !hostlist::means(name, &agent.hostname),
+            _ => alternative.admits(agent),
+        })
     }
 }
 

@@ -69,6 +69,9 @@ pub struct Spec {
     pub disk: f64,
     /// Graphics processors of each task. Default: 0.
     pub gpus: f64,
+    /// Amounts of the agents' custom resources by name: for each task, or with `slurm` on each agent. Default: none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub gres: BTreeMap<String, u64>,
     /// How many tasks there are, all of which start at once or none. Default: 1, or one on each of `nodes`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tasks: Option<u32>,
@@ -154,6 +157,7 @@ impl Default for Spec {
             mem: 512.0,
             disk: 0.0,
             gpus: 0.0,
+            gres: BTreeMap::new(),
             tasks: None,
             nodes: None,
             tasks_per_node: None,
@@ -215,6 +219,10 @@ impl Spec {
         }
         if self.gpus.fract() != 0.0 {
             return Err(InvalidSpec { field: "gpus", message: format!("must be a whole number, not {}", self.gpus) });
+        }
+        let is_custom = |name: &&String| !name.is_empty() && matches!(ResourceName::new(name), ResourceName::Custom(_));
+        if let Some(name) = self.gres.keys().find(|name| !is_custom(name)) {
+            return Err(InvalidSpec { field: "gres", message: format!("{name:?} is not a custom resource") });
         }
         if self.resources().is_empty() {
             return Err(InvalidSpec {
@@ -305,7 +313,12 @@ impl Spec {
         let mem = if let Memory::PerNode(mem) = slurm.memory { mem } else { 0 };
         let amounts = [(ResourceName::Mem, mem), (ResourceName::Gpus, slurm.gpus_per_node.into())];
         let scalar = |amount: u64| Scalar::from_milli(amount.saturating_mul(1000)).min(Scalar::MAX);
-        amounts.into_iter().map(|(name, amount)| Resource::scalar(name, scalar(amount))).collect()
+        amounts.into_iter().map(|(name, amount)| Resource::scalar(name, scalar(amount))).chain(self.custom()).collect()
+    }
+
+    fn custom(&self) -> impl Iterator<Item = Resource> {
+        let scalar = |amount: u64| Scalar::from_milli(amount.saturating_mul(1000)).min(Scalar::MAX);
+        self.gres.iter().map(move |(name, amount)| Resource::scalar(ResourceName::new(name), scalar(*amount)))
     }
 
     /// What an agent needs at least to take part in the job.
@@ -327,7 +340,8 @@ impl Spec {
             (ResourceName::Disk, self.disk),
             (ResourceName::Gpus, self.gpus),
         ];
-        amounts.into_iter().map(|(name, amount)| Resource::scalar(name, milli(amount))).collect()
+        let custom = self.custom().filter(|_| self.slurm.is_none());
+        amounts.into_iter().map(|(name, amount)| Resource::scalar(name, milli(amount))).chain(custom).collect()
     }
 
     /// About how many bytes describe one of its tasks.

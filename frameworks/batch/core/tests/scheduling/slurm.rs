@@ -119,3 +119,31 @@ fn updates_change_what_jobs_wait_for() {
     world.pass(1);
     assert_eq!(world.tasks["3_1.1.0"].info.max_completion_time.unwrap().as_secs(), 9);
 }
+
+/// The hosts of a job's first element.
+fn hosts_of(world: &World, id: JobId) -> Vec<String> {
+    world.job(id).elements.values().flat_map(|element| &element.ranks).map(|rank| rank.host.clone()).collect()
+}
+
+#[test]
+fn hosts_may_be_named_without_their_domain() {
+    let mut world = World::new(&[("a.lab", AGENT), ("b.lab", AGENT), ("c.lab", AGENT)]);
+    let listed = sbatch(&mut world, json!({"constraints": ["hostname=b"]}), json!({}));
+    let excluded = sbatch(&mut world, json!({"constraints": ["hostname!=a", "hostname!=b"]}), json!({}));
+    let required =
+        sbatch(&mut world, json!({"nodes": 2, "constraints": ["hostname!=b"]}), json!({"required_hosts": ["c"]}));
+    assert_eq!(
+        [listed, excluded, required].map(|id| hosts_of(&world, id).join(",")),
+        ["b.lab", "c.lab", "a.lab,c.lab"]
+    );
+}
+
+#[test]
+fn jobs_wait_for_custom_resources() {
+    let mut world = World::new(&[("a", AGENT), ("b", &format!("{AGENT};nvme:800"))]);
+    let per_agent = sbatch(&mut world, json!({"tasks": 2, "gres": {"nvme": 500}}), json!({}));
+    let per_task = world.submit("ann", r#"{"command": ["a"], "tasks": 2, "gres": {"nvme": 200}}"#);
+    assert_eq!([per_agent, per_task].map(|id| hosts_of(&world, id).join(",")), ["b", ""]);
+    world.finish_all();
+    assert_eq!(hosts_of(&world, per_task), ["b", "b"]);
+}
