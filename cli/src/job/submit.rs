@@ -30,10 +30,11 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
     let (script, wrong) = (script(options.command.first())?, |failure: Failure| usage(failure.to_string()));
     let describe = |job| Submission::of_proffer(job, options.command.clone(), script.clone()).map_err(wrong);
     let job = describe(options.job.clone())?;
-    if job.options.has("test-only") {
-        return job.test("proffer").map(|()| ExitCode::SUCCESS).map_err(wrong);
-    }
     let client = options.batch.client()?;
+    if job.options.has("test-only") {
+        let can_start = job.test(&client, options.user, "proffer").await?;
+        return Ok(if can_start { ExitCode::SUCCESS } else { ExitCode::FAILURE });
+    }
     let id = match job.submit(&client, options.user.clone(), "proffer").await {
         Err(refusal) if refusal.to_string().contains("unknown field `slurm`") => {
             eprintln!(

@@ -91,7 +91,7 @@ impl Survey {
     }
 }
 
-async fn describe(mut operator: Operator, own: &Role) -> Result<Cluster, OperatorError> {
+pub(crate) async fn describe(mut operator: Operator, own: &Role) -> Result<Cluster, OperatorError> {
     let agents = crate::agents::present(operator.agents().await?).map(|agent| agent.info).collect();
     let limit = |record: v1::RoleRecord| {
         let role = Role::stored(&record.role).ok().filter(|role| own.is_within(role))?;

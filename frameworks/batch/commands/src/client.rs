@@ -146,7 +146,7 @@ async fn send(
     };
     let is_idempotent = match (method, path) {
         (&Method::POST, ["jobs"]) => query.iter().any(|(name, _)| *name == REQUEST_ID),
-        (&Method::POST, [.., action]) => ["listing", "hold", "release", "priority"].contains(action),
+        (&Method::POST, [.., action]) => ["listing", "test", "hold", "release", "priority"].contains(action),
         _ => true,
     };
     if is_idempotent { servers.ask_idempotent(method, url, body).await } else { servers.ask(method, url, body).await }

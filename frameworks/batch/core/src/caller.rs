@@ -145,7 +145,7 @@ impl Batch {
     pub(crate) fn authorise(&self, caller: &Caller, command: &mut Command) -> Result<(), Refused> {
         let view = &self.view;
         let number = match command {
-            Command::Submit { user, spec } => {
+            Command::Submit { user, spec } | Command::Test { user, spec } => {
                 return match caller {
                     Caller::Unknown => Ok(()),
                     Caller::Local(local) => local.sign(user, spec),

@@ -46,7 +46,13 @@ impl Batch {
                 self.command_of(caller.uid(), *command)
             }
             Command::Once { id, command } => self.submit_once(uid, id, *command),
-            Command::Submit { user, spec } => self.submit(user, *spec),
+            Command::Submit { user, spec } => {
+                let spec = self.checked_spec(&user, *spec)?;
+                Ok(Answer::Submitted(self.add_job(user, spec)))
+            }
+            Command::Test { user, spec } => {
+                self.checked_spec(&user, *spec).map(|_| Answer::Submitted(JobId(self.last.0 + 1)))
+            }
             Command::Cancel { job, elements } => match self.meant(job, elements) {
                 (job, None) => self.cancel_all(job, uid),
                 (job, Some(elements)) => self.cancel_some(job, &elements, uid),
@@ -76,7 +82,8 @@ impl Batch {
         Ok(answer)
     }
 
-    fn submit(&mut self, user: String, mut spec: Spec) -> Result<Answer, Refused> {
+    /// Checks a submission, and returns the description to store.
+    fn checked_spec(&self, user: &str, mut spec: Spec) -> Result<Spec, Refused> {
         spec.check()?;
         if user.is_empty() || user.len() > USER_BYTES_MAX || user.contains(['/', '\0']) {
             return Err(invalid("user", "must have 1 to 128 bytes, and no slash"));
@@ -84,12 +91,11 @@ impl Batch {
         spec.environment.retain(|name, _| !is_credential(name));
         spec.admit_further_hosts();
         self.check_dependencies(&mut spec.dependency)?;
-        crate::tasks::check_size(&user, &spec)?;
+        crate::tasks::check_size(user, &spec)?;
         if spec.schedule.as_ref().is_some_and(|schedule| schedule.next(self.now.wall.0).is_none()) {
             return Err(invalid("schedule", "all scheduled times are in the past"));
         }
-        let id = self.add_job(user, spec);
-        Ok(Answer::Submitted(id))
+        Ok(spec)
     }
 
     /// Checks that the jobs of dependencies exist, and resolves the numbers of elements.

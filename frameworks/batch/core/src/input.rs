@@ -71,6 +71,13 @@ pub enum Command {
         /// What it is.
         spec: Box<Spec>,
     },
+    /// Check a submission without carrying it out. The answer has the number that the job would get.
+    Test {
+        /// The job's owner.
+        user: String,
+        /// The job's description.
+        spec: Box<Spec>,
+    },
     /// End a job, or some of its array.
     Cancel {
         /// Which.

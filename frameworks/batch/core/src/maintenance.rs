@@ -64,6 +64,11 @@ impl Maintenance {
             && self.planned.get(agent).is_none_or(|(_, planned)| !overlaps(*planned, spec, start_ms))
     }
 
+    /// The ends of all planned maintenance, in milliseconds since 1970.
+    pub(crate) fn ends(&self) -> impl Iterator<Item = u64> {
+        self.planned.values().filter_map(|(_, planned)| Some(planned.end?.0))
+    }
+
     /// The agents that do not admit a job that starts at this time.
     pub(crate) fn closed(&self, spec: &Spec, start_ms: u64) -> BTreeSet<AgentId> {
         let candidates = self.planned.keys().chain(self.draining.keys());

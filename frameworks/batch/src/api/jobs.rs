@@ -46,7 +46,7 @@ pub(crate) struct Filter {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Submitter {
     #[serde(default = "anonymous")]
-    user: String,
+    pub(super) user: String,
     /// Chosen by the client. A repeated submission with the same id returns the first one's job.
     request_id: Option<String>,
 }

@@ -7,6 +7,7 @@ mod audit;
 mod caller;
 mod console;
 mod failure;
+mod forecast;
 mod jobs;
 mod listing;
 mod progress;
@@ -52,6 +53,7 @@ pub(crate) fn router(api: Api) -> Router {
     let led = Router::new()
         .route("/v1/jobs", get(jobs::list).post(jobs::submit).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
         .route("/v1/jobs/listing", post(listing::jobs))
+        .route("/v1/jobs/test", post(forecast::answer).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
         .route("/v1/jobs/{id}", get(jobs::show).delete(jobs::cancel))
         .route("/v1/jobs/{id}/progress", get(progress::wait))
         .route("/v1/jobs/{id}/hold", post(jobs::hold))

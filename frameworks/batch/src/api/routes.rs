@@ -13,6 +13,7 @@ pub fn routes() -> Table {
         Route::new("GET", "/v1/jobs", Need::Caller),
         Route::new("POST", "/v1/jobs", Need::Caller).changes("submit job"),
         Route::new("POST", "/v1/jobs/listing", Need::Caller),
+        Route::new("POST", "/v1/jobs/test", Need::Caller),
         Route::new("GET", "/v1/jobs/{id}", Need::Caller),
         Route::new("DELETE", "/v1/jobs/{id}", Need::Caller).changes("cancel job"),
         Route::new("GET", "/v1/jobs/{id}/progress", Need::Caller).stream(),

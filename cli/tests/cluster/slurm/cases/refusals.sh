@@ -16,3 +16,10 @@ refused "Invalid node name specified" sbatch --exclude=nosuch good.sh
 refused "Invalid node name specified" srun -w nosuch true
 refused "Invalid node name nosuch" squeue -w nosuch
 refused "Invalid generic resource (gres) specification" sbatch --gres=nosuch:500 good.sh
+refused "using 3 processors on nodes" sbatch --test-only -N 2 -n 3 good.sh
+refused "using 1 processors on nodes" srun --test-only true
+for option in --mem=900G --nodes=50; do
+  refused "allocation failure: Requested node configuration is not available" sbatch --test-only "$option" good.sh
+done
+refused "allocation failure" sbatch --test-only -C nosuch good.sh
+squeue -h -t all

@@ -19,7 +19,7 @@ pub(crate) async fn sbatch(arguments: &[String]) -> Result<i32, Failure> {
     }
     let job = Submission::new(Tool::Sbatch, options, words, script, &inherited::variables())?;
     if job.options.has("test-only") {
-        return job.test("sbatch").map(|()| 0);
+        return job.test_as("sbatch").await;
     }
     let client = BatchClient::from_environment()?;
     let failed = |refusal| Failure::Other(format!("Batch job submission failed: {refusal}"));

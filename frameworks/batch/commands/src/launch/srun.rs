@@ -2,7 +2,7 @@
 
 use super::{allocation::allocate, multi_prog, wish};
 use crate::{
-    BatchClient, Failure, JobOptions,
+    BatchClient, Failure, JobOptions, Submission,
     failure::print,
     options::{Tool, texts::OpenMode},
     submission::{self, GpuRequest},
@@ -26,6 +26,9 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
     options.check()?;
     if options.text("mpi") == Some("list") {
         return print("MPI plugin types are...\n\tnone\n\tpmi2\n\tpmix\n").map(|()| 0);
+    }
+    if options.has("test-only") {
+        return Submission::new(Tool::Srun, options, words, None, &variables)?.test_as("srun").await;
     }
     if words.is_empty() {
         return Err(Failure::Other("No command given to execute.".to_owned()));

@@ -70,6 +70,7 @@ pub(super) const STREAMS: &[(&str, &str)] = &[
         "export=NAMES",
         "Variables to pass on: ALL, NONE, NAME or NAME=VALUE, separated by commas. Default: ALL in Slurm's commands, NONE in `job submit`",
     ),
+    ("test-only", "Print when and where the job would start, without submitting it. Fails if it can never start"),
 ];
 
 /// Options of `sbatch` and `proffer job submit`.
@@ -82,7 +83,6 @@ pub(super) const BATCH: &[(&str, &str)] = &[
         "sandbox",
         "Run in a new directory, as the agent's user and without your variables, even if the script has #SBATCH lines",
     ),
-    ("test-only", "Check the job without submitting it"),
     ("requeue", "Run the job again if its agent is lost. This is the default"),
     ("no-requeue", "Don't run the job again if its agent is lost"),
     ("disk=AMOUNT", "Disk space per task: 512 (MiB) or 4G"),

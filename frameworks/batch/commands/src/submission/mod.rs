@@ -16,13 +16,16 @@ pub(crate) use settings::{directory, is_cyclic, time_limit};
 use crate::{
     BatchClient, Failure, JobOptions, Refusal,
     options::{Origin, Tool, directives},
+    report::{arguments::plain_failure, notation::moment},
 };
 use batch_core::{
-    ANONYMOUS, JobId, Recognition, Spec, Starts, Submitted,
-    slurm::{Variables, is_credential},
+    ANONYMOUS, Forecast, JobId, Recognition, Spec, Starts, Submitted,
+    slurm::{PARTITION, Variables, hostlist, is_credential},
 };
 use batch_steps::inherited;
 use nix::unistd::{Uid, User};
+use reqwest::Method;
+use serde_json::Value;
 use std::{collections::BTreeSet, path::Path};
 
 /// Options that only jobs with Slurm's conventions can honour.
@@ -98,14 +101,52 @@ impl Submission {
         Ok(Self { options, spec, hosts, notes })
     }
 
-    /// Checks the job without submitting it, and prints the notes as `command`.
+    /// Prints when and where the job would start, and the notes, as `command`. Returns false if it can never start.
     ///
     /// # Errors
-    /// The framework would reject it.
-    pub fn test(&self, command: &str) -> Result<(), Failure> {
-        self.spec.check().map_err(|invalid| Failure::Other(invalid.to_string()))?;
-        self.print_notes(command, ["the job is valid, and was not submitted".to_owned()]);
-        Ok(())
+    /// The framework cannot be reached, or would reject the job.
+    pub async fn test(&self, client: &BatchClient, user: Option<String>, command: &str) -> Result<bool, Refusal> {
+        self.spec.check().map_err(|invalid| Refusal::Refused { status: 400, message: invalid.to_string() })?;
+        let unchecked = names::check(client, &self.hosts, &self.spec).await?;
+        let (user, body) = self.request(client, user).await?;
+        let verdict = match client.ask(Method::POST, &["test"], &[("user", user)], Some(&body)).await {
+            Ok(Forecast::Starts { id, start_ms, hosts, cpus }) => format!(
+                "Job {id} to start at {} using {cpus} processors on nodes {} in partition {}",
+                moment(start_ms, "Unknown"),
+                hostlist::compress(&hosts),
+                self.spec.label("partition").unwrap_or(PARTITION)
+            ),
+            Ok(Forecast::Never { why }) => {
+                self.print_notes(command, unchecked);
+                eprintln!("allocation failure: Requested node configuration is not available. {why}");
+                return Ok(false);
+            }
+            Err(Refusal::Refused { status: 405, .. }) => {
+                "the options are valid, but the batch framework is too old to say whether the job can start".to_owned()
+            }
+            Err(refusal) => return Err(refusal),
+        };
+        self.print_notes(command, unchecked.into_iter().chain([verdict]));
+        Ok(true)
+    }
+
+    /// Tests the job as Slurm's commands do, and returns their exit code.
+    pub(crate) async fn test_as(&self, command: &str) -> Result<i32, Failure> {
+        match self.test(&BatchClient::from_environment()?, None, command).await {
+            Ok(can_start) => Ok((!can_start).into()),
+            Err(refusal) => Err(plain_failure(format!("allocation failure: {refusal}"))),
+        }
+    }
+
+    /// The job's owner and description as the framework gets them.
+    async fn request(&self, client: &BatchClient, user: Option<String>) -> Result<(String, Value), Refusal> {
+        let (user, body) = match client.recognition().await? {
+            Recognition::Known { owner, unix_user } => {
+                (user.or(Some(owner)), serde_json::to_value(self.mapped_to(unix_user)))
+            }
+            _ => (user.or_else(whoami), serde_json::to_value(&self.spec)),
+        };
+        Ok((user.unwrap_or_else(|| ANONYMOUS.to_owned()), body.unwrap_or_default()))
     }
 
     /// Submits the job for a user, by default the current one, and prints the notes as `command`.
@@ -114,13 +155,7 @@ impl Submission {
     /// The framework cannot be reached, or rejects the job.
     pub async fn submit(&self, client: &BatchClient, user: Option<String>, command: &str) -> Result<JobId, Refusal> {
         let unchecked = names::check(client, &self.hosts, &self.spec).await?;
-        let (user, body) = match client.recognition().await? {
-            Recognition::Known { owner, unix_user } => {
-                (user.or(Some(owner)), serde_json::to_value(self.mapped_to(unix_user)))
-            }
-            _ => (user.or_else(whoami), serde_json::to_value(&self.spec)),
-        };
-        let (user, body) = (user.unwrap_or_else(|| ANONYMOUS.to_owned()), body.unwrap_or_default());
+        let (user, body) = self.request(client, user).await?;
         let Submitted { id, warning, hosts } = client.submit(user, &body).await?;
         let directory = self.spec.directory.as_deref().filter(|_| self.spec.slurm.is_some());
         let unshared = directory.and_then(|directory| files::warning(Path::new(directory), &hosts));

@@ -5,6 +5,7 @@ mod callers;
 mod crashes;
 mod ends;
 mod events;
+mod forecasts;
 mod hostnames;
 mod limits;
 mod maintenance;

@@ -77,7 +77,7 @@ fn of_batch(job: &str, case: &Case) -> (String, Value) {
     match (case.route.method, case.route.path.rsplit('/').next().unwrap_or_default(), case.variant) {
         ("POST", "jobs", AS_ROOT) => (path, json!({"command": ["true"], "run_as": "root"})),
         ("POST", "jobs", "") => (format!("{path}?user={OWNER}"), json!({"command": ["true"]})),
-        ("POST", "jobs", _) => (path, json!({"command": ["true"]})),
+        ("POST", "jobs" | "test", _) => (path, json!({"command": ["true"]})),
         (_, "listing", _) => (path, json!({})),
         (_, "priority", _) => (format!("{path}?value=-1"), Value::Null),
         (_, "update", _) => (path, json!({"requeue": true})),
