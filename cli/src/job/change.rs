@@ -1,7 +1,6 @@
 //! Changing jobs that were submitted.
 
-use super::target::{Target, find_job};
-use crate::usage;
+use super::target::find_job;
 use anyhow::Result;
 use batch_commands::BatchOption;
 use clap::Args;
@@ -32,28 +31,28 @@ pub(crate) struct Priority {
     priority: i32,
 }
 
+#[derive(Clone, Copy)]
+enum Action {
+    Cancel,
+    Hold,
+    Release,
+    Requeue,
+}
+
 pub(super) async fn cancel(targets: Targets) -> Result<ExitCode> {
-    each(&targets, Method::DELETE, None, "cancelled", false).await
+    each(&targets, Action::Cancel, "cancelled").await
 }
 
 pub(super) async fn hold(targets: Targets) -> Result<ExitCode> {
-    each(&targets, Method::POST, Some("hold"), "held", true).await
+    each(&targets, Action::Hold, "held").await
 }
 
 pub(super) async fn release(targets: Targets) -> Result<ExitCode> {
-    each(&targets, Method::POST, Some("release"), "released", true).await
-}
-
-/// Whether a job may begin is said of all of it.
-fn whole(targets: &[Target]) -> Result<()> {
-    match targets.iter().find(|target| target.elements.is_some()) {
-        Some(part) => Err(usage(format!("{part}: only whole jobs can be held or released; use job {}", part.job))),
-        None => Ok(()),
-    }
+    each(&targets, Action::Release, "released").await
 }
 
 pub(super) async fn requeue(targets: Targets) -> Result<ExitCode> {
-    each(&targets, Method::POST, Some("requeue"), "requeued", false).await
+    each(&targets, Action::Requeue, "requeued").await
 }
 
 pub(super) async fn prioritise(Priority { batch, job, priority }: Priority) -> Result<ExitCode> {
@@ -65,28 +64,24 @@ pub(super) async fn prioritise(Priority { batch, job, priority }: Priority) -> R
     Ok(ExitCode::SUCCESS)
 }
 
-/// Does something to each job. `only_whole`: it cannot be done to a part of one.
-async fn each(
-    targets: &Targets,
-    method: Method,
-    action: Option<&str>,
-    done: &str,
-    only_whole: bool,
-) -> Result<ExitCode> {
+/// Does something to each job.
+async fn each(targets: &Targets, action: Action, done: &str) -> Result<ExitCode> {
     let client = targets.batch.client()?;
     let mut found = Vec::new();
     for name in &targets.jobs {
         found.push(find_job(&client, name).await?);
     }
-    if only_whole {
-        whole(&found)?;
-    }
     for target in &found {
         let id = target.job.to_string();
-        let path: Vec<&str> = [id.as_str()].into_iter().chain(action).collect();
         let query: Vec<(&str, String)> =
             target.elements.iter().map(|elements| ("elements", elements.to_string())).collect();
-        let answer: Value = client.ask(method.clone(), &path, &query, None).await?;
+        let answer: Value = match action {
+            Action::Cancel => client.ask(Method::DELETE, &[&id], &query, None).await?,
+            Action::Requeue => client.ask(Method::POST, &[&id, "requeue"], &query, None).await?,
+            Action::Hold | Action::Release => {
+                client.hold(target.job, target.elements.as_ref(), matches!(action, Action::Hold)).await?
+            }
+        };
         match answer["elements"].as_u64() {
             Some(0) => eprintln!("job {target}: nothing is left to be {done}"),
             _ => eprintln!("job {target} is {done}"),

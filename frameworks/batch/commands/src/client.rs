@@ -1,6 +1,6 @@
 //! Speaks HTTP to the batch framework.
 
-use batch_core::{JobId, Progress, Recognition, Submitted, listing::Node};
+use batch_core::{JobId, Progress, Recognition, Submitted, Update, listing::Node, spec::Array};
 use clap::Args;
 use kit::{
     api_address::ApiAddress,
@@ -259,6 +259,15 @@ impl BatchClient {
             (true, false) => read(&send(servers, &Method::POST, &["jobs"], &query[..1], Some(spec)).await?),
             (true, true) => Err(Refusal::Broken("an instance of an earlier release has taken over".to_owned())),
         }
+    }
+
+    /// Holds or releases a job, or some elements of its array.
+    pub async fn hold(&self, job: JobId, elements: Option<&Array>, is_held: bool) -> Result<Value, Refusal> {
+        let (job, action) = (job.to_string(), if is_held { "hold" } else { "release" });
+        let Some(elements) = elements else { return self.ask(Method::POST, &[&job, action], &[], None).await };
+        // Earlier releases would ignore the elements in those routes, and change the whole array.
+        let body = serde_json::to_value(Update::of_hold(elements.clone(), is_held)).unwrap_or_default();
+        self.ask(Method::POST, &[&job, "update"], &[], Some(&body)).await
     }
 
     /// The job's progress as soon as it is `running` or `over`, or after about 20 seconds. `now` does not wait.

@@ -39,15 +39,10 @@ impl Batch {
 
     /// An element may be begun as soon as its job may, or no more.
     pub(crate) fn set_ready(&mut self, id: ElementId, is_ready: bool) {
-        let Some(job) = self.view.jobs.get_mut(&id.job).filter(|job| job.ready.contains(&id.index) != is_ready) else {
+        let Some(job) = self.view.jobs.get_mut(&id.job).filter(|job| job.is_ready(id.index) != is_ready) else {
             return;
         };
-        let job = Arc::make_mut(job);
-        if is_ready {
-            job.ready.insert(id.index);
-        } else {
-            job.ready.remove(&id.index);
-        }
+        Arc::make_mut(job).set_ready(id.index, is_ready);
         self.waiting.touch(id.job);
     }
 

@@ -57,8 +57,8 @@ impl Batch {
                 (job, None) => self.cancel_all(job, uid),
                 (job, Some(elements)) => self.cancel_some(job, &elements, uid),
             },
-            Command::Hold(job) => self.set(job, |spec| spec.held = true),
-            Command::Release(job) => self.set(job, |spec| spec.held = false),
+            Command::Hold(number) => self.hold_number(number, true),
+            Command::Release(number) => self.hold_number(number, false),
             Command::ReleaseQueue => Ok(self.release_queue()),
             Command::Prioritise { job, priority } => self.set(job, |spec| spec.priority = priority),
             Command::RecordSteps { job, report } => self.record_steps(job, report),
@@ -134,10 +134,19 @@ impl Batch {
         self.job(id).cloned().ok_or(Refused::NotFound(id))
     }
 
+    /// A job, unless it has ended.
+    pub(crate) fn unended_job(&self, id: JobId) -> Result<Arc<Job>, Refused> {
+        let job = self.known_job(id)?;
+        if job.is_over() { Err(Refused::Conflict(format!("job {id} has already ended"))) } else { Ok(job) }
+    }
+
+    fn hold_number(&mut self, number: JobId, is_held: bool) -> Result<Answer, Refused> {
+        let (job, elements) = self.meant(number, None);
+        self.hold(job, elements.as_ref(), is_held)
+    }
+
     fn set(&mut self, id: JobId, change: impl FnOnce(&mut Spec)) -> Result<Answer, Refused> {
-        if self.known_job(id)?.is_over() {
-            return Err(Refused::Conflict(format!("job {id} has already ended")));
-        }
+        self.unended_job(id)?;
         self.change_job(id, |job| change(Arc::make_mut(&mut job.spec)));
         Ok(Answer::Done(1))
     }
@@ -180,7 +189,7 @@ impl Batch {
     }
 
     /// The indices that a job has of those that are named.
-    fn chosen(&self, job: &Job, elements: &Array) -> Result<Vec<u32>, Refused> {
+    pub(crate) fn chosen(&self, job: &Job, elements: &Array) -> Result<Vec<u32>, Refused> {
         let Some(array) = &job.spec.array else {
             return Err(Refused::Conflict(format!("job {} is not an array; leave out the index", job.id)));
         };

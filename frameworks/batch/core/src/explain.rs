@@ -16,7 +16,7 @@ impl View {
         if job.tally.waiting() == 0 {
             return cancelled(job);
         }
-        if job.spec.held {
+        if job.spec.held || (job.ready.is_empty() && !job.ready_when_released.is_empty()) {
             return Some(format!("it is held; release it with `proffer job release {id}`"));
         }
         if let Some(next) = job.next_ms {

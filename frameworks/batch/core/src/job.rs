@@ -32,6 +32,10 @@ pub struct Job {
     pub last_run: Option<JobId>,
     /// The elements that may be begun as soon as the job may.
     pub ready: OrdSet<u32>,
+    /// The elements that are held by themselves.
+    pub(crate) held_elements: OrdSet<u32>,
+    /// Those of them that would be in `ready`.
+    pub(crate) ready_when_released: OrdSet<u32>,
     /// Those that were begun at least once, or are over.
     pub elements: OrdMap<u32, Arc<Element>>,
     /// How many elements stand where.
@@ -161,6 +165,8 @@ impl Job {
             next_ms: None,
             last_run: None,
             ready: OrdSet::new(),
+            held_elements: OrdSet::new(),
+            ready_when_released: OrdSet::new(),
             elements: OrdMap::new(),
             tally: Tally::default(),
             requested: Requested::default(),
@@ -217,7 +223,7 @@ impl Job {
         self.steps += element.steps.len();
         self.steps -= self.elements.get(&index).map_or(0, |before| before.steps.len());
         self.count_requests(index, &element);
-        self.ready.remove(&index);
+        self.set_ready(index, false);
         self.elements.insert(index, Arc::new(element));
     }
 
@@ -252,7 +258,9 @@ impl Job {
         }
         let known = u32::try_from(self.elements.len()).unwrap_or(u32::MAX);
         self.tally.cancelled += self.tally.total.saturating_sub(known);
-        self.ready = self.ready.iter().copied().filter(|index| self.elements.contains_key(index)).collect();
+        for ready in [&mut self.ready, &mut self.ready_when_released] {
+            *ready = ready.iter().copied().filter(|index| self.elements.contains_key(index)).collect();
+        }
         self.last_end_ms = self.last_end_ms.max(cancelled.at_ms);
         self.cancelled = Some(cancelled);
     }

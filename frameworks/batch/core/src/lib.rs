@@ -26,6 +26,7 @@ mod events;
 mod explain;
 mod forecast;
 mod forget;
+mod holds;
 mod hostnames;
 mod ids;
 mod input;

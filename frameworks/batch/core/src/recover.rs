@@ -4,6 +4,7 @@ use crate::{
     Batch, Config, Element, ElementId, Job, JobId, Phase,
     attempts::{Attempt, RankState},
     placing::Shape,
+    spec::Array,
     stored::{Key, StoredJob},
 };
 use proto_types::{FrameworkId, Now};
@@ -100,6 +101,10 @@ impl Batch {
                 (job.next_ms, job.last_run) = (stored.next_ms, stored.last_run);
                 self.submissions.extend(stored.submission.clone().map(|submission| (submission, id)));
                 job.submission = stored.submission;
+                if !stored.held_elements.is_empty() {
+                    let held = stored.held_elements.parse::<Array>().map_err(|error| error.to_string())?;
+                    held.indices().for_each(|index| job.set_held(index, true));
+                }
                 self.view.jobs.insert(id, Arc::new(job));
             }
             Key::Script(id) => parts.scripts.push((id, text()?.to_owned())),

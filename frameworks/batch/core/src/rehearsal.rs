@@ -46,7 +46,9 @@ impl View {
         for (job, index, element) in hit {
             let ranks = (0_u32..).take(element.ranks.len());
             let id = |rank| RankId { element: ElementId { job: job.id, index }, attempt: element.attempt, rank };
-            fates.extend(ranks.map(|rank| id(rank).task(job.spec.array.is_some())).zip(stage.fates(job, element)));
+            fates.extend(
+                ranks.map(|rank| id(rank).task(job.spec.array.is_some())).zip(stage.fates(job, index, element)),
+            );
         }
         fates
     }
@@ -91,7 +93,7 @@ impl Place {
 
 impl<'a> Stage<'a> {
     /// The fate of each task of an element.
-    fn fates(&mut self, job: &'a Job, element: &Element) -> Vec<Fate> {
+    fn fates(&mut self, job: &'a Job, index: u32, element: &Element) -> Vec<Fate> {
         let same = |fate: Fate| vec![fate; element.ranks.len()];
         let stranded = |why: &str| same(Fate::Stranded(format!("job {} {why}", job.id)));
         match element.phase {
@@ -100,7 +102,7 @@ impl<'a> Stage<'a> {
             Phase::Active { ending: None } if !job.spec.requeue => {
                 return stranded("may not be requeued, so it would end as NODE_FAIL");
             }
-            _ if job.spec.held => return stranded("is held, so it would wait until it is released"),
+            _ if job.is_held(index) => return stranded("is held, so it would wait until it is released"),
             _ => {}
         }
         let demand = Demand::of(&job.spec);

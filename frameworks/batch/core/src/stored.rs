@@ -1,7 +1,7 @@
 //! What is stored, and under which keys. The format is JSON; fields that are missing have their defaults, so that what an
 //! earlier version wrote is read.
 
-use crate::{Cancelled, Element, ElementId, Job, JobId, Spec, shares::Usage, spec::PLACEHOLDER};
+use crate::{Cancelled, Element, ElementId, Job, JobId, Spec, listing::ranges, shares::Usage, spec::PLACEHOLDER};
 use durable_core::RESTORED_KEY;
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, fmt};
@@ -43,6 +43,9 @@ pub(crate) struct StoredJob<'a> {
     pub(crate) last_run: Option<JobId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) submission: Option<String>,
+    /// The indices of the elements that are held by themselves.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) held_elements: String,
 }
 
 impl Key {
@@ -97,6 +100,7 @@ pub(crate) fn job(job: &Job) -> Vec<u8> {
         next_ms: job.next_ms,
         last_run: job.last_run,
         submission: job.submission.clone(),
+        held_elements: ranges(&job.held_elements.iter().copied().collect::<Vec<_>>()),
     })
 }
 

@@ -1,8 +1,10 @@
 //! Changes the description of a job that has not ended, as `scontrol update` does.
 
 use crate::{
-    Answer, Batch, Element, ElementId, Job, JobId, Phase, Refused, Spec, commands::invalid, placing::Shape,
-    spec::Dependencies,
+    Answer, Batch, Element, ElementId, Job, JobId, Phase, Refused, Spec,
+    commands::invalid,
+    placing::Shape,
+    spec::{Array, Dependencies},
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -27,11 +29,24 @@ pub struct Update {
     pub at_once: Option<u32>,
     /// Whether it may be requeued.
     pub requeue: Option<bool>,
+    /// Elements of its array to hold. This goes without other settings.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hold: Option<Array>,
+    /// Elements of its array to release, likewise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub release: Option<Array>,
     /// Texts of [`crate::slurm::Slurm::labels`]. An empty one is removed.
     pub labels: BTreeMap<String, String>,
 }
 
 impl Update {
+    /// The update that holds or releases elements.
+    #[must_use]
+    pub fn of_hold(elements: Array, is_held: bool) -> Self {
+        let (hold, release) = if is_held { (Some(elements), None) } else { (None, Some(elements)) };
+        Self { hold, release, ..Self::default() }
+    }
+
     fn applied_to(self, mut spec: Spec) -> Result<Spec, Refused> {
         spec.name = self.name.unwrap_or(spec.name);
         spec.dependency = self.dependency.unwrap_or(spec.dependency);
@@ -59,6 +74,13 @@ impl Update {
 impl Batch {
     /// Changes all of these settings or none.
     pub(crate) fn update(&mut self, id: JobId, mut update: Update) -> Result<Answer, Refused> {
+        let hold = update.hold.take().map(|elements| (elements, true));
+        if let Some((elements, is_held)) = hold.or_else(|| Some((update.release.take()?, false))) {
+            if update != Update::default() {
+                return Err(invalid("hold", "hold and release cannot be combined with other settings"));
+            }
+            return self.hold(id, Some(&elements), is_held);
+        }
         let job = self.known_job(id)?;
         if let Some(why) = obstacle(&job, &update) {
             return Err(Refused::Conflict(why.to_owned()));
@@ -105,7 +127,8 @@ impl Batch {
         }
         self.change_job(id, |job| {
             if !job.spec.dependency.counterparts().is_empty() && job.cancelled.is_none() {
-                job.ready.extend(before.indices().filter(|index| !before.elements.contains_key(index)));
+                let unstarted = before.indices().filter(|index| !before.elements.contains_key(index));
+                unstarted.for_each(|index| job.set_ready(index, true));
             }
             (job.dependencies, job.predecessor) = Default::default();
             (job.shape, job.spec) = (Arc::new(Shape::of(&spec)), Arc::new(spec));

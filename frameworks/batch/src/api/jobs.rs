@@ -263,12 +263,30 @@ pub(crate) async fn cancel(
     change(&term, caller.gives(Command::Cancel { job, elements: part.elements })).await
 }
 
-pub(crate) async fn hold(Extension(term): Leading, caller: Identified, Path(job): Path<JobId>) -> Answered {
-    change(&term, caller.gives(Command::Hold(job))).await
+pub(crate) async fn hold(
+    Extension(term): Leading,
+    caller: Identified,
+    Path(job): Path<JobId>,
+    Query(part): Query<Part>,
+) -> Answered {
+    change(&term, caller.gives(holding(job, part, true))).await
 }
 
-pub(crate) async fn release(Extension(term): Leading, caller: Identified, Path(job): Path<JobId>) -> Answered {
-    change(&term, caller.gives(Command::Release(job))).await
+pub(crate) async fn release(
+    Extension(term): Leading,
+    caller: Identified,
+    Path(job): Path<JobId>,
+    Query(part): Query<Part>,
+) -> Answered {
+    change(&term, caller.gives(holding(job, part, false))).await
+}
+
+fn holding(job: JobId, part: Part, is_held: bool) -> Command {
+    match part.elements {
+        Some(elements) => Command::Update { job, update: Box::new(batch_core::Update::of_hold(elements, is_held)) },
+        None if is_held => Command::Hold(job),
+        None => Command::Release(job),
+    }
 }
 
 pub(crate) async fn requeue(

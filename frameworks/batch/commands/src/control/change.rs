@@ -71,9 +71,10 @@ fn obstacle(id: &Id, parts: &[Entry], change: &Change) -> Option<&'static str> {
     let requeues = matches!(change, Change::Requeue | Change::RequeueHold);
     let (changes_job, is_part) =
         (*change != Change::Requeue, id.target.elements.is_some() || id.target.number != first.row.job);
+    let is_setting = matches!(change, Change::Priority(_) | Change::Nice(_) | Change::Settings(_));
     let obstacles = [
         (changes_job && parts.iter().all(|part| part.row.end_ms.is_some()), "Job has already finished"),
-        (changes_job && is_part, "Holds, priorities and settings apply to whole arrays; give the array's id"),
+        (is_setting && is_part, "Priorities and settings apply to whole arrays; give the array's id"),
         (requeues && !first.request.requeue, "Requested operation is presently disabled"),
         (requeues && parts.iter().all(|part| part.row.state == State::Pending), "Job is pending execution"),
     ];
@@ -87,14 +88,15 @@ async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -
     let body = if let Change::Settings(update) = change { serde_json::to_value(update).ok() } else { None };
     let requests = match *change {
         Change::Settings(_) => vec![("update", None)],
-        Change::Hold => vec![("hold", None)],
-        Change::Release => vec![("release", None)],
-        Change::Requeue => vec![requeue],
-        Change::RequeueHold => vec![("hold", None), requeue],
+        Change::Hold | Change::Release => Vec::new(),
+        Change::Requeue | Change::RequeueHold => vec![requeue],
         Change::Priority(value) if is_held => vec![priority(value), ("release", None)],
         Change::Priority(value) => vec![priority(value)],
         Change::Nice(value) => vec![priority(value.saturating_neg())],
     };
+    if matches!(change, Change::Hold | Change::Release | Change::RequeueHold) {
+        client.hold(id.target.number, id.target.elements.as_ref(), *change != Change::Release).await?;
+    }
     for (route, query) in requests {
         client
             .ask::<Value>(Method::POST, &[&id.target.number.to_string(), route], query.as_slice(), body.as_ref())

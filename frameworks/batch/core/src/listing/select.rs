@@ -105,8 +105,11 @@ impl<'a> Lister<'a> {
         }
         if job.elements.len() < job.tally.total as usize && selection.admits(job, None, now_ms) {
             let rest = rest(job, indices);
-            for indices in rest.chunks(if selection.expand { 1 } else { usize::MAX }) {
-                self.add_row(job, indices, None);
+            if selection.expand {
+                rest.into_iter().for_each(|index| self.add_row(job, &[index], None));
+            } else {
+                let (held, others): (Vec<u32>, Vec<u32>) = rest.into_iter().partition(|index| job.is_held(*index));
+                [others, held].iter().filter(|part| !part.is_empty()).for_each(|part| self.add_row(job, part, None));
             }
         }
         if self.listing.rows.len() > ROWS_MAX { Err(TooManyRows) } else { Ok(()) }
@@ -121,7 +124,7 @@ impl<'a> Lister<'a> {
         }
         let (state, (start_ms, end_ms)) = (State::of(job, element), times(job, element));
         let index = if let [index] = indices { Some(*index) } else { None };
-        let reason = self.reason(job, element, state);
+        let reason = self.reason(job, indices[0], element, state);
         let is_requeued = |one: &Element| state == State::Pending && !one.is_active() && one.attempt > one.unstarted;
         let explanation = self.selection.details.then(|| self.explain(job, element, state));
         let row = Row {
@@ -149,11 +152,11 @@ impl<'a> Lister<'a> {
         self.listing.rows.push(row);
     }
 
-    fn reason(&mut self, job: &'a Job, element: Option<&Element>, state: State) -> Reason {
+    fn reason(&mut self, job: &'a Job, index: u32, element: Option<&Element>, state: State) -> Reason {
         if state != State::Pending {
             return element.and_then(|one| one.outcome().and(one.end.as_ref())).map_or(Reason::None, Reason::of_end);
         }
-        match Reason::of_waiting(job, element, self.now.wall.0).or_else(|| self.misfit(job)) {
+        match Reason::of_waiting(job, index, element, self.now.wall.0).or_else(|| self.misfit(job)) {
             Some(reason) => reason,
             None if self.view.restore.is_held() => Reason::JobHeldAdmin,
             None if self.view.expected.is_some_and(|(first, _)| first != job.id) => Reason::Priority,

@@ -115,10 +115,10 @@ impl Reason {
     }
 
     /// Why a waiting element may not start. None if it only lacks resources.
-    pub(super) fn of_waiting(job: &Job, element: Option<&Element>, now_ms: u64) -> Option<Self> {
+    pub(super) fn of_waiting(job: &Job, index: u32, element: Option<&Element>, now_ms: u64) -> Option<Self> {
         let retry_ms = element.and_then(retry_ms);
         Some(match job.obstacle() {
-            _ if job.spec.held => Self::JobHeldUser,
+            _ if job.is_held(index) => Self::JobHeldUser,
             Some((Standing::Never, _)) => Self::DependencyNeverSatisfied,
             Some(_) => Self::Dependency,
             None if job.next_ms.is_some() || job.spec.begin_ms.max(retry_ms) > Some(now_ms) => Self::BeginTime,

@@ -147,3 +147,20 @@ fn jobs_wait_for_custom_resources() {
     world.finish_all();
     assert_eq!(hosts_of(&world, per_task), ["b", "b"]);
 }
+
+#[test]
+fn single_elements_are_held_and_released() {
+    let mut world = World::new(&[("a", AGENT)]);
+    let id = sbatch(&mut world, json!({"array": "1-5", "held": true}), json!({}));
+    assert!(update(&mut world, id, json!({"release": "2"})));
+    assert!(!update(&mut world, id, json!({"release": "9"})), "there is no such element");
+    world.crash();
+    world.ask(Command::Release(JobId(5))).unwrap();
+    assert_eq!(world.running(), ["1_2.1.0", "1_4.1.0"]);
+    assert!(update(&mut world, id, json!({"hold": "2"})));
+    world.ask(Command::Requeue { job: id, elements: Some(2.into()) }).unwrap();
+    assert_eq!(world.running(), ["1_4.1.0"]);
+    assert!(world.view().why(id, world.now).unwrap().starts_with("it is held"));
+    world.ask(Command::Release(id)).unwrap();
+    assert_eq!(world.running(), ["1_1.1.0", "1_2.2.0", "1_3.1.0", "1_4.1.0"]);
+}

@@ -25,7 +25,7 @@ pub(super) fn offered(scene: &Scene, job: &Job) -> Vec<Action> {
     let hold = "Starts no more tasks of this job until it is released. Running tasks continue.";
     let release = "Puts this job back into the queue.";
     let candidates = [
-        (is_open && job.spec.held, Command::Release(id), button("Release", RELEASE, release.to_owned()).main()),
+        (is_open && job.has_holds(), Command::Release(id), button("Release", RELEASE, release.to_owned()).main()),
         (job.tally.waiting() > 0 && !job.spec.held, Command::Hold(id), button("Hold", HOLD, hold.to_owned())),
         (job.can_be_requeued(), requeuing(id), button("Requeue", REQUEUE, requeue_effect(job))),
         (is_open && job.cancelled.is_none(), cancelling(id), button("Cancel", CANCEL, cancel_effect(job))),
