@@ -43,6 +43,11 @@ fn agents_download_long_scripts_with_the_credential_of_the_task() {
 }
 
 #[test]
+fn scontrol_shows_steps_waits_for_jobs_and_releases_elements() {
+    check("control");
+}
+
+#[test]
 fn scripts_submit_each_other() {
     check("chain");
 }

@@ -13,17 +13,25 @@ use crate::{
         entry::{self, INVALID_JOB},
     },
 };
-use batch_core::{JobDetail, listing::Target};
+use batch_core::{
+    JobDetail, JobId, Progress,
+    listing::{State, Target},
+};
 use clap::Parser;
+use std::time::Duration;
 
-const COMMANDS: [&str; 10] =
-    ["show", "ping", "hold", "uhold", "release", "requeue", "requeuehold", "update", "write", "version"];
+/// The pause between two looks at an array that waits.
+const POLL: Duration = Duration::from_millis(500);
+
+const COMMANDS: [&str; 11] =
+    ["show", "ping", "hold", "uhold", "release", "requeue", "requeuehold", "update", "write", "version", "wait_job"];
 
 const HELP: &str = "Commands:
-  show job|node|partition [NAME]
+  show job|step|node|partition [NAME]
   show config
   show hostnames|hostlist|hostlistsorted [HOSTS]
   ping
+  wait_job JOB
   hold|release|requeue|requeuehold JOBS
   update JobId=JOB SETTING=VALUE...
     Settings: JobName TimeLimit Dependency StartTime ArrayTaskThrottle Requeue Priority Nice Comment Partition Account QOS
@@ -77,8 +85,33 @@ pub(crate) async fn scontrol(arguments: &[String]) -> Result<i32, Failure> {
         Some("requeue") => change::apply(&client, words, &Change::Requeue).await,
         Some("requeuehold") => change::apply(&client, words, &Change::RequeueHold).await,
         Some("update") => update::update(&client, words).await,
+        Some("wait_job") => wait_job(&client, &words[0]).await.map(|()| 0),
         Some("write") => write_script(&client, words).await.map(|()| 0),
         _ => Err(plain_failure(format!("invalid keyword: {name}; Proffer supports {}", COMMANDS.join(", ")))),
+    }
+}
+
+/// Waits until a job runs, or the first of the named elements of an array. Fails if it has ended.
+async fn wait_job(client: &BatchClient, id: &str) -> Result<(), Failure> {
+    let target: Target = id.parse().map_err(|_| plain_failure(format!("Invalid job_id {id}")))?;
+    let ended = || plain_failure(format!("scontrol: Job {id} no longer running"));
+    loop {
+        let parts = entry::find(client, &target).await?;
+        let first = parts.iter().find(|part| part.row.state == State::Running);
+        let part = match first.or_else(|| parts.iter().find(|part| part.row.state == State::Pending)) {
+            Some(part) => part,
+            None if parts.is_empty() => return Err(plain_failure(format!("scontrol: Problem running job {id}"))),
+            None => return Err(ended()),
+        };
+        let has_own_number = part.indices().is_none() || part.number() != part.row.job.0;
+        if has_own_number && (first.is_some() || parts.len() == 1) {
+            let progress = client.wait(JobId(part.number()), "running").await?;
+            return if matches!(progress, Progress::Running { .. }) { Ok(()) } else { Err(ended()) };
+        }
+        if first.is_some() {
+            return Ok(());
+        }
+        tokio::time::sleep(POLL).await;
     }
 }
 

@@ -7,7 +7,7 @@ use crate::{
     report::{
         arguments::{self, plain_failure, variable},
         entry::{self, INVALID_JOB},
-        json, nodes, notation,
+        json, nodes, notation, step_records,
     },
 };
 use batch_core::{
@@ -17,8 +17,8 @@ use batch_core::{
     spec::ELEMENTS_MAX,
 };
 
-const ENTITIES: [&str; 8] =
-    ["jobs", "jobid", "nodes", "partitions", "configuration", "hostnames", "hostlist", "hostlistsorted"];
+const ENTITIES: [&str; 9] =
+    ["jobs", "jobid", "steps", "nodes", "partitions", "configuration", "hostnames", "hostlist", "hostlistsorted"];
 
 /// How records are printed.
 #[derive(Debug, Clone, Copy)]
@@ -48,6 +48,7 @@ pub(super) async fn show(client: &BatchClient, entity: &str, words: &[String], f
         Some("nodes") => agents(client, name, form).await,
         Some("partitions") => partition(client, name, form).await,
         Some(entity) if form.json => Err(Failure::Other(format!("--json is not supported for `show {entity}`"))),
+        Some("steps") => steps(client, name, form).await,
         Some("configuration") => configuration(client).await,
         Some(entity) => hosts(entity, name),
         None => Err(plain_failure(format!(
@@ -72,6 +73,15 @@ async fn jobs(client: &BatchClient, id: Option<&str>, form: Form) -> Result<(), 
                 .flat_map(|parts| parts.iter().rev())
                 .map(|job| records::job(job, form.details)),
         ),
+    }
+}
+
+async fn steps(client: &BatchClient, id: Option<&str>, form: Form) -> Result<(), Failure> {
+    let records = step_records::fetch(client, id).await?;
+    match id {
+        _ if !records.is_empty() => form.print(records),
+        Some(id) => not_found("Job step", id),
+        None => print("No job steps in the system\n"),
     }
 }
 

@@ -16,6 +16,7 @@ mod sinfo_columns;
 mod squeue;
 mod squeue_columns;
 mod sstat;
+pub(crate) mod step_records;
 mod steps;
 mod table;
 pub(crate) mod users;
