@@ -48,6 +48,11 @@ fn scontrol_shows_steps_waits_for_jobs_and_releases_elements() {
 }
 
 #[test]
+fn ranks_follow_host_files_and_planes() {
+    check("distributions");
+}
+
+#[test]
 fn scripts_submit_each_other() {
     check("chain");
 }

@@ -47,6 +47,9 @@ pub(crate) struct Demand<'a> {
     /// Hostnames that must be among its agents.
     required_hosts: Option<&'a BTreeSet<String>>,
     has_long_script: bool,
+    tasks_by_host: Option<&'a BTreeMap<String, u32>>,
+    /// Conditions of which all its agents must meet the same one.
+    matching: &'a [NodeConstraint],
 }
 
 /// Everything that decides whether an element fits. If one element does not fit, no other of the same shape does.
@@ -61,6 +64,8 @@ pub(crate) struct Shape {
     gpu_spread: Option<GpuSpread>,
     required_hosts: BTreeSet<String>,
     has_long_script: bool,
+    tasks_by_host: BTreeMap<String, u32>,
+    matching: Vec<NodeConstraint>,
 }
 
 impl Shape {
@@ -75,6 +80,8 @@ impl Shape {
             slurm: spec.slurm.as_ref().map(|slurm| (slurm.memory, slurm.gpus_per_node, slurm.nodes_max)),
             gpu_spread: spec.gpu_spread(),
             required_hosts: spec.slurm.as_ref().map(|slurm| slurm.required_hosts.clone()).unwrap_or_default(),
+            tasks_by_host: spec.slurm.as_ref().map(|slurm| slurm.tasks_by_host.clone()).unwrap_or_default(),
+            matching: spec.slurm.as_ref().map(|slurm| slurm.matching.clone()).unwrap_or_default(),
             has_long_script: spec.long_script().is_some(),
         }
     }
@@ -112,6 +119,8 @@ impl<'a> Demand<'a> {
             needs_port: spec.is_led(),
             constraints: &spec.constraints,
             required_hosts: spec.slurm.as_ref().map(|slurm| &slurm.required_hosts).filter(|hosts| !hosts.is_empty()),
+            tasks_by_host: spec.slurm.as_ref().map(|slurm| &slurm.tasks_by_host).filter(|counts| !counts.is_empty()),
+            matching: spec.slurm.as_ref().map(|slurm| slurm.matching.as_slice()).unwrap_or_default(),
             has_long_script: spec.long_script().is_some(),
         }
     }
@@ -173,10 +182,16 @@ impl<'a> Demand<'a> {
         agents: impl Iterator<Item = &'b AgentInfo>,
     ) -> Option<Vec<(usize, u32)>> {
         let agents: Vec<&AgentInfo> = agents.collect();
-        let mut places = match self.required_hosts.zip(self.nodes) {
-            Some((hosts, nodes)) => self.spread_with(hosts, nodes, fits, &agents),
-            None => self.spread(fits),
-        }?;
+        let among = |fits: &[(usize, u32)]| match (self.tasks_by_host, self.required_hosts.zip(self.nodes)) {
+            (Some(counts), _) => as_listed(counts, fits, &agents),
+            (None, Some((hosts, nodes))) => self.spread_with(hosts, nodes, fits, &agents),
+            (None, None) => self.spread(fits),
+        };
+        let with = |feature: &NodeConstraint| {
+            let admitted = |(at, count): &(usize, u32)| (*at, if feature.admits(agents[*at]) { *count } else { 0 });
+            among(&fits.iter().map(admitted).collect::<Vec<_>>())
+        };
+        let mut places = if self.matching.is_empty() { among(fits) } else { self.matching.iter().find_map(with) }?;
         if self.memory.is_some() {
             // Slurm orders a job's nodes by name, with n2 before n10.
             places.sort_by_key(|(index, _)| (agents[*index].hostname.len(), &agents[*index].hostname));
@@ -254,6 +269,20 @@ impl<'a> Demand<'a> {
         spread.sort_unstable();
         (left == 0).then_some(spread)
     }
+}
+
+/// So many tasks on each named host. None if one has no room for them, or is named twice.
+fn as_listed(
+    counts: &BTreeMap<String, u32>,
+    fits: &[(usize, u32)],
+    agents: &[&AgentInfo],
+) -> Option<Vec<(usize, u32)>> {
+    let mut places = BTreeMap::new();
+    for (name, count) in counts {
+        let (at, _) = fits.iter().find(|(at, fit)| fit >= count && hostlist::means(name, &agents[*at].hostname))?;
+        places.insert(*at, *count);
+    }
+    (places.len() == counts.len()).then(|| places.into_iter().collect())
 }
 
 #[cfg(test)]

@@ -105,6 +105,10 @@ pub struct Wish {
     pub required: Vec<usize>,
     /// Positions of agents that must not.
     pub excluded: Vec<usize>,
+    /// The exact numbers of tasks by the positions of their agents, in ascending order. Empty: as they fit.
+    pub counts: Vec<(usize, u32)>,
+    /// How many tasks an agent gets in each turn. 0 means 1.
+    pub plane: u32,
     /// Whether the step shares cpus and GPUs with all others.
     pub overlap: bool,
 }

@@ -5,7 +5,7 @@ use crate::{
     BatchClient, Failure, JobOptions, Submission,
     failure::print,
     options::{Tool, texts::OpenMode},
-    submission::{self, GpuRequest},
+    submission::{self, GpuRequest, Order},
 };
 use batch_core::{
     JobId, Progress,
@@ -14,15 +14,16 @@ use batch_core::{
 use batch_steps::{
     Allocation, inherited,
     orders::Mpi,
-    step::{GpuBinding, Step},
+    step::{Distribution, GpuBinding, Step},
 };
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 /// Runs a step, in a new job if there is none, and returns its exit code.
 pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
     let mut variables = inherited::variables();
     let (line, words) = Tool::Srun.parse(arguments)?;
     let options = JobOptions::of_variables(Tool::Srun, &variables).overridden_by(line);
+    let options = submission::distribution::complete(options, &variables)?;
     options.check()?;
     if options.text("mpi") == Some("list") {
         return print("MPI plugin types are...\n\tnone\n\tpmi2\n\tpmix\n").map(|()| 0);
@@ -68,6 +69,7 @@ async fn run(mut step: Step, options: &JobOptions, variables: Variables, is_own_
     })?;
     step.wish =
         if is_own_job { wish::of_whole_job(options, &variables, &job)? } else { wish::of(options, &variables, &job)? };
+    distribute(&mut step, options, &variables, &job)?;
     let program = step.command[0].rsplit('/').next().unwrap_or_default();
     step.wish.name = options.text("job-name").unwrap_or(program).to_owned();
     if options.has("multi-prog") {
@@ -91,6 +93,31 @@ async fn run(mut step: Step, options: &JobOptions, variables: Variables, is_own_
     Ok(step.run(job).await?)
 }
 
+/// Sets the order of the step's ranks.
+fn distribute(step: &mut Step, options: &JobOptions, variables: &Variables, job: &Allocation) -> Result<(), Failure> {
+    step.distribution = match Order::of(options)? {
+        Order::Block => Distribution::Block,
+        Order::Cyclic => Distribution::Plane(1),
+        Order::Plane(size) => {
+            step.wish.plane = size;
+            Distribution::Plane(size)
+        }
+        Order::Arbitrary(mut hosts) => {
+            let inherited = variables.get("SLURM_NTASKS").and_then(|text| text.parse::<usize>().ok());
+            hosts.truncate(
+                inherited.filter(|tasks| *tasks > 0 && options.text("ntasks").is_none()).unwrap_or(usize::MAX),
+            );
+            let nodes = hosts.iter().map(|host| job.position(host)).collect::<Result<Vec<_>, _>>()?;
+            let mut counts: BTreeMap<usize, u32> = BTreeMap::new();
+            nodes.iter().for_each(|node| *counts.entry(*node).or_default() += 1);
+            (step.wish.tasks, step.wish.nodes) = (nodes.len() as u32, (counts.len() as u32, counts.len() as u32));
+            step.wish.counts = counts.into_iter().collect();
+            Distribution::Arbitrary(nodes)
+        }
+    };
+    Ok(())
+}
+
 /// The part of a step that only depends on the options.
 fn settings(options: &JobOptions, command: Vec<String>) -> Result<Step, Failure> {
     let gpus = GpuRequest::of(options)?;
@@ -107,7 +134,6 @@ fn settings(options: &JobOptions, command: Vec<String>) -> Result<Step, Failure>
         kill_on_bad_exit: options.has("kill-on-bad-exit"),
         wait: options.get("wait")?.map(Duration::from_secs).filter(|wait| !wait.is_zero()),
         time_limit: submission::time_limit(options)?.map(Duration::from_secs),
-        cyclic: submission::is_cyclic(options)?,
         bind: binding(options),
         is_exact: options.has("exact")
             || options.has("exclusive")

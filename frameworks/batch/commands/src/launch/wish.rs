@@ -6,7 +6,7 @@ use crate::{
         Tool,
         texts::{Gpus, Gres, NodeCount},
     },
-    submission::{GpuRequest, hosts},
+    submission::{GpuRequest, distribution, hosts},
 };
 use batch_core::slurm::Variables;
 use batch_steps::{Allocation, orders::Wish};
@@ -85,7 +85,8 @@ fn tasks_that_fill(variables: &Variables, nodes: u32, cpus: u32) -> Option<u32> 
 
 /// The wish of the step for which the job was made.
 pub(super) fn of_whole_job(options: &JobOptions, variables: &Variables, job: &Allocation) -> Result<Wish, Failure> {
-    Ok(Wish { overlap: options.has("pty"), ..of(&JobOptions::of_variables(Tool::Srun, variables), variables, job)? })
+    let of_job = distribution::complete(JobOptions::of_variables(Tool::Srun, variables), variables)?;
+    Ok(Wish { overlap: options.has("pty"), ..of(&of_job, variables, job)? })
 }
 
 fn add_amounts(wish: Wish, options: &JobOptions, variables: &Variables, job: &Allocation) -> Result<Wish, Failure> {

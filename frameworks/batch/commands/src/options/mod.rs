@@ -77,6 +77,11 @@ impl JobOptions {
         self
     }
 
+    /// Sets one of Slurm's options.
+    pub(crate) fn set(&mut self, name: &'static str, value: String) {
+        self.0.push(Given { name, value, origin: Origin::Slurm });
+    }
+
     /// All occurrences of an option.
     pub(crate) fn all(&self, name: &str) -> impl Iterator<Item = &Given> {
         self.0.iter().filter(move |given| given.name == name)

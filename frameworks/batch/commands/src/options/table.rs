@@ -34,8 +34,15 @@ pub(super) const SHARED: &[(&str, &str)] = &[
     ("cpus-per-gpu=COUNT", "CPUs per GPU"),
     ("ntasks-per-gpu=COUNT", "Tasks per GPU"),
     ("exclusive?=user", "Use agents exclusively. In a step: use only the CPUs that its tasks need"),
-    ("C constraint=CONDITION", "Required attributes of agents: rack=r1, rack!=r1, ssd or !ssd, joined with & or |"),
+    (
+        "C constraint=CONDITION",
+        "Required attributes of agents: rack=r1, rack!=r1, ssd or !ssd, joined with & or |. With [a|b], all agents have the same one",
+    ),
     ("w nodelist=HOSTS", "Agents to use: n[1-3],x. Names may lack their domain"),
+    (
+        "m distribution=METHOD",
+        "Order of the ranks: block, cyclic, plane=SIZE, or arbitrary for the order of --nodelist or of the file in SLURM_HOSTFILE. Default: block",
+    ),
     ("x exclude=HOSTS", "Agents not to use"),
     (
         "t time=TIME",
@@ -130,7 +137,6 @@ pub(super) const QUIET: &[&str] = &[
     "v verbose",
     "O overcommit",
     "s oversubscribe",
-    "m distribution=X",
     "wckey=X",
     "cores-per-socket=X",
     "sockets-per-node=X",

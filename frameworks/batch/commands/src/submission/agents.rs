@@ -1,6 +1,6 @@
 //! The options that select agents.
 
-use super::GpuRequest;
+use super::{GpuRequest, Order};
 use crate::{
     Failure, JobOptions,
     options::{Given, Origin, texts::NodeCount},
@@ -11,15 +11,22 @@ use std::collections::BTreeSet;
 /// The attribute with the model of an agent's GPUs. An agent without it counts as having any model.
 const GPU_MODEL: &str = "gpu_model";
 
-/// The distinct hosts that an option lists. A value with a slash names a file with the list.
+/// The hosts that an option lists, in their order. A value with a slash names a file with the list.
+pub(super) fn host_list(options: &JobOptions, name: &str) -> Result<Vec<String>, Failure> {
+    let Some(given) = options.last_of(&[name]) else { return Ok(Vec::new()) };
+    if !given.value.contains('/') {
+        return hostlist::expand(&given.value).map_err(|why| given.invalid(why));
+    }
+    let text = std::fs::read_to_string(&given.value).map_err(|why| given.invalid(why))?;
+    hostlist::expand_file(&text).map_err(|why| given.invalid(why))
+}
+
+/// The distinct hosts that an option lists. An arbitrary distribution may leave some of `--nodelist` unused.
 pub(crate) fn hosts(options: &JobOptions, name: &str) -> Result<BTreeSet<String>, Failure> {
-    let Some(given) = options.last_of(&[name]) else { return Ok(BTreeSet::new()) };
-    let list = if given.value.contains('/') {
-        std::fs::read_to_string(&given.value).map_err(|why| given.invalid(why))?
-    } else {
-        given.value.clone()
-    };
-    hostlist::expand(list.trim_start_matches('\u{feff}')).map(BTreeSet::from_iter).map_err(|why| given.invalid(why))
+    Ok(BTreeSet::from_iter(match Order::of(options)? {
+        Order::Arbitrary(hosts) if name == "nodelist" => hosts,
+        _ => host_list(options, name)?,
+    }))
 }
 
 /// The hosts of `--nodelist` if the job may need more, so that any others can join them. Empty otherwise.
@@ -27,7 +34,7 @@ pub(super) fn required_hosts(options: &JobOptions) -> Result<BTreeSet<String>, F
     let listed = hosts(options, "nodelist")?;
     let nodes = options.get("nodes")?.map(|NodeCount(least, _)| least);
     let needs_more = nodes.or(options.count("ntasks")?).is_some_and(|count| count as usize > listed.len());
-    Ok(if needs_more { listed } else { BTreeSet::new() })
+    Ok(if needs_more && !matches!(Order::of(options)?, Order::Arbitrary(_)) { listed } else { BTreeSet::new() })
 }
 
 /// All conditions that each agent of the job must meet.
@@ -36,7 +43,9 @@ pub(super) fn constraints(options: &JobOptions) -> Result<Vec<NodeConstraint>, F
     let (of_slurm, own): (Vec<&Given>, Vec<&Given>) =
         options.all("constraint").partition(|given| given.origin == Origin::Slurm);
     let mut texts = of_slurm.last().map(|given| features(given)).transpose()?.unwrap_or_default();
-    texts.extend(own.iter().flat_map(|given| given.value.split('&')).map(str::to_owned));
+    texts.extend(
+        own.iter().flat_map(|given| given.value.split('&')).map(|part| bracketed(part).unwrap_or(part).to_owned()),
+    );
     let listed: Vec<String> = hosts(options, "nodelist")?.iter().map(|host| format!("hostname={host}")).collect();
     texts.extend((!listed.is_empty()).then(|| listed.join("|")));
     texts.extend(hosts(options, "exclude")?.iter().map(|host| format!("hostname!={host}")));
@@ -44,14 +53,32 @@ pub(super) fn constraints(options: &JobOptions) -> Result<Vec<NodeConstraint>, F
     texts.iter().map(|text| text.parse().map_err(|why| Failure::Usage(format!("--constraint: {why}")))).collect()
 }
 
+/// The alternatives of `[a|b]`, of which all agents must have the same one. Empty without such a condition.
+pub(super) fn matching(options: &JobOptions) -> Result<Vec<NodeConstraint>, Failure> {
+    let of_slurm = options.all("constraint").filter(|given| given.origin == Origin::Slurm).last();
+    let all = options.all("constraint").filter(|given| given.origin != Origin::Slurm).chain(of_slurm);
+    let mut lists =
+        all.flat_map(|given| given.value.split(['&', ',']).filter_map(bracketed).map(move |list| (given, list)));
+    let Some((given, list)) = lists.next() else { return Ok(Vec::new()) };
+    if lists.next().is_some() {
+        return Err(given.invalid("only one pair of square brackets is allowed"));
+    }
+    list.split('|').map(|one| one.parse().map_err(|why| given.invalid(why))).collect()
+}
+
+fn bracketed(text: &str) -> Option<&str> {
+    text.strip_prefix('[')?.strip_suffix(']')
+}
+
 /// Slurm's features as conditions with alternatives. Slurm reads from left to right, so `a&b|c` is `a|c` and `b|c`.
 fn features(given: &Given) -> Result<Vec<String>, Failure> {
     let mut conditions: Vec<String> = Vec::new();
     for part in given.value.split(['&', ',']).filter(|part| !part.is_empty()) {
-        let inner = part.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+        let inner = part.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).or_else(|| bracketed(part));
         if inner.unwrap_or(part).contains(['[', ']', '*', '(', ')']) {
-            return Err(given
-                .invalid("counts and square brackets are not supported; write features such as a&b, a|b or (a|b)&c"));
+            return Err(given.invalid(
+                "counts and nested conditions are not supported; write features such as a&b, a|b, (a|b)&c or [a|b]",
+            ));
         }
         if let Some(start) = part.find('|').filter(|_| inner.is_none()) {
             conditions.iter_mut().for_each(|earlier| earlier.push_str(&part[start..]));

@@ -1,6 +1,10 @@
 //! The options that count tasks, agents, cpus, memory and GPUs.
 
-use super::{agents::required_hosts, hosts};
+use super::{
+    Order,
+    agents::{matching, required_hosts},
+    hosts,
+};
 use crate::{
     Failure, JobOptions,
     options::{
@@ -47,6 +51,10 @@ impl GpuRequest {
 pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<(), Failure> {
     let gpus = GpuRequest::of(options)?;
     let nodes_max = add_layout(spec, options, &gpus)?;
+    let nodes_max = if add_listed_tasks(spec, options)? { None } else { nodes_max };
+    if spec.slurm.is_none() && spec.tasks() > 1 && !matching(options)?.is_empty() {
+        return Err(Failure::Usage("--constraint with square brackets needs sbatch for several tasks".to_owned()));
+    }
     let (gpus_per_task, gpus_per_node) = divide_gpus(spec, &gpus);
     let sharing = f64::from(spec.tasks_per_node.unwrap_or(spec.tasks().div_ceil(spec.nodes.unwrap_or(1))).max(1));
     let gpus_each = f64::from(gpus_per_task) + f64::from(gpus_per_node) / sharing;
@@ -76,6 +84,18 @@ pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<(), Failure> 
         (None, Memory::PerTask | Memory::All) => (spec.mem, spec.gpus) = (mem, gpus_each.ceil()),
     }
     Ok(())
+}
+
+/// Takes the layout from the hosts of an arbitrary distribution. Returns false for other distributions.
+fn add_listed_tasks(spec: &mut Spec, options: &JobOptions) -> Result<bool, Failure> {
+    let counts = Order::of(options)?.tasks_by_host();
+    let Some(slurm) = spec.slurm.as_mut().filter(|_| !counts.is_empty()) else { return Ok(false) };
+    (spec.tasks, spec.nodes) = (Some(counts.values().sum()), u32::try_from(counts.len()).ok());
+    spec.tasks_per_node = counts.values().copied().max();
+    if !options.has("overcommit") {
+        slurm.tasks_by_host = counts;
+    }
+    Ok(true)
 }
 
 /// Which amounts depend on the number of GPUs that an agent contributes.

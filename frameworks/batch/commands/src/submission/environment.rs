@@ -1,6 +1,6 @@
 //! The variables that a job takes along.
 
-use super::whoami;
+use super::{Order, whoami};
 use crate::{Failure, JobOptions, options::texts::Mebibytes};
 use batch_core::{Spec, slurm::Variables};
 
@@ -8,13 +8,14 @@ use batch_core::{Spec, slurm::Variables};
 const OF_THE_CLUSTER: [&str; 3] = ["PROFFER_MASTER", "PROFFER_BATCH", "PROFFER_MARATHON"];
 
 /// The beginnings of the variables that describe a running job or step. A job that it submits gets its own.
-const OF_A_JOB: [&str; 25] = [
+const OF_A_JOB: [&str; 26] = [
     "PMI_",
     "PMIX_",
     "SLURMD_",
+    "SLURM_ARBITRARY_",
     "SLURM_ARRAY_",
     "SLURM_CPUS_",
-    "SLURM_DISTRIBUTION",
+    "SLURM_DIST",
     "SLURM_GET_USER_ENV",
     "SLURM_GPU",
     "SLURM_GTIDS",
@@ -145,6 +146,7 @@ fn for_slurm(spec: &Spec, options: &JobOptions, own: &Variables) -> Result<Varia
         ("SLURM_JOB_DEPENDENCY", options.get("dependency")?),
         ("SLURM_SUBMIT_HOST", nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok())),
     ]);
+    facts.extend(Order::of(options)?.variables().into_iter().map(|(name, value)| (name, Some(value))));
     if let Some(given) = options.last_of(&["mem", "mem-per-cpu", "mem-per-gpu"]) {
         let per = given.name.strip_prefix("mem-per-").unwrap_or("node").to_ascii_uppercase();
         let amount = Some(given.parse::<Mebibytes>()?.0.ceil()).filter(|amount| *amount > 0.0);

@@ -2,6 +2,7 @@
 
 mod agents;
 mod amounts;
+pub(crate) mod distribution;
 mod environment;
 mod files;
 mod names;
@@ -10,8 +11,9 @@ mod shown;
 
 pub(crate) use agents::hosts;
 pub(crate) use amounts::GpuRequest;
+pub(crate) use distribution::Order;
 pub(crate) use environment::{enter_job, exported};
-pub(crate) use settings::{directory, is_cyclic, time_limit};
+pub(crate) use settings::{directory, time_limit};
 
 use crate::{
     BatchClient, Failure, JobOptions, Refusal,
@@ -76,6 +78,7 @@ impl Submission {
         let is_for_slurm = tool != Tool::Submit || head.is_for_slurm;
         let of_variables = if is_for_slurm { JobOptions::of_variables(tool, own) } else { JobOptions::default() };
         let options = head.options.overridden_by(of_variables).overridden_by(line);
+        let options = if is_for_slurm { distribution::complete(options, own)? } else { options };
         options.check()?;
         let mut spec = Spec { script, ..settings::general(&options)? };
         // A container has neither the submitter's files nor a supervisor.

@@ -63,11 +63,11 @@ pub(super) fn add_slurm(spec: &mut Spec, options: &JobOptions, program: Option<&
         input: file("input"),
         append: options.get("open-mode")? == Some(OpenMode(true)),
         warning: options.get("signal")?.map(|EarlySignal(warning)| warning),
+        matching: agents::matching(options)?,
         inherited: inherited::own(),
         ..Slurm::default()
     }));
-    // Only the steps use these, but a mistake should not wait in the queue.
-    is_cyclic(options)?;
+    // Only the steps use this, but a mistake should not wait in the queue.
     options.get::<batch_steps::step::GpuBinding>("gpu-bind")?;
     spec.directory = Some(directory(options)?);
     spec.run_as = spec.run_as.take().or_else(whoami);
@@ -96,16 +96,6 @@ pub(crate) fn time_limit(options: &JobOptions) -> Result<Option<u64>, Failure> {
     let TimeLimit(limit) = given.parse()?;
     let unit = if given.origin == Origin::Slurm && given.value.contains(':') { 60 } else { 1 };
     Ok((!limit.is_zero()).then(|| limit.as_secs().max(1).next_multiple_of(unit)))
-}
-
-/// Whether consecutive ranks go to different agents.
-pub(crate) fn is_cyclic(options: &JobOptions) -> Result<bool, Failure> {
-    let Some(given) = options.last_of(&["distribution"]) else { return Ok(false) };
-    match given.value.to_ascii_lowercase().split([':', ',']).next() {
-        Some("cyclic") => Ok(true),
-        Some("block" | "*" | "" | "pack" | "nopack") => Ok(false),
-        _ => Err(given.invalid("only block and cyclic are supported")),
-    }
 }
 
 fn priority(options: &JobOptions) -> Result<i32, Failure> {

@@ -1,5 +1,5 @@
 use super::*;
-use batch_core::slurm::Memory;
+use batch_core::{slurm::Memory, spec::NodeConstraint};
 use proptest::test_runner::{Config, RngSeed};
 
 fn sbatch(line: &str, head: &str, variables: &[(&str, &str)]) -> Result<Submission, Failure> {
@@ -84,6 +84,11 @@ fn features_are_read_from_left_to_right() {
     let conditions = |line| spec(line).constraints.iter().map(ToString::to_string).collect::<Vec<_>>();
     assert_eq!(conditions("-C x -C a&b|c"), ["a|c", "b|c"]);
     assert_eq!(conditions("-C a&(b|c) -x n1"), ["a", "b|c", "hostname!=n1"]);
+    assert_eq!(conditions("-C a&[b|c]"), ["a", "b|c"]);
+    assert_eq!(
+        spec("-C a&[b|c]").slurm.unwrap().matching,
+        ["b", "c"].map(|text| text.parse::<NodeConstraint>().unwrap())
+    );
 }
 
 #[test]
@@ -134,7 +139,7 @@ proptest::proptest! {
     #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), cases: 500, ..Config::default() })]
     #[test]
     fn any_options_give_a_job_that_can_be_stored_or_an_error(
-        head in "#SBATCH( (-[nNcGtadbCwx] |--(mem|gres|signal|export|ntasks-per-node|gpus-per-task|ntasks-per-gpu)=)(0|1|7|4294967295|gpu|now|[-:,@%|&é+G]){1,3}){1,3}"
+        head in "#SBATCH( (-[nNcGtadbCwxm] |--(mem|gres|signal|export|ntasks-per-node|gpus-per-task|ntasks-per-gpu)=)(0|1|7|4294967295|gpu|now|arbitrary|plane=|\\[|\\]|[-:,@%|&é+G]){1,3}){1,3}"
     ) {
         if let Ok(Submission { spec, .. }) = sbatch("", &head, &[]) {
             let stored: Spec = serde_json::from_value(serde_json::to_value(&spec).unwrap()).unwrap();

@@ -141,7 +141,14 @@ impl Job {
         let each = spec.tasks_per_node.map(|most| format!(", at most {most} per agent")).unwrap_or_default();
         let hosts: Vec<&str> = spec.slurm.iter().flat_map(|slurm| &slurm.required_hosts).map(String::as_str).collect();
         let hosts = if hosts.is_empty() { String::new() } else { format!(", including {:.200}", hosts.join(", ")) };
-        format!("{times}{}{nodes}{each}{hosts}", amounts(&spec.least_resources().quantities()))
+        let matching: Vec<String> =
+            spec.slurm.iter().flat_map(|slurm| &slurm.matching).map(ToString::to_string).collect();
+        let same = if matching.is_empty() {
+            String::new()
+        } else {
+            format!(", all with {:.200}", matching.join(" or all with "))
+        };
+        format!("{times}{}{nodes}{each}{hosts}{same}", amounts(&spec.least_resources().quantities()))
     }
 }
 

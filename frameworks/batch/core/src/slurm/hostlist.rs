@@ -28,6 +28,24 @@ pub fn expand(list: &str) -> Result<Vec<String>, InvalidHostlist> {
     Ok(hosts)
 }
 
+/// The hosts of a host file. `#` starts a comment, and `n1*3` stands for three times `n1`.
+///
+/// # Errors
+/// A line is malformed, or the list is too long.
+pub fn expand_file(text: &str) -> Result<Vec<String>, InvalidHostlist> {
+    let mut hosts = Vec::new();
+    for line in text.trim_start_matches('\u{feff}').split(['\n', '\r']) {
+        let invalid = || InvalidHostlist(line.to_owned());
+        for entry in expand(line.split('#').next().unwrap_or_default())? {
+            let (host, times) = entry.split_once('*').unwrap_or((entry.as_str(), "1"));
+            let times =
+                times.parse::<usize>().ok().filter(|times| *times <= HOSTS_MAX - hosts.len() && !host.is_empty());
+            hosts.extend(std::iter::repeat_n(host.to_owned(), times.ok_or_else(invalid)?));
+        }
+    }
+    Ok(hosts)
+}
+
 fn expand_entry(entry: &str, most: usize) -> Option<Vec<String>> {
     let (mut names, mut rest) = (vec![String::new()], entry);
     while let Some((text, inside)) = rest.split_once('[') {
@@ -104,6 +122,13 @@ mod tests {
     }
 
     #[test]
+    fn host_files_have_comments_and_repetitions() {
+        let hosts = expand_file("\u{feff}# ranks\r\nn2*2 # first\r\n\r\nn[1,3],x").unwrap();
+        assert_eq!(hosts, ["n2", "n2", "n1", "n3", "x"]);
+        assert!(["n*x", "*2", "n*100001"].iter().all(|text| expand_file(text).is_err()));
+    }
+
+    #[test]
     fn a_name_may_lack_the_domain() {
         let names = ["n1", "N1", "n1.lab.test", "n", "n1.lab", "n1.other"];
         assert_eq!(names.map(|name| means(name, "n1.lab.test")), [true, true, true, false, false, false]);
@@ -118,7 +143,8 @@ mod tests {
         }
 
         #[test]
-        fn any_text_is_read_or_rejected(text in r"[\[\]é,\-019 ]{0,14}") {
+        fn any_text_is_read_or_rejected(text in r"[\[\]é,\-019 *#\n]{0,14}") {
+            assert!(expand_file(&text).unwrap_or_default().iter().all(|host| !host.is_empty()));
             assert!(expand(&text).unwrap_or_default().iter().all(|host| !host.is_empty()));
         }
     }

@@ -1,5 +1,6 @@
 //! The part of a job's description that only `sbatch`, `srun` and `salloc` write.
 
+use crate::spec::NodeConstraint;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +30,12 @@ pub struct Slurm {
     /// Hostnames that must be among the job's `nodes` agents.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub required_hosts: BTreeSet<String>,
+    /// The exact number of tasks on each of the job's agents, by hostname. Empty: as they fit.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub tasks_by_host: BTreeMap<String, u32>,
+    /// Conditions of which all the job's agents must meet the same one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub matching: Vec<NodeConstraint>,
     /// Pattern of the file for the script's standard input. Default: `/dev/null`.
     pub input: Option<String>,
     /// Whether output files keep their contents.

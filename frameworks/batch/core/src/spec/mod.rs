@@ -265,6 +265,11 @@ impl Spec {
                 format!("{each} per node on {} is not enough for {tasks} tasks", wording::count(nodes.into(), "node")),
             );
         }
+        let mut counts = self.slurm.iter().flat_map(|slurm| slurm.tasks_by_host.values());
+        let listed = counts.clone().map(|count| u64::from(*count)).sum::<u64>();
+        if counts.any(|count| *count == 0) || (listed > 0 && listed != u64::from(self.pieces())) {
+            return wrong("slurm", format!("tasks_by_host must give each host a task, and add up to {tasks}"));
+        }
         if self.is_led() && self.docker.is_some() {
             return wrong("starts", "tasks in containers can only start together; set it to \"all\"".to_owned());
         }

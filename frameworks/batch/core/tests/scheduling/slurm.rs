@@ -164,3 +164,16 @@ fn single_elements_are_held_and_released() {
     world.ask(Command::Release(id)).unwrap();
     assert_eq!(world.running(), ["1_1.1.0", "1_2.2.0", "1_3.1.0", "1_4.1.0"]);
 }
+
+#[test]
+fn all_agents_of_a_job_have_the_same_one_of_matching_features() {
+    let mut world = World::new(&[("a", AGENT), ("b", AGENT), ("c", AGENT)]);
+    let id = sbatch(&mut world, json!({"nodes": 2}), json!({"matching": ["hostname=a", "hostname!=a"]}));
+    assert_eq!(hosts_of(&world, id), ["b", "c"]);
+}
+
+#[test]
+fn listed_hosts_get_exactly_their_tasks() {
+    let listed = json!({"memory": "share", "tasks_by_host": {"a": 1, "b": 3}});
+    assert_eq!(placed(json!({"tasks": 4, "nodes": 2}), listed), [[1, 1000, 0], [3, 3000, 0]]);
+}

@@ -37,13 +37,13 @@ pub(super) enum Route {
 }
 
 impl<'a> Layout<'a> {
-    pub(super) fn new(step: &'a Step, job: &'a Arc<Allocation>, grant: &'a Grant, mpi: Mpi) -> Self {
-        let shares = (0_u32..).zip(&grant.shares);
-        let mut places: Vec<(u32, u32)> =
-            shares.flat_map(|(node, share)| (0..share.tasks).map(move |local| (node, local))).collect();
-        if step.cyclic {
-            places.sort_by_key(|(_, local)| *local);
-        }
+    pub(super) fn new(
+        step: &'a Step,
+        job: &'a Arc<Allocation>,
+        grant: &'a Grant,
+        places: Vec<(u32, u32)>,
+        mpi: Mpi,
+    ) -> Self {
         let template =
             Task { directory: Some(step.directory.clone()), append: step.append, mpi, ..Task::new(Vec::new()) };
         let mut layout = Self { step, job, grant, places, template, variables: Vec::new() };

@@ -1,5 +1,6 @@
 //! A step: the tasks that one `srun` starts in a job.
 
+mod distribution;
 mod events;
 mod gpu_binding;
 mod input;
@@ -9,6 +10,7 @@ mod running;
 pub(crate) mod terminal;
 mod writer;
 
+pub use distribution::Distribution;
 pub use gpu_binding::GpuBinding;
 
 use crate::{
@@ -59,8 +61,8 @@ pub struct Step {
     pub wait: Option<Duration>,
     /// The step's own time limit. Default: that of the job.
     pub time_limit: Option<Duration>,
-    /// Whether consecutive ranks go to different agents.
-    pub cyclic: bool,
+    /// Which rank goes to which agent.
+    pub distribution: Distribution,
     /// Whether each task is bound to its own cores. Default: if the step uses all cores of the job.
     pub bind: Option<bool>,
     /// Whether `SLURM_CPUS_ON_NODE` only counts the step's own cpus, instead of the job's.
@@ -86,7 +88,8 @@ impl Step {
         let refused =
             |why| Error::Usage(format!("Unable to create step for job {}: {why}", self.variable("SLURM_JOB_ID")));
         let (grant, job) = (grant.map_err(refused)?, Arc::new(job));
-        let layout = Layout::new(self, &job, &grant, mpi);
+        let too_old = || Error::Usage("--distribution=arbitrary needs an upgrade of the job's first agent".to_owned());
+        let layout = Layout::new(self, &job, &grant, self.distribution.places(&grant.shares).ok_or_else(too_old)?, mpi);
         // Each task needs a connection. The layout has already noted the limit that the tasks inherit.
         kit::limits::raise_open_files();
         let running = Running::start(&layout)?;

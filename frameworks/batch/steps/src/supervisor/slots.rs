@@ -66,6 +66,10 @@ impl Slots {
         let rooms = usable.map(|(cpus, gpus)| room(wish, cpus, gpus)).enumerate();
         let mut rooms: Vec<(usize, u32)> =
             rooms.filter(|(node, room)| *room > 0 && !wish.excluded.contains(node)).collect();
+        if !wish.counts.is_empty() {
+            let fits = |(node, tasks): &(usize, u32)| rooms.iter().any(|(one, room)| one == node && room >= tasks);
+            return wish.counts.iter().all(fits).then(|| wish.counts.clone());
+        }
         rooms.sort_by_cached_key(|(node, room)| (!wish.required.contains(node), Reverse(*room)));
         rooms.truncate(wish.nodes.1.min(wish.tasks) as usize);
         rooms.sort_unstable();
@@ -75,10 +79,12 @@ impl Slots {
             return None;
         }
         // Tasks are dealt out in rounds: first as far as the job's own layout goes, and then as far as there is room.
-        let seats = rooms
-            .iter()
-            .flat_map(|(node, room)| (0..*room).map(move |seat| (seat >= self.capacities[*node].tasks, seat, *node)));
-        let mut seats: Vec<(bool, u32, usize)> = seats.collect();
+        let round = |node: usize, seat: u32| match wish.plane {
+            0 | 1 => (seat >= self.capacities[node].tasks, seat),
+            size => (seat > 0, seat / size),
+        };
+        let seats = rooms.iter().flat_map(|(node, room)| (0..*room).map(move |seat| (round(*node, seat), *node)));
+        let mut seats: Vec<((bool, u32), usize)> = seats.collect();
         seats.sort_unstable();
         let mut nodes: Vec<usize> = seats.into_iter().take(wish.tasks as usize).map(|(.., node)| node).collect();
         nodes.sort_unstable();
@@ -131,6 +137,9 @@ mod tests {
         assert_eq!(layout(&wish(2, 1)), [(0, 1), (1, 1)]);
         assert_eq!(layout(&wish(8, 1)), [(0, 6), (1, 2)]);
         assert_eq!(layout(&Wish { required: vec![1], ..wish(1, 1) }), [(1, 1)]);
+        assert_eq!(layout(&Wish { counts: vec![(0, 1), (1, 2)], ..wish(3, 1) }), [(0, 1), (1, 2)]);
+        assert!(slots().take(&Wish { counts: vec![(1, 3)], ..wish(3, 1) }).is_err());
+        assert_eq!(layout(&Wish { plane: 2, ..wish(4, 1) }), [(0, 2), (1, 2)]);
         assert!(slots().take(&wish(9, 1)).unwrap_err().ends_with("(cpus: 6,2)"));
     }
 
