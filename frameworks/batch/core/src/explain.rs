@@ -5,6 +5,7 @@ use crate::{
     placing::{Demand, Room},
     problems::amounts,
     spec::{Condition, Dependency},
+    waiting::Standing,
 };
 use proto_types::{AgentInfo, Now, ResourceName, Resources, wording};
 
@@ -25,7 +26,12 @@ impl View {
             let wait = span(next.saturating_sub(now.wall.0));
             return Some(format!("it runs again in {wait}{}{last}", at.unwrap_or_default()));
         }
-        if let Some((_, dependency)) = job.obstacle() {
+        if let Some((standing, dependency)) = job.obstacle() {
+            if standing == Standing::Never {
+                return Some(format!(
+                    "{dependency} can never be met; change it with `scontrol update`, or cancel the job"
+                ));
+            }
             return Some(self.describe(dependency));
         }
         if let Some(begin) = job.spec.begin_ms.filter(|begin| *begin > now.wall.0) {

@@ -125,10 +125,8 @@ impl JobOptions {
 
     /// The names of the options that have no effect.
     pub(crate) fn ignored(&self) -> impl Iterator<Item = &'static str> {
-        let is_true_anyway = |option| {
-            [("partition", PARTITION), ("clusters", CLUSTER), ("clusters", "all"), ("kill-on-invalid-dep", "yes")]
-                .contains(&option)
-        };
+        let is_true_anyway =
+            |option| [("partition", PARTITION), ("clusters", CLUSTER), ("clusters", "all")].contains(&option);
         table::IGNORED
             .iter()
             .map(|syntax| name_of(syntax))

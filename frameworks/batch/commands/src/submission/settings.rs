@@ -63,6 +63,7 @@ pub(super) fn add_slurm(spec: &mut Spec, options: &JobOptions, program: Option<&
         input: file("input"),
         append: options.get("open-mode")? == Some(OpenMode(true)),
         warning: options.get("signal")?.map(|EarlySignal(warning)| warning),
+        survives_invalid_dependency: survives_invalid_dependency(options)?,
         matching: agents::matching(options)?,
         inherited: inherited::own(),
         ..Slurm::default()
@@ -96,6 +97,15 @@ pub(crate) fn time_limit(options: &JobOptions) -> Result<Option<u64>, Failure> {
     let TimeLimit(limit) = given.parse()?;
     let unit = if given.origin == Origin::Slurm && given.value.contains(':') { 60 } else { 1 };
     Ok((!limit.is_zero()).then(|| limit.as_secs().max(1).next_multiple_of(unit)))
+}
+
+fn survives_invalid_dependency(options: &JobOptions) -> Result<bool, Failure> {
+    let Some(given) = options.last_of(&["kill-on-invalid-dep"]) else { return Ok(false) };
+    match given.value.to_ascii_lowercase().as_str() {
+        "yes" => Ok(false),
+        "no" => Ok(true),
+        _ => Err(given.invalid("write yes or no")),
+    }
 }
 
 fn priority(options: &JobOptions) -> Result<i32, Failure> {

@@ -28,6 +28,8 @@ pub(super) enum Cause {
     Limit { role: Role, limits: Limits, name: ResourceName, needed: Scalar },
     /// It waits for the success of this scheduled job.
     Endless(JobId),
+    /// It waits for another outcome of this job, which has ended.
+    Unmet(JobId),
 }
 
 impl Cluster {
@@ -107,6 +109,7 @@ impl Cause {
                 let (needed, limit) = (amount(name, *needed), amount(name, limits.get(name).unwrap_or_default()));
                 format!("It needs {needed} at once, but the role {role} is limited to {limit}.")
             }
+            Self::Unmet(job) => format!("It waits for job {job}, which has ended with another outcome."),
             Self::Endless(job) => {
                 format!(
                     "It waits for job {job} to succeed. That job has a schedule, so it never succeeds itself. Only its runs do."
@@ -125,7 +128,7 @@ impl Cause {
                 raised.get_mut(name).into_iter().for_each(|limit| *limit = *needed);
                 format!("proffer role set {} --limit {}", shell_word(role.as_str()), shell_word(&raised.to_string()))
             }
-            Self::Endless(_) => format!("scontrol update JobId={} Dependency=", jobs.join(",")),
+            Self::Endless(_) | Self::Unmet(_) => format!("scontrol update JobId={} Dependency=", jobs.join(",")),
         }
     }
 }

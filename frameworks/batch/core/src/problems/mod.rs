@@ -1,6 +1,6 @@
 //! Jobs that can never start, and in `stuck` those that make no progress.
 //!
-//! A job whose dependency has failed is cancelled at once, so it never becomes a problem.
+//! A job whose dependency has failed is cancelled at once, unless it has `--kill-on-invalid-dep=no`.
 
 mod cause;
 mod stuck;
@@ -13,6 +13,7 @@ use crate::{
     Job, JobId, View,
     placing::Shape,
     spec::{Condition, Dependency},
+    waiting::Standing,
 };
 use cause::Cause;
 use proto_types::{
@@ -93,7 +94,10 @@ impl Examiner {
                 }
                 (Some(cause), _) => (cause.clone(), verdict.map_or(Wall(0), |one| one.since), None),
                 (None, Some(other)) => (Cause::Endless(other), Wall(0), Some(other)),
-                (None, None) => continue,
+                (None, None) => match job.obstacle() {
+                    Some((Standing::Never, one)) => (Cause::Unmet(one.job), Wall(0), Some(one.job)),
+                    _ => continue,
+                },
             };
             let new = || Group { jobs: Vec::new(), cause, since: since.max(Wall(job.submitted_ms)), dependents: 0 };
             groups.entry((&job.user, &job.shape, awaited)).or_insert_with(new).jobs.push(job);

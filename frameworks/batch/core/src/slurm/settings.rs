@@ -38,6 +38,9 @@ pub struct Slurm {
     pub matching: Vec<NodeConstraint>,
     /// Pattern of the file for the script's standard input. Default: `/dev/null`.
     pub input: Option<String>,
+    /// Whether the job keeps waiting if a dependency can never be met. Default: it is cancelled.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub survives_invalid_dependency: bool,
     /// Whether output files keep their contents.
     pub append: bool,
     /// A signal before the time limit.

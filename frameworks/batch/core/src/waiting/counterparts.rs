@@ -44,12 +44,12 @@ impl Batch {
             for counterpart in others.iter().map(|other| ElementId { job: *other, index }) {
                 match self.success_of(counterpart) {
                     Standing::Met => {}
-                    Standing::Open => {
+                    Standing::Never if !job.survives_invalid_dependency() => self.cancel_follower(id, counterpart),
+                    Standing::Open | Standing::Never => {
                         self.waiting.counterparts.awaited.insert((counterpart, job.id));
                         *self.waiting.counterparts.missing.entry(id).or_default() += 1;
                         self.set_ready(id, false);
                     }
-                    Standing::Never => self.cancel_follower(id, counterpart),
                 }
             }
         }
@@ -67,6 +67,11 @@ impl Batch {
         }
         for (_, job) in self.waiting.counterparts.awaited.extract_if(pairs, |_| true).collect::<Vec<_>>() {
             let id = ElementId { job, index: ended.index };
+            if standing == Standing::Never && self.job(job).is_some_and(|job| job.survives_invalid_dependency()) {
+                // The counterpart may be requeued.
+                self.waiting.counterparts.awaited.insert((ended, job));
+                continue;
+            }
             let missing = self.waiting.counterparts.missing.remove(&id).unwrap_or(1) - 1;
             if missing > 0 {
                 self.waiting.counterparts.missing.insert(id, missing);

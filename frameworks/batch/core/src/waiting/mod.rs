@@ -98,7 +98,9 @@ impl Batch {
             self.has_news |= self.queue.insert(job);
             return;
         }
-        if let Some((Standing::Never, dependency)) = job.obstacle().filter(|_| !job.is_over()) {
+        if let Some((Standing::Never, dependency)) =
+            job.obstacle().filter(|_| !job.is_over() && !job.survives_invalid_dependency())
+        {
             self.cancel_job(id, &self.never_met(dependency));
         }
         self.queue.remove(id);
@@ -108,6 +110,11 @@ impl Batch {
 }
 
 impl Job {
+    /// Whether the job keeps waiting if a dependency can never be met.
+    pub(crate) fn survives_invalid_dependency(&self) -> bool {
+        self.spec.slurm.as_ref().is_some_and(|slurm| slurm.survives_invalid_dependency)
+    }
+
     /// Whether the job waits for nothing but resources at this time, in milliseconds since 1970.
     #[must_use]
     pub fn may_start(&self, now_ms: u64) -> bool {

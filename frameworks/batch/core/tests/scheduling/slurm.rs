@@ -177,3 +177,25 @@ fn listed_hosts_get_exactly_their_tasks() {
     let listed = json!({"memory": "share", "tasks_by_host": {"a": 1, "b": 3}});
     assert_eq!(placed(json!({"tasks": 4, "nodes": 2}), listed), [[1, 1000, 0], [3, 3000, 0]]);
 }
+
+#[test]
+fn a_job_may_keep_waiting_for_a_dependency_that_has_failed() {
+    let mut world = World::new(&[("a", AGENT)]);
+    let first = sbatch(&mut world, json!({"array": "1"}), json!({}));
+    let later = ["afterok:1", "aftercorr:1"].map(|dependency| {
+        sbatch(
+            &mut world,
+            json!({"array": "1", "dependency": dependency}),
+            json!({"survives_invalid_dependency": true}),
+        )
+    });
+    world.end("1_1.1.0", TaskState::Failed, None);
+    world.settle();
+    world.crash();
+    world.pass(1);
+    assert_eq!((later.map(|id| world.outcome(id)), world.running().len()), ([""; 2], 0));
+    assert!(world.view().why(later[0], world.now).unwrap().starts_with("afterok:1 can never be met"));
+    world.ask(Command::Requeue { job: first, elements: None }).unwrap();
+    world.finish_all();
+    assert_eq!(world.running(), ["3_1.1.0", "5_1.1.0"]);
+}
