@@ -53,6 +53,11 @@ fn ranks_follow_host_files_and_planes() {
 }
 
 #[test]
+fn a_job_that_cannot_open_its_files_names_them() {
+    check("failures");
+}
+
+#[test]
 fn scripts_submit_each_other() {
     check("chain");
 }

@@ -27,6 +27,8 @@ pub(crate) struct Attempt {
     pub(crate) ends_line: Option<u32>,
     /// Whether a successor gets its resources.
     pub(crate) is_followed: bool,
+    /// Why its supervisor could not start the script.
+    pub(crate) start_failure: Option<String>,
 }
 
 /// How a task does.
@@ -81,6 +83,7 @@ impl Attempt {
             started: None,
             ends_line: None,
             is_followed: false,
+            start_failure: None,
         }
     }
 

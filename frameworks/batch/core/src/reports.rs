@@ -240,6 +240,8 @@ impl Batch {
         };
         let cause = attempt.cause.unwrap_or(Last { verdict, exit_code: Some(0), signal: None, message: String::new() });
         let (exit_code, signal, message) = (cause.exit_code, cause.signal, cause.message);
+        let hint = exit_code.and_then(|code| crate::tasks::explain_exit(&job.spec, code));
+        let message = attempt.start_failure.or_else(|| Some(format!("{message}; {}", hint?))).unwrap_or(message);
         element.end = Some(End { outcome, at_ms: now, exit_code, signal, message });
         element.consumed = crate::Consumed::of(attempt.last_words.iter().map(|status| &status.labels));
         if !attempt.is_followed {

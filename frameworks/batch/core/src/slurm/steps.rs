@@ -9,6 +9,9 @@ pub const STEPS_MAX: usize = 100;
 /// The most characters in the name or in the list of agents of a record.
 pub const STEP_TEXT_MAX: usize = 100;
 
+/// The most characters that are kept of the reason for a failed start.
+const FAILURE_TEXT_MAX: usize = 1000;
+
 /// One call of `srun`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -63,12 +66,15 @@ pub struct StepReport {
     pub key: String,
     /// The steps by number.
     pub steps: Vec<StepRecord>,
+    /// Why the script could not be started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
 }
 
 impl Batch {
     /// Replaces the steps of a running element. They are stored with its next change, at the latest with its end.
     pub(crate) fn record_steps(&mut self, number: JobId, report: StepReport) -> Result<Answer, Refused> {
-        let StepReport { key, steps } = report;
+        let StepReport { key, steps, failure } = report;
         let is_long = |step: &StepRecord| step.name.chars().count().max(step.nodes.len()) > STEP_TEXT_MAX;
         if steps.len() > STEPS_MAX || steps.iter().any(is_long) {
             return Err(invalid(
@@ -82,6 +88,9 @@ impl Batch {
         let element = self.element(id).filter(|element| element.is_active() && has_key(element));
         let element = element.ok_or_else(|| Refused::Forbidden(format!("job {number} does not run with this key")))?;
         self.show_element(id, Element { steps, ..element.clone() });
+        if let Some((failure, attempt)) = failure.zip(self.attempts.get_mut(&id)) {
+            attempt.start_failure = Some(failure.chars().take(FAILURE_TEXT_MAX).collect());
+        }
         Ok(Answer::Done(1))
     }
 }

@@ -1,12 +1,19 @@
 //! The line by which the shell runs a task: what has to be there first, and then the job's own command in its place.
 
 use super::{Attempt, program};
+use crate::Spec;
 use crate::slurm::Particulars;
 use proto_types::task::Command;
 use std::fmt::Write;
 
 /// Where the script lies in the sandbox.
 const SCRIPT: &str = "\"$PROFFER_SANDBOX/job-script\"";
+
+/// The line's exit code if it cannot enter the working directory: `EX_OSFILE`.
+const NO_DIRECTORY: i32 = 72;
+
+/// The line's exit code if it cannot open an output file: `EX_CANTCREAT`.
+const NO_OUTPUT: i32 = 73;
 
 /// Has `mpirun`, of MPICH's family or of Open MPI, start processes on the other agents through the tasks that serve there.
 const REMOTE_SHELL: &str = r#"shell="$PROFFER_SANDBOX/remote-shell"
@@ -89,7 +96,7 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
         line.push_str(&hostfile(attempt));
     }
     if let Some(directory) = &spec.directory {
-        let _ = writeln!(line, "cd {} || exit", quoted(directory));
+        let _ = writeln!(line, "cd {} || exit {NO_DIRECTORY}", quoted(directory));
     }
     if serves {
         // It is asked to start processes, whose output goes to whoever asks.
@@ -124,13 +131,19 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
     // Tasks that start together may write to one file, and must not empty it for each other.
     let to = if is_gang && !attempt.is_led() { ">>" } else { ">" };
     if let Some(output) = spec.output.as_ref().map(file) {
-        let _ = writeln!(line, "mkdir -p \"$(dirname {output})\" && exec {to}{output} >>{output} || exit");
+        let _ = writeln!(
+            line,
+            "mkdir -p \"$(dirname {output})\" && command exec {to}{output} >>{output} || exit {NO_OUTPUT}"
+        );
         if spec.error.is_none() {
             line.push_str("exec 2>&1\n");
         }
     }
     if let Some(error) = spec.error.as_ref().map(file) {
-        let _ = writeln!(line, "mkdir -p \"$(dirname {error})\" && exec 2{to}{error} 2>>{error} || exit");
+        let _ = writeln!(
+            line,
+            "mkdir -p \"$(dirname {error})\" && command exec 2{to}{error} 2>>{error} || exit {NO_OUTPUT}"
+        );
     }
     if line.is_empty() {
         return program(&spec.command);
@@ -143,6 +156,17 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
         let _ = write!(line, "exec {}", words.join(" "));
     }
     shell(line)
+}
+
+/// What an exit code means if the line itself has returned it. The job's own program may use the same code.
+pub(crate) fn explain_exit(spec: &Spec, code: i32) -> Option<String> {
+    let (what, paths): (_, Vec<&str>) = match code {
+        NO_DIRECTORY => ("enter the directory", spec.directory.iter().map(String::as_str).collect()),
+        NO_OUTPUT => ("open the output file", spec.output.iter().chain(&spec.error).map(String::as_str).collect()),
+        _ => return None,
+    };
+    let applies = spec.slurm.is_none() && !paths.is_empty();
+    applies.then(|| format!("a job ends with this code if it cannot {what} {:.1000}", paths.join(" or ")))
 }
 
 fn shell(line: String) -> Command {

@@ -5,6 +5,7 @@ mod line;
 mod size;
 mod supervised;
 
+pub(crate) use line::explain_exit;
 pub(crate) use size::check_size;
 
 use crate::{

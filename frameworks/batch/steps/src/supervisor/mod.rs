@@ -100,10 +100,14 @@ pub async fn supervise() -> Result<i32, Error> {
         }
     };
     let status = tokio::select! {
-        status = work => status?,
+        status = work => status,
         never = supervisor.warn(&briefing) => match never {},
         never = Box::pin(supervisor.report_changes()) => match never {},
     };
+    if let Err(error) = &status {
+        Box::pin(supervisor.report_failure(error)).await;
+    }
+    let status = status?;
     supervisor.connections.close();
     if !supervisor.connections.is_empty() && supervisor.is_ending().await {
         // Steps may use the grace period to write a checkpoint. The agent kills what is left after it.

@@ -30,6 +30,9 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The longest time that the end of a job waits for its last report.
 const PATIENCE: Duration = Duration::from_secs(1);
 
+/// How often a supervisor tries to report a failed start.
+const FAILURE_ATTEMPTS: u32 = 10;
+
 /// The latest steps.
 #[derive(Debug, Default)]
 pub(super) struct Records {
@@ -102,8 +105,19 @@ impl Supervisor {
     /// Reports all steps, unless the framework has them. Each report is complete, so a later one makes up for a failure.
     pub(super) async fn report_steps(&self) {
         let Some(steps) = self.state().records.begin_report() else { return };
-        let answer = Box::pin(send(&self.site, &StepReport { key: self.key.clone(), steps })).await;
+        let answer = Box::pin(send(&self.site, &StepReport { key: self.key.clone(), steps, failure: None })).await;
         self.state().records.is_answered = answer.is_some();
+    }
+
+    /// Tells the framework why the script could not be started, because the user may have no output to read it in.
+    pub(super) async fn report_failure(&self, error: &crate::Error) {
+        let report = StepReport { key: self.key.clone(), steps: Vec::new(), failure: Some(kit::exit::chain(error)) };
+        for _ in 0..FAILURE_ATTEMPTS {
+            if self.ending.is_cancelled() || Box::pin(send(&self.site, &report)).await.is_some() {
+                return;
+            }
+            sleep(PAUSE).await;
+        }
     }
 }
 

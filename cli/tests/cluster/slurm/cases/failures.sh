@@ -1,0 +1,8 @@
+# Not for a real Slurm, which only logs this on the node.
+touch file
+for option in --output --error --input --chdir; do
+  id=$(sbatch --parsable --wait "$option=$PWD/file/x" --wrap true 2>/dev/null)
+  scontrol show job "$id" | grep -c "SystemComment=.*$PWD/file/x: "
+done
+id=$(proffer job submit --wait -o "$PWD/file/x" true 2>/dev/null)
+proffer job show "$id" | grep -q "cannot open the output file $PWD/file/x" && echo named
