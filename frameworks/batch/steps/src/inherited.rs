@@ -22,6 +22,13 @@ pub fn variables() -> Variables {
         .collect()
 }
 
+/// The names of the variables that [`variables`] leaves out.
+#[must_use]
+pub fn unreadable_names() -> Vec<String> {
+    let unreadable = std::env::vars_os().filter(|(name, value)| name.to_str().and(value.to_str()).is_none());
+    unreadable.map(|(name, _)| name.to_string_lossy().into_owned()).collect()
+}
+
 /// The umask and limits of this process.
 #[must_use]
 pub fn own() -> Inherited {

@@ -23,3 +23,4 @@ for option in --mem=900G --nodes=50; do
 done
 refused "allocation failure" sbatch --test-only -C nosuch good.sh
 squeue -h -t all
+refused "are mutually exclusive" sbatch --mem=1G --mem-per-cpu=1G good.sh

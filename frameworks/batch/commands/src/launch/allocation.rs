@@ -26,8 +26,13 @@ pub(super) struct Held {
 }
 
 /// Submits a job without a script, and waits until it runs. A signal or any failure cancels it.
-pub(super) async fn allocate(tool: Tool, options: JobOptions, words: &[String]) -> Result<Held, Failure> {
+pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[String]) -> Result<Held, Failure> {
     let command = if tool == Tool::Srun { "srun" } else { "salloc" };
+    let variable = if tool == Tool::Srun { "SLURM_IMMEDIATE" } else { "SALLOC_IMMEDIATE" };
+    if let Some(seconds) = crate::report::arguments::variable(variable).filter(|_| options.text("immediate").is_none())
+    {
+        options.set("immediate", seconds);
+    }
     let patience = match options.text("immediate") {
         Some("") => PROMPT,
         _ => options.get("immediate")?.map_or(Duration::MAX, Duration::from_secs).max(PROMPT),

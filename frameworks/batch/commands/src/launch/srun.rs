@@ -22,7 +22,8 @@ use std::{collections::BTreeMap, time::Duration};
 pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
     let mut variables = inherited::variables();
     let (line, words) = Tool::Srun.parse(arguments)?;
-    let options = JobOptions::of_variables(Tool::Srun, &variables).overridden_by(line);
+    let options = JobOptions::of_variables(Tool::Srun, &variables).overridden_by(line.clone());
+    line.check_conflicts()?;
     let options = submission::distribution::complete(options, &variables)?;
     options.check()?;
     if options.text("mpi") == Some("list") {
@@ -39,7 +40,11 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
     }
     let step = settings(&options, words)?;
     let current = variables.get("SLURM_JOB_ID").and_then(|id| id.parse::<JobId>().ok());
-    let Some(id) = options.get("jobid")?.or(current) else {
+    let id = options.get("jobid")?.or(current);
+    if !options.has("quiet") {
+        submission::notes::of_step(&line, &options, id.is_some()).iter().for_each(|note| eprintln!("srun: {note}"));
+    }
+    let Some(id) = id else {
         let held = allocate(Tool::Srun, options.clone(), &step.command).await?;
         submission::enter_job(&mut variables, held.variables);
         // The job enforces the time limit, and the tasks may use all that it has.

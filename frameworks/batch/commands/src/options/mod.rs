@@ -57,6 +57,17 @@ impl JobOptions {
             Tool::Salloc => ("SALLOC_", table::JOB_VARIABLES),
             Tool::Srun => ("", table::STEP_VARIABLES),
         };
+        Self::of_table(prefix, names, variables)
+    }
+
+    /// The same for a new job. `srun` then also reads the variables that would otherwise describe its job.
+    pub(crate) fn of_job_variables(tool: Tool, variables: &Variables) -> Self {
+        let is_new = tool == Tool::Srun && !variables.contains_key("SLURM_JOB_ID");
+        let names = if is_new { table::NEW_JOB_VARIABLES } else { &[] };
+        Self::of_table("SLURM_", names, variables).overridden_by(Self::of_variables(tool, variables))
+    }
+
+    fn of_table(prefix: &str, names: &'static [(&'static str, &'static str)], variables: &Variables) -> Self {
         let given = names.iter().filter_map(|(variable, name)| {
             let value = variables.get(&format!("{prefix}{variable}")).filter(|value| !value.is_empty())?;
             Some(Given { name, value: value.clone(), origin: Origin::Slurm })
@@ -118,18 +129,36 @@ impl JobOptions {
 
     /// Rejects options that Proffer cannot honour and that would change the result.
     pub(crate) fn check(&self) -> Result<(), Failure> {
+        let is_valid = |given: &&Given| {
+            ["", "0", "1", "yes", "no", "true", "user", "mcs", "exclusive"].contains(&&*given.value.to_lowercase())
+        };
+        if let Some(given) = self.last_of(&["exclusive"]).filter(|given| !is_valid(given)) {
+            return Err(given.invalid("write --exclusive or --exclusive=user"));
+        }
         let mut rejected = table::REJECTED.iter().map(|(syntax, remedy)| (name_of(syntax), remedy));
         let found = rejected.find(|(name, _)| self.text(name).is_some());
         found.map_or(Ok(()), |(name, remedy)| Err(Failure::Usage(format!("--{name} is not supported; {remedy}"))))
+    }
+
+    /// Rejects options that exclude each other. Those of `proffer job submit` still override those of its script.
+    pub(crate) fn check_conflicts(&self) -> Result<(), Failure> {
+        for (names, message) in table::CONFLICTS {
+            let given: Vec<&Given> = self.0.iter().filter(|given| names.contains(&given.name)).collect();
+            if given.iter().any(|one| given.iter().any(|other| one.name != other.name && one.origin == other.origin)) {
+                return Err(Failure::Other(format!("{message} are mutually exclusive.")));
+            }
+        }
+        Ok(())
     }
 
     /// The names of the options that have no effect.
     pub(crate) fn ignored(&self) -> impl Iterator<Item = &'static str> {
         let is_true_anyway =
             |option| [("partition", PARTITION), ("clusters", CLUSTER), ("clusters", "all")].contains(&option);
-        table::IGNORED
-            .iter()
-            .map(|syntax| name_of(syntax))
-            .filter(move |name| self.text(name).is_some_and(|value| !is_true_anyway((name, value))))
+        let is_ignored =
+            move |name: &&'static str| self.text(name).is_some_and(|value| !is_true_anyway((*name, value)));
+        let within_agents = self.text("distribution").filter(|text| text.contains(':'));
+        let names = table::IGNORED.iter().map(|syntax| name_of(syntax)).filter(is_ignored);
+        names.chain(within_agents.map(|_| "distribution for sockets and cores"))
     }
 }

@@ -63,6 +63,11 @@ impl Tool {
             .chain(hidden.map(|syntax| (*syntax, None)))
     }
 
+    /// The long names of this tool's options.
+    pub(crate) fn names(self) -> impl Iterator<Item = &'static str> {
+        self.options().map(|(syntax, _)| name_of(syntax))
+    }
+
     /// Adds this tool's options to a command.
     pub(super) fn augment(self, command: Command) -> Command {
         command.infer_long_args(true).args(self.options().map(|(syntax, help)| argument(syntax, help, self)))
@@ -72,7 +77,7 @@ impl Tool {
     pub(super) fn collect(self, matches: &ArgMatches, origin: Origin) -> JobOptions {
         let present: Vec<&str> = matches.ids().map(clap::Id::as_str).collect();
         let mut all = Vec::new();
-        for name in self.options().map(|(syntax, _)| name_of(syntax)).filter(|name| present.contains(name)) {
+        for name in self.names().filter(|name| present.contains(name)) {
             let values = matches.get_many::<String>(name).into_iter().flatten().cloned();
             all.extend(matches.indices_of(name).into_iter().flatten().zip(values.map(|value| Given {
                 name,

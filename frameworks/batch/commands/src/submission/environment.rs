@@ -94,7 +94,7 @@ pub(crate) fn exported(list: &str, own: &Variables, is_passed: impl Fn(&str) -> 
 }
 
 /// The entries of a list. Quotes around a whole entry protect its commas.
-fn entries(mut list: &str) -> impl Iterator<Item = &str> {
+pub(super) fn entries(mut list: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
         list = list.trim_start_matches(',');
         let quoted = ['\'', '"'].into_iter().find_map(|quote| list.strip_prefix(quote)?.split_once(quote));
@@ -108,7 +108,7 @@ fn for_proffer(options: &JobOptions, own: &Variables) -> Result<Variables, Failu
     let is_missing =
         |entry: &&str| !["ALL", "NONE"].contains(entry) && !entry.contains('=') && !own.contains_key(*entry);
     if let Some(name) = entries(list).find(is_missing) {
-        return Err(Failure::Usage(format!("--export: {name} is not set here")));
+        return Err(Failure::Usage(format!("--export: {name} is not set here, or is not valid UTF-8")));
     }
     Ok(exported(list, own, |name| {
         let begins =

@@ -6,6 +6,7 @@ pub(crate) mod distribution;
 mod environment;
 mod files;
 mod names;
+pub(crate) mod notes;
 mod settings;
 mod shown;
 
@@ -17,7 +18,7 @@ pub(crate) use settings::{directory, time_limit};
 
 use crate::{
     BatchClient, Failure, JobOptions, Refusal,
-    options::{Origin, Tool, directives},
+    options::{Tool, directives},
     report::{arguments::plain_failure, notation::moment},
 };
 use batch_core::{
@@ -29,9 +30,6 @@ use nix::unistd::{Uid, User};
 use reqwest::Method;
 use serde_json::Value;
 use std::{collections::BTreeSet, path::Path};
-
-/// Options that only jobs with Slurm's conventions can honour.
-const ONLY_FOR_SLURM: [&str; 3] = ["signal", "input", "open-mode"];
 
 /// A job that is ready to be submitted.
 #[derive(Debug)]
@@ -67,6 +65,7 @@ impl Submission {
         script: Option<String>,
         own: &Variables,
     ) -> Result<Self, Failure> {
+        let is_wrapped = line.text("wrap").is_some();
         let (words, script) = match line.text("wrap") {
             Some(_) if !words.is_empty() => {
                 return Err(Failure::Other("Script arguments not permitted with --wrap option".to_owned()));
@@ -76,7 +75,8 @@ impl Submission {
         };
         let head = script.as_deref().map(directives::read).transpose()?.unwrap_or_default();
         let is_for_slurm = tool != Tool::Submit || head.is_for_slurm;
-        let of_variables = if is_for_slurm { JobOptions::of_variables(tool, own) } else { JobOptions::default() };
+        head.options.clone().overridden_by(line.clone()).check_conflicts()?;
+        let of_variables = if is_for_slurm { JobOptions::of_job_variables(tool, own) } else { JobOptions::default() };
         let options = head.options.overridden_by(of_variables).overridden_by(line);
         let options = if is_for_slurm { distribution::complete(options, own)? } else { options };
         options.check()?;
@@ -92,7 +92,7 @@ impl Submission {
             (spec.tasks, spec.tasks_per_node) = (None, None);
         }
         add_command(&mut spec, words);
-        let mut notes = ignored(&spec, &options)?.into_iter().collect::<Vec<_>>();
+        let mut notes = notes::of_job(&spec, &options, is_wrapped)?;
         let tokens = spec.environment.extract_if(.., |name, _| is_credential(name));
         notes.extend(
             tokens.map(|(name, _)| format!("{name} is not passed to the job, because credentials must not be stored")),
@@ -199,19 +199,6 @@ fn add_command(spec: &mut Spec, words: Vec<String>) {
         // A script in a container cannot start tasks on other agents, so each task runs it.
         spec.starts = spec.docker.as_ref().map(|_| Starts::All);
     }
-}
-
-/// The note about options without an effect.
-fn ignored(spec: &Spec, options: &JobOptions) -> Result<Option<String>, Failure> {
-    let mut names: Vec<&str> = options.ignored().collect();
-    for given in ONLY_FOR_SLURM.iter().filter_map(|name| options.last_of(&[name])).filter(|_| spec.slurm.is_none()) {
-        // Scripts with these options have always been accepted.
-        if given.origin == Origin::ProfferCommand {
-            return Err(Failure::Usage(format!("--{} needs sbatch, or a script with #SBATCH lines", given.name)));
-        }
-        names.push(given.name);
-    }
-    Ok((!names.is_empty()).then(|| format!("these options have no effect here: --{}", names.join(", --"))))
 }
 
 #[cfg(test)]

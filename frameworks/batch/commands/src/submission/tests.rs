@@ -14,8 +14,8 @@ fn spec(line: &str) -> Spec {
 
 #[test]
 fn the_command_line_overrides_variables_which_override_the_script() {
-    let variables = [("SBATCH_JOB_NAME", "variable"), ("SBATCH_TIMELIMIT", "1:01")];
-    let spec = sbatch("-J line --mem-per-cpu=10", "#SBATCH -J script -t 9 -c 3 --mem=1G", &variables).unwrap().spec;
+    let variables = [("SBATCH_JOB_NAME", "variable"), ("SBATCH_TIMELIMIT", "1:01"), ("SBATCH_MEM_PER_NODE", "1G")];
+    let spec = sbatch("-J line --mem-per-cpu=10", "#SBATCH -J script -t 9 -c 3", &variables).unwrap().spec;
     assert_eq!((spec.name.as_str(), spec.time_limit_seconds, spec.mem), ("line", Some(120), 30.0));
 }
 
@@ -133,6 +133,71 @@ fn options_are_honoured_noted_or_rejected() {
     ] {
         assert!(sbatch(line, "", &[]).unwrap_err().to_string().contains(name), "{line}");
     }
+}
+
+#[test]
+fn amounts_of_memory_exclude_each_other() {
+    for (line, head) in [("--mem=1 --mem-per-gpu=1", ""), ("--mem-per-cpu=1", "#SBATCH --mem=1")] {
+        assert!(sbatch(line, head, &[]).unwrap_err().to_string().ends_with("are mutually exclusive."), "{line}");
+    }
+}
+
+/// Options that the job's description does not show: they concern the command itself, or ask for what happens anyway.
+const NOT_IN_SPEC: [&str; 15] = [
+    "quiet",
+    "verbose",
+    "wait",
+    "parsable",
+    "test-only",
+    "sandbox",
+    "requeue",
+    "oversubscribe",
+    "ignore-pbs",
+    "wait-all-nodes",
+    "use-min-nodes",
+    "no-bell",
+    "disable-status",
+    "quit-on-interrupt",
+    "whole",
+];
+
+#[test]
+fn no_option_is_dropped_silently() {
+    let outcome = |tool: Tool, line: &[String]| {
+        let (options, _) = tool.parse(line).ok()?;
+        let words = if options.text("wrap").is_some() { Vec::new() } else { vec!["a".to_owned()] };
+        let script = (tool == Tool::Sbatch).then(|| "#!/bin/sh".to_owned());
+        let own = Variables::from([("A".to_owned(), "1".to_owned())]);
+        Submission::new(tool, options, words, script, &own).ok().map(|job| (job.spec, job.notes))
+    };
+    for tool in [Tool::Sbatch, Tool::Salloc, Tool::Submit] {
+        let bare = outcome(tool, &[]);
+        for name in tool.names().filter(|name| !NOT_IN_SPEC.contains(name) && !["immediate", "no-shell"].contains(name))
+        {
+            let value = match name {
+                "kill-on-invalid-dep" => "no",
+                "distribution" => "cyclic",
+                "open-mode" => "append",
+                "export" => "B=2",
+                "gres" => "nvme:3",
+                _ => "3",
+            };
+            let forms = [format!("--{name}={value}"), format!("--{name}")];
+            let form = forms.iter().find(|form| tool.parse(std::slice::from_ref(form)).is_ok()).unwrap();
+            assert_ne!(outcome(tool, std::slice::from_ref(form)), bare, "{tool:?} {form}");
+        }
+    }
+}
+
+#[test]
+fn a_step_names_the_options_that_only_a_job_can_honour() {
+    let notes = |line, is_in_job| {
+        let (options, _) = Tool::Srun.parse(&shlex::split(line).unwrap()).unwrap();
+        notes::of_step(&options, &options, is_in_job).concat()
+    };
+    assert!(notes("--mem=1 --hint=x -n 2 a", true).ends_with("in this step: --hint, --mem"));
+    assert!(notes("--mem=1 --cpu-bind=map_cpu:0 a", false).ends_with("in this step: --cpu-bind"));
+    assert_eq!(notes("--cpu-bind=q,cores -p main a", true), "");
 }
 
 proptest::proptest! {
