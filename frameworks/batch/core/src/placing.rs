@@ -50,6 +50,8 @@ pub(crate) struct Demand<'a> {
     tasks_by_host: Option<&'a BTreeMap<String, u32>>,
     /// Conditions of which all its agents must meet the same one.
     matching: &'a [NodeConstraint],
+    /// Conditions that so many of its agents must meet.
+    counted: &'a [(NodeConstraint, u32)],
 }
 
 /// Everything that decides whether an element fits. If one element does not fit, no other of the same shape does.
@@ -66,6 +68,7 @@ pub(crate) struct Shape {
     has_long_script: bool,
     tasks_by_host: BTreeMap<String, u32>,
     matching: Vec<NodeConstraint>,
+    counted: Vec<(NodeConstraint, u32)>,
 }
 
 impl Shape {
@@ -82,6 +85,7 @@ impl Shape {
             required_hosts: spec.slurm.as_ref().map(|slurm| slurm.required_hosts.clone()).unwrap_or_default(),
             tasks_by_host: spec.slurm.as_ref().map(|slurm| slurm.tasks_by_host.clone()).unwrap_or_default(),
             matching: spec.slurm.as_ref().map(|slurm| slurm.matching.clone()).unwrap_or_default(),
+            counted: spec.slurm.as_ref().map(|slurm| slurm.counted.clone()).unwrap_or_default(),
             has_long_script: spec.long_script().is_some(),
         }
     }
@@ -121,6 +125,7 @@ impl<'a> Demand<'a> {
             required_hosts: spec.slurm.as_ref().map(|slurm| &slurm.required_hosts).filter(|hosts| !hosts.is_empty()),
             tasks_by_host: spec.slurm.as_ref().map(|slurm| &slurm.tasks_by_host).filter(|counts| !counts.is_empty()),
             matching: spec.slurm.as_ref().map(|slurm| slurm.matching.as_slice()).unwrap_or_default(),
+            counted: spec.slurm.as_ref().map(|slurm| slurm.counted.as_slice()).unwrap_or_default(),
             has_long_script: spec.long_script().is_some(),
         }
     }
@@ -182,9 +187,10 @@ impl<'a> Demand<'a> {
         agents: impl Iterator<Item = &'b AgentInfo>,
     ) -> Option<Vec<(usize, u32)>> {
         let agents: Vec<&AgentInfo> = agents.collect();
-        let among = |fits: &[(usize, u32)]| match (self.tasks_by_host, self.required_hosts.zip(self.nodes)) {
+        let has_required = self.required_hosts.is_some() || !self.counted.is_empty();
+        let among = |fits: &[(usize, u32)]| match (self.tasks_by_host, self.nodes.filter(|_| has_required)) {
             (Some(counts), _) => as_listed(counts, fits, &agents),
-            (None, Some((hosts, nodes))) => self.spread_with(hosts, nodes, fits, &agents),
+            (None, Some(nodes)) => self.spread_with(nodes, fits, &agents),
             (None, None) => self.spread(fits),
         };
         let with = |feature: &NodeConstraint| {
@@ -199,23 +205,28 @@ impl<'a> Demand<'a> {
         Some(places)
     }
 
-    /// Over the required hosts and as few others as will do, on at least so many agents.
-    fn spread_with(
-        &self,
-        hosts: &BTreeSet<String>,
-        nodes: u32,
-        fits: &[(usize, u32)],
-        agents: &[&AgentInfo],
-    ) -> Option<Vec<(usize, u32)>> {
-        let mut usable: Vec<_> = fits.iter().copied().zip(agents).filter(|((_, count), _)| *count > 0).collect();
-        usable.sort_by_key(|((_, count), _)| Reverse(*count));
-        let mut missing = hosts.clone();
-        let (required, others): (Vec<_>, Vec<_>) = usable
-            .into_iter()
-            .partition(|(_, agent)| missing.extract_if(.., |name| hostlist::means(name, &agent.hostname)).count() > 0);
-        let chosen: Vec<(usize, u32)> = required.into_iter().chain(others).map(|(fit, _)| fit).collect();
-        let mut counts = nodes as usize..=(self.nodes_max.unwrap_or(nodes) as usize).min(chosen.len());
-        counts.find_map(|count| self.spread_over(count, &chosen[..count])).filter(|_| missing.is_empty())
+    /// Over the required hosts, agents with the counted features, and as few others as will do, on at least so many agents.
+    fn spread_with(&self, nodes: u32, fits: &[(usize, u32)], agents: &[&AgentInfo]) -> Option<Vec<(usize, u32)>> {
+        let mut others: Vec<(usize, u32)> = fits.iter().copied().filter(|(_, count)| *count > 0).collect();
+        others.sort_by_key(|(_, count)| Reverse(*count));
+        let mut chosen: Vec<(usize, u32)> = Vec::new();
+        for name in self.required_hosts.into_iter().flatten() {
+            let found = others.iter().position(|(at, _)| hostlist::means(name, &agents[*at].hostname))?;
+            chosen.push(others.remove(found));
+        }
+        let features = |at: usize| self.counted.iter().filter(|(feature, _)| feature.admits(agents[at])).count();
+        for (feature, least) in self.counted {
+            for _ in chosen.iter().filter(|(at, _)| feature.admits(agents[*at])).count()..*least as usize {
+                // An agent with several of the features counts for all of them.
+                let suitable = (0..others.len()).filter(|one| feature.admits(agents[others[*one].0]));
+                let best = suitable.min_by_key(|one| Reverse(features(others[*one].0)))?;
+                chosen.push(others.remove(best));
+            }
+        }
+        let least = chosen.len().max(nodes as usize);
+        chosen.extend(others);
+        let mut counts = least..=(self.nodes_max.unwrap_or(nodes) as usize).min(chosen.len());
+        counts.find_map(|count| self.spread_over(count, &chosen[..count]))
     }
 
     /// On which agents how many tasks are put, given how many fit there; none: not all of them have a place. Of agents that

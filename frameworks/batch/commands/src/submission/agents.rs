@@ -57,13 +57,35 @@ pub(super) fn constraints(options: &JobOptions) -> Result<Vec<NodeConstraint>, F
 pub(super) fn matching(options: &JobOptions) -> Result<Vec<NodeConstraint>, Failure> {
     let of_slurm = options.all("constraint").filter(|given| given.origin == Origin::Slurm).last();
     let all = options.all("constraint").filter(|given| given.origin != Origin::Slurm).chain(of_slurm);
-    let mut lists =
-        all.flat_map(|given| given.value.split(['&', ',']).filter_map(bracketed).map(move |list| (given, list)));
+    let mut lists = all.flat_map(|given| {
+        given
+            .value
+            .split(['&', ','])
+            .filter(|part| !part.contains('*'))
+            .filter_map(bracketed)
+            .map(move |list| (given, list))
+    });
     let Some((given, list)) = lists.next() else { return Ok(Vec::new()) };
     if lists.next().is_some() {
         return Err(given.invalid("only one pair of square brackets is allowed"));
     }
     list.split('|').map(|one| one.parse().map_err(|why| given.invalid(why))).collect()
+}
+
+/// The features that have a count, as in `a*2` or `[a*2&b*1]`: so many of the job's agents must have them.
+pub(super) fn counted(options: &JobOptions) -> Result<Vec<(NodeConstraint, u32)>, Failure> {
+    let Some(given) = options.all("constraint").filter(|given| given.origin == Origin::Slurm).last() else {
+        return Ok(Vec::new());
+    };
+    let read = |(feature, count): (&str, &str)| {
+        let count = count.parse::<u32>().ok().filter(|count| *count > 0 && !feature.contains('|'));
+        feature
+            .parse::<NodeConstraint>()
+            .ok()
+            .zip(count)
+            .ok_or_else(|| given.invalid("write counts as in a*2 or [a*2&b*1]"))
+    };
+    given.value.split(['&', ',']).filter_map(|part| part.trim_matches(['[', ']']).split_once('*')).map(read).collect()
 }
 
 fn bracketed(text: &str) -> Option<&str> {
@@ -73,11 +95,11 @@ fn bracketed(text: &str) -> Option<&str> {
 /// Slurm's features as conditions with alternatives. Slurm reads from left to right, so `a&b|c` is `a|c` and `b|c`.
 fn features(given: &Given) -> Result<Vec<String>, Failure> {
     let mut conditions: Vec<String> = Vec::new();
-    for part in given.value.split(['&', ',']).filter(|part| !part.is_empty()) {
+    for part in given.value.split(['&', ',']).filter(|part| !part.is_empty() && !part.contains('*')) {
         let inner = part.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).or_else(|| bracketed(part));
-        if inner.unwrap_or(part).contains(['[', ']', '*', '(', ')']) {
+        if inner.unwrap_or(part).contains(['[', ']', '(', ')']) {
             return Err(given.invalid(
-                "counts and nested conditions are not supported; write features such as a&b, a|b, (a|b)&c or [a|b]",
+                "nested conditions are not supported; write features such as a&b, a|b, (a|b)&c, [a|b] or a*2",
             ));
         }
         if let Some(start) = part.find('|').filter(|_| inner.is_none()) {

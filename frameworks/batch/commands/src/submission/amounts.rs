@@ -2,7 +2,7 @@
 
 use super::{
     Order,
-    agents::{matching, required_hosts},
+    agents::{counted, matching, required_hosts},
     hosts,
 };
 use crate::{
@@ -52,6 +52,7 @@ pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<(), Failure> 
     let gpus = GpuRequest::of(options)?;
     let nodes_max = add_layout(spec, options, &gpus)?;
     let nodes_max = if add_listed_tasks(spec, options)? { None } else { nodes_max };
+    let nodes_max = add_counted_features(spec, options)?.or(nodes_max);
     if spec.slurm.is_none() && spec.tasks() > 1 && !matching(options)?.is_empty() {
         return Err(Failure::Usage("--constraint with square brackets needs sbatch for several tasks".to_owned()));
     }
@@ -96,6 +97,27 @@ fn add_listed_tasks(spec: &mut Spec, options: &JobOptions) -> Result<bool, Failu
         slurm.tasks_by_host = counts;
     }
     Ok(true)
+}
+
+/// Adds the features that some of the agents must have. Returns the most agents if the options leave their number open.
+fn add_counted_features(spec: &mut Spec, options: &JobOptions) -> Result<Option<u32>, Failure> {
+    let counted = counted(options)?;
+    let Some(least) = counted.iter().map(|(_, count)| *count).max() else { return Ok(None) };
+    let is_open = spec.nodes.is_none();
+    if is_open {
+        let sum = counted.iter().map(|(_, count)| *count).fold(0, u32::saturating_add);
+        spec.nodes = Some(sum.min(spec.tasks.unwrap_or(sum)));
+    }
+    let (nodes, tasks) = (spec.nodes.unwrap_or(1), spec.tasks());
+    if least > nodes {
+        return Err(Failure::Usage(format!("--constraint asks for {least} agents, and the job has {nodes}")));
+    }
+    match &mut spec.slurm {
+        _ if tasks == 1 => spec.constraints.extend(counted.into_iter().map(|(feature, _)| feature)),
+        Some(slurm) => slurm.counted = counted,
+        None => return Err(Failure::Usage("--constraint with counts needs sbatch for several tasks".to_owned())),
+    }
+    Ok((is_open && tasks > nodes).then_some(tasks))
 }
 
 /// Which amounts depend on the number of GPUs that an agent contributes.

@@ -84,6 +84,9 @@ fn features_are_read_from_left_to_right() {
     let conditions = |line| spec(line).constraints.iter().map(ToString::to_string).collect::<Vec<_>>();
     assert_eq!(conditions("-C x -C a&b|c"), ["a|c", "b|c"]);
     assert_eq!(conditions("-C a&(b|c) -x n1"), ["a", "b|c", "hostname!=n1"]);
+    let counts = |line| spec(line).slurm.unwrap().counted.iter().map(|(_, count)| *count).collect::<Vec<_>>();
+    assert_eq!((counts("-C x&[a*2&b*1]"), spec("-C x&[a*2&b*1]").nodes), (vec![2, 1], Some(3)));
+    assert_eq!([conditions("-C x&[a*2&b*1]"), conditions("-C a*1")], [["x"], ["a"]]);
     assert_eq!(conditions("-C a&[b|c]"), ["a", "b|c"]);
     assert_eq!(
         spec("-C a&[b|c]").slurm.unwrap().matching,
@@ -204,7 +207,7 @@ proptest::proptest! {
     #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), cases: 500, ..Config::default() })]
     #[test]
     fn any_options_give_a_job_that_can_be_stored_or_an_error(
-        head in "#SBATCH( (-[nNcGtadbCwxm] |--(mem|gres|signal|export|ntasks-per-node|gpus-per-task|ntasks-per-gpu)=)(0|1|7|4294967295|gpu|now|arbitrary|plane=|\\[|\\]|[-:,@%|&é+G]){1,3}){1,3}"
+        head in "#SBATCH( (-[nNcGtadbCwxm] |--(mem|gres|signal|export|ntasks-per-node|gpus-per-task|ntasks-per-gpu)=)(0|1|7|4294967295|gpu|now|arbitrary|plane=|\\[|\\]|[-:,@%|&é+G*]){1,3}){1,3}"
     ) {
         if let Ok(Submission { spec, .. }) = sbatch("", &head, &[]) {
             let stored: Spec = serde_json::from_value(serde_json::to_value(&spec).unwrap()).unwrap();

@@ -151,7 +151,9 @@ impl Job {
         } else {
             format!(", all with {:.200}", matching.join(" or all with "))
         };
-        format!("{times}{}{nodes}{each}{hosts}{same}", amounts(&spec.least_resources().quantities()))
+        let counted = spec.slurm.iter().flat_map(|slurm| &slurm.counted);
+        let counted: String = counted.map(|(feature, least)| format!(", at least {least} with {feature}")).collect();
+        format!("{times}{}{nodes}{each}{hosts}{same}{counted:.200}", amounts(&spec.least_resources().quantities()))
     }
 }
 

@@ -36,6 +36,9 @@ pub struct Slurm {
     /// Conditions of which all the job's agents must meet the same one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub matching: Vec<NodeConstraint>,
+    /// Conditions, each with the least number of the job's `nodes` agents that must meet it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub counted: Vec<(NodeConstraint, u32)>,
     /// Pattern of the file for the script's standard input. Default: `/dev/null`.
     pub input: Option<String>,
     /// Whether the job keeps waiting if a dependency can never be met. Default: it is cancelled.

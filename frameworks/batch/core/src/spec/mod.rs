@@ -270,6 +270,9 @@ impl Spec {
         if counts.any(|count| *count == 0) || (listed > 0 && listed != u64::from(self.pieces())) {
             return wrong("slurm", format!("tasks_by_host must give each host a task, and add up to {tasks}"));
         }
+        if self.slurm.as_ref().is_some_and(|slurm| !slurm.counted.is_empty()) && (self.nodes.is_none() || tasks == 1) {
+            return wrong("slurm", "counts of features need several tasks and a number of nodes".to_owned());
+        }
         if self.is_led() && self.docker.is_some() {
             return wrong("starts", "tasks in containers can only start together; set it to \"all\"".to_owned());
         }

@@ -199,3 +199,15 @@ fn a_job_may_keep_waiting_for_a_dependency_that_has_failed() {
     world.finish_all();
     assert_eq!(world.running(), ["3_1.1.0", "5_1.1.0"]);
 }
+
+#[test]
+fn some_agents_of_a_job_have_its_counted_features() {
+    let mut world = World::new(&[("a", AGENT), ("b", AGENT), ("c", AGENT)]);
+    let mut hosts = |counted: Value| {
+        let id = sbatch(&mut world, json!({"nodes": 2}), json!({"counted": counted}));
+        hosts_of(&world, id).concat()
+    };
+    assert_eq!(hosts(json!([["hostname=c", 1]])), "ac");
+    assert_eq!(hosts(json!([["hostname!=a", 2], ["hostname=c", 1]])), "bc");
+    assert_eq!(hosts(json!([["hostname=c", 2]])), "");
+}
