@@ -118,7 +118,9 @@ pub(crate) fn tasks(
     };
     let within = |key: &&TaskKey| framework.as_ref().is_none_or(|framework| *framework == key.framework);
     let record = |(key, view): (_, &Arc<TaskView>)| {
-        wanted(&key, view).then(|| (key, task_record(key, view))).filter(|(_, task)| sight.task(task))
+        let is_away = || snapshot.agents.get(&view.agent).is_some_and(|agent| agent.is_away());
+        let record = || v1::TaskRecord { agent_away: is_away(), ..task_record(key, view) };
+        wanted(&key, view).then(|| (key, record())).filter(|(_, task)| sight.task(task))
     };
     let stamp = (model.epoch, snapshot.version);
     let filled = match &agent {

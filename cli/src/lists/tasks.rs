@@ -6,11 +6,11 @@ use super::{
 };
 use crate::{
     output::{Listed, ago, amounts, resources},
-    subject::{find_agents, find_framework, state_name},
+    subject::{Scope, find_agents, find_framework, look_up, state_name},
 };
 use anyhow::Result;
 use clap::Args;
-use proffer_framework::operator::{Operator, OperatorError, TaskFilter, v1};
+use proffer_framework::operator::{Operator, TaskFilter, v1};
 use proto_types::subject::SubjectKind;
 use serde_json::{Value, json};
 use std::process::ExitCode;
@@ -49,7 +49,10 @@ impl Listed for Measured<v1::TaskRecord> {
         let task = &self.item;
         let info = task.info.clone().unwrap_or_default();
         let latest = task.latest.as_ref();
-        let healthy = match latest.and_then(|status| status.healthy) {
+        let condition = match latest.and_then(|status| status.healthy) {
+            _ if task.agent_away && latest.is_some_and(|status| status.state() == v1::TaskState::TaskRunning) => {
+                ", agent away"
+            }
             Some(true) => " healthy",
             Some(false) => " unhealthy",
             None => "",
@@ -58,7 +61,7 @@ impl Listed for Measured<v1::TaskRecord> {
             task.id.clone(),
             info.name,
             task.framework_id.clone(),
-            format!("{}{healthy}", state_name(latest)),
+            format!("{}{condition}", state_name(latest)),
             latest.map_or_else(|| "-".to_owned(), |status| ago(status.timestamp_ms)),
             task.hostname.clone(),
             amounts(&info.resources),
@@ -75,7 +78,8 @@ impl Listed for Measured<v1::TaskRecord> {
         let container = latest.container.clone().unwrap_or_default();
         json!({
             "id": task.id, "name": info.name, "framework_id": task.framework_id, "agent_id": task.agent_id,
-            "hostname": task.hostname, "executor_id": task.executor_id, "role": task.role,
+            "hostname": task.hostname, "agent_away": task.agent_away,
+            "executor_id": task.executor_id, "role": task.role,
             "state": state_name(task.latest.as_ref()), "reason": latest.reason().as_str_name().replace("REASON_", ""),
             "message": latest.message, "timestamp_ms": latest.timestamp_ms, "healthy": latest.healthy,
             "exit_code": latest.exit_code, "signal": latest.signal, "pid": container.pid,
@@ -90,15 +94,20 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.list.master.operator();
     let mut filter = TaskFilter { active_only: options.active, ..TaskFilter::default() };
     if !options.framework.is_empty() {
-        let found = find_framework(&mut operator, &options.framework).await.map(|framework| framework.id);
         let by_id = TaskFilter { framework: options.framework.clone(), ..TaskFilter::default() };
-        filter.framework = or_hidden(&mut operator, found, &by_id, &options.framework).await?;
+        filter.framework = match is_hidden(&mut operator, &options.framework, Scope::Frameworks, &by_id).await? {
+            true => by_id.framework,
+            false => find_framework(&mut operator, &options.framework).await?.id,
+        };
     }
     if !options.agent.is_empty() {
-        let found = find_agents(&mut operator, std::slice::from_ref(&options.agent)).await;
-        let found = found.map(|mut agents| agents.pop().unwrap_or_default().id);
         let by_id = TaskFilter { agent: options.agent.clone(), ..TaskFilter::default() };
-        filter.agent = or_hidden(&mut operator, found, &by_id, &options.agent).await?;
+        filter.agent = match is_hidden(&mut operator, &options.agent, Scope::Agents, &by_id).await? {
+            true => by_id.agent,
+            false => {
+                find_agents(&mut operator, std::slice::from_ref(&options.agent)).await?.pop().unwrap_or_default().id
+            }
+        };
     }
     let (framework_id, agent_id) = (filter.framework.clone(), filter.agent.clone());
     let request = v1::ListUsageRequest { framework_id, agent_id, ..usage::request(SubjectKind::Task) };
@@ -110,10 +119,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 }
 
 /// Users see their own tasks without the agents and frameworks. So an unknown id counts if one of these tasks has it.
-async fn or_hidden(operator: &mut Operator, found: Result<String>, by_id: &TaskFilter, id: &str) -> Result<String> {
-    let is_unknown = found.as_ref().is_err_and(|error| !error.is::<OperatorError>());
-    if is_unknown && operator.tasks(by_id).await.is_ok_and(|tasks| !tasks.is_empty()) {
-        return Ok(id.to_owned());
-    }
-    found
+async fn is_hidden(operator: &mut Operator, id: &str, scope: Scope, by_id: &TaskFilter) -> Result<bool> {
+    let is_unknown = Box::pin(look_up(operator, id, scope)).await?.is_none();
+    Ok(is_unknown && operator.tasks(by_id).await.is_ok_and(|tasks| !tasks.is_empty()))
 }

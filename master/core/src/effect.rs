@@ -179,6 +179,12 @@ impl AgentView {
     pub fn is_silent(&self) -> bool {
         self.standing == AgentStanding::Connected && self.silent_since.is_some()
     }
+
+    /// Whether the master has no news of its tasks.
+    #[must_use]
+    pub fn is_away(&self) -> bool {
+        self.standing != AgentStanding::Connected || self.silent_since.is_some()
+    }
 }
 
 /// A framework as shown.

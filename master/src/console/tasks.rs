@@ -2,7 +2,7 @@
 
 use super::{scene::Scene, sections::amounts};
 use axum::response::Response;
-use master_core::effect::{AgentStanding, TaskView};
+use master_core::effect::TaskView;
 use proto_types::{TaskKey, TaskState, subject::Subject, wording};
 use std::{cmp::Reverse, sync::Arc};
 use web_console::{Area, Body, Cell, Filter, List, Page, Section, Tone, clock};
@@ -73,7 +73,7 @@ pub(super) fn parent_link(scene: &Scene, key: &TaskKey, task: &TaskView) -> Opti
 /// The same as [`state`], but in doubt while the task's agent does not answer.
 pub(super) fn state_on_agent(scene: &Scene, task: &TaskView) -> (Tone, &'static str) {
     let agent = scene.snapshot.agents.get(&task.agent);
-    let is_away = agent.is_some_and(|agent| agent.standing != AgentStanding::Connected || agent.is_silent());
+    let is_away = agent.is_some_and(|agent| agent.is_away());
     if is_away && task.latest.state == TaskState::Running { (Tone::Warn, "running, agent away") } else { state(task) }
 }
 

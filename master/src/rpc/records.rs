@@ -74,6 +74,7 @@ pub(crate) fn task_record(key: &TaskKey, view: &TaskView) -> v1::TaskRecord {
         unacknowledged: view.unacknowledged,
         role: view.role.to_string(),
         principal: view.principal.to_string(),
+        agent_away: false,
     }
 }
 

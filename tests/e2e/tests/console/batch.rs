@@ -231,6 +231,7 @@ async fn jobs_show_their_output_their_own_history_and_a_silent_agent() -> Result
         })
         .await?;
         site.eventually("agents", |agents| agents.contains("NOT ANSWERING")).await?;
+        site.eventually("tasks", |tasks| tasks.contains("RUNNING, agent away")).await?;
         first.sees("/v1/jobs", &["agent n1 is unreachable"]).await?;
         first.sees("/ui", &["n1 is unreachable"]).await
     };
