@@ -118,7 +118,8 @@ pub(crate) async fn missing_task(operator: &mut Operator, name: &str) -> anyhow:
     let mut message = format!("there is no task {name}, and no app, pod or job of this name has one");
     let agents = operator.agents().await.unwrap_or_default();
     if agents.iter().any(|agent| agent.state() == v1::AgentState::Recovered) {
-        message = format!("no task {name} is known, but some agents have not returned to the new leader yet; try again");
+        message =
+            format!("no task {name} is known, but some agents have not returned to the new leader yet; try again");
     }
     Box::pin(missing(operator, "task", name, message)).await
 }
