@@ -1,6 +1,6 @@
 //! Runs the command of a job that names its output files, and copies the output there.
 
-use crate::{Error, supervisor::end_like};
+use crate::{Error, oom, supervisor::end_like};
 use kit::{relay::Relay, signals::UsualSignals};
 use std::{fs::File, io, os::fd::AsFd, process::ExitStatus, time::Duration};
 use tokio::{
@@ -22,6 +22,11 @@ pub async fn run_with_output(command: &[String]) -> Result<i32, Error> {
         return Ok(0);
     }
     let (status, copied) = run(command).await.map_err(Error::here("cannot run the job's command"))?;
+    if let Some(line) =
+        oom::line(&format!("{}.batch", std::env::var("PROFFER_JOB_ID").unwrap_or_default()), oom::kills())
+    {
+        let _ = io::Write::write_all(&mut io::stderr(), line.as_bytes());
+    }
     if status.success() {
         copied.map_err(Error::here("cannot write the job's output"))?;
     }
@@ -39,7 +44,14 @@ async fn run(command: &[String]) -> io::Result<(ExitStatus, io::Result<()>)> {
     let mut output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
     let mut errors = File::from(io::stderr().as_fd().try_clone_to_owned()?);
     let relay = Relay::insert([&mut output, &mut errors])?.spawn()?;
-    let mut shell = Command::new("/bin/sh");
+    let (mut shell, score) = (Command::new("/bin/sh"), oom::ChildScore::new());
+    // SAFETY: between fork and exec, this only makes system calls.
+    unsafe {
+        shell.pre_exec(move || {
+            score.apply();
+            Ok(())
+        });
+    }
     let mut child =
         shell.args(["-c", "exec \"$@\"", "sh"]).args(command).stdout(output).stderr(errors).usual_signals().spawn()?;
     drop(shell);

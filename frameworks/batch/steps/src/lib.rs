@@ -18,6 +18,7 @@ mod job_output;
 mod link;
 pub mod links;
 pub mod mpi;
+mod oom;
 pub mod orders;
 mod shell;
 pub mod step;

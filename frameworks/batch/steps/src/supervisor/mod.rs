@@ -2,7 +2,6 @@
 
 mod environment;
 mod mirror;
-mod oom;
 mod process;
 mod records;
 mod script;

@@ -26,11 +26,12 @@ pub(super) fn command(task: &Task, variables: &Variables, job_cpus: usize, kept:
     command.args(arguments).env_clear().envs(variables).current_dir(directory);
     let (inherited, cores, has_terminal) =
         (task.inherited.clone(), cores(&task.cpus, job_cpus), task.terminal.is_some());
+    let score = crate::oom::ChildScore::new();
     // SAFETY: between fork and exec, this only makes system calls.
     unsafe {
         command.pre_exec(move || {
             setsid()?;
-            super::oom::prefer_as_victim();
+            score.apply();
             inherited::apply(&inherited);
             if let Some(cores) = &cores {
                 sched_setaffinity(Pid::from_raw(0), cores)?;

@@ -78,7 +78,8 @@ async fn attend(
     }
     let status = child.wait().await.map_err(Error::here("cannot wait for the script"));
     supervisor.state().script = None;
-    if let Some(line) = supervisor.oom_line("batch", super::oom::kills()) {
+    let step = format!("{}.batch", supervisor.site.variable("SLURM_JOB_ID"));
+    if let Some(line) = crate::oom::line(&step, crate::oom::kills()) {
         let _ = errors.write_all(line.as_bytes());
     }
     if supervisor.site.own.contains_key(SCRIPT_JOB) {

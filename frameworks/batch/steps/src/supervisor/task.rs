@@ -1,12 +1,13 @@
 //! Runs one task, and connects its streams to the client.
 
 use super::{
-    Supervisor, oom, process,
+    Supervisor, process,
     streams::{Reader, Started, Writer},
     usage,
 };
 use crate::{
     link::{self, Link},
+    oom,
     orders::{Mpi, Task},
     step::terminal,
     wire::{self, Kind, OOM_KILLED, Piece},
@@ -62,9 +63,9 @@ pub(super) async fn run(
         wire::write(&mut link, Kind::Error, message.as_bytes()).await?;
         task.directory = Some("/tmp".to_owned());
     }
-    let kills_before = oom::kills();
+    let (job, kills_before) = (variables.get("SLURM_JOB_ID").cloned().unwrap_or_default(), oom::kills());
     match Started::start(supervisor, &task, variables) {
-        Ok(started) => attend(supervisor, link, &task, started, lender, kills_before).await,
+        Ok(started) => attend(supervisor, link, &task, started, lender, &job, kills_before).await,
         Err(error) => {
             let program = task.command.first().map_or("", String::as_str);
             let message = format!("slurmstepd: error: execve(): {program}: {error}\n");
@@ -80,6 +81,7 @@ async fn attend(
     task: &Task,
     started: Started,
     lender: Option<Link>,
+    job: &str,
     kills_before: OomKills,
 ) -> io::Result<()> {
     let Started { mut child, outputs, input, pmi, terminal, relay } = started;
@@ -122,7 +124,10 @@ async fn attend(
         if let Some(consumed) = consumed.filter(|_| task.place.is_some()) {
             let _ = pieces.send((Kind::Answer, serde_json::to_vec(&consumed)?)).await;
         }
-        if let Some(line) = task.place.and_then(|(step, _)| supervisor.claim_oom_kills(step, kills_before, status)) {
+        if let Some((step, _)) = task.place
+            && let Some(line) =
+                oom::line(&format!("{job}.{step}"), claim_oom_kills(supervisor, step, kills_before, status))
+        {
             let _ = pieces.send((Kind::Error, line.into_bytes())).await;
             let _ = pieces.send((Kind::Answer, OOM_KILLED.to_vec())).await;
         }
@@ -145,6 +150,17 @@ async fn attend(
         process::signal(-group, libc::SIGKILL);
     }
     ended
+}
+
+/// The kills after `before` that count for a task that has ended: those that no other task has reported.
+fn claim_oom_kills(supervisor: &Supervisor, step: u32, before: OomKills, status: ExitStatus) -> OomKills {
+    let (now, mut state) = (oom::kills(), supervisor.state());
+    // All steps share the job's cgroup, so a task that succeeds may have nothing to do with a kill.
+    if status.success() && state.tasks.values().flatten().any(|(other, _)| *other != step) {
+        return OomKills::default();
+    }
+    let claimed = std::mem::replace(&mut state.oom_kills_claimed, now.count);
+    now.since(OomKills { count: before.count.max(claimed), ..before })
 }
 
 /// Waits for the task's exit, and returns its usage. If its lender goes first, Open MPI has aborted the step.
