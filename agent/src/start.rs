@@ -234,7 +234,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     tokio::spawn(stop.clone().run_until_cancelled_owned(disk_watch));
     let engine = Engine::new(Settings { socket: Some(options.docker_socket), ..Settings::default() });
     let usages = Usages::new(model.clone(), disk, options.usage_interval);
-    tokio::spawn(stop.clone().run_until_cancelled_owned(terms.machine.limits.clone().keep_lowering()));
+    tokio::spawn(stop.clone().run_until_cancelled_owned(terms.machine.limits.clone().watch(layout.clone())));
     tokio::spawn(
         stop.clone().run_until_cancelled_owned(cpu_shares::run(isolation.hierarchy().cloned(), model.clone())),
     );

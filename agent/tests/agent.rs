@@ -375,6 +375,55 @@ async fn a_custom_executor_has_the_memory_of_itself_and_its_tasks() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_limits_of_a_custom_executor_follow_its_tasks() {
+    requirements::require!(Cgroups);
+    let directory = tempfile::tempdir().unwrap();
+    let _strays = Strays::of(directory.path());
+    let mut master = Master::start().await;
+    let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
+    let (link, _) = master.admit(1).await;
+    let line = "cat /proc/self/cgroup; tail /dev/zero; exec sleep 1000";
+    let read =
+        |name: &str| fs::read_to_string(directory.path().join("executors/f/mine").join(name)).unwrap_or_default();
+    link.say(1, launch_sized(line, "cpus:0.1;mem:16", &["a"])).await;
+    until("the kill is noted", || read("stderr").contains("oom-kill")).await;
+    let groups = read("stdout");
+    let path = groups.lines().filter(|line| line.contains("/proffer/executor-")).find_map(|line| line.split_once(":/"));
+    let cgroup = kit::memory::tree().join(path.unwrap().1);
+    let has_limit = |mib: u64| {
+        let limit = fs::read_to_string(cgroup.join("memory.max"));
+        limit.or_else(|_| fs::read_to_string(cgroup.join("memory.limit_in_bytes"))).unwrap()
+            == format!("{}\n", mib << 20)
+    };
+    assert!(has_limit(32));
+    link.say(1, launch_sized(line, "cpus:0.1;mem:16", &["b"])).await;
+    until("the limit rises", || has_limit(48)).await;
+    link.say(
+        1,
+        Message::Kill(AgentKill {
+            framework_id: "f".to_owned(),
+            task_ids: vec!["b".to_owned()],
+            ..AgentKill::default()
+        }),
+    )
+    .await;
+    until("the limit falls", || has_limit(32)).await;
+    let pid = pids(&directory.path().join("run"))[0];
+    kill(Pid::from_raw(pid), Signal::SIGKILL).unwrap();
+    until("the cgroup is removed", || !cgroup.exists()).await;
+    running.stop().await;
+}
+
+async fn until(what: &str, is_true: impl Fn() -> bool) {
+    within(what, async {
+        while !is_true() {
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_custom_executor_runs_in_its_sandbox_and_its_end_is_told() {
     let directory = tempfile::tempdir().unwrap();
     let _strays = Strays::of(directory.path());

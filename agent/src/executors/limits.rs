@@ -8,7 +8,9 @@
 use super::escape::{group_name, kill_all_in, open_door};
 use agent_core::{Body, Change, Effect};
 use agent_executor::{
+    beneath::open_regular,
     isolation::{Hierarchy, Limits},
+    layout::Layout,
     oom_cause,
 };
 use proffer_proto::storage::v1::DeviceNumber;
@@ -16,19 +18,22 @@ use proto_types::{ExecutorId, FrameworkId, ResourceName, Resources, TaskKey};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, File},
-    io,
+    io::{self, Write},
     path::PathBuf,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 use tracing::{debug, warn};
 
-/// The time between attempts to lower limits.
-const LOWER_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between two rounds of [`ExecutorLimits::watch`].
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Killed processes leave their cgroup within a few of these pauses.
 const REMOVE_PAUSE: Duration = Duration::from_millis(50);
 const REMOVE_ATTEMPTS: usize = 20;
+
+/// The highest limit of processes that the kernel accepts.
+const PIDS_MAX: u32 = 1 << 22;
 
 type Key = (FrameworkId, ExecutorId);
 
@@ -52,6 +57,8 @@ struct Executor {
     tasks: BTreeMap<TaskKey, (u64, u64)>,
     /// The limits of its cgroup. None: they are not set yet.
     limits: Option<Limits>,
+    /// The kills for lack of memory that were reported.
+    oom_kills: u64,
     /// Whether it or one of its tasks has had a GPU.
     has_gpus: bool,
 }
@@ -167,13 +174,17 @@ impl ExecutorLimits {
         }
     }
 
-    /// Lowers the limits of executors whose tasks have ended, for ever.
-    pub(crate) async fn keep_lowering(self) {
+    /// Lowers the limits of executors whose tasks have ended, and reports kills for lack of memory, for ever.
+    pub(crate) async fn watch(self, layout: Layout) {
         loop {
-            tokio::time::sleep(LOWER_INTERVAL).await;
+            tokio::time::sleep(WATCH_INTERVAL).await;
             if !self.executors().is_empty() {
-                let limits = self.clone();
-                let _ = tokio::task::spawn_blocking(move || limits.lower()).await;
+                let (limits, layout) = (self.clone(), layout.clone());
+                let round = tokio::task::spawn_blocking(move || {
+                    limits.lower();
+                    limits.report_oom_kills(&layout);
+                });
+                let _ = round.await;
             }
         }
     }
@@ -186,6 +197,23 @@ impl ExecutorLimits {
             // 0 would lift the limit of an idle executor that has no memory of its own.
             let fits = wanted.memory_bytes > 0 && executor.memory_if_above(hierarchy, wanted) == 0;
             executor.set(hierarchy, if fits { wanted } else { Limits { memory_bytes: old.memory_bytes, ..wanted } });
+        }
+    }
+
+    /// Only the executor knows whose process it was, so the kill is noted in its output instead of a task's status.
+    fn report_oom_kills(&self, layout: &Layout) {
+        let Some(hierarchy) = &self.hierarchy else { return };
+        for ((framework, id), executor) in self.executors().iter_mut() {
+            let Some(limits) = executor.limits else { continue };
+            let kills = hierarchy.oom_kills(&cgroup(&executor.token));
+            if kills.count > std::mem::replace(&mut executor.oom_kills, kills.count) {
+                let why = oom_cause(limits.memory_bytes >> 20, kills.is_machine_full());
+                warn!(%framework, executor = %id, "the kernel killed a process of an executor, because {why}");
+                let line = format!("proffer: oom-kill: the kernel killed a process of this executor, because {why}\n");
+                let path = layout.executor_sandbox(framework, id).join("stderr");
+                let _ = open_regular(&path, File::options().append(true))
+                    .and_then(|mut file| file.write_all(line.as_bytes()));
+            }
         }
     }
 
@@ -202,7 +230,8 @@ impl ExecutorLimits {
 impl Executor {
     fn wanted(&self, pids_max: u32) -> Limits {
         let (cpus_milli, memory_bytes) = self.tasks.values().fold(self.own, |sum, one| (sum.0 + one.0, sum.1 + one.1));
-        Limits { cpus_milli, memory_bytes, pids_max }
+        let shares = u32::try_from(self.tasks.len() + 1).unwrap_or(u32::MAX);
+        Limits { cpus_milli, memory_bytes, pids_max: pids_max.saturating_mul(shares).min(PIDS_MAX) }
     }
 
     /// The memory limit that it needs, with a quarter to spare, if it uses more than these limits allow. Otherwise 0.
