@@ -23,6 +23,7 @@ impl LeastMemory {
     pub(super) fn of(agents: &[&AgentInfo]) -> Self {
         let milli = |agent: &AgentInfo, name| agent.resources.scalar(&name).milli();
         let sizes = agents.iter().map(|agent| (milli(agent, ResourceName::Mem), milli(agent, ResourceName::Cpus)));
+        let sizes = sizes.filter(|(mem, _)| *mem > 0);
         Self {
             per_node: sizes.clone().map(|(mem, _)| mem / 1000).min().unwrap_or(0),
             per_cpu: sizes.filter_map(|(mem, cpus)| mem.checked_div(cpus)).min().unwrap_or(0),

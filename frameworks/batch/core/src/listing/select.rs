@@ -24,6 +24,8 @@ struct Lister<'a> {
     selection: &'a Selection,
     agents: &'a [&'a AgentInfo],
     least_memory: describe::LeastMemory,
+    /// The same of the agents that the constraints of each shape admit.
+    admitted_memory: BTreeMap<&'a Shape, describe::LeastMemory>,
     now: Now,
     /// Why jobs of each shape could not start even on empty agents.
     misfits: BTreeMap<&'a Shape, Option<Reason>>,
@@ -49,7 +51,7 @@ impl View {
             view: self,
             selection,
             agents,
-            least_memory: describe::LeastMemory::of(agents),
+            least_memory: describe::LeastMemory::of(agents), admitted_memory: BTreeMap::new(),
             now,
             misfits: BTreeMap::new(),
             explanation: None,
@@ -117,7 +119,7 @@ impl<'a> Lister<'a> {
 
     fn add_row(&mut self, job: &'a Job, indices: &[u32], element: Option<&Element>) {
         if self.listing.rows.last().is_none_or(|row| row.job != job.id) {
-            let request = describe::request(job, self.least_memory);
+            let request = describe::request(job, self.least_memory_for(job));
             if self.listing.requests.last() != Some(&request) {
                 self.listing.requests.push(request);
             }
@@ -162,6 +164,17 @@ impl<'a> Lister<'a> {
             None if self.view.expected.is_some_and(|(first, _)| first != job.id) => Reason::Priority,
             None => Reason::Resources,
         }
+    }
+
+    fn least_memory_for(&mut self, job: &'a Job) -> describe::LeastMemory {
+        let (agents, constraints) = (self.agents, &job.spec.constraints);
+        if constraints.is_empty() || self.admitted_memory.len() * agents.len() >= COMPARISONS_MAX {
+            return self.least_memory;
+        }
+        *self.admitted_memory.entry(&*job.shape).or_insert_with(|| {
+            let admitted = agents.iter().copied().filter(|agent| constraints.iter().all(|one| one.admits(agent)));
+            describe::LeastMemory::of(&admitted.collect::<Vec<_>>())
+        })
     }
 
     fn misfit(&mut self, job: &'a Job) -> Option<Reason> {

@@ -1,7 +1,7 @@
 //! Jobs that follow Slurm's conventions.
 
 use crate::world::World;
-use batch_core::{Command, JobId};
+use batch_core::{Caller, Command, JobId, listing::Selection};
 use proto_types::TaskState;
 use serde_json::{Value, json};
 
@@ -27,6 +27,17 @@ fn amounts_per_agent_do_not_depend_on_the_number_of_tasks() {
     assert_eq!(placed(json!({"tasks": 3}), json!({"memory": "share"})), [[3, 3000, 0]]);
     assert_eq!(placed(json!({}), json!({"memory": "all"})), [[1, 4000, 0]]);
     assert!(placed(json!({}), json!({"gpus_per_node": 3})).is_empty());
+}
+
+#[test]
+fn the_default_memory_of_a_waiting_job_is_that_of_the_smallest_agent_that_it_may_use() {
+    let mut world = World::new(&[("a", AGENT), ("b", "cpus:4;mem:400;ports:[1-9]")]);
+    for constraints in [json!([]), json!(["hostname=a"])] {
+        sbatch(&mut world, json!({"held": true, "cpus": 2, "constraints": constraints}), json!({"memory": "share"}));
+    }
+    let agents: Vec<_> = world.agents().map(|(info, _)| &**info).collect();
+    let listing = world.view().list(&Caller::Unknown, &Selection::default(), &agents, world.now).unwrap();
+    assert_eq!(listing.requests.iter().map(|request| request.expected_mem).collect::<Vec<_>>(), [200, 2000]);
 }
 
 #[test]
