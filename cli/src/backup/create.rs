@@ -75,7 +75,12 @@ async fn create(options: &Options, destination: &Destination) -> Result<(NamedTe
     let unwritten = || format!("cannot write {shown}");
     let mut draft = Writer::new(BufWriter::new(draft)).with_context(unwritten)?;
     let mut operator = options.master.operator();
-    let mut frameworks = frameworks::find(&mut operator).await?;
+    let found = frameworks::find(&mut operator).await;
+    if found.as_ref().is_err_and(|error| format!("{error:#}").contains("lacks the permission")) {
+        // The list only needs `view`. This refusal names what a backup needs.
+        Box::pin(copy_master(&mut operator, &mut draft)).await?;
+    }
+    let mut frameworks = found?;
     for name in options.without.iter().filter(|name| frameworks.iter().all(|framework| framework.name != **name)) {
         eprintln!("warning: --without {name} has no effect, because no framework of this name has stored state");
     }

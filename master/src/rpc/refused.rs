@@ -76,6 +76,9 @@ pub(super) fn would_see(
         (Some(SubjectKind::Agent | SubjectKind::Framework), _) => Permission::Operate,
         _ => Permission::View,
     };
+    if !caller.has_purpose() {
+        caller.intends("look up");
+    }
     let kind = kind.map_or("object", SubjectKind::name);
     Err(Forbidden(format!("there is no {kind} {name} that you may see: {}", caller.lacks(&needed))))
 }
