@@ -87,8 +87,10 @@ async fn lists(cluster: &Cluster, viewer: &str) -> Result<Vec<Piece>> {
     ];
     let mut lists = Vec::new();
     for line in of_master.map(str::to_owned).into_iter().chain(of_services) {
-        let list = cluster.run_as(viewer, &format!("{line} --json")).await?;
-        lists.push((line, list.into_bytes()));
+        let ran = cluster.site.run_as(viewer, &format!("{line} --json")).await?;
+        // On a slow machine, the broken app has become a problem by now.
+        anyhow::ensure!(ran.code == Some(0) || line == "status" && !ran.output.is_empty(), "{line}: {ran:?}");
+        lists.push((line, ran.output.into_bytes()));
     }
     Ok(lists)
 }
