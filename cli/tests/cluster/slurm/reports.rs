@@ -211,6 +211,18 @@ fn a_terminal_is_told_why_a_job_does_not_start() {
 }
 
 #[test]
+fn a_cancelled_job_of_several_agents_has_ended_by_the_signal() {
+    check(
+        "salloc -Q -N 2 --no-shell
+        srun --jobid 1 true
+        scancel 1
+        await CA squeue -h -t all -o %t
+        scontrol show job 1 | grep -o 'ExitCode=.*'",
+        "ExitCode=0:15",
+    );
+}
+
+#[test]
 fn mistakes_have_slurms_exit_codes_and_change_nothing() {
     check(
         r#"sbatch -Q -H --wrap true

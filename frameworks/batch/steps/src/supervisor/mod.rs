@@ -95,7 +95,7 @@ pub async fn supervise() -> Result<i32, Error> {
     let work = async {
         match &briefing.script {
             Some(script) => script::run(&supervisor, script, limit.and_then(|limit| started.checked_add(limit))).await,
-            None => Ok(ExitStatus::from_raw(supervisor.stand_by(briefing.node == 0).await << 8)),
+            None => Ok(supervisor.stand_by(briefing.node == 0).await),
         }
     };
     let status = tokio::select! {
@@ -176,8 +176,8 @@ impl Supervisor {
         timeout(SIGNAL_SPREAD, self.ending.cancelled()).await.is_ok()
     }
 
-    /// Serves steps until the job ends, and returns the exit code.
-    async fn stand_by(&self, needs_holder: bool) -> i32 {
+    /// Serves steps until the job ends. A job that is stopped ends by the signal, whichever of its agents reports first.
+    async fn stand_by(&self, needs_holder: bool) -> ExitStatus {
         let abandoned = async {
             sleep(link::CONNECT_PATIENCE).await;
             if !needs_holder || self.state().is_held {
@@ -186,9 +186,9 @@ impl Supervisor {
             eprintln!("the srun or salloc that requested this job did not connect to it");
         };
         tokio::select! {
-            code = self.until(|state| state.released) => code,
-            () = self.ending.cancelled() => 128 + libc::SIGTERM,
-            () = abandoned => 1,
+            code = self.until(|state| state.released) => ExitStatus::from_raw(code << 8),
+            () = self.ending.cancelled() => ExitStatus::from_raw(libc::SIGTERM),
+            () = abandoned => ExitStatus::from_raw(1 << 8),
         }
     }
 
