@@ -82,8 +82,9 @@ impl ExecutorLimits {
                     let _ = hierarchy.allow_devices(&cgroup(&executor.token));
                 }
                 let (wanted, old) = (executor.wanted(self.pids_max), executor.limits);
-                // After a restart of the agent, the executor may still use more than its tasks have now.
-                let kept = old.map_or_else(|| executor.memory_if_above(hierarchy, wanted), |old| old.memory_bytes);
+                // After a restart of the agent or a time without a limit, it may use more than its tasks have now.
+                let kept = old.map(|old| old.memory_bytes).filter(|bytes| *bytes > 0);
+                let kept = kept.unwrap_or_else(|| executor.memory_if_above(hierarchy, wanted));
                 let has_no_limit = wanted.memory_bytes == 0 && !executor.tasks.is_empty();
                 let memory_bytes = if has_no_limit { 0 } else { wanted.memory_bytes.max(kept) };
                 executor.set(hierarchy, Limits { memory_bytes, ..wanted });
