@@ -198,6 +198,9 @@ def read_file(path):
 
 
 async def main():
+    # HAProxy's sockets take few connections at once, so they are asked before the other probes fill them.
+    files = [one["address"] for one in PLAN["listeners"] if one["kind"] == "u_str" and one["address"][0] != "@"]
+    await asyncio.gather(*(send(address, "http", *message) for address in files for message in MESSAGES))
     await asyncio.gather(*(probe(**listener) for listener in PLAN["listeners"]))
     for path in PLAN["files"]:
         read_file(path)
