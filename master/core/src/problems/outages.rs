@@ -31,6 +31,7 @@ impl Outages {
     pub(super) fn problems(&mut self, servers: &Servers, schedulers: &Schedulers, now: Now) -> Vec<Problem> {
         let down = servers.iter().filter_map(|(key, server)| server_down(key, server, servers, schedulers));
         let mut problems: Vec<Problem> = down.collect();
+        problems.extend(servers.iter().filter_map(|(key, server)| traffic_unknown(key, server)));
         problems.extend(FRAMEWORK_ROLES.into_iter().filter_map(|role| self.no_leader(role, servers, schedulers, now)));
         // A framework whose instance is listed gets no entry of its own.
         let is_listed = |id: &FrameworkId| {
@@ -97,6 +98,20 @@ fn server_down(key: &ServerKey, server: &Server, servers: &Servers, schedulers: 
             key.role, key.machine
         ),
         remedy: format!("proffer server remove {}{machine}", shell_word(&key.address)),
+    })
+}
+
+/// A load balancer or DNS server may have died while no master led. Until it reports, nothing shows that requests work.
+fn traffic_unknown(key: &ServerKey, server: &Server) -> Option<Problem> {
+    let is_awaited = !server.is_up() && server.down().is_none();
+    (is_awaited && [BALANCER, DNS].contains(&&*key.role)).then(|| Problem {
+        kind: ProblemKind::Traffic,
+        severity: Severity::Warning,
+        since: server.heard(),
+        subjects: vec![subject(key)],
+        title: format!("The {} server at {} has not reported to the new leader yet", key.role, key.address),
+        reason: "If it stopped while no master led, requests to it fail. Otherwise it reports in a few seconds.".into(),
+        remedy: "proffer status".into(),
     })
 }
 

@@ -75,6 +75,7 @@ fn a_dead_load_balancer_is_critical_until_it_is_removed() {
     surveyed.run(3600, &[&other]);
     assert_eq!(surveyed.only(), problem, "neither time nor a new server hides it");
     surveyed.change_leader();
+    surveyed.run(1, &[&other]);
     assert_eq!(surveyed.only(), problem);
     surveyed.survey.remove_server(&dead.key);
     surveyed.change_leader();
@@ -90,10 +91,24 @@ fn servers_that_die_with_the_leader_are_missed_and_the_load_balancer_first() {
     }
     surveyed.change_leader();
     surveyed.run(3, &[]);
-    assert_eq!(surveyed.titles(), ["The haproxy-gen server at haproxy-gen:1 is down"]);
+    let dns = "The dns server at dns:1 has not reported to the new leader yet";
+    assert_eq!(surveyed.titles(), ["The haproxy-gen server at haproxy-gen:1 is down", dns]);
     surveyed.run(7, &[]);
     let severities: Vec<_> = surveyed.problems().iter().map(|problem| problem.severity).collect();
     assert_eq!(severities, [Severity::Critical, Severity::Critical, Severity::Warning]);
+}
+
+#[test]
+fn a_new_leader_does_not_vouch_for_traffic_before_it_has_a_report() {
+    for role in ["haproxy-gen", "dns"] {
+        let mut surveyed = Surveyed::new();
+        let server = surveyed.start(role, "a:1", "a");
+        surveyed.change_leader();
+        let title = format!("The {role} server at a:1 has not reported to the new leader yet");
+        assert_eq!(surveyed.only().title, title);
+        surveyed.run(1, &[&server]);
+        assert_eq!(surveyed.problems(), []);
+    }
 }
 
 #[test]
