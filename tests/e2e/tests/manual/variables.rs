@@ -5,7 +5,7 @@ use anyhow::Result;
 use regex::Regex;
 use std::{collections::BTreeSet, path::Path};
 
-const PRODUCT: [&str; 7] = ["agent", "cli", "frameworks", "haproxy-gen", "marathon-lite", "master", "proto"];
+const PRODUCT: [&str; 8] = ["agent", "cli", "frameworks", "haproxy-gen", "lib", "marathon-lite", "master", "proto"];
 
 /// These files list a job's variables without a prefix, and then add both `PROFFER_` and `SLURM_`.
 const OF_JOBS: [&str; 2] =
