@@ -14,6 +14,8 @@
 //! The crate `framework-core` implements the protocol. This crate adds the connection, the clock and the id file.
 //! Use [`executor`] to write a custom executor, and [`operator`] to write tools.
 
+#![warn(missing_docs)]
+
 mod builder;
 mod checking;
 mod connect;

@@ -3,6 +3,8 @@
 //! **Architecture invariant:** nothing here knows the wire, the disk, a clock or chance. Construction validates;
 //! a value that exists is well formed.
 
+#![warn(missing_docs)]
+
 pub mod agent;
 pub mod attributes;
 pub mod constraints;
