@@ -29,7 +29,7 @@ pub(crate) async fn run(engine: Engine, owners: Owners, interval: Duration) {
     loop {
         look.tick().await;
         if let Err(error) = collect(&engine, &owners).await {
-            debug!(error = %kit::exit::chain(&error), "cannot clean up orphaned containers");
+            debug!(error = %proffer_client::exit::chain(&error), "cannot clean up orphaned containers");
         }
     }
 }

@@ -78,7 +78,8 @@ pub(crate) async fn run(directory: PathBuf, events: mpsc::Sender<Event>, shown: 
             }
             _ => {}
         }
-        let since = shown.borrow().and_then(|disk| disk.full_since).unwrap_or_else(|| Wall(kit::moment::now()));
+        let since =
+            shown.borrow().and_then(|disk| disk.full_since).unwrap_or_else(|| Wall(proffer_client::datetime::now()));
         shown.send_replace(Some(Disk {
             size_bytes: room.size,
             used_bytes: room.used,

@@ -142,7 +142,7 @@ impl Driver {
                 if let Err(error) = self.sync_now().await {
                     warn!(
                         "{}; the journal may lose its latest records if the machine crashes",
-                        kit::exit::chain(&error)
+                        proffer_client::exit::chain(&error)
                     );
                 }
                 self.tell_master();

@@ -8,7 +8,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use kit::{
+use proffer_server::{
     gate::{Need, Route, Table},
     web::Problem,
 };
@@ -91,7 +91,7 @@ async fn health(State(model): State<Model>) -> impl IntoResponse {
 }
 
 async fn show_metrics(State((model, usages)): State<(Model, Usages)>, headers: HeaderMap) -> Response {
-    kit::metrics::answer(&metrics::registry(&model, &usages.current()), &headers)
+    proffer_server::metrics::answer(&metrics::registry(&model, &usages.current()), &headers)
 }
 
 async fn state(State(model): State<Model>) -> Json<AgentState> {

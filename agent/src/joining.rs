@@ -4,8 +4,8 @@ use crate::Options;
 use access::Kind;
 use agent_executor::layout::Layout;
 use futures::future::BoxFuture;
-use kit::{gate::Verifier, shutdown::CancellationToken};
 use membership::{Error, Member, Setup};
+use proffer_server::{gate::Verifier, shutdown::CancellationToken};
 use std::{fs, io, time::Duration};
 use tracing::{error, warn};
 
@@ -62,7 +62,7 @@ impl Joining {
             && let Err(why) = request.await
         {
             if self.is_insecure {
-                error!("{}", kit::exit::chain(&why));
+                error!("{}", proffer_client::exit::chain(&why));
             } else {
                 insist(&self.member, why).await;
             }
@@ -76,7 +76,10 @@ impl Joining {
 /// Asks again until the agent has joined. Before that it trusts no authority, so its link would be in plain text.
 async fn insist(member: &Member, mut refusal: Error) {
     loop {
-        error!("the agent cannot join the cluster, but its tasks keep running: {}", kit::exit::chain(&refusal));
+        error!(
+            "the agent cannot join the cluster, but its tasks keep running: {}",
+            proffer_client::exit::chain(&refusal)
+        );
         tokio::time::sleep(REFUSED_PAUSE).await;
         match Box::pin(member.join()).await {
             Ok(()) => return,
@@ -113,7 +116,7 @@ fn has_executors(layout: &Layout) -> bool {
 mod tests {
     use super::*;
     use futures::FutureExt;
-    use kit::guard::GuardOptions;
+    use proffer_server::guard::GuardOptions;
 
     #[tokio::test]
     async fn an_agent_that_is_refused_late_only_links_if_it_is_insecure() {

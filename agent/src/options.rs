@@ -3,7 +3,7 @@
 use agent_executor::{isolation::Choice, kept::KEEP_OUTPUT_DEFAULT};
 use clap::{Args, ValueEnum};
 use coordination::Masters;
-use kit::guard::GuardOptions;
+use proffer_server::guard::GuardOptions;
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 /// What isolates the processes of tasks from each other.

@@ -36,8 +36,8 @@ use agent_executor::{
     kernel,
     layout::Layout,
 };
-use kit::{guard::Guard, shutdown::CancellationToken};
 use membership::Member;
+use proffer_server::{guard::Guard, shutdown::CancellationToken};
 use proto_types::{
     AgentInfo, ResourceName,
     resources::{InvalidText, parse_attributes},
@@ -99,7 +99,7 @@ pub enum AgentError {
     Membership(#[from] membership::Error),
     /// An address or a socket cannot be used.
     #[error(transparent)]
-    Listen(#[from] kit::listen::Error),
+    Listen(#[from] proffer_server::listen::Error),
     /// An operator has given the agent up; nothing of it runs any more.
     #[error(
         "{why}; its tasks have ended, and it does not join the cluster again. To run a new agent on this machine, \
@@ -154,7 +154,7 @@ pub struct Running {
 /// It cannot start, or an operator has given it up.
 pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), AgentError> {
     agent_executor::umask::set_usual();
-    kit::limits::raise_open_files_to(OPEN_FILES);
+    proffer_os::rlimits::raise_open_files_to(OPEN_FILES);
     let Some(prepared) = shutdown.run_until_cancelled(prepare(&options)).await else { return Ok(()) };
     let (directory, joining) = prepared?;
     let running = begin(options, directory, joining).await?;
@@ -186,7 +186,8 @@ async fn prepare(options: &Options) -> Result<(WorkDirectory, Joining), AgentErr
 async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> Result<Running, AgentError> {
     let (layout, member) = (directory.layout().clone(), joining.member.clone());
     // Until a certificate is there, the gate admits nobody from other machines.
-    let (listener, address) = kit::listen::tcp(options.listen, options.insecure || joining.is_member()).await?;
+    let (listener, address) =
+        proffer_server::listen::tcp(options.listen, options.insecure || joining.is_member()).await?;
     let scope = Scope::hold().await;
     let isolation = Isolation::detect(options.isolation.into()).map_err(AgentError::Isolation)?;
     Scope::warn_about_restarts(isolation.hierarchy());
@@ -250,11 +251,16 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let connector = Connector::new(options.masters, member.clone(), options.join_anew, events.clone(), files, past);
     tokio::spawn(link(joining, connector, stop.clone(), gone.clone()));
     let guard = Guard::new(&options.guard);
-    tokio::spawn(kit::serve::serve(executors, guard.clone(), server::router(events.clone()), stop.clone()));
+    tokio::spawn(proffer_server::serve::serve(executors, guard.clone(), server::router(events.clone()), stop.clone()));
     let guard = guard.with_gate(member.gate(http::routes(), format!("agent {address}")));
     let router =
         http::router(model.clone(), usages.clone()).merge(console::router(model.clone(), usages, member.clone()));
-    tokio::spawn(kit::serve::serve(listener, guard.with_error_pages(web_console::error_pages), router, stop.clone()));
+    tokio::spawn(proffer_server::serve::serve(
+        listener,
+        guard.with_error_pages(web_console::error_pages),
+        router,
+        stop.clone(),
+    ));
     Ok(Running {
         address,
         model,

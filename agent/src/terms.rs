@@ -93,7 +93,10 @@ impl Terms {
             };
             let Err(error) = ended else { return };
             let way_out = if error.is_full() { " (free some space on that disk)" } else { "" };
-            error!("{}{way_out}; the agent pauses until it can write the journal again", kit::exit::chain(&error));
+            error!(
+                "{}{way_out}; the agent pauses until it can write the journal again",
+                proffer_client::exit::chain(&error)
+            );
             match self.begin_again(&mut events).await {
                 Some(begun) => next = Ok(begun),
                 None => return,
@@ -128,7 +131,7 @@ impl Terms {
                     }
                     return Some((driver, first));
                 }
-                Err(error) => warn!("{}", kit::exit::chain(&error)),
+                Err(error) => warn!("{}", proffer_client::exit::chain(&error)),
             }
             wait = (wait * 2).min(BACKOFF.1);
         }

@@ -5,7 +5,6 @@ mod world;
 use agent::{Options, journal::Journal};
 use agent_core::Fact;
 use agent_executor::kernel::Stat;
-use kit::shutdown::CancellationToken;
 use nix::{
     mount::{MntFlags, MsFlags, mount, umount2},
     sched::{CloneFlags, unshare},
@@ -16,6 +15,7 @@ use proffer_proto::v1::{
     AgentAcknowledge, AgentAcknowledgement, AgentKill, FileAction, FileRequest, OpenData, Ping, Pong, Refused,
     RefusedReason, TaskState, agent_data::Data, agent_message, executor_event::Event, master_message::Message,
 };
+use proffer_server::shutdown::CancellationToken;
 use std::{fs, path::Path};
 use world::{
     Executor, Master, Strays, get, launch, launch_custom, launch_fetched, launch_sized, options, pids, within,
@@ -341,7 +341,7 @@ async fn what_cannot_be_used_is_named() {
         change(&mut options);
         let error = agent::start(options).await.err().expect("this cannot start");
         assert!(error.is_misuse(), "{error}");
-        kit::exit::chain(&error)
+        proffer_client::exit::chain(&error)
     };
     let path = directory.path();
     assert!(failure(&|options| options.dir = path.to_owned()).await.starts_with("another agent runs in"));
@@ -389,7 +389,7 @@ async fn the_limits_of_a_custom_executor_follow_its_tasks() {
     until("the kill is noted", || read("stderr").contains("oom-kill")).await;
     let groups = read("stdout");
     let path = groups.lines().filter(|line| line.contains("/proffer/executor-")).find_map(|line| line.split_once(":/"));
-    let cgroup = kit::memory::tree().join(path.unwrap().1);
+    let cgroup = proffer_os::memory::tree().join(path.unwrap().1);
     let has_limit = |mib: u64| {
         let limit = fs::read_to_string(cgroup.join("memory.max"));
         limit.or_else(|_| fs::read_to_string(cgroup.join("memory.limit_in_bytes"))).unwrap()
@@ -554,7 +554,7 @@ async fn what_a_custom_executor_leaves_behind_ends_with_it() {
 async fn a_custom_executor_that_is_killed_while_it_is_fetched_does_not_start() {
     let directory = tempfile::tempdir().unwrap();
     let started = directory.path().join("started");
-    let (silent, address) = kit::listen::tcp(([127, 0, 0, 1], 0).into(), false).await.unwrap();
+    let (silent, address) = proffer_server::listen::tcp(([127, 0, 0, 1], 0).into(), false).await.unwrap();
     let mut master = Master::start().await;
     let mut options = options(directory.path(), &[&master.address]);
     options.executor_registration_timeout = std::time::Duration::ZERO;

@@ -165,7 +165,9 @@ pub(crate) const ROLES: [(&str, &str); 6] = [
 /// The whole command line. Every option of a role can be set by a variable too.
 pub(crate) fn command() -> clap::Command {
     let command = Cli::command();
-    ROLES.into_iter().fold(command, |command, (role, prefix)| kit::configuration::with_variables(command, role, prefix))
+    ROLES
+        .into_iter()
+        .fold(command, |command, (role, prefix)| proffer_server::configuration::with_variables(command, role, prefix))
 }
 
 #[cfg(test)]

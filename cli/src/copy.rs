@@ -163,7 +163,7 @@ async fn download(mut session: Session, source: &Path, destination: PathBuf) -> 
         () = interrupts.next() => {
             eprintln!("proffer: the copy was interrupted");
             // Returning would wait for a destination that nobody reads.
-            std::process::exit(kit::exit::FAILED.into())
+            std::process::exit(proffer_client::exit::FAILED.into())
         }
     };
     remote?;
@@ -190,7 +190,7 @@ async fn finish(session: &mut Session, mut output: Option<pipe::Sender>) -> Resu
     };
     let said = String::from_utf8_lossy(&said);
     let mut lines = said.lines();
-    let reason = if code == kit::exit::FAILED { lines.next_back() } else { None };
+    let reason = if code == proffer_client::exit::FAILED { lines.next_back() } else { None };
     lines.map(str::to_owned).for_each(warn);
     match (code, reason) {
         (0, _) => Ok(()),
@@ -201,7 +201,7 @@ async fn finish(session: &mut Session, mut output: Option<pipe::Sender>) -> Resu
 
 /// Messages have names of the task's files in them.
 fn printable(message: &str) -> String {
-    kit::printable::line(message, MESSAGE_CHARACTERS_MAX).into_owned()
+    proffer_client::printable::line(message, MESSAGE_CHARACTERS_MAX).into_owned()
 }
 
 fn warn(message: String) {

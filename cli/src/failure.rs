@@ -25,10 +25,10 @@ pub(crate) fn of_arguments(error: &clap::Error) -> ExitCode {
     let rendered = error.render().to_string();
     if error.kind() == clap::error::ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
         eprint!("{rendered}");
-        return ExitCode::from(kit::exit::USAGE);
+        return ExitCode::from(proffer_client::exit::USAGE);
     }
-    eprintln!("proffer: {}", kit::passwords::hide(&one_line(&rendered)));
-    ExitCode::from(kit::exit::USAGE)
+    eprintln!("proffer: {}", proffer_client::passwords::hide(&one_line(&rendered)));
+    ExitCode::from(proffer_client::exit::USAGE)
 }
 
 /// What a command ended with.
@@ -37,8 +37,8 @@ pub(crate) fn report(error: &anyhow::Error) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     // A refusal that concerns no single field begins with an empty one.
-    let message = kit::passwords::hide(&one_line(format!("{error:#}").trim_start_matches(": ")));
-    eprintln!("proffer: {}", kit::printable::line(&message, MESSAGE_CHARACTERS_MAX));
+    let message = proffer_client::passwords::hide(&one_line(format!("{error:#}").trim_start_matches(": ")));
+    eprintln!("proffer: {}", proffer_client::printable::line(&message, MESSAGE_CHARACTERS_MAX));
     ExitCode::from(code(error))
 }
 
@@ -51,7 +51,7 @@ fn code(error: &anyhow::Error) -> u8 {
             || cause.downcast_ref::<Refusal>().is_some_and(Refusal::is_misuse)
             || cause.downcast_ref::<job::Refusal>().is_some_and(job::Refusal::is_misuse)
     });
-    if usage { kit::exit::USAGE } else { kit::exit::FAILED }
+    if usage { proffer_client::exit::USAGE } else { proffer_client::exit::FAILED }
 }
 
 /// Whoever read the output has seen enough.

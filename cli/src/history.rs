@@ -8,7 +8,7 @@ use crate::{
 };
 use anyhow::Result;
 use clap::Args;
-use kit::{moment, printable};
+use proffer_client::{datetime, printable};
 use proffer_framework::operator::{Operator, v1};
 use serde_json::{Value, json};
 use std::process::ExitCode;
@@ -67,7 +67,8 @@ pub(crate) struct Options {
 }
 
 fn time(text: &str) -> Result<u64, String> {
-    moment::parse_past(text).ok_or_else(|| "write yesterday, today, a time such as 2h, or 2030-12-01T02:00".to_owned())
+    datetime::parse_past(text)
+        .ok_or_else(|| "write yesterday, today, a time such as 2h, or 2030-12-01T02:00".to_owned())
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
@@ -149,7 +150,7 @@ fn describe(event: &v1::HistoryEvent, with_output: bool) -> String {
     let is_named = event.principal.is_empty() || event.summary.contains(&event.principal);
     let by = if is_named { String::new() } else { format!(" (by {})", event.principal) };
     let line = |text: &str| printable::line(text, LINE_CHARACTERS_MAX).into_owned();
-    let head = format!("{}  {}{}", moment::show(event.time_ms), line(&event.summary), line(&by));
+    let head = format!("{}  {}{}", datetime::show(event.time_ms), line(&event.summary), line(&by));
     let output = event.output.lines().filter(|_| event.is_failure || with_output);
     output.fold(head, |text, output| format!("{text}\n    | {}", line(&output.replace('\t', "    "))))
 }
@@ -159,7 +160,7 @@ fn as_json(event: &v1::HistoryEvent) -> Value {
         event;
     let subject = |v1::Subject { kind, id, framework_id, name }: &v1::Subject| json!({ "kind": kind, "id": id, "framework_id": framework_id, "name": name });
     json!({
-        "id": id, "time": moment::show(*time_ms), "time_ms": time_ms, "kind": kind, "summary": summary,
+        "id": id, "time": datetime::show(*time_ms), "time_ms": time_ms, "kind": kind, "summary": summary,
         "subjects": subjects.iter().map(subject).collect::<Vec<_>>(), "is_failure": is_failure, "principal": principal,
         "owner": owner, "details": details, "output": output,
     })

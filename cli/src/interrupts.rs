@@ -1,6 +1,6 @@
 //! Being asked to end.
 
-use kit::shutdown::Requests;
+use proffer_server::shutdown::Requests;
 
 /// Requests to end: Ctrl-C and the polite signals.
 #[derive(Debug)]

@@ -69,14 +69,14 @@ fn main() -> ExitCode {
         // SAFETY: no other thread has been started yet.
         unsafe { generate::forget_settings() };
     }
-    kit::passwords::hide_in_arguments();
-    let arguments = match kit::configuration::layer(&arguments::command(), arguments) {
+    proffer_client::passwords::hide_in_arguments();
+    let arguments = match proffer_server::configuration::layer(&arguments::command(), arguments) {
         Ok(arguments) => arguments,
-        Err(error) => return kit::exit::usage(&error),
+        Err(error) => return proffer_client::exit::usage(&error),
     };
     let cli = match arguments::command()
         .try_get_matches_from(arguments)
-        .inspect(|matches| kit::purpose::state(&security::purpose(matches).unwrap_or_default()))
+        .inspect(|matches| proffer_client::purpose::state(&security::purpose(matches).unwrap_or_default()))
         .and_then(|matches| Cli::from_arg_matches(&matches))
     {
         Ok(cli) => cli,

@@ -10,7 +10,7 @@ use crate::{
 };
 use anyhow::Result;
 use clap::{Args, Subcommand};
-use kit::moment;
+use proffer_client::datetime;
 use proffer_framework::operator::v1;
 use serde_json::{Value, json};
 use std::{
@@ -88,8 +88,8 @@ impl Listed for Planned {
         vec![
             self.agent.id.clone(),
             hostname(&self.agent),
-            moment::show(self.unavailability.start_ms),
-            self.unavailability.end_ms.map_or_else(|| "-".to_owned(), moment::show),
+            datetime::show(self.unavailability.start_ms),
+            self.unavailability.end_ms.map_or_else(|| "-".to_owned(), datetime::show),
             condition(&self.agent),
         ]
     }
@@ -126,8 +126,8 @@ async fn schedule(options: Schedule) -> Result<()> {
     rehearsal::warn(&mut operator, &agents, false, when).await;
     let request = v1::ScheduleMaintenanceRequest { agent_ids: agent_ids(&agents), unavailability: Some(planned) };
     operator.schedule_maintenance(request).await?;
-    let end = planned.end_ms.map_or_else(String::new, |end| format!(" until {}", moment::show(end)));
-    eprintln!("maintenance of {} is planned from {}{end}", agent_names(&agents), moment::show(planned.start_ms));
+    let end = planned.end_ms.map_or_else(String::new, |end| format!(" until {}", datetime::show(end)));
+    eprintln!("maintenance of {} is planned from {}{end}", agent_names(&agents), datetime::show(planned.start_ms));
     Ok(())
 }
 
@@ -139,7 +139,7 @@ fn cancelled(agent: &v1::AgentRecord, now: u64) -> String {
         Some(planned) if planned.start_ms <= now => {
             format!("the maintenance of {name} has ended; the agent is back in service")
         }
-        Some(planned) => format!("the maintenance of {name} from {} is cancelled", moment::show(planned.start_ms)),
+        Some(planned) => format!("the maintenance of {name} from {} is cancelled", datetime::show(planned.start_ms)),
     }
 }
 
@@ -168,7 +168,7 @@ fn plan(
     if let Some(end) = end.filter(|end| *end <= now) {
         return Err(format!(
             "--start: this maintenance is in the past; it would have ended at {}",
-            moment::show(milliseconds(end))
+            datetime::show(milliseconds(end))
         ));
     }
     Ok(v1::Unavailability { start_ms: milliseconds(start), end_ms: end.map(milliseconds) })
@@ -180,7 +180,7 @@ fn milliseconds(time: SystemTime) -> u64 {
 
 fn start(text: &str) -> Result<SystemTime, String> {
     let wrong = || "is not a date; use the form 2030-12-01T02:00:00 (local time) or 2030-12-01T02:00:00Z".to_owned();
-    moment::parse(text).map(|start| UNIX_EPOCH + Duration::from_millis(start)).ok_or_else(wrong)
+    datetime::parse(text).map(|start| UNIX_EPOCH + Duration::from_millis(start)).ok_or_else(wrong)
 }
 
 fn hostname(agent: &v1::AgentRecord) -> String {
@@ -201,7 +201,7 @@ mod tests {
         let over = plan(now, Some(now - second * 2), None, Some(second)).unwrap_err();
         assert_eq!(
             over,
-            format!("--start: this maintenance is in the past; it would have ended at {}", moment::show(999_999_000))
+            format!("--start: this maintenance is in the past; it would have ended at {}", datetime::show(999_999_000))
         );
         assert!(plan(now, None, None, Some(Duration::ZERO)).unwrap_err().starts_with("--for: "));
     }
@@ -217,7 +217,7 @@ mod tests {
         };
         assert_eq!(cancelled(&agent(None), 5), "a3 (A2-3) had no maintenance planned; nothing changed");
         let planned = cancelled(&agent(Some(9_000)), 5);
-        let start = moment::show(9_000);
+        let start = datetime::show(9_000);
         assert_eq!(planned, format!("the maintenance of a3 (A2-3) from {start} is cancelled"));
         assert!(cancelled(&agent(Some(5)), 5).starts_with("the maintenance of a3 (A2-3) has ended"));
     }

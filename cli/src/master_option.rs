@@ -2,7 +2,7 @@
 
 use crate::security::login::{LOGIN, or};
 use clap::Args;
-use kit::discovery::{RESTART_TIME, Retry};
+use proffer_client::discovery::{RESTART_TIME, Retry};
 use proffer_framework::{
     MasterAddress,
     operator::{Operator, OperatorError},
@@ -68,5 +68,5 @@ pub(crate) fn operator(masters: Vec<MasterAddress>) -> Operator {
 }
 
 fn tell_wait(why: &str) {
-    eprintln!("proffer: waiting for a leader: {}", kit::printable::lines(why));
+    eprintln!("proffer: waiting for a leader: {}", proffer_client::printable::lines(why));
 }

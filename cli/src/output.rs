@@ -3,7 +3,7 @@
 //! Tables and text may contain users' words, so their control characters are made visible and their length is limited.
 
 use comfy_table::{Cell, CellAlignment, Table, presets};
-use kit::printable;
+use proffer_client::printable;
 use serde_json::Value;
 use std::io::{self, IsTerminal, Write};
 

@@ -3,7 +3,7 @@
 use crate::{agent as agent_actions, failure::Usage};
 use anyhow::Result;
 use clap::{Args, Subcommand};
-use kit::telemetry::LogOptions;
+use proffer_server::telemetry::LogOptions;
 use std::{path::PathBuf, process::ExitCode};
 
 /// What `master` takes.
@@ -110,12 +110,12 @@ pub(crate) async fn master(role: Box<MasterRole>) -> Result<ExitCode> {
         println!("created a new registry for cluster {cluster}, with epochs above {above}; start its masters now");
         return Ok(ExitCode::SUCCESS);
     }
-    kit::telemetry::begin(&role.log).map_err(|error| Usage(kit::exit::chain(&error)))?;
-    let stop = kit::shutdown::on_signal()?;
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
     match Box::pin(master::run(role.options, stop, |address| tracing::info!(%address, "the master listens"))).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error) if error.is_usage() => Ok(kit::exit::usage(&error)),
-        Err(error) => Ok(kit::exit::failed(&error)),
+        Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
     }
 }
 
@@ -124,37 +124,37 @@ pub(crate) async fn agent(role: Box<AgentRole>) -> Result<ExitCode> {
     if let Some(action) = role.action {
         return agent_actions::run(action).await;
     }
-    kit::telemetry::begin(&role.log).map_err(|error| Usage(kit::exit::chain(&error)))?;
-    let stop = kit::shutdown::on_signal()?;
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
     match Box::pin(agent::run(role.options, stop)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error) if error.is_final() => Ok(kit::exit::ended(&error)),
-        Err(error) if error.is_misuse() => Ok(kit::exit::usage(&error)),
-        Err(error) => Ok(kit::exit::failed(&error)),
+        Err(error) if error.is_final() => Ok(proffer_client::exit::ended(&error)),
+        Err(error) if error.is_misuse() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
     }
 }
 
 /// Runs services, until it is asked to stop.
 pub(crate) async fn marathon(role: Box<MarathonRole>) -> Result<ExitCode> {
-    kit::telemetry::begin(&role.log).map_err(|error| Usage(kit::exit::chain(&error)))?;
-    let stop = kit::shutdown::on_signal()?;
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
     let ready = |address| tracing::info!(%address, "marathon-lite listens");
     match Box::pin(marathon_lite::run(role.options, stop, ready)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error) if error.is_usage() => Ok(kit::exit::usage(&error)),
-        Err(error) => Ok(kit::exit::failed(&error)),
+        Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
     }
 }
 
 /// Runs batch jobs, until it is asked to stop.
 pub(crate) async fn batch(role: Box<BatchRole>) -> Result<ExitCode> {
-    kit::telemetry::begin(&role.log).map_err(|error| Usage(kit::exit::chain(&error)))?;
-    let stop = kit::shutdown::on_signal()?;
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
     let ready = |address| tracing::info!(%address, "the batch framework listens");
     match Box::pin(batch::run(role.options, stop, ready)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error) if error.is_usage() => Ok(kit::exit::usage(&error)),
-        Err(error) => Ok(kit::exit::failed(&error)),
+        Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
     }
 }
 
@@ -162,45 +162,45 @@ pub(crate) async fn batch(role: Box<BatchRole>) -> Result<ExitCode> {
 pub(crate) async fn step_server() -> ExitCode {
     match batch_steps::serve().await {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => kit::exit::failed(&error),
+        Err(error) => proffer_client::exit::failed(&error),
     }
 }
 
 /// Routes traffic to services, until it is asked to stop.
 pub(crate) async fn haproxy_gen(role: Box<HaproxyGenRole>) -> Result<ExitCode> {
-    kit::telemetry::begin(&role.log).map_err(|error| Usage(kit::exit::chain(&error)))?;
-    let stop = kit::shutdown::on_signal()?;
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
     let ready = |address| tracing::info!(%address, "haproxy-gen listens");
     match Box::pin(haproxy_gen::run(role.options, stop, ready)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error) if error.is_usage() => Ok(kit::exit::usage(&error)),
-        Err(error) => Ok(kit::exit::failed(&error)),
+        Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
     }
 }
 
 /// Gives what runs names, until it is asked to stop.
 pub(crate) async fn dns(role: Box<DnsRole>) -> Result<ExitCode> {
-    kit::telemetry::begin(&role.log).map_err(|error| Usage(kit::exit::chain(&error)))?;
-    let stop = kit::shutdown::on_signal()?;
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
     let ready =
         |bound: haproxy_gen::dns::Bound| tracing::info!(dns = %bound.dns, http = %bound.http, "names are served");
     match Box::pin(haproxy_gen::dns::run(role.options, stop, ready)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error) if error.is_usage() => Ok(kit::exit::usage(&error)),
-        Err(error) => Ok(kit::exit::failed(&error)),
+        Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
     }
 }
 
 /// Runs the built-in executor until its agent shuts it down.
 pub(crate) async fn executor(role: ExecutorRole) -> Result<ExitCode> {
-    kit::telemetry::begin(&role.log).map_err(|error| Usage(kit::exit::chain(&error)))?;
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
     let options = match agent_executor::Options::from_environment() {
         Ok(options) => options,
-        Err(error) => return Ok(kit::exit::usage(&error)),
+        Err(error) => return Ok(proffer_client::exit::usage(&error)),
     };
     match Box::pin(agent_executor::run(options)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error) => Ok(kit::exit::failed(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
     }
 }
 
@@ -209,17 +209,17 @@ pub(crate) fn mounted(arguments: &[std::ffi::OsString]) -> ExitCode {
     let arguments: Vec<String> = arguments.iter().map(|argument| argument.to_string_lossy().into_owned()).collect();
     match agent_executor::mounted(&arguments) {
         Ok(never) => match never {},
-        Err(error) => kit::exit::failed(&error),
+        Err(error) => proffer_client::exit::failed(&error),
     }
 }
 
 /// Runs a launcher until nobody needs it.
 pub(crate) fn launcher(role: &LauncherRole) -> ExitCode {
-    if let Err(error) = kit::telemetry::begin(&role.log) {
-        return kit::exit::usage(&error);
+    if let Err(error) = proffer_server::telemetry::begin(&role.log) {
+        return proffer_client::exit::usage(&error);
     }
     match agent_executor::launcher(&role.directory, role.isolation) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => kit::exit::failed(&error),
+        Err(error) => proffer_client::exit::failed(&error),
     }
 }

@@ -62,10 +62,10 @@ fn without_scheme(address: &str) -> &str {
 
 fn leader(status: &v1::ClusterStatus) -> Option<v1::ServerRecord> {
     let v1::Cluster { leader: address, version, .. } = status.cluster.clone()?;
-    let (machine, url) = (kit::guard::host_of(&address).to_owned(), status.console_url.clone());
+    let (machine, url) = (proffer_server::guard::host_of(&address).to_owned(), status.console_url.clone());
     let announcement =
         Some(v1::Announcement { role: "master".to_owned(), address, url, version, ..Default::default() });
-    Some(v1::ServerRecord { announcement, heard_ms: kit::moment::now(), machine, ..Default::default() })
+    Some(v1::ServerRecord { announcement, heard_ms: proffer_client::datetime::now(), machine, ..Default::default() })
 }
 
 async fn remove(master: &MasterOption, request: v1::RemoveServerRequest) -> Result<()> {
@@ -99,7 +99,14 @@ impl Listed for v1::ServerRecord {
             (true, true) => "standby",
             (true, false) => "up",
         };
-        vec![role, address, self.machine.clone(), state.to_owned(), version, kit::moment::show(self.heard_ms)]
+        vec![
+            role,
+            address,
+            self.machine.clone(),
+            state.to_owned(),
+            version,
+            proffer_client::datetime::show(self.heard_ms),
+        ]
     }
 
     fn json(&self) -> Value {

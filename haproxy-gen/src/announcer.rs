@@ -2,9 +2,9 @@
 
 use crate::source::SourceOptions;
 use haproxy_gen_core::problems::{Findings, Problems, Reporter};
-use kit::shutdown::CancellationToken;
 use membership::Member;
 use proffer_framework::operator::v1::Announcement;
+use proffer_server::shutdown::CancellationToken;
 use proto_types::{problem::Problem, time::Wall};
 use std::{net::SocketAddr, path::Path, time::Duration};
 use tokio::sync::watch;
@@ -21,7 +21,8 @@ pub(crate) struct Announcer {
 
 /// Describes a server whose pages listen at `listen`.
 pub(crate) fn reporter(role: &'static str, listen: SocketAddr, source: &SourceOptions, directory: &Path) -> Reporter {
-    let outward = listen.ip().is_unspecified().then(|| kit::listen::outward_address(listen.ip())).flatten();
+    let outward =
+        listen.ip().is_unspecified().then(|| proffer_client::own_address::outward_address(listen.ip())).flatten();
     Reporter {
         role,
         address: SocketAddr::new(outward.unwrap_or(listen.ip()), listen.port()).to_string(),
@@ -45,7 +46,7 @@ impl Announcer {
 
     /// The current problems. The master hears of them if they have changed.
     pub(crate) fn update(&mut self, findings: Findings<'_>) -> Vec<Problem> {
-        let problems = self.problems.update(findings, Wall(kit::moment::now()));
+        let problems = self.problems.update(findings, Wall(proffer_client::datetime::now()));
         let announced: Vec<_> = problems.iter().take(PROBLEMS_MAX).cloned().map(Into::into).collect();
         self.announcements.send_if_modified(|announcement| {
             let is_news = announcement.problems != announced;
@@ -58,7 +59,7 @@ impl Announcer {
     /// Announces that the server is stuck if the future still exists after `limit`. The next update withdraws that.
     pub(crate) fn warn_after(&self, limit: Duration) -> impl Future<Output = ()> + use<> {
         let (problem, announcements) =
-            (self.problems.stuck(Wall(kit::moment::now()), limit), self.announcements.clone());
+            (self.problems.stuck(Wall(proffer_client::datetime::now()), limit), self.announcements.clone());
         async move {
             tokio::time::sleep(limit).await;
             announcements.send_modify(|announcement| {

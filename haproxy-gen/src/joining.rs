@@ -2,8 +2,8 @@
 
 use access::Kind;
 use coordination::{InvalidMasters, Masters};
-use kit::{guard::GuardOptions, shutdown::CancellationToken};
 use membership::{Member, Setup};
+use proffer_server::{guard::GuardOptions, shutdown::CancellationToken};
 use std::{net::SocketAddr, path::Path};
 
 /// Stands in for a directory that cannot be entered: nothing is found below it, and nothing can be written.

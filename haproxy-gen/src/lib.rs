@@ -40,10 +40,10 @@ use apply::{files::Files, haproxy::Haproxy, program::Program};
 use compose::Composer;
 use console::Console;
 use driver::{Driver, Parts};
-use kit::{guard::Guard, shutdown::CancellationToken};
 use membership::Member;
 use memory::Memory;
 use metrics::Metrics;
+use proffer_server::{guard::Guard, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
 use source::SourceMetrics;
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
@@ -61,7 +61,7 @@ type Cause = Box<dyn std::error::Error + Send + Sync>;
 pub enum Error {
     /// It cannot listen.
     #[error(transparent)]
-    Listen(#[from] kit::listen::Error),
+    Listen(#[from] proffer_server::listen::Error),
     /// HAProxy's statistics would be open to others.
     #[error(
         "--stats: {0} is reachable from other machines without authentication; pass --insecure if you trust the network"
@@ -174,8 +174,8 @@ async fn serve(
     stop: CancellationToken,
     ready: impl FnOnce(SocketAddr),
 ) -> Result<(), Error> {
-    kit::limits::raise_open_files();
-    let (listener, own) = kit::listen::tcp(options.listen, member.may_be_public()).await?;
+    proffer_os::rlimits::raise_open_files();
+    let (listener, own) = proffer_server::listen::tcp(options.listen, member.may_be_public()).await?;
     let files = Files::open(&options.dir).map_err(|error| Error::Directory(error.into()))?;
     let place = files.directory();
     if place.to_str().is_none_or(|place| place.contains([' ', '\t', '"', '\'', '#', '\\'])) {
@@ -197,7 +197,7 @@ async fn serve(
     let pages = console::balancer::router(Console { role: ROLE, cluster, stop: serving.clone() }, Arc::clone(&board));
     let router = web::router(asked, Arc::new(registry)).merge(pages);
     let guard = guard.with_error_pages(web_console::error_pages);
-    let server = tokio::spawn(kit::serve::serve(listener, guard, router, serving));
+    let server = tokio::spawn(proffer_server::serve::serve(listener, guard, router, serving));
     ready(own);
     let reporter = announcer::reporter(ROLE, own, &options.source, files.directory());
     let driver = Driver::new(Parts {

@@ -6,7 +6,7 @@ use axum::response::{
     sse::{Event, KeepAlive, Sse},
 };
 use futures::{StreamExt, stream};
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use std::{collections::BTreeSet, convert::Infallible, sync::Arc};
 
 /// Tells what is not done as apps ask for it (`report`), and what is again (`report_over`); likewise of HAProxy itself

@@ -9,11 +9,9 @@ use crate::{
     source::{self, SourceMetrics},
     status::Status,
 };
-use kit::{
-    discovery::{Discovery, Store},
-    shutdown::CancellationToken,
-};
+use proffer_client::discovery::{Discovery, Store};
 use proffer_framework::{MasterAddress, operator::Operator};
+use proffer_server::shutdown::CancellationToken;
 use similar::TextDiff;
 use std::{io::Write, path::Path};
 
@@ -86,7 +84,7 @@ async fn compose(
     let composed =
         settle(&mut composer, files, program, apps, None).await.map_err(|error| Error::Nothing(error.into()))?;
     if let Some(fault) = composer.fault() {
-        return Err(Error::Nothing(kit::exit::chain(fault).into()));
+        return Err(Error::Nothing(proffer_client::exit::chain(fault).into()));
     }
     let mut status = Status::default();
     status.note(&composed.built);

@@ -10,7 +10,7 @@ use haproxy_gen_core::{
     model,
     render::Params,
 };
-use kit::guard::GuardOptions;
+use proffer_server::guard::GuardOptions;
 use std::{
     collections::BTreeSet,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -214,7 +214,7 @@ impl Options {
 
     /// Whether `*` can include IPv6. If HAProxy cannot get one of its ports, it serves nothing at all.
     fn can_use_ipv6(&self) -> bool {
-        let (traffic, is_taken) = (&self.traffic, kit::listen::is_taken);
+        let (traffic, is_taken) = (&self.traffic, proffer_server::listen::is_taken);
         let ports = [traffic.http_port, traffic.https_port, traffic.appid_port].into_iter().filter_map(chosen);
         let taken = ports.filter(|_| traffic.bind == BindAddress::Any).find(|port| {
             is_taken((Ipv6Addr::UNSPECIFIED, *port).into()) && !is_taken((Ipv4Addr::UNSPECIFIED, *port).into())
@@ -222,7 +222,7 @@ impl Options {
         if let Some(port) = taken {
             tracing::warn!("HAProxy listens only on IPv4, because another program has port {port} for IPv6");
         }
-        taken.is_none() && kit::listen::is_here(Ipv6Addr::UNSPECIFIED.into())
+        taken.is_none() && proffer_client::own_address::is_here(Ipv6Addr::UNSPECIFIED.into())
     }
 
     /// What the templates are told. `directory` is where HAProxy's files are.

@@ -156,7 +156,7 @@ impl Status {
     /// Notes that HAProxy has read its configuration.
     pub(crate) fn note_load(&mut self, because: Vec<String>) {
         self.loaded_at = Some(humantime::format_rfc3339_seconds(SystemTime::now()).to_string());
-        self.loaded_ms = Some(kit::moment::now());
+        self.loaded_ms = Some(proffer_client::datetime::now());
         self.loaded_because = because;
     }
 }

@@ -15,7 +15,7 @@ use axum::{
     routing::get,
 };
 use haproxy_gen_core::render::Map;
-use kit::{
+use proffer_server::{
     gate::{Caller, Need, Route, Table},
     shutdown::CancellationToken,
     web::Problem,
@@ -67,7 +67,7 @@ pub(crate) fn router(asked: Asked, metrics: Arc<Registry>) -> Router {
         .route("/_haproxy_getvhostmap", map(Map::Domains))
         .route("/_haproxy_getappmap", map(Map::Apps))
         .route("/_haproxy_getpids", get(pids));
-    own.with_state(asked).merge(kit::web::router(metrics))
+    own.with_state(asked).merge(proffer_server::web::router(metrics))
 }
 
 async fn status(State(asked): State<Asked>) -> Response {
@@ -87,7 +87,7 @@ async fn health(State(asked): State<Asked>) -> Response {
     match asked.master.processes().await {
         Ok(processes) if !processes.workers.is_empty() => StatusCode::OK.into_response(),
         Ok(_) => unavailable("HAProxy has no worker".to_owned()),
-        Err(error) => unavailable(kit::exit::chain(&error)),
+        Err(error) => unavailable(proffer_client::exit::chain(&error)),
     }
 }
 
@@ -98,7 +98,7 @@ async fn pids(State(asked): State<Asked>) -> Response {
             let workers = processes.workers.iter().chain(&processes.old_workers);
             workers.map(|worker| worker.pid.to_string()).collect::<Vec<_>>().join(" ").into_response()
         }
-        Err(error) => unavailable(kit::exit::chain(&error)),
+        Err(error) => unavailable(proffer_client::exit::chain(&error)),
     }
 }
 
@@ -106,7 +106,7 @@ fn text(read: Result<Option<String>, crate::apply::files::Error>) -> Response {
     match read {
         Ok(Some(text)) => text.into_response(),
         Ok(None) => unavailable("there is no configuration yet".to_owned()),
-        Err(error) => unavailable(kit::exit::chain(&error)),
+        Err(error) => unavailable(proffer_client::exit::chain(&error)),
     }
 }
 

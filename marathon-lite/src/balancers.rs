@@ -5,8 +5,8 @@
 
 use crate::api::Call;
 use axum::http::{Method, header::USER_AGENT};
-use kit::servers::{BALANCER_USER_AGENT, DNS_USER_AGENT};
 use marathon_lite_core::app::Timestamp;
+use proffer_client::framework_api::{BALANCER_USER_AGENT, DNS_USER_AGENT};
 use std::{
     sync::atomic::{AtomicU64, Ordering},
     time::Duration,
@@ -38,7 +38,7 @@ impl Balancers {
 
 /// Whether this request may come from a load balancer.
 pub(crate) fn may_be_balancer(call: &Call) -> bool {
-    reads_tasks(call) && !is_from(call, [kit::servers::USER_AGENT, DNS_USER_AGENT])
+    reads_tasks(call) && !is_from(call, [proffer_client::framework_api::USER_AGENT, DNS_USER_AGENT])
 }
 
 /// Whether haproxy-gen or a DNS server asks where to send clients.
@@ -64,7 +64,7 @@ mod tests {
         for (method, path, agent, counts) in [
             ("GET", "/v2/events", "python-requests/2.31", true),
             ("GET", "/v2/apps?embed=apps.tasks", "", true),
-            ("GET", "/v2/apps", kit::servers::USER_AGENT, false),
+            ("GET", "/v2/apps", proffer_client::framework_api::USER_AGENT, false),
             ("GET", "/v2/apps", DNS_USER_AGENT, false),
             ("POST", "/v2/apps", "curl/8", false),
             ("GET", "/v2/info", "curl/8", false),

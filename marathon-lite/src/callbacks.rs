@@ -132,7 +132,7 @@ async fn post(client: &Client, url: &str, data: &str, failures: &mut u32) {
                 return;
             }
             Ok(response) => response.status().to_string(),
-            Err(error) => kit::exit::chain(&error),
+            Err(error) => proffer_client::exit::chain(&error),
         };
         *failures = failures.saturating_add(1);
         tracing::debug!(url, why, "a subscriber did not accept an event");

@@ -69,7 +69,8 @@ impl Office for MarathonOffice {
         let limits = LogLimits { events: self.options.events_kept, ..LogLimits::DEFAULT };
         let events = Arc::new(Events::new(epoch, limits));
         let probes = Probes::new(common.inbox().clone()).map_err(Error::Http)?;
-        let client = kit::servers::client(|| reqwest::Client::builder().no_proxy()).map_err(Error::Http)?;
+        let client =
+            proffer_client::framework_api::client(|| reqwest::Client::builder().no_proxy()).map_err(Error::Http)?;
         let callbacks = Callbacks::new(client, Arc::clone(&events), &urls);
         let term = Arc::new(Term::new(common, events, callbacks));
         let mut keeper = Keeper::new(core, objects, framework.handle());

@@ -143,7 +143,7 @@ async fn health(client: &Client, target: &ProbeTarget) -> ProbeResult {
     match target {
         ProbeTarget::Http { url, ignore_1xx } => match client.get(url).send().await {
             Ok(response) => ProbeResult::of_status(response.status().as_u16(), *ignore_1xx),
-            Err(error) => ProbeResult::Failed(kit::exit::chain(&error)),
+            Err(error) => ProbeResult::Failed(proffer_client::exit::chain(&error)),
         },
         ProbeTarget::Tcp { host, port } => match TcpStream::connect((host.as_str(), *port)).await {
             Ok(_) => ProbeResult::Passed,
@@ -154,7 +154,7 @@ async fn health(client: &Client, target: &ProbeTarget) -> ProbeResult {
 
 async fn readiness(client: &Client, target: &ProbeTarget) -> Result<(u16, String, String), String> {
     let ProbeTarget::Http { url, .. } = target else { return Err("readiness checks only support HTTP".to_owned()) };
-    let failed = |error: reqwest::Error| kit::exit::chain(&error);
+    let failed = |error: reqwest::Error| proffer_client::exit::chain(&error);
     let mut response = client.get(url).send().await.map_err(failed)?;
     let kind = response.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     let kind = kind.unwrap_or("text/plain").to_owned();

@@ -9,9 +9,9 @@ use crate::{
     registry::{Registry, Written},
 };
 use coordination::{Fate, Tenure, Term};
-use kit::shutdown::CancellationToken;
 use master_core::{Absence, Body, CallId, ConnectionId, Effect, Input, LinkId, Master, OperatorReply};
 use proffer_proto::convert::status;
+use proffer_server::shutdown::CancellationToken;
 use proto_types::{
     Epoch, Now,
     files::OpenData,

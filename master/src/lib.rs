@@ -42,10 +42,10 @@ pub use security::Error as SecurityError;
 
 use coordination::{Address, Embedded, IdFile, Masters, Store, ZooKeeper};
 use handle::Handle;
-use kit::{guard::Guard, shutdown::CancellationToken};
 use membership::{Member, Setup};
 use metrics::Metrics;
 use office::Office;
+use proffer_server::{guard::Guard, shutdown::CancellationToken};
 use security::{Policy, Security};
 use shared::Shared;
 use std::{net::SocketAddr, sync::Arc};
@@ -55,10 +55,10 @@ use std::{net::SocketAddr, sync::Arc};
 pub enum Error {
     /// It cannot listen.
     #[error(transparent)]
-    Listen(#[from] kit::listen::Error),
+    Listen(#[from] proffer_server::listen::Error),
     /// Others could not reach it.
     #[error(transparent)]
-    Advertise(#[from] kit::advertise::Error),
+    Advertise(#[from] proffer_server::advertise::Error),
     /// It cannot join the cluster, or may not lead it.
     #[error(transparent)]
     Security(#[from] SecurityError),
@@ -87,7 +87,7 @@ pub enum Error {
     NoTurn(u64),
     /// Its services cannot be described, which is a fault of the build.
     #[error("cannot set up gRPC reflection")]
-    Reflection(#[source] kit::web::ReflectionError),
+    Reflection(#[source] proffer_server::web::ReflectionError),
 }
 
 impl Error {
@@ -127,11 +127,11 @@ pub async fn run_on(
     stop: CancellationToken,
     ready: impl FnOnce(SocketAddr),
 ) -> Result<(), Error> {
-    kit::limits::raise_open_files();
+    proffer_os::rlimits::raise_open_files();
     // Without --insecure it asks for credentials wherever other machines can reach it.
-    let (listener, bound) = kit::listen::tcp(options.listen, true).await?;
+    let (listener, bound) = proffer_server::listen::tcp(options.listen, true).await?;
     let electors = options.zk.as_ref().map(Address::servers).unwrap_or_default();
-    let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
+    let address = proffer_server::advertise::address(bound, options.advertise.as_deref(), electors).await?;
     let Some(member) = stop.run_until_cancelled(Box::pin(join(&options, &address))).await else { return Ok(()) };
     let member = member.map_err(SecurityError::Member)?;
     let handle = Arc::new(Handle::new(store.leader(), address.clone()));
@@ -142,12 +142,12 @@ pub async fn run_on(
     let metrics = Arc::new(Metrics::new(&shared));
     let (services, names) = rpc::services(&shared);
     let pages = http::router(&handle, metrics.registry()).merge(console::router(&shared));
-    let (router, health) = kit::web::with_grpc(services, &names, pages).map_err(Error::Reflection)?;
+    let (router, health) = proffer_server::web::with_grpc(services, &names, pages).map_err(Error::Reflection)?;
     let gate = member.gate_with(routes(), format!("master {address}"), Arc::clone(&security) as _);
     let guard =
         Guard::new(&options.guard).known_as(&address).with_gate(gate).with_error_pages(web_console::error_pages);
     tokio::spawn(serving.clone().run_until_cancelled_owned(member.clone().reload()));
-    let server = tokio::spawn(kit::serve::serve(listener, guard, router, serving));
+    let server = tokio::spawn(proffer_server::serve::serve(listener, guard, router, serving));
     let office = Office { options, address, handle, security, metrics, health, stop };
     let held = Box::pin(office.hold(store, || ready(bound))).await;
     drop(ends_serving);

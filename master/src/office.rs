@@ -10,7 +10,7 @@ use crate::{
     security::{Keeper, Security},
 };
 use coordination::{Candidate, Fate, IdFile, Store, Term};
-use kit::{shutdown::CancellationToken, web::Health};
+use proffer_server::{shutdown::CancellationToken, web::Health};
 use proto_types::{ClusterId, wording::shell_word};
 use std::{sync::Arc, time::Duration};
 
@@ -49,7 +49,7 @@ impl Office {
             };
             let term = match begun {
                 Err(error) if candidate.cluster.is_some() && error.is_passing() => {
-                    let why = kit::exit::chain(&error);
+                    let why = proffer_client::exit::chain(&error);
                     tracing::error!(
                         %why,
                         "the registry cannot be opened; no master leads until this is fixed, but tasks keep running"
@@ -67,7 +67,7 @@ impl Office {
                 let summary = format!("The registry was restored from a copy: it lacks changes of epoch {seen}");
                 self.security.member.record_event(events::restored(summary));
             }
-            tracing::warn!(why = %kit::exit::chain(&fate), "this master is no longer the leader; standing by");
+            tracing::warn!(why = %proffer_client::exit::chain(&fate), "this master is no longer the leader; standing by");
         }
     }
 

@@ -5,8 +5,8 @@
 //! why. A queue that its writer drops without a word was of a term that is over.
 
 use futures::Stream;
-use kit::shutdown::CancellationToken;
 use proffer_proto::convert::status;
+use proffer_server::shutdown::CancellationToken;
 use std::{
     collections::VecDeque,
     pin::Pin,

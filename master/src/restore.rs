@@ -5,9 +5,9 @@ use coordination::{
     Address, Embedded, IdFile, Store, ZooKeeper,
     restore::{self, Restore},
 };
-use kit::guard::GuardOptions;
 use membership::{Member, Setup, wire};
 use proffer_proto::v1::{BackupChunk, BackupCluster};
+use proffer_server::guard::GuardOptions;
 use proto_types::{
     AgentId, ClusterId, Epoch, Principal,
     registry::{Fact, RegistryChange},
@@ -72,7 +72,7 @@ impl MasterRestore {
     ) -> Result<Self, RestoreError> {
         let id = ClusterId::new(&cluster.cluster_id).map_err(|error| RestoreError::Unreadable(error.to_string()))?;
         let registry = restore::decode(registry).map_err(RestoreError::Unreadable)?;
-        let (registry, deactivated) = without_deadlines(registry, Wall(kit::moment::now()));
+        let (registry, deactivated) = without_deadlines(registry, Wall(proffer_client::datetime::now()));
         let (member, id_file) = (open(directory)?, IdFile::of_master(directory));
         // A damaged key is one of the reasons for a restore.
         let has_other_key =
@@ -102,7 +102,7 @@ impl MasterRestore {
         let mut snapshot = std::mem::take(&mut self.registry);
         snapshot.push(RegistryChange { principal: Principal::anonymous(), fact });
         self.log.replace(snapshot).await?;
-        let summary = format!("The backup of {} was restored", kit::moment::show(self.cluster.created_ms));
+        let summary = format!("The backup of {} was restored", proffer_client::datetime::show(self.cluster.created_ms));
         self.member.record_event(events::restored(summary));
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Every call and every page of a master, and who may ask for it.
 
 use crate::console;
-use kit::gate::{GRPC, Need, Route, Table};
+use proffer_server::gate::{GRPC, Need, Route, Table};
 
 /// A call of a service in the package `proffer.v1`.
 macro_rules! call {

@@ -3,7 +3,7 @@
 use crate::{
     Options, events::Events, handle::Handle, rpc::Transfers, security::Security, status::Board, usage::Usages,
 };
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use std::sync::Arc;
 
 /// The parts that a master's services and pages share. Cheap to clone.

@@ -39,7 +39,7 @@ fn stand(parent: libc::pid_t) -> io::Result<()> {
         match libc::syscall(libc::SYS_clone, libc::SIGCHLD, 0, 0, 0, 0) {
             0 => {
                 libc::setpgid(0, 0);
-                kit::signals::reset()
+                proffer_os::signals::reset()
             }
             -1 => Err(io::Error::last_os_error()),
             command => {
@@ -83,7 +83,7 @@ fn end_like(status: libc::c_int) -> ! {
             // The command has left its memory behind, if it was to.
             let none = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
             libc::setrlimit(libc::RLIMIT_CORE, &raw const none);
-            let _ = kit::signals::reset();
+            let _ = proffer_os::signals::reset();
             libc::kill(libc::getpid(), libc::WTERMSIG(status));
         }
         libc::_exit(libc::WEXITSTATUS(status))

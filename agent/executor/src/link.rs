@@ -34,7 +34,7 @@ pub(crate) async fn keep(options: Options, events: mpsc::Sender<Event>) {
             Err(error) if is_rejected(&error) => {
                 tracing::error!(%error, "a message between agent and executor was rejected")
             }
-            Err(error) => tracing::debug!(error = %kit::exit::chain(&*error), "the agent is disconnected"),
+            Err(error) => tracing::debug!(error = %proffer_client::exit::chain(&*error), "the agent is disconnected"),
         }
         if events.send(Event::Disconnected).await.is_err() {
             return;
@@ -69,7 +69,7 @@ fn is_rejected(error: &Fault) -> bool {
 }
 
 async fn converse(socket: PathBuf, events: &mpsc::Sender<Event>) -> Result<(), Fault> {
-    let channel = kit::channel::unix(socket).await?;
+    let channel = proffer_client::channel::unix(socket).await?;
     let (calls, outgoing) = mpsc::channel::<ExecutorCall>(CALLS_MAX);
     // The driver says first who this is: the agent answers only then.
     events.send(Event::Connected(calls)).await?;

@@ -137,7 +137,7 @@ pub fn mounted(arguments: &[String]) -> io::Result<std::convert::Infallible> {
     }
     let arguments = arguments.iter().map(|argument| CString::new(argument.as_str())).collect::<Result<Vec<_>, _>>()?;
     // Programs written in Rust, such as this one, ignore SIGPIPE.
-    kit::signals::reset()?;
+    proffer_os::signals::reset()?;
     let failed = |error: nix::Error| io::Error::other(format!("cannot execute {program:?}: {}", error.desc()));
     execvpe(&CString::new(program.as_str())?, &arguments, &environment()?).map_err(failed)
 }

@@ -2,7 +2,7 @@
 
 use crate::{beneath::open_regular, cgroup::container_cgroup, driver::Event, options::Options};
 use executor_core::{Adoption, Exit, Input};
-use kit::memory::{OomKills, task_cgroup};
+use proffer_os::memory::{OomKills, task_cgroup};
 use proto_types::{TaskId, status::ContainerStatus};
 use std::{
     collections::BTreeMap,

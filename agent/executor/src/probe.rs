@@ -89,7 +89,7 @@ async fn http(scheme: &str, address: SocketAddr, path: &str) -> Result<(), Strin
 }
 
 async fn grpc(address: SocketAddr, service: &str) -> Result<(), String> {
-    let channel = kit::channel::tcp(&address.to_string()).await.map_err(|error| words(&error))?;
+    let channel = proffer_client::channel::tcp(&address.to_string()).await.map_err(|error| words(&error))?;
     let request = HealthCheckRequest { service: service.to_owned() };
     let answer = HealthClient::new(channel).check(request).await.map_err(|status| said(&status))?;
     match answer.into_inner().status() {

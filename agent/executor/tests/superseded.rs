@@ -2,11 +2,11 @@
 
 use agent_executor::{Options, isolation::Choice};
 use executor_core::Identity;
-use kit::{guard::Guard, shutdown::CancellationToken};
 use proffer_proto::v1::{
     ExecutorCall, ExecutorEvent,
     executor_service_server::{ExecutorService, ExecutorServiceServer},
 };
+use proffer_server::{guard::Guard, shutdown::CancellationToken};
 use proto_types::{ExecutorId, FrameworkId};
 use std::time::Duration;
 use tokio_stream::wrappers::ReceiverStream;
@@ -31,9 +31,9 @@ impl ExecutorService for Agent {
 async fn a_superseded_executor_ends() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("agent.sock");
-    let listener = kit::listen::unix(&socket).unwrap();
+    let listener = proffer_server::listen::unix(&socket).unwrap();
     let router = tonic::service::Routes::new(ExecutorServiceServer::new(Agent)).prepare().into_axum_router();
-    tokio::spawn(kit::serve::serve(listener, Guard::default(), router, CancellationToken::new()));
+    tokio::spawn(proffer_server::serve::serve(listener, Guard::default(), router, CancellationToken::new()));
     let options = Options {
         identity: Identity {
             framework: FrameworkId::new("f").unwrap(),

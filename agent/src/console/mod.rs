@@ -5,8 +5,8 @@ mod overview;
 
 use crate::{model::Model, usage::Usages};
 use axum::{Router, extract::State, response::Response, routing::get};
-use kit::gate::{Need, Route};
 use membership::Member;
+use proffer_server::gate::{Need, Route};
 use web_console::{Area, Frame, Places, Section, Visit, ticks};
 
 /// The routes of the page.

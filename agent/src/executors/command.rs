@@ -14,8 +14,8 @@ use agent_executor::{
     rlimits::{self, Limit},
     users::{self, Account},
 };
-use kit::signals::UsualSignals;
 use nix::unistd::{fchdir, setsid};
+use proffer_os::signals::UsualSignals;
 use std::{
     fs::{self, File},
     io,
@@ -158,7 +158,7 @@ fn built_in(launcher: &Launcher, directory: &Path) -> io::Result<Command> {
             command
         }
         None => {
-            let mut command = Command::new(kit::program::own()?);
+            let mut command = Command::new(proffer_os::program::own()?);
             command.arg("executor");
             command
         }

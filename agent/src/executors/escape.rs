@@ -114,7 +114,7 @@ pub(super) fn kill_all_in(group: &Path) {
 /// The name of an executor's group. Every user can read it, so it must not give the token away.
 pub(super) fn group_name(token: &str) -> String {
     // Executors that an earlier version started have such tokens, and groups of the same name.
-    if token.contains('-') { token.to_owned() } else { kit::secrets::hash(token)[..32].to_owned() }
+    if token.contains('-') { token.to_owned() } else { proffer_client::secrets::hash(token)[..32].to_owned() }
 }
 
 /// Makes the place for executors outside of the agent's group: in systemd's scope for tasks, or as far up as the agent may.

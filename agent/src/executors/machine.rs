@@ -10,8 +10,8 @@ use super::{
 use crate::driver::Event;
 use agent_core::{Input, fact::ExecutorStart};
 use agent_executor::{directories::wipe_volume, layout::Layout};
-use kit::shutdown::CancellationToken;
 use nix::sys::signal::Signal;
+use proffer_server::shutdown::CancellationToken;
 use proto_types::{ExecutorId, FrameworkId, VolumeId};
 use std::{
     collections::HashMap,
@@ -190,7 +190,7 @@ async fn run(start: ExecutorStart, launcher: &Launcher, known: &Known, events: &
         Ok(child) => child,
         Err(error) => {
             let kind = error.downcast_ref::<std::io::Error>().map(std::io::Error::kind);
-            let error = kit::exit::chain(&*error);
+            let error = proffer_client::exit::chain(&*error);
             warn!(%framework, %executor, %error, "cannot start an executor");
             if matches!(kind, Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded)) {
                 let input = Input::ExecutorLacksSpace { framework, executor, token, message: error.clone() };

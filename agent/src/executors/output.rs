@@ -2,7 +2,7 @@
 
 use super::machine::Launcher;
 use agent_executor::beneath::open_regular;
-use kit::signals::UsualSignals;
+use proffer_os::signals::UsualSignals;
 use std::{
     fs::{File, OpenOptions, Permissions},
     io::{self, Write},

@@ -7,11 +7,11 @@ use futures::{
     StreamExt,
     stream::{self, BoxStream},
 };
-use kit::serve::PeerUser;
 use proffer_proto::v1::{
     ExecutorCall, ExecutorEvent,
     executor_service_server::{ExecutorService, ExecutorServiceServer},
 };
+use proffer_server::serve::PeerUser;
 use proto_types::executing::FromExecutor;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::mpsc;

@@ -1,8 +1,8 @@
 //! The socket on which executors connect: where it lies and who may open it.
 
 use agent_executor::layout::Layout;
-use kit::listen::{Error, Listener};
 use nix::unistd::geteuid;
+use proffer_server::listen::{Error, Listener};
 use std::{
     fs::{self, Permissions},
     io,
@@ -53,7 +53,7 @@ impl Socket {
 
     /// Listens. Where executors may be of other users, these may connect; the token says whether it is an executor.
     pub(crate) fn listen(&self) -> Result<Listener, Error> {
-        let listener = kit::listen::unix(&self.path)?;
+        let listener = proffer_server::listen::unix(&self.path)?;
         if geteuid().is_root() {
             let opened = fs::set_permissions(&self.path, Permissions::from_mode(0o666));
             opened.map_err(|source| Error::Socket { path: self.path.clone(), source })?;

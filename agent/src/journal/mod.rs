@@ -331,7 +331,7 @@ impl Journal {
         match next.draft(&self.directory) {
             Ok(length) => self.go_on_in(next, length).map(|()| true),
             Err(error) => {
-                tracing::warn!("{}; the journal continues in its old file", kit::exit::chain(&error));
+                tracing::warn!("{}; the journal continues in its old file", proffer_client::exit::chain(&error));
                 self.limit = self.length + RETRY_BYTES;
                 Ok(false)
             }

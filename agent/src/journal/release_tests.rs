@@ -57,7 +57,7 @@ fn a_newer_journal_that_cannot_be_read_is_refused_unchanged() {
         let (_work, directory) = work_directory(&[]);
         write_as(&directory, "99.7.0", minimum_reader, records);
         let before = files(&directory);
-        let message = kit::exit::chain(&Journal::open(&directory, "boot-1").unwrap_err());
+        let message = proffer_client::exit::chain(&Journal::open(&directory, "boot-1").unwrap_err());
         assert!(message.contains("99.7.0") && message.contains(VERSION), "{message}");
         assert_eq!(files(&directory), before);
     }

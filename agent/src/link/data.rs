@@ -2,7 +2,7 @@
 
 use crate::{executor_files, files, model::Model, past::Past, terminal::Sessions};
 use agent_executor::{docker::Engine, layout::Layout};
-use kit::credentials::Credential;
+use proffer_client::credentials::Credential;
 use proffer_proto::v1::{
     AgentData, DataHeader, FileError, MasterData, agent_data::Data, agent_service_client::AgentServiceClient,
 };
@@ -65,8 +65,8 @@ impl Files {
     }
 
     async fn serve(&self, address: &str, open: OpenData, purpose: Purpose) -> Result<(), String> {
-        let channel = kit::channel::to_master(address, &self.credential).await;
-        let channel = channel.map_err(|error| kit::exit::chain(&error))?;
+        let channel = proffer_client::channel::to_master(address, &self.credential).await;
+        let channel = channel.map_err(|error| proffer_client::exit::chain(&error))?;
         let (sender, receiver) = mpsc::channel(CHUNKS_MAX);
         let header = Data::Header(DataHeader { token: open.token, session: purpose == Purpose::Session });
         sender.send(AgentData { data: Some(header) }).await.map_err(|_| "the stream is closed")?;

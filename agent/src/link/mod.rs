@@ -8,9 +8,9 @@ use crate::{driver::Event, past::Past};
 use agent_core::{Closed, Input, LinkId};
 use coordination::{Detector, Masters};
 use data::{Files, Purpose};
-use kit::discovery::{Discovery, Leader};
 use membership::Member;
 use pace::Pace;
+use proffer_client::discovery::{Discovery, Leader};
 use proffer_proto::{
     convert::{link::FromMaster, registration::PARTS_ACCEPTED, status},
     v1::{MasterMessage, agent_service_client::AgentServiceClient},
@@ -155,9 +155,11 @@ impl Connector {
             };
         }
         let address = named.unwrap_or_default();
-        match Box::pin(kit::channel::to_master(&address, &self.member.credential())).await {
+        match Box::pin(proffer_client::channel::to_master(&address, &self.member.credential())).await {
             Ok(channel) => Ok((address, channel, None)),
-            Err(error) => Err((address, failed(kit::tls::is_rejection(&error), kit::exit::chain(&error)))),
+            Err(error) => {
+                Err((address, failed(proffer_client::tls::is_rejection(&error), proffer_client::exit::chain(&error))))
+            }
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::{meter::Sample, processes};
 use agent_executor::isolation::Hierarchy;
-use kit::memory::field;
+use proffer_os::memory::field;
 use std::{
     fs,
     path::{Path, PathBuf},

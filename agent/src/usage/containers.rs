@@ -3,7 +3,7 @@
 use super::{Usages, meter::Sample, rounds::Rounds};
 use agent_executor::docker::Engine;
 use futures::StreamExt;
-use kit::memory::without_cache;
+use proffer_os::memory::without_cache;
 use proto_types::TaskKey;
 use std::time::{Duration, Instant};
 use tokio::time::timeout;

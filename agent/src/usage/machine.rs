@@ -1,7 +1,7 @@
 //! The usage of the whole machine, from `/proc`.
 
 use super::{meter::Sample, processes::TICK_MS};
-use kit::memory::field;
+use proffer_os::memory::field;
 use std::{fs, path::Path, time::Duration};
 
 pub(super) fn sample() -> Sample {

@@ -20,10 +20,10 @@ pub(crate) use current::{Amounts, Current};
 use crate::{disk_watch::Disk, model::Model};
 use agent_core::TaskView;
 use agent_executor::{docker::Engine, isolation::Isolation, layout::Layout};
-use kit::shutdown::CancellationToken;
 use membership::Member;
 use meter::{Meter, Sample};
 use proffer_proto::v1;
+use proffer_server::shutdown::CancellationToken;
 use proto_types::{ExecutorId, FrameworkId, TaskKey, TaskState};
 use rounds::{Round, Rounds};
 use std::{

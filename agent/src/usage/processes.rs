@@ -1,7 +1,7 @@
 //! The usage of processes, from `/proc`.
 
 use super::meter::Sample;
-use kit::memory::process_bytes;
+use proffer_os::memory::process_bytes;
 use std::{
     cell::OnceCell,
     collections::{BTreeMap, BTreeSet},

@@ -109,7 +109,7 @@ async fn send(
         let call = |channel| async move {
             let report = v1::UsageReport {
                 agent_id: id.to_string(),
-                now_ms: kit::moment::now(),
+                now_ms: proffer_client::datetime::now(),
                 records: part.to_vec(),
                 problems: problems.to_vec(),
                 interval_ms: u64::try_from(interval.as_millis()).unwrap_or(u64::MAX),

@@ -2,7 +2,6 @@
 
 use agent::{Options, Running};
 use clap::Parser;
-use kit::{guard::Guard, shutdown::CancellationToken};
 use proffer_proto::{
     convert::status,
     v1::{
@@ -16,6 +15,7 @@ use proffer_proto::{
         master_message,
     },
 };
+use proffer_server::{guard::Guard, shutdown::CancellationToken};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
@@ -99,12 +99,12 @@ impl Master {
     }
 
     async fn start_as(leader: Option<String>) -> Self {
-        let (listener, address) = kit::listen::tcp(([127, 0, 0, 1], 0).into(), false).await.unwrap();
+        let (listener, address) = proffer_server::listen::tcp(([127, 0, 0, 1], 0).into(), false).await.unwrap();
         let ((links, opened), (data, chunks)) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
         let service = AgentServiceServer::new(Service { links, data, leader });
         let router = tonic::service::Routes::new(service).prepare().into_axum_router();
         let stop = CancellationToken::new();
-        tokio::spawn(kit::serve::serve(listener, Guard::default(), router, stop.clone()));
+        tokio::spawn(proffer_server::serve::serve(listener, Guard::default(), router, stop.clone()));
         Self { address: address.to_string(), links: opened, data: chunks, stop }
     }
 
@@ -217,7 +217,7 @@ impl Executor {
             let mut look = tokio::time::interval(Duration::from_millis(10));
             loop {
                 look.tick().await;
-                if let Ok(channel) = kit::channel::unix(socket.clone()).await {
+                if let Ok(channel) = proffer_client::channel::unix(socket.clone()).await {
                     return channel;
                 }
             }

@@ -9,7 +9,7 @@ use crate::{interrupts::Interrupts, master_option::MasterOption, output, usage};
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
 use framework_durable::backup;
-use kit::servers::Unanswered;
+use proffer_client::framework_api::Unanswered;
 use proffer_framework::operator::{Operator, v1};
 use proffer_proto::{
     convert::status::is_unknown_call,
@@ -62,7 +62,7 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
     let bytes = wording::bytes(bytes.with_context(|| format!("cannot write {shown}"))?);
     let done = format!("wrote {shown} ({bytes}) with the state of: {}", parts.join(", "));
     match is_stream {
-        true => eprintln!("{}", kit::printable::lines(&done)),
+        true => eprintln!("{}", proffer_client::printable::lines(&done)),
         false => output::text(&done)?,
     }
     Ok(ExitCode::SUCCESS)

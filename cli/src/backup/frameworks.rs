@@ -3,10 +3,10 @@
 use crate::subject::trust::is_trusted;
 use anyhow::{Result, bail};
 use bytes::Bytes;
-use kit::{
+use proffer_client::{
     api_address::ApiAddress,
     discovery::{Instances, Wanted},
-    servers::Servers,
+    framework_api::Servers,
 };
 use proffer_framework::operator::{Operator, v1};
 use proffer_proto::v1::status_service_client::StatusServiceClient;

@@ -28,7 +28,7 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
             Ok(Released { report: None }) => output::text(&format!("{name}: nothing to release"))?,
             Err(error) => {
                 eprintln!("proffer: cannot release the framework {name}: {error:#}");
-                code = ExitCode::from(kit::exit::FAILED);
+                code = ExitCode::from(proffer_client::exit::FAILED);
             }
         }
     }

@@ -76,7 +76,8 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
     let mut file = open(&options.file).map_err(|error| refused(error.into()))?;
     let mut backup = read(&file).map_err(refused)?;
     file.rewind().context("it is read twice, so it must be a regular file").map_err(refused)?;
-    let (cluster, created) = (backup.cluster.cluster_id.clone(), kit::moment::show(backup.cluster.created_ms));
+    let (cluster, created) =
+        (backup.cluster.cluster_id.clone(), proffer_client::datetime::show(backup.cluster.created_ms));
     let frameworks = choose(std::mem::take(&mut backup.frameworks), &options)?;
     let mut stores = Stores::default();
     let restored = match stores.take(backup, frameworks, &options.places).await {

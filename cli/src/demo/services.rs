@@ -97,7 +97,7 @@ pub(super) async fn run(marathon: &str, http: Option<u16>) -> Result<Vec<Part>> 
 
 /// This same binary as a web server.
 fn definition() -> Result<Value> {
-    let program = kit::program::own().context("cannot find this program's path")?;
+    let program = proffer_os::program::own().context("cannot find this program's path")?;
     let check = json!({
         "protocol": "HTTP", "path": "/health", "intervalSeconds": 1, "timeoutSeconds": 5, "gracePeriodSeconds": 30,
         "maxConsecutiveFailures": 1,

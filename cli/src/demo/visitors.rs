@@ -1,7 +1,7 @@
 //! Clients that ask for the service all the time, through HAProxy.
 
 use anyhow::{Context, Result, ensure};
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use reqwest::Client;
 use std::time::{Duration, Instant};
 use tokio::{task::JoinHandle, time::sleep};

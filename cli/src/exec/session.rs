@@ -100,7 +100,7 @@ fn explain_age(status: Status) -> Status {
 }
 
 fn broken(status: &Status) -> anyhow::Error {
-    let message = kit::printable::line(status.message(), MESSAGE_CHARACTERS_MAX);
+    let message = proffer_client::printable::line(status.message(), MESSAGE_CHARACTERS_MAX);
     match status.code() {
         Code::FailedPrecondition => anyhow!("{message}"),
         // Version 0.1 answers unknown calls in plain HTTP, which shows only when the stream is read.

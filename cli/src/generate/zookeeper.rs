@@ -62,7 +62,7 @@ impl Host {
     /// The address of this machine that the host stands for, preferably one that other machines can reach.
     fn own_address(&self) -> Option<IpAddr> {
         let addresses = format!("{self}:0").to_socket_addrs().ok()?.map(|socket| socket.ip());
-        addresses.filter(|address| kit::listen::is_here(*address)).min_by_key(IpAddr::is_loopback)
+        addresses.filter(|address| proffer_client::own_address::is_here(*address)).min_by_key(IpAddr::is_loopback)
     }
 }
 
@@ -191,7 +191,7 @@ fn restart() -> Result<()> {
 /// The command that starts a new cluster, with a new password for its paths in ZooKeeper.
 fn first_master(hosts: &[Host], own: Option<IpAddr>, tls: Option<&Tls>) -> String {
     let (port, parameters) = tls.map_or((2181, ""), |tls| (zookeeper_tls::PORT, tls.parameters.as_str()));
-    let password = &kit::secrets::hash(kit::secrets::random::<32>())[..32];
+    let password = &proffer_client::secrets::hash(proffer_client::secrets::random::<32>())[..32];
     let servers: Vec<String> = hosts.iter().map(|host| format!("{host}:{port}")).collect();
     let zookeeper = format!("zk://proffer:{password}@{}/proffer{parameters}", servers.join(","));
     let listen = SocketAddr::new(own.filter(|own| !own.is_loopback()).unwrap_or([0, 0, 0, 0].into()), 5050).to_string();

@@ -3,7 +3,7 @@
 use crate::usage;
 use anyhow::{Context, Result};
 use clap::Args;
-use kit::tls::certificate;
+use proffer_client::tls::certificate;
 use std::{
     fs,
     os::unix::fs::{MetadataExt, chown},
@@ -90,7 +90,7 @@ impl Tls {
         let written = || -> std::io::Result<()> {
             fs::create_dir_all(directory)?;
             fs::write(directory.join("ca.pem"), &self.authorities)?;
-            kit::secrets::write(&own, self.own.as_bytes())?;
+            proffer_client::secrets::write(&own, self.own.as_bytes())?;
             fs::metadata(data).map_or(Ok(()), |owner| chown(&own, Some(owner.uid()), None))
         };
         written().with_context(|| format!("cannot write the certificates to {}", directory.display()))?;

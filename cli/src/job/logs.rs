@@ -51,7 +51,7 @@ pub(super) async fn run(Options { batch, output, rank, job }: Options) -> Result
     // The task's own streams may say why the job could not create the file.
     let _ = logs::print(&mut operator, own, logs::Output { follow: false, ..output }).await;
     let message = format!("job {job} writes to {path} on {}, which cannot be read here: {why}", task.host);
-    anyhow::bail!("{}", kit::printable::lines(&message))
+    anyhow::bail!("{}", proffer_client::printable::lines(&message))
 }
 
 /// The mistake, if the job has no such part.

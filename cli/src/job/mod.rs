@@ -85,7 +85,9 @@ impl crate::polling::Trouble for Refusal {
 pub(crate) fn code(ended: Result<i32, batch_steps::Error>) -> Result<ExitCode> {
     match ended {
         Ok(code) => Ok(ExitCode::from(u8::try_from(code).unwrap_or(1))),
-        Err(error @ (batch_steps::Error::Outside(_) | batch_steps::Error::Usage(_))) => Ok(kit::exit::usage(&error)),
-        Err(error) => Ok(kit::exit::failed(&error)),
+        Err(error @ (batch_steps::Error::Outside(_) | batch_steps::Error::Usage(_))) => {
+            Ok(proffer_client::exit::usage(&error))
+        }
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
     }
 }

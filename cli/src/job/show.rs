@@ -6,7 +6,7 @@ use anyhow::Result;
 use batch_commands::{BatchClient, BatchOption};
 use batch_core::{End, JobDetail, ShownRun};
 use clap::Args;
-use kit::moment;
+use proffer_client::datetime;
 use std::{collections::BTreeSet, fmt::Write, process::ExitCode};
 
 /// So many runs of an array are shown one by one.
@@ -63,7 +63,7 @@ fn describe(detail: &JobDetail) -> String {
         line("restarts", restarts);
     }
     if let Some(begin) = spec.begin_ms.filter(|_| job.begun_ms.is_none() && job.ended_ms.is_none()) {
-        line("begins", format!("{} at the earliest", moment::show(begin)));
+        line("begins", format!("{} at the earliest", datetime::show(begin)));
     }
     let tasks = if spec.tasks() > 1 { format!(", {} tasks that start together", spec.tasks()) } else { String::new() };
     line("needs", format!("{}{tasks}", spec.resources()));

@@ -11,7 +11,7 @@ use crate::{
 };
 use anyhow::Result;
 use futures::{StreamExt, stream::FuturesUnordered};
-use kit::printable;
+use proffer_client::printable;
 use proffer_framework::operator::{
     Operator, OperatorError, TaskFilter,
     v1::{TaskRecord, TaskState, TaskStatus},

@@ -12,8 +12,8 @@ use crate::{
 };
 use anyhow::Result;
 use clap::Args;
-use kit::{moment, printable};
 use membership::wire::STDOUT_LINES;
+use proffer_client::{datetime, printable};
 use proffer_framework::operator::{FileWanted, Operator, OperatorError};
 use std::{
     process::ExitCode,
@@ -72,7 +72,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         _ if output.follow => Box::pin(instances::follow(&options.master, &tasks, output)).await?,
         _ => Box::pin(instances::print(&mut operator, &tasks, output)).await?,
     };
-    Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::from(kit::exit::FAILED) })
+    Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::from(proffer_client::exit::FAILED) })
 }
 
 /// Prints what a task wrote, named by its framework, its id and its agent. If its files cannot be read, it prints
@@ -152,7 +152,7 @@ async fn stored(operator: &mut Operator, place: &Place, stderr: bool, error: Ope
         ([], false) => "The history has only lines of its standard error; add --stderr",
         _ => "These are its last lines from the history",
     };
-    let (why, ended) = (error.to_string(), moment::show(end.time_ms));
+    let (why, ended) = (error.to_string(), datetime::show(end.time_ms));
     eprintln!(
         "proffer: the task ended at {ended}, and its files cannot be read: {}. {stored}",
         printable::line(&why, 500)

@@ -1,6 +1,6 @@
 //! Writes a task's bytes so that they cannot control a terminal.
 
-use kit::printable;
+use proffer_client::printable;
 use std::io::{self, IsTerminal, Write};
 
 /// The most bytes of numbers in one colour code.

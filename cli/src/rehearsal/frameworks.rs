@@ -3,7 +3,7 @@
 use crate::subject::trust::is_trusted;
 use anyhow::{Context, Result, bail, ensure};
 use framework_durable::rehearsal::{Answer, Decision, PATH, Question};
-use kit::{api_address::ApiAddress, servers::Servers};
+use proffer_client::{api_address::ApiAddress, framework_api::Servers};
 use proffer_framework::operator::v1;
 use proffer_proto::convert::resources_to_wire;
 use proto_types::{Resources, wording::count};

@@ -1,7 +1,7 @@
 //! Prints the result of a dry run.
 
 use crate::output::{self, Output};
-use kit::printable;
+use proffer_client::printable;
 use proffer_framework::operator::v1;
 use proto_types::wording::count;
 use serde_json::{Value, json};

@@ -259,7 +259,7 @@ impl Scheduler for RunScheduler {
             && let Some(launched) = self.launched.get(&status.task)
         {
             if !launched.progress.borrow().ran && !status.message.is_empty() {
-                eprintln!("proffer: {}: {}", status.task, kit::printable::lines(&status.message));
+                eprintln!("proffer: {}: {}", status.task, proffer_client::printable::lines(&status.message));
             }
             launched.progress.send_modify(|progress| progress.ran = true);
         }
@@ -272,7 +272,7 @@ impl Scheduler for RunScheduler {
             let was_oom_killed = status.reason == Some(Reason::ContainerLimitationMemory);
             if (is_unexplained || was_oom_killed) && self.interrupted == 0 {
                 let message = if status.message.is_empty() { String::new() } else { format!(": {}", status.message) };
-                eprintln!("proffer: {} is {}{}", status.task, status.state, kit::printable::lines(&message));
+                eprintln!("proffer: {} is {}{}", status.task, status.state, proffer_client::printable::lines(&message));
             }
             self.end(&status.task, code);
         }
@@ -285,7 +285,7 @@ impl Scheduler for RunScheduler {
         }
         let field = if rejection.field.is_empty() { String::new() } else { format!("{}: ", rejection.field) };
         eprintln!("proffer: {task} was not launched: {field}{}", rejection.message);
-        let code = if rejection.kind == RejectionKind::Invalid { i32::from(kit::exit::USAGE) } else { 1 };
+        let code = if rejection.kind == RejectionKind::Invalid { i32::from(proffer_client::exit::USAGE) } else { 1 };
         self.end(&task, code);
         self.end_if_done(context);
     }

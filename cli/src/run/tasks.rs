@@ -55,7 +55,7 @@ fn describe_one(options: &Options, id: String, name: &str, instance: u32) -> Res
 
 /// Names the flag that is wrong.
 pub(crate) fn wrong(error: &InvalidTask) -> anyhow::Error {
-    let text = kit::exit::chain(error);
+    let text = proffer_client::exit::chain(error);
     usage(match error {
         InvalidTask::Amount { .. } => format!("--{text}"),
         InvalidTask::Id { .. } => format!("--name: {text}"),

@@ -34,7 +34,7 @@ pub(crate) fn purpose(matches: &ArgMatches) -> Option<String> {
 /// The error for a name that the caller's lists do not have: the master's refusal if they may hide it, else `message`.
 /// `kind` is `agent`, `framework`, `task` for the tasks of apps and jobs too, or empty.
 pub(crate) async fn missing(operator: &mut Operator, kind: &str, name: &str, message: String) -> anyhow::Error {
-    let purpose = kit::purpose::own().unwrap_or_default().to_owned();
+    let purpose = proffer_client::purpose::own().unwrap_or_default().to_owned();
     let request = v1::ExplainMissingRequest { kind: kind.to_owned(), name: name.to_owned(), purpose };
     match call!(operator, explain_missing, request) {
         // A master of an earlier release does not know the call.

@@ -4,7 +4,7 @@ use super::call;
 use crate::{master_option::MasterOption, output};
 use anyhow::Result;
 use clap::Args;
-use kit::moment;
+use proffer_client::datetime;
 use proffer_framework::operator::{Operator, OperatorError, v1};
 use serde_json::json;
 use std::{collections::BTreeSet, process::ExitCode, time::Duration};
@@ -52,7 +52,8 @@ pub(crate) struct Options {
 }
 
 fn time(text: &str) -> Result<u64, String> {
-    moment::parse_past(text).ok_or_else(|| "write yesterday, today, a time such as 2h, or 2030-12-01T02:00".to_owned())
+    datetime::parse_past(text)
+        .ok_or_else(|| "write yesterday, today, a time such as 2h, or 2030-12-01T02:00".to_owned())
 }
 
 /// Prints each entry once, a page at a time.
@@ -101,7 +102,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 impl Printer {
     async fn print_open(&mut self, operator: &mut Operator, request: &v1::ListAuditRequest) -> Result<()> {
         let mut request = v1::ListAuditRequest { since_ms: Some(self.open_since_ms), ..request.clone() };
-        let recent_ms = self.open_since_ms.max(moment::now().saturating_sub(LATENESS_MAX_MS));
+        let recent_ms = self.open_since_ms.max(datetime::now().saturating_sub(LATENESS_MAX_MS));
         loop {
             let mut entries = call!(operator, list_audit, request.clone())?.entries;
             request.after = entries.last().cloned();
@@ -137,13 +138,13 @@ fn cells(entry: &v1::AuditEntry) -> Vec<String> {
     let gist =
         entry.message.split("; ").next().unwrap_or_default().split(": log in").next().unwrap_or_default().to_owned();
     let texts = [&entry.principal, &entry.address, &entry.action, &entry.object, &entry.result, &gist];
-    [moment::show(entry.time_ms)].into_iter().chain(texts.map(plain)).collect()
+    [datetime::show(entry.time_ms)].into_iter().chain(texts.map(plain)).collect()
 }
 
 fn line(entry: &v1::AuditEntry) -> String {
     let v1::AuditEntry { id, time_ms, server, principal, address, action, object, result, message, reporter } = entry;
     let line = json!({
-        "id": id, "time": moment::show(*time_ms), "time_ms": time_ms, "server": server, "principal": principal,
+        "id": id, "time": datetime::show(*time_ms), "time_ms": time_ms, "server": server, "principal": principal,
         "address": address, "action": action, "object": object, "result": result, "message": message, "reporter": reporter,
     });
     line.to_string()

@@ -54,7 +54,7 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
         ),
         Action::Recover { time: 0, .. } => return Err(crate::usage("--for: give a duration, such as 1h")),
         Action::Recover { time, master } => {
-            let until = kit::moment::show(kit::moment::now() + time);
+            let until = proffer_client::datetime::show(proffer_client::datetime::now() + time);
             (
                 master,
                 Step::RecoverMs(time),

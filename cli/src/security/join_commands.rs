@@ -77,7 +77,7 @@ fn own_variable(role: &str) -> String {
 }
 
 fn is_loopback(address: &str) -> bool {
-    address.rsplit_once(':').is_some_and(|(host, _)| kit::credentials::is_loopback(host))
+    address.rsplit_once(':').is_some_and(|(host, _)| proffer_client::credentials::is_loopback(host))
 }
 
 /// The text as one word of a shell. Plain addresses stay without quotes.

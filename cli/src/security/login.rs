@@ -9,11 +9,11 @@ use crate::{
 use access::token::{self, Token};
 use anyhow::{Context, Result};
 use clap::Args;
-use kit::credentials::{
+use nix::sys::termios::{self, LocalFlags, SetArg};
+use proffer_client::credentials::{
     Credential,
     logins::{self, Addresses, Login},
 };
-use nix::sys::termios::{self, LocalFlags, SetArg};
 use proffer_framework::{
     MasterAddress,
     operator::{Operator, v1},

@@ -14,7 +14,7 @@ pub(crate) use attempt::{missing, purpose};
 
 use crate::master_option::MasterOption;
 use access::{Permission, Permissions};
-use kit::credentials::Ways;
+use proffer_client::credentials::Ways;
 use proffer_framework::operator::{Operator, OperatorError, v1};
 use std::time::Duration;
 
@@ -74,7 +74,7 @@ fn validity(text: &str) -> Result<u64, String> {
 fn expiry(expires_ms: Option<u64>) -> String {
     match expires_ms {
         None => "never".to_owned(),
-        Some(time) if time <= kit::moment::now() => "expired".to_owned(),
-        Some(time) => kit::moment::show(time),
+        Some(time) if time <= proffer_client::datetime::now() => "expired".to_owned(),
+        Some(time) => proffer_client::datetime::show(time),
     }
 }

@@ -13,7 +13,7 @@ use crate::{
 use access::Permissions;
 use anyhow::Result;
 use clap::Subcommand;
-use kit::credentials::logins::{Addresses, Login};
+use proffer_client::credentials::logins::{Addresses, Login};
 use proffer_framework::operator::v1;
 use serde_json::{Value, json};
 use std::process::ExitCode;

@@ -32,7 +32,9 @@ pub(crate) struct Options {
 pub(super) async fn run(options: Options) -> Result<()> {
     let mut operator = options.master.operator();
     let id = options.id.trim();
-    let id = id.parse::<Token>().map_or(id.to_owned(), |token| token_id(&kit::secrets::hash(token.secret)).to_owned());
+    let id = id
+        .parse::<Token>()
+        .map_or(id.to_owned(), |token| token_id(&proffer_client::secrets::hash(token.secret)).to_owned());
     if options.keep_machines {
         return close(&mut operator, id).await;
     }

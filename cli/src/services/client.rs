@@ -3,10 +3,10 @@
 use super::refusal::Refusal;
 use crate::security::login::LOGIN;
 use clap::Args;
-use kit::{
+use proffer_client::{
     api_address::ApiAddress,
     discovery::{Instances, Wanted},
-    servers::Servers,
+    framework_api::Servers,
 };
 use proffer_framework::{MasterAddress, operator::Operator};
 use reqwest::{Method, Url};

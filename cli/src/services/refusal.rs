@@ -1,7 +1,7 @@
 //! Why marathon-lite did not do something, as people read it.
 
 use crate::polling::Trouble;
-use kit::servers::Unanswered;
+use proffer_client::framework_api::Unanswered;
 use serde_json::Value;
 use std::fmt;
 

@@ -40,7 +40,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let status = fetch::status(&mut options.master.operator()).await?;
     match options.json {
         true => Output::new(true).value(&json::status(&status))?,
-        false => output::text(&text::status(&status, kit::moment::now()))?,
+        false => output::text(&text::status(&status, proffer_client::datetime::now()))?,
     }
-    Ok(if status.problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(kit::exit::FAILED) })
+    Ok(if status.problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(proffer_client::exit::FAILED) })
 }

@@ -1,6 +1,6 @@
 //! The status for people.
 
-use kit::{moment, printable};
+use proffer_client::{datetime, printable};
 use proffer_framework::operator::v1;
 use proto_types::{
     resources::{Quantities, ResourceName},
@@ -101,7 +101,7 @@ fn security(status: &v1::ClusterStatus) -> String {
 
 fn problem(problem: &v1::Problem, now_ms: u64) -> Vec<String> {
     let mut lines = vec![String::new(), format!("{}: {}", problem.severity, problem.title)];
-    let since = || format!("{} ({})", moment::show(problem.since_ms), age(problem.since_ms, now_ms));
+    let since = || format!("{} ({})", datetime::show(problem.since_ms), age(problem.since_ms, now_ms));
     lines.extend((problem.since_ms > 0).then(|| format!("  since:  {}", since())));
     lines.push(format!("  reason: {}", problem.reason));
     lines.extend((!problem.remedy.is_empty()).then(|| format!("  remedy: {}", problem.remedy)));

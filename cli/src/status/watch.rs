@@ -36,7 +36,7 @@ pub(super) async fn run(master: &MasterOption, is_json: bool) -> Result<ExitCode
             Err(_) => format!("no leader has answered within {} s", PATIENCE.as_secs()),
         };
         if screen.shown.take().is_some() {
-            eprintln!("proffer: the status is outdated: {}; trying again", kit::printable::lines(&why));
+            eprintln!("proffer: the status is outdated: {}; trying again", proffer_client::printable::lines(&why));
         }
     }
 }
@@ -51,7 +51,7 @@ struct Screen {
 
 impl Screen {
     fn show(&mut self, status: &v1::ClusterStatus) -> io::Result<()> {
-        let text = text::status(status, kit::moment::now());
+        let text = text::status(status, proffer_client::datetime::now());
         let essence = if self.is_redrawn { text.clone() } else { text::status(&steady(status), 0) };
         if self.shown.as_ref() == Some(&essence) {
             return Ok(());

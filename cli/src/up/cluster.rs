@@ -10,8 +10,8 @@ use super::{
 };
 use crate::{interrupts::Interrupts, usage};
 use anyhow::{Context, Result, bail};
-use kit::{api_address::ApiAddress, servers::Servers};
 use nix::sys::signal::Signal;
+use proffer_client::{api_address::ApiAddress, framework_api::Servers};
 use proffer_framework::operator::Operator;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -122,7 +122,7 @@ impl Cluster {
             eprintln!("proffer: continuing without {role}: {words}");
             return Ok(());
         }
-        if *code == Some(i32::from(kit::exit::USAGE)) {
+        if *code == Some(i32::from(proffer_client::exit::USAGE)) {
             return Err(usage(format!("{role}: {words}")));
         }
         bail!("{role} ended with {how}: {words}")
@@ -136,7 +136,7 @@ impl Cluster {
                 () = interrupts.next() => return,
             };
             let words = self.last_words(role);
-            if code == Some(i32::from(kit::exit::FINAL)) {
+            if code == Some(i32::from(proffer_client::exit::FINAL)) {
                 let words = words.trim_start_matches("proffer: ");
                 eprintln!("proffer: {role} has ended and will not be restarted: {words}");
                 continue;
@@ -166,7 +166,7 @@ impl Cluster {
         containers::remove(&self.layout.directory).await;
         if self.layout.is_temporary() {
             // A login that stays would only be tried in vain.
-            let _ = kit::credentials::logins::remove(&credential(&self.layout).keyring().trusted().borrow());
+            let _ = proffer_client::credentials::logins::remove(&credential(&self.layout).keyring().trusted().borrow());
         }
     }
 

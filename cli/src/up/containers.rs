@@ -19,7 +19,7 @@ pub(crate) fn engine() -> Engine {
 fn socket(flags: &[&str]) -> Option<PathBuf> {
     let command = crate::arguments::command();
     let arguments = ["proffer", "agent"].iter().chain(flags).map(Into::into).collect();
-    let arguments = kit::configuration::layer(&command, arguments).ok()?;
+    let arguments = proffer_server::configuration::layer(&command, arguments).ok()?;
     let matches = command.ignore_errors(true).try_get_matches_from(arguments).ok()?;
     matches.subcommand_matches("agent")?.get_one::<PathBuf>("docker_socket").cloned()
 }

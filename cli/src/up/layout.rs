@@ -98,7 +98,7 @@ impl Layout {
             Ok(true) => Some(asked_http.map_or_else(|| ports.usual(HTTP_PORT), Ok)?),
             Ok(false) => None,
             Err(error) => {
-                eprintln!("proffer: continuing without HAProxy: {}", kit::exit::chain(&error));
+                eprintln!("proffer: continuing without HAProxy: {}", proffer_client::exit::chain(&error));
                 None
             }
         };

@@ -1,11 +1,11 @@
 //! Starting the processes of a cluster.
 
 use anyhow::{Context, Result};
-use kit::signals::UsualSignals;
 use nix::{
     sys::{prctl, signal::Signal},
     unistd::{Pid, getpid, getppid},
 };
+use proffer_os::signals::UsualSignals;
 use std::{
     fs::File,
     os::unix::process::CommandExt,
@@ -15,7 +15,7 @@ use std::{
 
 /// This same binary, to start a role of the cluster with.
 pub(super) fn this_program() -> Result<PathBuf> {
-    kit::program::own().context("cannot find this program's path")
+    proffer_os::program::own().context("cannot find this program's path")
 }
 
 /// What decides about the roles of the cluster, and must not come from the shell in which it is started.

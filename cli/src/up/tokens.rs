@@ -4,8 +4,8 @@
 
 use super::{layout::Layout, role::Role};
 use crate::security::call;
-use kit::credentials::Credential;
 use nix::unistd::{Uid, User};
+use proffer_client::credentials::Credential;
 use proffer_framework::operator::{Operator, OperatorError, v1};
 use std::sync::Arc;
 

@@ -44,7 +44,10 @@ impl BatchShell {
             };
             let addresses = addresses.get_or_insert_with(|| member.discovery()?.for_jobs("batch", &self.name, own));
             if let Some(addresses) = addresses {
-                Arc::make_mut(task).command.environment.insert(kit::discovery::VARIABLE.to_owned(), addresses.clone());
+                Arc::make_mut(task)
+                    .command
+                    .environment
+                    .insert(proffer_client::discovery::VARIABLE.to_owned(), addresses.clone());
             }
         }
     }

@@ -26,7 +26,7 @@ fn derive(stored: &str, secret: impl FnOnce() -> Option<Vec<u8>>) -> String {
     if !stored.starts_with(SEED) {
         return stored.to_owned();
     }
-    let derived = secret().map(|secret| kit::secrets::derive(&secret, format!("steps of a job: {stored}")));
+    let derived = secret().map(|secret| proffer_client::secrets::derive(&secret, format!("steps of a job: {stored}")));
     derived.map(|key| format!("{SECURED_KEY}{}", hex::encode(key))).unwrap_or_default()
 }
 

@@ -24,9 +24,9 @@ pub use options::Options;
 
 use api::{Api, Console};
 use framework_durable::{Instance, Service};
-use kit::shutdown::CancellationToken;
 use metrics::Metrics;
 use office::BatchOffice;
+use proffer_server::shutdown::CancellationToken;
 use std::{net::SocketAddr, sync::Arc};
 use survey::Survey;
 
@@ -36,7 +36,7 @@ use survey::Survey;
 /// If it cannot join or listen, its store cannot be used, or the framework cannot run.
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
     let Some((instance, listener)) = Instance::start(&options.instance, stop).await? else { return Ok(()) };
-    let socket = kit::local::listen(instance.bound).inspect_err(|error| {
+    let socket = proffer_server::listen::beside(instance.bound).inspect_err(|error| {
         tracing::warn!(%error, "cannot listen on the Unix socket, so local users cannot be identified");
     });
     let (metrics, registry) = Metrics::new(&instance.seat);

@@ -14,8 +14,8 @@ use axum::{
     routing::{get, post},
 };
 use coordination::{Address, Node, restore};
-use kit::gate::{Caller, Need, Route};
 use proffer_proto::storage::v1::FrameworkBackup;
+use proffer_server::gate::{Caller, Need, Route};
 use prost::Message;
 use proto_types::{problem::Problem, release};
 use serde::{Deserialize, Serialize};

@@ -5,10 +5,10 @@
 pub enum Error {
     /// It cannot listen.
     #[error(transparent)]
-    Listen(#[from] kit::listen::Error),
+    Listen(#[from] proffer_server::listen::Error),
     /// Others could not reach it.
     #[error(transparent)]
-    Advertise(#[from] kit::advertise::Error),
+    Advertise(#[from] proffer_server::advertise::Error),
     /// It cannot join the cluster.
     #[error(transparent)]
     Join(#[from] membership::Error),

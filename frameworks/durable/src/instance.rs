@@ -8,9 +8,10 @@ use axum::{
     middleware::{self, Next},
 };
 use coordination::{Address, Embedded, IdFile, ObjectChange, Store, ZooKeeper};
-use kit::{discovery::Description, gate::Table, guard::Guard, listen::Listener, shutdown::CancellationToken};
 use membership::{Member, Setup};
+use proffer_client::discovery::Description;
 use proffer_framework::{Builder, Framework};
+use proffer_server::{gate::Table, guard::Guard, listen::Listener, shutdown::CancellationToken};
 use std::{net::SocketAddr, sync::Arc};
 
 /// Where the framework's id is kept: in the directory, or below the path in ZooKeeper.
@@ -64,14 +65,14 @@ impl<T> Instance<T> {
                 Box::new(store.with_id_file(id_file.clone()))
             }
         };
-        kit::limits::raise_open_files();
+        proffer_os::rlimits::raise_open_files();
         // Whoever was first has set the same.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let joined = stop.run_until_cancelled(Box::pin(Member::start(setup(options), &stop))).await;
         let Some(member) = joined.transpose()? else { return Ok(None) };
-        let (listener, bound) = kit::listen::tcp(options.listen, member.may_be_public()).await?;
+        let (listener, bound) = proffer_server::listen::tcp(options.listen, member.may_be_public()).await?;
         let electors = options.zk.as_ref().map(Address::servers).unwrap_or_default();
-        let address = kit::advertise::address(bound, options.advertise.as_deref(), electors).await?;
+        let address = proffer_server::advertise::address(bound, options.advertise.as_deref(), electors).await?;
         let seat = Arc::new(Seat::new(address, store.leader()));
         let name = options.framework_name.clone();
         let zookeeper_path = options.zk.as_ref().map(Address::path).unwrap_or_default().to_owned();
@@ -151,8 +152,9 @@ impl<T> Instance<T> {
         let router = self.described(router);
         let serving = self.stop.child_token();
         let ends_serving = serving.clone().drop_guard();
-        let serve =
-            |listener| tokio::spawn(kit::serve::serve(listener, guard.clone(), router.clone(), serving.clone()));
+        let serve = |listener| {
+            tokio::spawn(proffer_server::serve::serve(listener, guard.clone(), router.clone(), serving.clone()))
+        };
         let servers: Vec<_> = listeners.into_iter().map(serve).collect();
         let bound = self.bound;
         let held = terms::hold(office, &self, || ready(bound)).await;

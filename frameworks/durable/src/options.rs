@@ -2,7 +2,7 @@
 
 use clap::Args;
 use coordination::Address;
-use kit::guard::GuardOptions;
+use proffer_server::guard::GuardOptions;
 use std::{marker::PhantomData, net::SocketAddr, path::PathBuf, time::Duration};
 
 /// What differs between the [`Options`] of frameworks.

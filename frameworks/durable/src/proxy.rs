@@ -6,7 +6,8 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
-use kit::{credentials::Credential, discovery::Description, gate::Caller, requests::Sender, serve::Peer};
+use proffer_client::{credentials::Credential, discovery::Description, requests::Sender};
+use proffer_server::{gate::Caller, serve::Peer};
 use reqwest::{Client, Url};
 use std::{sync::Arc, time::Duration};
 
@@ -170,7 +171,7 @@ impl Proxy {
         };
         let answered = answered.map_err(|error| {
             let status = if error.is_timeout() { StatusCode::GATEWAY_TIMEOUT } else { StatusCode::BAD_GATEWAY };
-            let message = format!("Error while proxying request to {leader}: {}", kit::exit::chain(&error));
+            let message = format!("Error while proxying request to {leader}: {}", proffer_client::exit::chain(&error));
             Unanswered { status, message, is_unsent: error.is_connect() }
         })?;
         let status = answered.status();

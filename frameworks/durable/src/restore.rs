@@ -69,7 +69,7 @@ impl FrameworkRestore {
         let written = match &self.place {
             _ if identity.is_empty() => Ok(()),
             Place::Directory(directory) => {
-                kit::secrets::write(&directory.join(ID_NAME), &identity).map_err(|error| error.to_string())
+                proffer_client::secrets::write(&directory.join(ID_NAME), &identity).map_err(|error| error.to_string())
             }
             Place::ZooKeeper(address) => {
                 Node::new(address.below(ID_NAME)).write(identity).await.map_err(|error| error.to_string())
@@ -89,5 +89,5 @@ impl FrameworkRestore {
 
 /// The value under [`RESTORED_KEY`].
 pub(crate) fn restored_now() -> Vec<u8> {
-    kit::moment::now().to_string().into_bytes()
+    proffer_client::datetime::now().to_string().into_bytes()
 }

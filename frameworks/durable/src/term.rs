@@ -1,8 +1,8 @@
 //! A term of leadership, as those see it who answer requests.
 
 use crate::{Inbox, proxy::Unanswered, storage::Exporter};
-use kit::shutdown::CancellationToken;
 use proffer_framework::{FrameworkId, Handle};
+use proffer_server::shutdown::CancellationToken;
 use std::{
     sync::{Arc, OnceLock},
     time::{Duration, Instant},

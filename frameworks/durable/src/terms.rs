@@ -7,8 +7,8 @@ use coordination::{
     restore::UNFINISHED_KEY,
 };
 use durable_core::RESTORED_KEY;
-use kit::shutdown::CancellationToken;
 use proffer_framework::Framework;
+use proffer_server::shutdown::CancellationToken;
 use proto_types::Epoch;
 use std::{future::poll_fn, pin::pin, sync::Arc, task::Poll, time::Duration};
 use tokio::sync::oneshot;
@@ -62,7 +62,7 @@ pub(crate) async fn hold<O: Office>(
         let first = candidate.cluster.is_none();
         let (mut objects, tenure) = match begun {
             Err(error) if !first && error.is_passing() => {
-                tracing::error!(why = %kit::exit::chain(&error), "the store is unavailable; tasks keep running");
+                tracing::error!(why = %proffer_client::exit::chain(&error), "the store is unavailable; tasks keep running");
                 stop.run_until_cancelled(tokio::time::sleep(PAUSE)).await;
                 continue;
             }
@@ -75,7 +75,7 @@ pub(crate) async fn hold<O: Office>(
             return Err(Error::RestoreUnfinished);
         }
         if is_restored && let Err(error) = mark_restored(&mut objects).await {
-            tracing::warn!(why = %kit::exit::chain(&error), "the term is over; standing by");
+            tracing::warn!(why = %proffer_client::exit::chain(&error), "the term is over; standing by");
             objects.close().await;
             stop.run_until_cancelled(tokio::time::sleep(PAUSE)).await;
             continue;
@@ -140,20 +140,20 @@ fn judge(ended: Ended, elected: bool) -> Result<After, Error> {
             Ok(After::Pause)
         }
         Ended::Deposed(fate) => {
-            tracing::warn!(why = %kit::exit::chain(&fate), "the term is over; standing by");
+            tracing::warn!(why = %proffer_client::exit::chain(&fate), "the term is over; standing by");
             Ok(After::StandBy)
         }
         Ended::Unstored(error) => {
-            tracing::warn!(why = %kit::exit::chain(&error), "the term is over; standing by");
+            tracing::warn!(why = %proffer_client::exit::chain(&error), "the term is over; standing by");
             Ok(After::Pause)
         }
         // The id is forgotten with it; the next term begins another framework and launches everything again.
         Ended::Framework(error @ proffer_framework::Error::Removed(_)) => {
-            tracing::error!(why = %kit::exit::chain(&error), "the framework was removed; registering a new one");
+            tracing::error!(why = %proffer_client::exit::chain(&error), "the framework was removed; registering a new one");
             Ok(After::Pause)
         }
         Ended::Framework(error @ proffer_framework::Error::Superseded(_)) if elected => {
-            tracing::warn!(why = %kit::exit::chain(&error), "the term is over; standing by");
+            tracing::warn!(why = %proffer_client::exit::chain(&error), "the term is over; standing by");
             Ok(After::Pause)
         }
         Ended::Framework(error) => Err(Error::Framework(error)),

@@ -302,7 +302,7 @@ impl Builder {
             masters.extend(MasterAddress::list(list)?.iter().map(|master| master.as_str().to_owned()));
         }
         if masters.is_empty() {
-            let of_login = MasterAddress::list(&kit::credentials::logins::addresses().master)?;
+            let of_login = MasterAddress::list(&proffer_client::credentials::logins::addresses().master)?;
             masters.extend(of_login.iter().map(|master| master.as_str().to_owned()));
         }
         if masters.is_empty() {

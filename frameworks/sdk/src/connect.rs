@@ -1,8 +1,8 @@
 //! Connections to masters.
 
 use crate::Error;
-pub(crate) use kit::discovery::describe;
-use kit::discovery::{Discovery, Store};
+pub(crate) use proffer_client::discovery::describe;
+use proffer_client::discovery::{Discovery, Store};
 use std::{fmt, str::FromStr};
 use tonic::transport::Channel;
 
@@ -45,7 +45,7 @@ impl FromStr for MasterAddress {
             Ok(0) | Err(_) => return Err(wrong("the port must be a number from 1 to 65535")),
             Ok(_) => {}
         }
-        kit::channel::endpoint(text).map_err(|error| wrong(&kit::exit::chain(&error)))?;
+        proffer_client::channel::endpoint(text).map_err(|error| wrong(&proffer_client::exit::chain(&error)))?;
         Ok(Self(text.to_owned()))
     }
 }
@@ -108,11 +108,11 @@ fn elected(_: &str) -> Result<String, String> {
 /// task that runs this program.
 #[must_use]
 pub fn channel(master: &MasterAddress) -> Channel {
-    let endpoint = kit::channel::endpoint(master.as_str())
+    let endpoint = proffer_client::channel::endpoint(master.as_str())
         .expect("a master's address was checked to make an endpoint")
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(STREAM_WINDOW);
-    kit::channel::lazy_to_master(&endpoint, None)
+    proffer_client::channel::lazy_to_master(&endpoint, None)
 }
 
 /// Finds the leader through these masters, or through their election.

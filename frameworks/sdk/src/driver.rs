@@ -9,7 +9,7 @@ use crate::{
 use framework_core::{
     Config, Effect, Input, Moment, Notice, Outcome, Session, StreamEnd, StreamId, Ticket, Unanswered, UserCall,
 };
-use kit::discovery::{Discovery, Leader, Retry};
+use proffer_client::discovery::{Discovery, Leader, Retry};
 use proffer_proto::v1::scheduler_service_client::SchedulerServiceClient;
 use proto_types::{
     scheduling::{Reply, Subscribe},

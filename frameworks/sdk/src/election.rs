@@ -1,7 +1,7 @@
 //! Following the masters' election, where ZooKeeper keeps it: with the feature `zookeeper`.
 
 use crate::MasterAddress;
-use kit::discovery::Election;
+use proffer_client::discovery::Election;
 
 /// The election that an address names. None: it names a master.
 #[cfg(feature = "zookeeper")]

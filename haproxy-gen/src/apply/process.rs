@@ -2,12 +2,12 @@
 
 use super::{alerts, files::Files, master::Master, program::Program};
 use haproxy_gen_core::apply::Process as Worker;
-use kit::signals::UsualSignals;
 use nix::{
     errno::Errno,
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
+use proffer_os::signals::UsualSignals;
 use std::{
     fs::{File, OpenOptions},
     io::{self, Read, Seek, SeekFrom},
@@ -93,7 +93,7 @@ impl Process {
     /// Writes its process id down, for the next haproxy-gen and for operators.
     fn note(&self, pid: Pid) {
         if let Err(error) = self.files.write(PID_FILE, &format!("{pid}\n")) {
-            tracing::warn!(why = kit::exit::chain(&error), "cannot write HAProxy's process id");
+            tracing::warn!(why = proffer_client::exit::chain(&error), "cannot write HAProxy's process id");
         }
     }
 

@@ -1,6 +1,6 @@
 //! HAProxy as a program: which version it is, and whether it takes a configuration.
 
-use kit::signals::UsualSignals;
+use proffer_os::signals::UsualSignals;
 use std::{
     fmt, io,
     path::{Path, PathBuf},

@@ -218,7 +218,7 @@ fn likeness(app: &App, files: Digest) -> Digest {
 }
 
 fn is_taken(address: BindAddress, port: u16) -> bool {
-    let is_taken = |address| kit::listen::is_taken(SocketAddr::new(address, port));
+    let is_taken = |address| proffer_server::listen::is_taken(SocketAddr::new(address, port));
     match address {
         BindAddress::Any => is_taken(Ipv4Addr::UNSPECIFIED.into()) || is_taken(Ipv6Addr::UNSPECIFIED.into()),
         BindAddress::One(address) => is_taken(address),

@@ -121,7 +121,8 @@ impl Templates {
             return Err(Error::Empty(name.clone()));
         }
         let rendered = render(texts, model, params)?;
-        let unchecked = |error: &(dyn std::error::Error + 'static)| Error::Unchecked(kit::exit::chain(error));
+        let unchecked =
+            |error: &(dyn std::error::Error + 'static)| Error::Unchecked(proffer_client::exit::chain(error));
         let proposed = self.files.propose(&rendered).map_err(|error| unchecked(&error))?;
         let complaints = self.program.complaints(&proposed).await.map_err(|error| unchecked(&error))?;
         complaints.map_or(Ok(rendered), |said| Err(Error::Rejected(alerts(&said))))

@@ -4,8 +4,8 @@ pub(crate) mod balancer;
 
 use axum::response::Response;
 use futures::StreamExt;
-use kit::shutdown::CancellationToken;
 use proffer_framework::operator::v1;
+use proffer_server::shutdown::CancellationToken;
 use proto_types::{
     problem::{Problem, Severity},
     wording::count,

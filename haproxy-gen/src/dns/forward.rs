@@ -297,7 +297,8 @@ fn store(path: &Path, servers: &[SocketAddr]) -> std::io::Result<()> {
 /// Those that are not this server itself: what it asked itself would go round and round.
 fn without(own: SocketAddr, servers: &[SocketAddr]) -> Vec<SocketAddr> {
     let is_own = |server: &SocketAddr| {
-        let is_here = server.ip() == own.ip() || own.ip().is_unspecified() && kit::listen::is_here(server.ip());
+        let is_here =
+            server.ip() == own.ip() || own.ip().is_unspecified() && proffer_client::own_address::is_here(server.ip());
         server.port() == own.port() && is_here
     };
     servers.iter().filter(|server| !is_own(server)).copied().collect()

@@ -37,10 +37,10 @@ use answer::Authority;
 use forward::Forwarder;
 use haproxy_gen_core::dns::Zone;
 use hickory_server::{Server, net::NetError};
-use kit::{guard::Guard, shutdown::CancellationToken};
 use metrics::Metrics;
 use names::Names;
 use proffer_framework::MasterAddress;
+use proffer_server::{guard::Guard, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
 use publisher::Publisher;
 use server::Handler;
@@ -62,7 +62,7 @@ const ANSWERS_WAITING_MAX: usize = 32;
 pub enum Error {
     /// It cannot listen.
     #[error(transparent)]
-    Listen(#[from] kit::listen::Error),
+    Listen(#[from] proffer_server::listen::Error),
     /// Names cannot look like that.
     #[error("--domain, --framework-name: {0}")]
     Names(String),
@@ -99,13 +99,14 @@ pub struct Bound {
 /// # Errors
 /// If it cannot listen or an option is wrong.
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(Bound)) -> Result<(), Error> {
-    kit::limits::raise_open_files();
+    proffer_os::rlimits::raise_open_files();
     let names = options.names().map_err(Error::Names)?;
     let masters = MasterAddress::list(&options.master).map_err(Error::Master)?;
     let Some(member) = options.applicant().join(&stop).await? else { return Ok(()) };
-    let (datagrams, connections, own) = kit::listen::udp_and_tcp(options.listen, member.may_be_public()).await?;
+    let (datagrams, connections, own) =
+        proffer_server::listen::udp_and_tcp(options.listen, member.may_be_public()).await?;
     let http = SocketAddr::new(options.listen.ip(), options.http_port);
-    let (listener, http) = kit::listen::tcp(http, member.may_be_public()).await?;
+    let (listener, http) = proffer_server::listen::tcp(http, member.may_be_public()).await?;
 
     let mut registry = Registry::default();
     let metrics = Metrics::register(&mut registry);
@@ -113,7 +114,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     let source = options.source.locate(member.discovery(), &options.framework_name).for_dns();
     let snapshots = source::follow(&source, BTreeMap::new(), of_source, stop.child_token());
     let mut zone = Zone::new(names.clone());
-    let outward = own.ip().is_unspecified().then(|| kit::listen::outward_address(own.ip())).flatten();
+    let outward = own.ip().is_unspecified().then(|| proffer_client::own_address::outward_address(own.ip())).flatten();
     zone.set_server(&[outward.unwrap_or(own.ip())]);
     let names_now = Names { zone, snapshot: Arc::default(), problems: Vec::new() };
     let announcer = Announcer::start(announcer::reporter(ROLE, http, &options.source, &options.dir), &member, &stop);
@@ -134,7 +135,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     let console = Console { role: ROLE, cluster: Some(Cluster::new(member.clone())), stop: serving.clone() };
     let router = web::router(asked, Arc::new(registry)).merge(page::router(page::Parts { console, board, dns: own }));
     let guard = guard.with_error_pages(web_console::error_pages);
-    let web = tokio::spawn(kit::serve::serve(listener, guard, router, serving.clone()));
+    let web = tokio::spawn(proffer_server::serve::serve(listener, guard, router, serving.clone()));
     let mut server = Server::new(Handler { authority, forwarder: Arc::clone(&forwarder), metrics });
     server.register_socket(datagrams);
     server.register_listener(connections, SILENCE_MAX, ANSWERS_WAITING_MAX);

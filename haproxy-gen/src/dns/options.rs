@@ -4,7 +4,7 @@ use super::Forward;
 use crate::{joining::Applicant, source::SourceOptions};
 use clap::Args;
 use haproxy_gen_core::dns::DnsOptions;
-use kit::guard::GuardOptions;
+use proffer_server::guard::GuardOptions;
 use serde_json::{Value, json};
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 

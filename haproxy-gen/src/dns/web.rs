@@ -10,7 +10,7 @@ use haproxy_gen_core::{
     dns::{Answer, Kind, Name, Record},
     source::App,
 };
-use kit::gate::{Need, Route, Table};
+use proffer_server::gate::{Need, Route, Table};
 use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc};
@@ -52,7 +52,7 @@ pub(super) fn router(asked: Asked, metrics: Arc<Registry>) -> Router {
         .route("/v1/services/{service}", get(service))
         .route("/v1/enumerate", get(enumerate))
         .route("/v1/axfr", get(zone));
-    own.with_state(asked).merge(kit::web::router(metrics))
+    own.with_state(asked).merge(proffer_server::web::router(metrics))
 }
 
 async fn version() -> Json<Value> {

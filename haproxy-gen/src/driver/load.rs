@@ -46,7 +46,7 @@ impl Driver {
                 self.status.note_load(reasons);
             }
             Err(trouble) if trouble.complaints().is_some() || has_read(trouble) => {
-                let why = kit::exit::chain(trouble);
+                let why = proffer_client::exit::chain(trouble);
                 self.rejected = Some(Rejected { wanted: wanted.clone(), until: Instant::now() + RETRY, why });
             }
             Err(_) => {}

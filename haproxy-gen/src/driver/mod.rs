@@ -32,7 +32,7 @@ use haproxy_gen_core::{
     render::{Rendered, Topology, service_of},
     source::{Digest, TaskId},
 };
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use proto_types::time::Monotonic;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::{
@@ -183,8 +183,9 @@ impl Driver {
         self.parts.composer.doubt_addresses(&unreachable);
         let approached = self.approach(&snapshot, &unreachable).await;
         let remembered = self.remember(&snapshot);
-        let trouble = approached.as_ref().err().or(remembered.as_ref().err()).map(|trouble| kit::exit::chain(trouble));
-        let trouble = trouble.or_else(|| self.parts.composer.fault().map(|fault| kit::exit::chain(fault)));
+        let trouble =
+            approached.as_ref().err().or(remembered.as_ref().err()).map(|trouble| proffer_client::exit::chain(trouble));
+        let trouble = trouble.or_else(|| self.parts.composer.fault().map(|fault| proffer_client::exit::chain(fault)));
         match &trouble {
             Some(trouble) if self.status.trouble.as_ref() != Some(trouble) => {
                 tracing::error!("{trouble}; still serving the last good configuration");
@@ -307,7 +308,10 @@ impl Driver {
                     unused = departing.iter().filter(|task| !self.departures.is_used(task, &busy)).cloned().collect();
                 }
                 Err(error) => {
-                    tracing::debug!(why = kit::exit::chain(&error), "cannot find out which servers are in use")
+                    tracing::debug!(
+                        why = proffer_client::exit::chain(&error),
+                        "cannot find out which servers are in use"
+                    )
                 }
             }
         }

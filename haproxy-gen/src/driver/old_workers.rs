@@ -51,7 +51,7 @@ impl OldWorkers {
                 Ok::<(), Error>(())
             };
             if let Err(error) = redirected.await {
-                tracing::debug!(worker.pid, why = kit::exit::chain(&error), "cannot redirect an old worker");
+                tracing::debug!(worker.pid, why = proffer_client::exit::chain(&error), "cannot redirect an old worker");
                 known.failed_at = Some(Instant::now());
             }
         }

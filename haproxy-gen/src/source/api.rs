@@ -4,7 +4,7 @@ use super::{Source, releases::Speaker};
 use access::token::Token;
 use bytes::Bytes;
 use haproxy_gen_core::source::{AppId, EVENT_TYPES, Garbage, Reading, TaskId, read_app, read_apps};
-use kit::{
+use proffer_client::{
     api_address::ApiAddress,
     credentials::Credential,
     discovery::{Instances, NotFound},

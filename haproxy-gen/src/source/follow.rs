@@ -265,7 +265,7 @@ impl Follower {
     }
 
     fn fail(&mut self, question: Question, error: &Error) {
-        let why = kit::exit::chain(error);
+        let why = proffer_client::exit::chain(error);
         self.metrics.failures.inc();
         self.failures += 1;
         self.api.turn();

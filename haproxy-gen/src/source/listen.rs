@@ -56,7 +56,7 @@ pub(super) async fn listen(mut api: Api, heard: mpsc::Sender<Heard>) {
                 }
                 hear(&api, stream, &mut last, &heard).await
             }
-            Ok(Err(error)) => kit::exit::chain(&error),
+            Ok(Err(error)) => proffer_client::exit::chain(&error),
         };
         tracing::debug!(why, "no event stream is open");
         if heard.send(Heard::Closed { why }).await.is_err() {
@@ -76,7 +76,7 @@ async fn hear(api: &Api, mut stream: Response, last: &mut Option<String>, heard:
     loop {
         let piece = match timeout(SILENCE_MAX, api.piece(&mut stream)).await {
             Err(_) => return format!("the event stream was silent for {} s", SILENCE_MAX.as_secs()),
-            Ok(Err(error)) => return kit::exit::chain(&error),
+            Ok(Err(error)) => return proffer_client::exit::chain(&error),
             Ok(Ok(None)) => return "the event stream ended".to_owned(),
             Ok(Ok(Some(piece))) => piece,
         };

@@ -32,11 +32,11 @@ use haproxy_gen_core::{
     problems::Findings,
     source::{Apps, Refused, TaskId},
 };
-use kit::{
+use proffer_client::{
     api_address::ApiAddress,
     discovery::{Discovery, Instances, Wanted},
-    shutdown::CancellationToken,
 };
+use proffer_server::shutdown::CancellationToken;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
 
@@ -80,7 +80,7 @@ impl SourceOptions {
             wanted: Wanted { name: name.to_owned(), ..wanted },
             masters,
             resync: self.resync,
-            user_agent: kit::servers::BALANCER_USER_AGENT,
+            user_agent: proffer_client::framework_api::BALANCER_USER_AGENT,
         }
     }
 }
@@ -88,7 +88,7 @@ impl SourceOptions {
 impl Source {
     /// The same for a DNS server, which marathon-lite must not take for a load balancer.
     pub(crate) fn for_dns(self) -> Self {
-        Self { user_agent: kit::servers::DNS_USER_AGENT, ..self }
+        Self { user_agent: proffer_client::framework_api::DNS_USER_AGENT, ..self }
     }
 
     fn instances(&self) -> Instances {

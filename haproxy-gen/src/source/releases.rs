@@ -8,7 +8,7 @@ use super::{
 use clap::Args;
 use futures::{StreamExt, stream};
 use haproxy_gen_core::source::TaskId;
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use reqwest::StatusCode;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -149,7 +149,7 @@ impl Teller {
                     Instant::now() + AGAIN
                 }
                 Err(error) => {
-                    let why = kit::exit::chain(&error);
+                    let why = proffer_client::exit::chain(&error);
                     tracing::debug!(%task, why, "cannot report a drained task to Marathon");
                     is_answered = false;
                     continue;
@@ -161,7 +161,7 @@ impl Teller {
     }
 
     fn note_refusal(&mut self, error: &Error) {
-        let why = kit::exit::chain(error);
+        let why = proffer_client::exit::chain(error);
         if self.refusal.as_ref() != Some(&why) {
             tracing::warn!(why, "Marathon rejects reports of drained tasks, so each task is stopped at its deadline");
             self.refusal = Some(why);

@@ -6,7 +6,7 @@ use e2e::{
     wait::{PATIENCE, until},
 };
 use haproxy_gen::Options;
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use serde_json::Value;
 use std::{
     net::SocketAddr,

@@ -7,7 +7,7 @@ use hickory_server::proto::{
     op::{Edns, Message, Query, ResponseCode},
     rr::{Name, RData, RecordType},
 };
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use std::net::SocketAddr;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

@@ -3,7 +3,7 @@
 use crate::api::FakeApi;
 use e2e::wait::PATIENCE;
 use haproxy_gen::source::{Snapshot, SourceMetrics, SourceOptions, follow};
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::{sync::watch, time::timeout};

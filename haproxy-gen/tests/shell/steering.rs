@@ -1,14 +1,16 @@
 //! A real HAProxy is steered, also where something is wrong: with an app, a template, a port, or with HAProxy itself.
 
-use crate::api::FakeApi;
-use crate::balancer::{Balancer, SlowServer, options, server};
+use crate::{
+    api::FakeApi,
+    balancer::{Balancer, SlowServer, options, server},
+};
 use e2e::{haproxies::haproxies, ports::own_port, relatives::is_alive, wait::until};
 use futures::{FutureExt, future::join_all};
-use kit::shutdown::CancellationToken;
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
+use proffer_server::shutdown::CancellationToken;
 use serde_json::{Value, json};
 use std::{
     fs,

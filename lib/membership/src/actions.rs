@@ -4,8 +4,8 @@
 //! tokens and certificates.
 
 use access::Kind;
-use kit::gate::{Event, Outcome};
 use proffer_proto::v1;
+use proffer_server::gate::{Event, Outcome};
 use proto_types::subject::{Subject, SubjectKind};
 
 /// The event for what the gate of a role has seen. None: it is no successful change of an object with a history.

@@ -2,8 +2,9 @@
 
 use crate::Member;
 use futures::{StreamExt, stream::FuturesUnordered};
-use kit::{moment, shutdown::CancellationToken};
+use proffer_client::datetime;
 use proffer_proto::v1::{Announcement, status_service_client::StatusServiceClient};
+use proffer_server::shutdown::CancellationToken;
 use std::time::Duration;
 use tokio::{
     sync::watch,
@@ -71,7 +72,7 @@ impl Member {
     /// Adds this server's id, version and clock to an announcement.
     #[must_use]
     pub fn stamp(&self, announcement: Announcement) -> Announcement {
-        let (now_ms, version) = (moment::now(), env!("CARGO_PKG_VERSION").to_owned());
+        let (now_ms, version) = (datetime::now(), env!("CARGO_PKG_VERSION").to_owned());
         let (server_id, started_ms) = (self.0.server_id.get().to_owned(), self.0.started_ms);
         Announcement { now_ms, version, server_id, started_ms, console_url: self.0.console_url.clone(), ..announcement }
     }

@@ -3,8 +3,8 @@
 use crate::{Member, wire};
 use access::Kind;
 use history::{Batch, Entry, Peer};
-use kit::gate::Event;
 use proffer_proto::v1::{ReplicateRequest, ReportRequest};
+use proffer_server::gate::Event;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 

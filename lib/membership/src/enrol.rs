@@ -2,9 +2,9 @@
 
 use crate::{Error, Member, operators::Given, stored::State};
 use access::{Kind, token::Token};
-use kit::{
+use proffer_client::{
     credentials::Credential,
-    moment,
+    datetime,
     tls::{Keyring, certificate},
 };
 use proffer_proto::v1::{EnrolRequest, Enrolment};
@@ -67,7 +67,7 @@ impl Member {
             if !self.0.leader.is_named() {
                 return Err(Error::Refused("no master address was given; add --master".to_owned()));
             }
-            let is_expired = self.0.kind == Kind::Service && self.held().state.expires_ms <= moment::now();
+            let is_expired = self.0.kind == Kind::Service && self.held().state.expires_ms <= datetime::now();
             let is_needed = !self.has_joined() || is_expired;
             let patience = if is_needed { Duration::MAX } else { START_PATIENCE };
             match timeout(patience, self.renew()).await {
@@ -87,7 +87,7 @@ impl Member {
         let (mut retry, mut is_token_refused) = (Retry::default(), false);
         loop {
             if !self.is_certificate_due() && (is_token_refused || self.new_token().is_none()) {
-                let left = Duration::from_millis(self.held().state.renew_ms.saturating_sub(moment::now()));
+                let left = Duration::from_millis(self.held().state.renew_ms.saturating_sub(datetime::now()));
                 let left = if self.has_joined() { left.min(LOOK_INTERVAL) } else { LOOK_INTERVAL };
                 let _ = timeout(left, self.0.renewal.notified()).await;
                 continue;
@@ -121,14 +121,18 @@ impl Member {
             _ if state.principal.is_empty() => false,
             _ => {
                 let is_outdated = state.fingerprints.first() != Some(&state.authority) || state.hosts != self.0.hosts;
-                held.is_refused || held.issued.is_none() || is_outdated || state.renew_ms <= moment::now()
+                held.is_refused || held.issued.is_none() || is_outdated || state.renew_ms <= datetime::now()
             }
         }
     }
 
     /// The token of `--join`, unless it has joined with that already.
     fn new_token(&self) -> Option<&Token> {
-        self.0.options.join.as_ref().filter(|token| kit::secrets::hash(&token.secret) != self.held().state.token_hash)
+        self.0
+            .options
+            .join
+            .as_ref()
+            .filter(|token| proffer_client::secrets::hash(&token.secret) != self.held().state.token_hash)
     }
 
     /// Enrols with a new token or with the certificate. If that is refused, it tries the other.
@@ -210,14 +214,14 @@ impl Member {
             authority: standing.fingerprints.first().cloned().unwrap_or_default(),
             fingerprints: standing.fingerprints,
             is_open: standing.is_open,
-            renew_ms: moment::now().saturating_add(enrolment.renew_ms.saturating_sub(standing.now_ms)),
+            renew_ms: datetime::now().saturating_add(enrolment.renew_ms.saturating_sub(standing.now_ms)),
             expires_ms: details.or(before.given.map(|given| given.details)).map_or(0, |details| details.expires_ms),
             hosts: self.0.hosts.clone(),
-            token_hash: token.map_or(before.state.token_hash, |token| kit::secrets::hash(&token.secret)),
+            token_hash: token.map_or(before.state.token_hash, |token| proffer_client::secrets::hash(&token.secret)),
             framework_key: hex::encode(&enrolment.framework_key),
         };
         files.write_state(&state)?;
-        info!(principal = %state.principal, expires = %moment::show(state.expires_ms), "this server has a certificate");
+        info!(principal = %state.principal, expires = %datetime::show(state.expires_ms), "this server has a certificate");
         crate::follow::check_clock(standing.now_ms);
         self.change(|held| (held.state, held.issued, held.is_refused) = (state, issued, false));
         Ok(())

@@ -2,7 +2,7 @@
 
 use crate::Member;
 use access::Kind;
-use kit::moment;
+use proffer_client::datetime;
 use proffer_proto::v1::{FollowRequest, Standing};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -100,9 +100,9 @@ impl Member {
 
 /// Warns if this machine's clock differs from the master's.
 pub(crate) fn check_clock(master_ms: u64) {
-    let own_ms = moment::now();
+    let own_ms = datetime::now();
     if own_ms.abs_diff(master_ms) > CLOCK_DIFFERENCE_MAX_MS {
-        let (own, master) = (moment::show(own_ms), moment::show(master_ms));
+        let (own, master) = (datetime::show(own_ms), datetime::show(master_ms));
         warn!(
             "this machine's clock says {own}, and the master's says {master}; set the clocks, or certificates will be refused"
         );

@@ -2,7 +2,7 @@
 
 use crate::Setup;
 use access::Kind;
-use kit::guard::{host_of, own_names};
+use proffer_server::guard::{host_of, own_names};
 use std::net::IpAddr;
 
 /// The most addresses of interfaces in a certificate. A machine with containers may have hundreds.
@@ -30,7 +30,8 @@ pub(crate) fn of(setup: &Setup<'_>) -> Vec<String> {
 /// Whether many machines have this name in their certificates, so that it does not tell them apart.
 #[must_use]
 pub fn is_shared_host(host: &str) -> bool {
-    kit::credentials::is_loopback(host) || host.rsplit_once('.').is_some_and(|(_, domain)| DOMAINS.contains(&domain))
+    proffer_client::credentials::is_loopback(host)
+        || host.rsplit_once('.').is_some_and(|(_, domain)| DOMAINS.contains(&domain))
 }
 
 /// What `proffer dns` calls this role, without the domain.

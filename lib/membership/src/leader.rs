@@ -2,7 +2,7 @@
 
 use coordination::{Detector, Masters};
 use futures::FutureExt;
-use kit::{
+use proffer_client::{
     credentials::Credential,
     discovery::{Discovery, Store},
 };

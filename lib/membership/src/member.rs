@@ -11,13 +11,15 @@ use crate::{
 use access::Kind;
 use coordination::Masters;
 use history::{EventLog, History};
-use kit::{
+use proffer_client::{
     credentials::Credential,
     discovery::{Discovery, Store},
+    tls::{CertifiedKey, Keyring},
+};
+use proffer_server::{
     gate::{Gate, Parts, Table, Verifier},
     guard::GuardOptions,
     shutdown::CancellationToken,
-    tls::{CertifiedKey, Keyring},
 };
 use std::{
     fmt,
@@ -160,7 +162,7 @@ impl Member {
             console_url: setup.guard.console_url.as_ref().map(ToString::to_string).unwrap_or_default(),
             files,
             server_id: ServerId::below(setup.directory),
-            started_ms: kit::moment::now(),
+            started_ms: proffer_client::datetime::now(),
             leader: Leader::new(setup.masters.clone(), addresses.clone(), credential_of(&keyring)),
             keyring,
             addresses,

@@ -2,7 +2,7 @@
 
 use crate::{Error, Options};
 use access::Kind;
-use kit::tls::{
+use proffer_client::tls::{
     CertifiedKey,
     certificate::{self, Details},
 };
@@ -44,7 +44,7 @@ impl Given {
             }
             let trusted: Vec<String> = roots.iter().filter_map(certificate::fingerprint).collect();
             chain.extend(roots.into_iter().filter(|root| !chain.contains(root)).collect::<Vec<_>>());
-            kit::tls::check(&chain, &trusted)
+            proffer_client::tls::check(&chain, &trusted)
                 .map_err(|flaw| wrong(format!("checked against --ca, the certificate {flaw}")))?;
             match details.unit.map(certificate::Unit::kind) {
                 Some(named) if named != kind => {

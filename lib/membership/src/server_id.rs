@@ -1,6 +1,6 @@
 //! The id by which masters recognise a server after a restart, also if its address has changed.
 
-use kit::secrets;
+use proffer_client::secrets;
 use std::{
     fs,
     path::{Path, PathBuf},

@@ -1,7 +1,7 @@
 //! The files in `DIR/security`, which only the role's user may read.
 
 use crate::Error;
-use kit::{
+use proffer_client::{
     credentials::Credential,
     tls::{CertifiedKey, Keyring, certificate},
 };
@@ -60,7 +60,8 @@ impl Files {
     }
 
     pub(crate) fn write(&self, name: &str, content: &str) -> Result<(), Error> {
-        kit::secrets::write(&self.0.join(name), content.as_bytes()).map_err(|error| self.error(name, error.to_string()))
+        proffer_client::secrets::write(&self.0.join(name), content.as_bytes())
+            .map_err(|error| self.error(name, error.to_string()))
     }
 
     pub(crate) fn state(&self) -> Result<State, Error> {

@@ -3,11 +3,9 @@
 use crate::{Member, wire};
 use access::Kind;
 use futures::{FutureExt, future::BoxFuture};
-use kit::{
-    gate::{Denial, Proof, Verified, Verifier},
-    moment,
-};
+use proffer_client::datetime;
 use proffer_proto::v1::{IdentifyRequest, identify_request::Credential};
+use proffer_server::gate::{Denial, Proof, Verified, Verifier};
 use std::{
     collections::HashMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -79,7 +77,7 @@ impl Answers {
         let known = self.known();
         let Answer { verified, generation, given } = known.answers.get(key)?.clone();
         let is_task = verified.identity.kind == Kind::Task;
-        let is_expired = verified.expires_ms.is_some_and(|expires| expires <= moment::now());
+        let is_expired = verified.expires_ms.is_some_and(|expires| expires <= datetime::now());
         // The change that was announced since may have been its withdrawal.
         if is_expired || generation != *self.generation.borrow() || is_task && given.elapsed() > TASK_STALENESS_MAX {
             return None;
@@ -102,7 +100,7 @@ impl Answers {
 impl Member {
     async fn identify(&self, proof: &Proof) -> Result<Verified, Denial> {
         let (key, credential) = match proof {
-            Proof::Token(token) => (kit::secrets::hash(token.reveal()), Credential::Token(token.reveal())),
+            Proof::Token(token) => (proffer_client::secrets::hash(token.reveal()), Credential::Token(token.reveal())),
             Proof::Certified(principal) => (principal.clone(), Credential::Certified(principal.clone())),
         };
         let answers = &self.0.answers;

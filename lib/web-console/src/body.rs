@@ -85,7 +85,7 @@ impl Body {
 
     /// One chart per measured resource, over the last hour.
     pub fn charts(series: &v1::UsageSeries) -> Self {
-        match chart::all(series, kit::moment::now()) {
+        match chart::all(series, proffer_client::datetime::now()) {
             charts if charts.is_empty() => Self::nothing("Nothing was measured in the last hour."),
             charts => Self(Shape::Charts { charts }),
         }

@@ -19,16 +19,16 @@ pub fn second(time_ms: u64) -> String {
 /// How long ago a time was, such as `21 minutes`.
 #[must_use]
 pub fn age(time_ms: u64) -> String {
-    wording::span(Duration::from_millis(kit::moment::now().saturating_sub(time_ms)))
+    wording::span(Duration::from_millis(proffer_client::datetime::now().saturating_sub(time_ms)))
 }
 
 /// The short name of the time zone.
 pub(crate) fn zone() -> String {
-    local(kit::moment::now()).strftime("%Z").to_string()
+    local(proffer_client::datetime::now()).strftime("%Z").to_string()
 }
 
 fn with_day(time_ms: u64, form: &str) -> String {
-    let (then, now) = (local(time_ms), local(kit::moment::now()));
+    let (then, now) = (local(time_ms), local(proffer_client::datetime::now()));
     let day = match (then.date() == now.date(), then.year() == now.year()) {
         (true, _) => "",
         (false, true) => "%b %-d, ",

@@ -13,7 +13,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures::future::BoxFuture;
-use kit::guard::Asked;
+use proffer_server::guard::Asked;
 use serde_json::Value;
 use tonic::{Code, Status};
 
@@ -63,11 +63,11 @@ impl From<Status> for Failure {
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        kit::web::Problem { status: self.status, field: None, message: self.message }.into_response()
+        proffer_server::web::Problem { status: self.status, field: None, message: self.message }.into_response()
     }
 }
 
-/// Turns the console's JSON errors into pages for browsers. For `kit::guard::Guard::with_error_pages`.
+/// Turns the console's JSON errors into pages for browsers. For `proffer_server::guard::Guard::with_error_pages`.
 pub fn error_pages(asked: Asked, error: Response) -> BoxFuture<'static, Response> {
     Box::pin(async move {
         let path = asked.uri.path();
@@ -124,7 +124,8 @@ mod tests {
     async fn refusal(address: &str, plain_host: Option<&str>) -> (HeaderValue, String) {
         let (uri, root) = (address.parse().unwrap(), String::new());
         let asked = Asked { uri, plain_host: plain_host.map(str::to_owned), root };
-        let error = (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, "Basic")], kit::gate::NO_CREDENTIAL);
+        let error =
+            (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, "Basic")], proffer_server::gate::NO_CREDENTIAL);
         let (head, body) = error_pages(asked, error.into_response()).await.into_parts();
         let html = String::from_utf8(axum::body::to_bytes(body, usize::MAX).await.unwrap().to_vec()).unwrap();
         (head.headers[header::WWW_AUTHENTICATE].clone(), html.replace("&#x2f;", "/"))

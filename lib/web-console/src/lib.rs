@@ -58,7 +58,7 @@ pub use table::{Filter, List};
 pub use visit::{Fields, Visit, go_to, is_loopback};
 
 use axum::{Router, routing::get};
-use kit::gate::{Need, Route};
+use proffer_server::gate::{Need, Route};
 
 /// The routes of [`router`], and that of [`changes`].
 pub const ROUTES: [Route; 4] = [

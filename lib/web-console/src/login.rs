@@ -39,7 +39,7 @@ pub(crate) fn page_without_tls(host: &str, address: &str, refusal: &str) -> Page
 }
 
 fn with_button(button: Action, refusal: &str, how: &[&str]) -> Page {
-    let refusal = Some(&refusal).filter(|why| **why != kit::gate::NO_CREDENTIAL);
+    let refusal = Some(&refusal).filter(|why| **why != proffer_server::gate::NO_CREDENTIAL);
     Page::new("Log in").action(button.main()).section(Section::new("", Body::sentences(refusal.into_iter().chain(how))))
 }
 

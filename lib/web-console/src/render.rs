@@ -59,7 +59,8 @@ struct Context<'a> {
 
 /// The page as an answer with the status 200.
 pub(crate) fn answer(page: &Page, frame: Shown, life: Life, viewer: Text, root: &str) -> Response {
-    let (now, zone, version) = (clock::second(kit::moment::now()), clock::zone(), env!("CARGO_PKG_VERSION"));
+    let (now, zone, version) =
+        (clock::second(proffer_client::datetime::now()), clock::zone(), env!("CARGO_PKG_VERSION"));
     let headers = [
         (header::CONTENT_TYPE, "text/html; charset=utf-8"),
         (header::CONTENT_SECURITY_POLICY, POLICY),

@@ -14,13 +14,13 @@ pub(crate) struct Text(String);
 
 impl Text {
     pub(crate) fn name(text: impl AsRef<str>) -> Self {
-        Self(kit::printable::line(text.as_ref(), NAME_MAX).into_owned())
+        Self(proffer_client::printable::line(text.as_ref(), NAME_MAX).into_owned())
     }
 
     pub(crate) fn sentence(text: impl AsRef<str>) -> Self {
         let text = text.as_ref();
         let start = &text[..text.floor_char_boundary(4 * (SENTENCE_MAX + 1))];
-        Self(kit::printable::line(&start.replace(['\n', '\t'], " "), SENTENCE_MAX).into_owned())
+        Self(proffer_client::printable::line(&start.replace(['\n', '\t'], " "), SENTENCE_MAX).into_owned())
     }
 
     pub(crate) fn as_str(&self) -> &str {

@@ -7,7 +7,7 @@ use axum::{
     http::{StatusCode, request::Parts},
     response::{IntoResponse, Redirect, Response},
 };
-use kit::gate::Caller;
+use proffer_server::gate::Caller;
 use std::{convert::Infallible, net::IpAddr, str::FromStr};
 use url::form_urlencoded;
 
@@ -47,7 +47,7 @@ pub fn go_to(path: &str) -> Response {
 /// Whether a host, with or without a port, is always the machine that asks for it.
 #[must_use]
 pub fn is_loopback(host: &str) -> bool {
-    let host = kit::guard::host_of(host.trim());
+    let host = proffer_server::guard::host_of(host.trim());
     let is_own = |address: IpAddr| address.to_canonical().is_loopback() || address.is_unspecified();
     host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(is_own)
 }
@@ -68,7 +68,7 @@ impl Visit {
             query: Fields::parse(parts.uri.query().unwrap_or_default().as_bytes()),
             path: parts.uri.path().to_owned(),
             is_refresh: parts.headers.contains_key(REFRESH),
-            root: kit::guard::proxy::root(&parts.uri, &parts.headers),
+            root: proffer_server::guard::proxy::root(&parts.uri, &parts.headers),
             is_local: is_local(parts),
         }
     }

@@ -1,11 +1,11 @@
 //! What the audit log is told about a command.
 
-use kit::gate::Caller;
 use marathon_lite_core::{
     app::PathId,
     instances::app_of,
     scheduler::{Command, Named},
 };
+use proffer_server::gate::Caller;
 use std::collections::BTreeSet;
 
 /// The most ids that one entry names.

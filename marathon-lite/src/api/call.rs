@@ -13,13 +13,13 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
-use kit::gate::Caller;
 use marathon_lite_core::{
     app::{PathId, Timestamp},
     deployment::DeploymentId,
     json,
     scheduler::{Answer, Command, Refused, deploys},
 };
+use proffer_server::gate::Caller;
 use serde::Serialize;
 use serde_json::Value;
 use std::hash::{DefaultHasher, Hasher};

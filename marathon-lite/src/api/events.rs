@@ -18,10 +18,10 @@ use axum::{
 };
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
-use kit::shutdown::CancellationToken;
 use marathon_lite_core::events::{
     Filter, Frame, HEARTBEAT, Lost, TOO_SLOW, event_stream_attached, event_stream_detached, events_lost,
 };
+use proffer_server::shutdown::CancellationToken;
 use std::{
     convert::Infallible,
     sync::{Arc, Weak},

@@ -58,7 +58,7 @@ use framework_durable::{
     proxy::{FORWARDED_FOR, Leader, Proxy, who},
 };
 use futures::StreamExt;
-use kit::{gate::Caller, serve::Peer};
+use proffer_server::{gate::Caller, serve::Peer};
 use prometheus_client::registry::Registry;
 use query::Query;
 use serde_json::Value;
@@ -190,7 +190,7 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
         Leader::At(address) => {
             // The clients of a reverse proxy may not reach the leader's own address.
             let is_redirected = call.segments.get(1).is_some_and(|name| name == "events")
-                && !kit::guard::proxy::is_passed_on(&parts.headers);
+                && !proffer_server::guard::proxy::is_passed_on(&parts.headers);
             return Ok(api.proxy.pass_on(&api.seat, &address, is_redirected, parts, body).await?);
         }
     };

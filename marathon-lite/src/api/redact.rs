@@ -30,7 +30,7 @@ fn variables(variables: &mut Value) {
 
 fn artifact(artifact: &mut Map<String, Value>) {
     if let Some(Value::String(uri)) = artifact.get_mut("uri") {
-        *uri = kit::passwords::hide_in_address(uri);
+        *uri = proffer_client::passwords::hide_in_address(uri);
     }
 }
 

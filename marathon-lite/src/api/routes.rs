@@ -1,7 +1,7 @@
 //! Who may call which route at all. What depends on an app's path is checked behind it.
 
 use super::path;
-use kit::gate::{
+use proffer_server::gate::{
     Need::{Caller, Nothing, Operate, View},
     Route, Table,
 };

@@ -2,7 +2,6 @@
 
 use super::redact;
 use access::{Identity, Permission};
-use kit::gate::Caller;
 use marathon_lite_core::{
     app::{AppDefinition, PathId},
     instances::app_of,
@@ -10,6 +9,7 @@ use marathon_lite_core::{
     scheduler::View,
     scope::Scope,
 };
+use proffer_server::gate::Caller;
 use serde_json::{Map, Value};
 use std::{ops::Deref, sync::Arc};
 

@@ -94,7 +94,7 @@ pub(crate) fn of_any_instance(api: &Api, call: &Call) -> Option<Answered> {
             return Some(only_get(call, || ok(&measured::metrics(api, &encoded(&api.metrics)?))));
         }
         ["metrics"] | ["metrics", "prometheus"] => {
-            return Some(only_get(call, || Ok(kit::metrics::answer(&api.metrics, &call.headers))));
+            return Some(only_get(call, || Ok(proffer_server::metrics::answer(&api.metrics, &call.headers))));
         }
         _ => return None,
     };

@@ -14,7 +14,6 @@ use axum::{
     http::{HeaderMap, Method, Request, StatusCode},
 };
 use framework_durable::{Seat, proxy::Proxy};
-use kit::gate::Caller;
 use marathon_lite_core::{
     app::{AppDefinition, HealthCheck, HealthProtocol, PathId, PortDefinition, ReadinessCheck, Timestamp, VersionInfo},
     deployment::{Action, ActionKind, Deployment, DeploymentId, Ended, Progress, Step, Successor},
@@ -25,6 +24,7 @@ use marathon_lite_core::{
     scheduler::{Answer, Command, Refused, View},
     support::Support,
 };
+use proffer_server::gate::Caller;
 use proto_types::{AgentId, FrameworkId, TaskId, TaskState};
 use serde_json::{Value, json};
 use std::{
@@ -233,7 +233,7 @@ impl World {
             ..Shown::default()
         };
         let (counts, metrics) = Metrics::new(&seat);
-        let proxy = Arc::new(Proxy::new(kit::credentials::Credential::of_keyring(Arc::default(), "")));
+        let proxy = Arc::new(Proxy::new(proffer_client::credentials::Credential::of_keyring(Arc::default(), "")));
         Self {
             api: Api { seat, shown: Arc::new(shown), metrics, counts, proxy, rehearsals: Default::default() },
             term,

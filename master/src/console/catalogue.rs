@@ -4,7 +4,7 @@ use super::scene::Scene;
 use access::Permission;
 use axum::http::{HeaderMap, Method, header};
 use futures::future::join_all;
-use kit::requests::Sender;
+use proffer_client::requests::Sender;
 use proffer_proto::v1;
 use proto_types::subject::{Subject, SubjectKind};
 use serde::{Deserialize, de::DeserializeOwned};
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(3);
 static SENDER: LazyLock<Sender> = LazyLock::new(|| {
     Sender::new(|| {
         // marathon-lite takes any other reader of its apps for a load balancer.
-        let builder = reqwest::Client::builder().user_agent(kit::servers::USER_AGENT);
+        let builder = reqwest::Client::builder().user_agent(proffer_client::framework_api::USER_AGENT);
         builder.no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(PATIENCE)
     })
 });
@@ -112,7 +112,7 @@ async fn get<T: DeserializeOwned>(scene: &Scene, address: &str, path: &str) -> R
     let credential = has_credential.then(|| scene.shared.security.member.credential());
     let url = reqwest::Url::parse(&format!("http://{address}{path}")).map_err(|error| error.to_string())?;
     let request = SENDER.request(credential.as_ref(), &Method::GET, &url).map_err(|error| error.to_string())?;
-    let failed = |error: reqwest::Error| kit::exit::chain(&error.without_url());
+    let failed = |error: reqwest::Error| proffer_client::exit::chain(&error.without_url());
     let response = request.headers(headers).send().await.map_err(failed)?;
     let body = response.error_for_status().map_err(failed)?.bytes().await.map_err(failed)?;
     serde_json::from_slice(&body).map_err(|error| error.to_string())

@@ -23,7 +23,7 @@ use axum::{
     response::Response,
     routing::{get, post},
 };
-use kit::gate::{
+use proffer_server::gate::{
     Need::{Caller, Operate, View},
     Route,
 };

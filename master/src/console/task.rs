@@ -91,7 +91,7 @@ fn facts(scene: &Scene, key: &TaskKey, task: &TaskView) -> Body {
         } else {
             words.collect::<Vec<_>>().join(" ")
         };
-        unless_empty(kit::passwords::hide(&line), Cell::code)
+        unless_empty(proffer_client::passwords::hide(&line), Cell::code)
     });
     let image = info
         .clone()

@@ -104,7 +104,7 @@ impl Frameworks {
         };
         let (name, is_once) = (&new.info.name, matches!(state, "added" | "removed"));
         let subject = Subject::new(SubjectKind::Framework, id).named(name);
-        let summary = format!("Framework {} ({id}) {words}", kit::printable::line(name, 100));
+        let summary = format!("Framework {} ({id}) {words}", proffer_client::printable::line(name, 100));
         Some(v1::HistoryEvent {
             id: if is_once { format!("{OWN_IDS}{state}:{}:{id}", new.registered.0) } else { String::new() },
             owner: new.principal.to_string(),

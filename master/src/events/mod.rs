@@ -13,9 +13,9 @@ pub(crate) use recorder::restored;
 use crate::{handle::Handle, security::Security};
 use access::{Forbidden, Permission};
 use history::{Event, EventFilter, EventLog};
-use kit::{gate::Caller, shutdown::CancellationToken};
 use membership::wire;
 use proffer_proto::v1;
+use proffer_server::{gate::Caller, shutdown::CancellationToken};
 use prost::Message;
 use proto_types::{TaskKey, subject::Subject};
 use std::sync::Arc;
@@ -122,7 +122,7 @@ impl Events {
     /// This master does not lead, or cannot write. The server keeps its events then.
     pub(crate) async fn receive(&self, caller: &Caller, request: v1::ReportEventsRequest) -> Result<String, Status> {
         self.handle.inputs().await?;
-        let (snapshot, now_ms) = (self.handle.model()?.snapshot(), kit::moment::now());
+        let (snapshot, now_ms) = (self.handle.model()?.snapshot(), proffer_client::datetime::now());
         let admit = |event| intake::admit(caller, &snapshot, now_ms, wire::read_event(event));
         let events = request.events.into_iter().filter_map(admit).collect();
         self.log.receive(&request.store, events).await.map_err(|error| failed(&error))
@@ -146,5 +146,5 @@ impl Events {
 
 /// With this code, callers do not look for another leader.
 fn failed(error: &history::Error) -> Status {
-    Status::failed_precondition(kit::exit::chain(error))
+    Status::failed_precondition(proffer_client::exit::chain(error))
 }

@@ -79,7 +79,7 @@ impl Tasks {
 
 /// The same at every leader. The moment tells tasks with the same id apart, and keeps new ids together in the index.
 pub(super) fn id(kind: &str, key: &TaskKey, agent: &AgentId, moment: Wall) -> String {
-    format!("{OWN_IDS}{:011x}{}", moment.0, &kit::secrets::hash(format!("{kind}/{key}/{agent}"))[..24])
+    format!("{OWN_IDS}{:011x}{}", moment.0, &proffer_client::secrets::hash(format!("{kind}/{key}/{agent}"))[..24])
 }
 
 fn described(kind: &str, moment: Wall, key: &TaskKey, task: &TaskView, ran_ms: Option<u64>) -> v1::HistoryEvent {
@@ -93,7 +93,7 @@ fn described(kind: &str, moment: Wall, key: &TaskKey, task: &TaskView, ran_ms: O
     let owner = info.and_then(|info| info.labels.get(OWNER_LABEL));
     v1::HistoryEvent {
         id: id(kind, key, &task.agent, moment),
-        time_ms: status.timestamp.0.min(kit::moment::now()),
+        time_ms: status.timestamp.0.min(proffer_client::datetime::now()),
         is_failure: is_failure(status),
         owner: owner.map(|name| format!("{}:{name}", access::Kind::User)).unwrap_or_default(),
         details: details(task, ran_ms),
@@ -135,7 +135,7 @@ fn summary(key: &TaskKey, task: &TaskView, ran_ms: Option<u64>) -> String {
         _ if status.state == TaskState::Finished => String::new(),
         ("", None) => String::new(),
         ("", Some(code)) => format!(": exit code {code}"),
-        (message, _) => format!(": {}", kit::printable::line(message, MESSAGE_CHARACTERS_MAX)),
+        (message, _) => format!(": {}", proffer_client::printable::line(message, MESSAGE_CHARACTERS_MAX)),
     };
     format!("Task {} {verb} on {place}{after}{why}", key.task)
 }

@@ -16,8 +16,8 @@ use axum::{
     response::{IntoResponse, Redirect, Response},
     routing::get,
 };
-use kit::{gate::Caller, web::Problem};
 use proffer_proto::{json, v1};
+use proffer_server::{gate::Caller, web::Problem};
 use prometheus_client::registry::Registry;
 use serde::Deserialize;
 use serde_json::Value;
@@ -35,14 +35,14 @@ pub(crate) fn router(handle: &Arc<Handle>, metrics: Arc<Registry>) -> Router {
         .route("/api/v1/roles", get(roles))
         .route_layer(from_fn_with_state(Arc::clone(handle), redirect))
         .with_state(Arc::clone(handle));
-    kit::web::router(metrics).merge(api)
+    proffer_server::web::router(metrics).merge(api)
 }
 
 /// A standby sends everybody to the leader. A proxy that names its path gets 503 instead, and can try another master:
 /// its visitors may not reach the leader's own address.
 pub(crate) async fn redirect(State(handle): State<Arc<Handle>>, request: Request, next: Next) -> Response {
     match handle.leader() {
-        Some(leader) if !handle.leads() && request.headers().contains_key(kit::guard::proxy::PREFIX) => {
+        Some(leader) if !handle.leads() && request.headers().contains_key(proffer_server::guard::proxy::PREFIX) => {
             let why = format!("this master does not lead; the proxy must pass the request to {leader}");
             problem(StatusCode::SERVICE_UNAVAILABLE, None, why).into_response()
         }

@@ -14,8 +14,8 @@ use axum::{
     http::{StatusCode, header},
     response::Response,
 };
-use kit::{gate::Caller, web::Problem};
 use proffer_proto::json;
+use proffer_server::{gate::Caller, web::Problem};
 use serde_json::Value;
 use std::{convert::Infallible, sync::Arc};
 

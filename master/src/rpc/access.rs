@@ -7,9 +7,10 @@ use access::{
     directory::{AccountChange, Change, Directory, NewToken, Settings, StoredToken, token_id},
     token::Token,
 };
-use kit::{gate::Caller, moment};
 use membership::wire;
+use proffer_client::datetime;
 use proffer_proto::v1::{self, access_service_server::AccessService, change_authority_request::Step};
+use proffer_server::gate::Caller;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
@@ -77,11 +78,11 @@ fn token_record(id: &str, token: &StoredToken) -> v1::TokenRecord {
 
 /// The id of a token or machine. People also have the token itself at hand.
 pub(super) fn id_of(text: String) -> String {
-    text.parse::<Token>().map_or(text, |token| token_id(&kit::secrets::hash(token.secret)).to_owned())
+    text.parse::<Token>().map_or(text, |token| token_id(&proffer_client::secrets::hash(token.secret)).to_owned())
 }
 
 fn expiry(valid_ms: u64) -> Option<u64> {
-    (valid_ms > 0).then(|| moment::now().saturating_add(valid_ms))
+    (valid_ms > 0).then(|| datetime::now().saturating_add(valid_ms))
 }
 
 fn trusted(keeper: &Keeper) -> Vec<String> {
@@ -161,7 +162,7 @@ impl AccessService for Administrators {
         let (token, new) = new_token(kind, name, trusted(&keeper));
         let expires_ms = expiry(request.valid_ms.unwrap_or(if kind == Kind::User { 0 } else { JOIN_VALID_MS }));
         let (hash, new) = (new.hash.clone(), NewToken { account, expires_ms, uses: request.uses, ..new });
-        keeper.change(&by, |directory| directory.create_token(&caller, new, moment::now())).await?;
+        keeper.change(&by, |directory| directory.create_token(&caller, new, datetime::now())).await?;
         caller.concerns(format_args!("{} for {what}", token_id(&hash)));
         // ZooKeeper's password opens the whole registry.
         let is_administrator = !caller.is_unchecked() && caller.permissions.are_all();
@@ -183,7 +184,7 @@ impl AccessService for Administrators {
         let ((caller, by), id) = (caller(&request)?, id_of(request.into_inner().id));
         caller.concerns(&id);
         let keeper = self.security.keeper().await?;
-        keeper.change(&by, |directory| directory.close_token(&caller, &id, moment::now())).await?;
+        keeper.change(&by, |directory| directory.close_token(&caller, &id, datetime::now())).await?;
         let machines = keeper.directory().machines_of(&id).count();
         Ok(Response::new(v1::CloseTokenResponse { machines: u32::try_from(machines).unwrap_or(u32::MAX) }))
     }
@@ -201,13 +202,13 @@ impl AccessService for Administrators {
         let mut administrator = None;
         let add = |directory: &Directory| {
             let mut changes = directory.add_user(&caller, &name, &account)?;
-            changes.extend(after(directory, &changes).create_token(&caller, new, moment::now())?);
+            changes.extend(after(directory, &changes).create_token(&caller, new, datetime::now())?);
             // The caller would be locked out by their own command.
             if let Some(first) =
                 directory.first_administrator().filter(|_| directory.is_open() && caller.is_unchecked())
             {
                 let (token, new) = new_token(Kind::User, first, trusted(&keeper));
-                changes.extend(directory.create_token(&Identity::unchecked(), new, moment::now())?);
+                changes.extend(directory.create_token(&Identity::unchecked(), new, datetime::now())?);
                 administrator = Some(token.reveal());
             }
             Ok(changes)
@@ -248,8 +249,8 @@ impl AccessService for Administrators {
                 keeper.change(&by, |directory| directory.retire_authorities(&caller, force)).await?;
             }
             Step::RecoverMs(time) => {
-                let until = moment::now().saturating_add(time);
-                caller.concerns(format_args!("recover until {}", moment::show(until)));
+                let until = datetime::now().saturating_add(time);
+                caller.concerns(format_args!("recover until {}", datetime::show(until)));
                 keeper.change(&by, |directory| directory.recover(&caller, until)).await?;
             }
         }
@@ -277,7 +278,7 @@ impl AccessService for Administrators {
             limit: if request.limit == 0 { AUDIT_PAGE_MAX } else { request.limit.min(AUDIT_PAGE_MAX) },
         };
         let entries = self.security.member.history().query(&filter).await;
-        let entries = entries.map_err(|error| Status::internal(kit::exit::chain(&error)))?;
+        let entries = entries.map_err(|error| Status::internal(proffer_client::exit::chain(&error)))?;
         Ok(Response::new(v1::ListAuditResponse { entries: entries.into_iter().map(wire::entry).collect() }))
     }
 }

@@ -8,7 +8,6 @@ use crate::{
     security::{Keeper, Security},
 };
 use futures::{Stream, StreamExt};
-use kit::serve::Peer;
 use master_core::{Input, LinkId};
 use proffer_proto::{
     convert::{
@@ -17,6 +16,7 @@ use proffer_proto::{
     },
     v1::{self, agent_service_server::AgentService},
 };
+use proffer_server::serve::Peer;
 use proto_types::{
     Epoch, Principal,
     link::{FromAgent, RefusedReason, ToAgent},

@@ -5,8 +5,8 @@ use crate::{
     security::{Keeper, Sight},
 };
 use access::{Forbidden, Identity, Kind, Permission, tasks};
-use kit::gate::Caller;
 use proffer_proto::convert::scheduling::LeftOut;
+use proffer_server::gate::Caller;
 use proto_types::{FrameworkId, FrameworkInfo, Principal, TaskKey, scheduling::Accept};
 use std::sync::Arc;
 use tonic::{Request, Status};

@@ -3,12 +3,12 @@
 use crate::{driver::Message, shared::Shared};
 use access::Permissions;
 use coordination::restore;
-use kit::gate::Caller;
 use membership::{Member, wire};
 use proffer_proto::v1::{
     BackupChunk, BackupCluster, ReadBackupRequest,
     backup_service_server::{BackupService, BackupServiceServer},
 };
+use proffer_server::gate::Caller;
 use proto_types::release;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
@@ -49,7 +49,7 @@ impl BackupService for Backups {
             cluster_id: model.cluster.to_string(),
             epoch: model.epoch.0,
             version: release::VERSION.to_owned(),
-            created_ms: kit::moment::now(),
+            created_ms: proffer_client::datetime::now(),
             key: security.member.master_key().map_err(|error| failed(&error))?.unwrap_or_default(),
         };
         let registry = tokio::task::spawn_blocking(move || restore::encode(&snapshot));
@@ -97,5 +97,5 @@ async fn send(chunks: &Chunks, chunk: BackupChunk) -> Result<(), Status> {
 }
 
 fn failed(error: &(dyn std::error::Error + 'static)) -> Status {
-    Status::internal(kit::exit::chain(error))
+    Status::internal(proffer_client::exit::chain(error))
 }

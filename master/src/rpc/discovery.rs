@@ -6,11 +6,11 @@ use futures::{
     StreamExt,
     stream::{self, BoxStream},
 };
-use kit::gate::Caller;
 use proffer_proto::v1::{
     self,
     discovery_service_server::{DiscoveryService, DiscoveryServiceServer},
 };
+use proffer_server::gate::Caller;
 use std::time::Duration;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status, service::Routes};

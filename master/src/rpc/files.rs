@@ -1,15 +1,17 @@
 //! Files of sandboxes and sessions in tasks: a caller's stream and the stream that an agent opens for it, joined.
 
-use super::authorise::{Action, authorise, forbidden};
-use super::shares::{Share, Shares};
+use super::{
+    authorise::{Action, authorise, forbidden},
+    shares::{Share, Shares},
+};
 use crate::{driver::Message, events::Events, handle::Handle};
 use futures::{Stream, StreamExt, stream, stream::BoxStream};
-use kit::gate::Caller;
 use master_core::{LinkId, OperatorCall, OperatorReply};
 use proffer_proto::{
     convert::Invalid,
     v1::{self, agent_data::Data},
 };
+use proffer_server::gate::Caller;
 use proto_types::{
     AgentId, FrameworkId, Principal, TaskId, TaskKey,
     files::{FileAction, FileRequest, OpenData},

@@ -1,11 +1,11 @@
 //! The conversations about the history: with operators, with servers that report events, and with standbys.
 
 use crate::{events::Events, shared::Shared};
-use kit::gate::Caller;
 use proffer_proto::v1::{
     self,
     history_service_server::{HistoryService, HistoryServiceServer},
 };
+use proffer_server::gate::Caller;
 use std::sync::Arc;
 use tonic::{Request, Response, Status, service::Routes};
 

@@ -3,12 +3,10 @@
 use crate::security::{Keeper, Security};
 use access::Kind;
 use futures::{Stream, StreamExt};
-use kit::{
-    gate::{Caller, Denial, Proof, Verifier},
-    moment,
-};
 use membership::wire;
+use proffer_client::datetime;
 use proffer_proto::v1::{self, identify_request::Credential, membership_service_server::MembershipService};
+use proffer_server::gate::{Caller, Denial, Proof, Verifier};
 use std::{
     collections::HashMap,
     pin::Pin,
@@ -83,7 +81,7 @@ impl Drop for Following {
 }
 
 fn failed(error: &history::Error) -> Status {
-    Status::internal(kit::exit::chain(error))
+    Status::internal(proffer_client::exit::chain(error))
 }
 
 #[tonic::async_trait]
@@ -97,7 +95,7 @@ impl MembershipService for Members {
         }
         let keeper = self.security.keeper().await.inspect_err(|_| caller.changes_nothing())?;
         let token = request.token.parse::<access::token::Token>().ok();
-        let hash = token.map(|token| kit::secrets::hash(token.secret));
+        let hash = token.map(|token| proffer_client::secrets::hash(token.secret));
         let with = hash.map(|hash| format!(" with token {}", access::directory::token_id(&hash))).unwrap_or_default();
         caller.concerns(format_args!("{}{with}", request.kind));
         let enrolment = keeper.enrol(&request, &caller).await?;
@@ -142,14 +140,14 @@ impl MembershipService for Members {
             || self.reported.lock().unwrap_or_else(PoisonError::into_inner).admit(
                 caller.principal.as_str(),
                 request.entries.len(),
-                moment::now(),
+                datetime::now(),
             );
         if !is_admitted {
             return Err(Status::failed_precondition(format!(
                 "more than {REPORTED_MAX} entries a minute; send them later"
             )));
         }
-        let latest = moment::now() + FUTURE_MAX_MS;
+        let latest = datetime::now() + FUTURE_MAX_MS;
         let read = |entry: v1::AuditEntry| {
             // A member can say anything about others, but not hide that it was the one who said it.
             let reporter =

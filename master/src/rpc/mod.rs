@@ -27,11 +27,13 @@ pub(crate) use records::{agent_record, framework_record, role_record, task_recor
 pub(crate) use rehearsal::without as rehearse_without;
 
 use crate::shared::Shared;
-use proffer_proto::convert::registration::AGENT_MESSAGE_BYTES_MAX;
-use proffer_proto::v1::{
-    access_service_server::AccessServiceServer, agent_service_server::AgentServiceServer,
-    membership_service_server::MembershipServiceServer, operator_service_server::OperatorServiceServer,
-    scheduler_service_server::SchedulerServiceServer,
+use proffer_proto::{
+    convert::registration::AGENT_MESSAGE_BYTES_MAX,
+    v1::{
+        access_service_server::AccessServiceServer, agent_service_server::AgentServiceServer,
+        membership_service_server::MembershipServiceServer, operator_service_server::OperatorServiceServer,
+        scheduler_service_server::SchedulerServiceServer,
+    },
 };
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -48,7 +50,7 @@ pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
         transfers: Arc::clone(transfers),
     };
     let schedulers = scheduler::Schedulers { handle: Arc::clone(handle), security: Arc::clone(security) };
-    let max = kit::serve::MESSAGE_BYTES_MAX;
+    let max = proffer_server::serve::MESSAGE_BYTES_MAX;
     let schedulers = SchedulerServiceServer::new(schedulers).max_decoding_message_size(max);
     let agents = AgentServiceServer::new(agents).max_decoding_message_size(AGENT_MESSAGE_BYTES_MAX);
     let operators = OperatorServiceServer::new(Operators::of(shared)).max_decoding_message_size(max);

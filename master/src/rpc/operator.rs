@@ -13,7 +13,6 @@ use crate::{
     shared::Shared,
 };
 use access::Permission;
-use kit::gate::Caller;
 use master_core::{OperatorCall, OperatorReply, RoleChange};
 use proffer_proto::{
     convert::{
@@ -21,6 +20,7 @@ use proffer_proto::{
     },
     v1::{self, explain_subject_request::Subject, operator_service_server::OperatorService},
 };
+use proffer_server::gate::Caller;
 use proto_types::{
     AgentId, FrameworkId, KillPolicy, Principal, ReservationId, Role, TaskId, TaskKey, scheduling::Explanation,
 };

@@ -84,7 +84,7 @@ fn without_secrets(task: &TaskInfo) -> v1::TaskInfo {
     if let Some(command) = &mut task.command {
         command.environment.clear();
         for uri in &mut command.uris {
-            uri.value = kit::passwords::hide_in_address(&uri.value);
+            uri.value = proffer_client::passwords::hide_in_address(&uri.value);
             uri.secret.iter_mut().for_each(Vec::clear);
         }
     }

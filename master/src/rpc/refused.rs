@@ -4,8 +4,8 @@
 use super::{access::id_of, to_control};
 use crate::read_model::Snapshot;
 use access::{Forbidden, Permission};
-use kit::gate::Caller;
 use proffer_proto::v1;
+use proffer_server::gate::Caller;
 use prost::Message;
 use proto_types::subject::SubjectKind;
 
@@ -64,7 +64,7 @@ pub(super) fn would_see(
     if caller.may(&Permission::View) {
         return Ok(());
     }
-    let name = kit::printable::line(&request.name, NAME_CHARACTERS_MAX);
+    let name = proffer_client::printable::line(&request.name, NAME_CHARACTERS_MAX);
     caller.intends(&request.purpose);
     caller.concerns(&name);
     let kind = SubjectKind::named(&request.kind);

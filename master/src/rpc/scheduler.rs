@@ -6,7 +6,6 @@ use super::{
 };
 use crate::{driver::Message, handle::Handle, queue::queue, security::Security};
 use futures::{Stream, StreamExt, stream};
-use kit::gate::Caller;
 use master_core::Input;
 use proffer_proto::{
     convert::{
@@ -15,6 +14,7 @@ use proffer_proto::{
     },
     v1::{self, scheduler_service_server::SchedulerService},
 };
+use proffer_server::gate::Caller;
 use proto_types::{
     SessionId,
     scheduling::{Call, Event, Subscribe},

@@ -2,18 +2,18 @@
 
 use super::authorise::caller;
 use crate::shared::Shared;
-use kit::gate::Caller;
 use proffer_proto::v1::{
     self,
     status_service_server::{StatusService, StatusServiceServer},
 };
+use proffer_server::gate::Caller;
 use std::sync::Arc;
 use tonic::{Request, Response, Status, service::Routes};
 
 /// Adds the service.
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
     let service = StatusServiceServer::new(Statuses(shared.clone()));
-    routes.add_service(service.max_decoding_message_size(kit::serve::MESSAGE_BYTES_MAX))
+    routes.add_service(service.max_decoding_message_size(proffer_server::serve::MESSAGE_BYTES_MAX))
 }
 
 #[derive(Debug)]

@@ -7,7 +7,6 @@ use super::{
 use crate::{handle::Handle, read_model::Snapshot, security::Sight, shared::Shared};
 use access::{Forbidden, Permission, Permissions, tasks};
 use futures::{StreamExt, stream, stream::BoxStream};
-use kit::gate::Caller;
 use proffer_proto::{
     convert::Invalid,
     v1::{
@@ -17,6 +16,7 @@ use proffer_proto::{
         terminal_service_server::{TerminalService, TerminalServiceServer},
     },
 };
+use proffer_server::gate::Caller;
 use proto_types::{TaskKey, TaskState};
 use std::{sync::Arc, time::Duration};
 use tonic::{Request, Response, Status, Streaming, service::Routes};
@@ -77,7 +77,7 @@ impl Terminals {
         let what = check(start.action.as_ref())?;
         let place =
             files::locate(&self.handle, principal, [start.framework_id.as_str(), start.task_id.as_str(), ""]).await?;
-        caller.concerns(format!("{}: {}", place.key, kit::printable::line(&what, AUDITED_CHARACTERS_MAX)));
+        caller.concerns(format!("{}: {}", place.key, proffer_client::printable::line(&what, AUDITED_CHARACTERS_MAX)));
         let only_user = authorise(&caller, &self.handle.model()?.snapshot(), &place.key)?;
         let rest = inputs.scan((), |(), input| async { input.ok() });
         let rest = rest.map(|input| v1::MasterData { input: Some(input), only_user: None });

@@ -1,7 +1,6 @@
 //! The calls about usage: agents report it, and operators read it.
 
 use crate::{security::Sight, shared::Shared, usage::Selection};
-use kit::gate::Caller;
 use proffer_proto::{
     convert::status::refused,
     v1::{
@@ -9,6 +8,7 @@ use proffer_proto::{
         usage_service_server::{UsageService, UsageServiceServer},
     },
 };
+use proffer_server::gate::Caller;
 use proto_types::{
     scheduling::Refusal,
     subject::{Subject, SubjectKind},
@@ -32,7 +32,7 @@ struct Service(Shared);
 
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
     let service = UsageServiceServer::new(Service(shared.clone()));
-    routes.add_service(service.max_decoding_message_size(kit::serve::MESSAGE_BYTES_MAX))
+    routes.add_service(service.max_decoding_message_size(proffer_server::serve::MESSAGE_BYTES_MAX))
 }
 
 #[tonic::async_trait]

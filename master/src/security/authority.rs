@@ -1,7 +1,7 @@
 //! The cluster's own certificate authority: creating it, and signing with it.
 
 use access::directory::{Authority, Settings};
-use kit::tls::certificate::{Unit, fingerprint};
+use proffer_client::tls::certificate::{Unit, fingerprint};
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateSigningRequestParams, DistinguishedName, DnType, Error,
     ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, SerialNumber,
@@ -29,7 +29,7 @@ pub(super) fn create(previous: Option<&Authority>, now_ms: u64) -> Result<Author
     let mut parameters = parameters(Vec::new(), now_ms, LIFETIME)?;
     parameters
         .distinguished_name
-        .push(DnType::CommonName, format!("Proffer CA {}", hex::encode(kit::secrets::random::<4>())));
+        .push(DnType::CommonName, format!("Proffer CA {}", hex::encode(proffer_client::secrets::random::<4>())));
     parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign];
     let own = parameters.self_signed(&key)?;
@@ -76,7 +76,7 @@ fn parameters(hosts: Vec<String>, now_ms: u64, lifetime: Duration) -> Result<Cer
     let now = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_millis(now_ms);
     (parameters.not_before, parameters.not_after) = (now - BACKDATING, now + lifetime);
     parameters.distinguished_name = DistinguishedName::new();
-    parameters.serial_number = Some(SerialNumber::from_slice(&kit::secrets::random::<16>()));
+    parameters.serial_number = Some(SerialNumber::from_slice(&proffer_client::secrets::random::<16>()));
     parameters.use_authority_key_identifier_extension = true;
     Ok(parameters)
 }

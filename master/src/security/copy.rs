@@ -12,7 +12,7 @@ pub(super) fn write(directory: &Path, records: &Records) -> io::Result<()> {
     for (key, sealed) in records {
         let _ = writeln!(text, "{key} {}", hex::encode(sealed));
     }
-    kit::secrets::write(&directory.join(NAME), text.as_bytes())
+    proffer_client::secrets::write(&directory.join(NAME), text.as_bytes())
 }
 
 /// None: there is no copy that can be read.

@@ -6,8 +6,8 @@ use access::{
     directory::{AccountChange, Directory, NewToken, Settings},
     token::{SECRET_DIGITS, Token},
 };
-use kit::{moment, secrets};
 use nix::unistd::{Uid, User};
+use proffer_client::{datetime, secrets};
 use proto_types::Principal;
 use std::sync::Arc;
 use tonic::Status;
@@ -53,7 +53,7 @@ impl Keeper {
         self.member.keep_master_key(key.bytes()).map_err(failed)?;
         let settings = Settings {
             is_open: self.policy.is_local && !self.policy.is_strict && !self.policy.is_insecure,
-            authorities: vec![authority::create(None, moment::now()).map_err(failed)?],
+            authorities: vec![authority::create(None, datetime::now()).map_err(failed)?],
             operator_fingerprints: self.member.operator_fingerprints(),
             ..Settings::default()
         };
@@ -62,7 +62,7 @@ impl Keeper {
         let (mut changes, mut directory) = (Directory::found(settings, &name, unix_user), Directory::default());
         changes.iter().for_each(|change| directory.apply(change.clone()));
         let founder = Identity { principal: by.clone(), ..Identity::unchecked() };
-        changes.extend(directory.create_token(&founder, new, moment::now()).map_err(refused)?);
+        changes.extend(directory.create_token(&founder, new, datetime::now()).map_err(refused)?);
         // First, so that a cluster never has an administrator whose token nobody has.
         let path = self.policy.directory.join(ADMINISTRATOR_FILE);
         let written = secrets::write(&path, format!("{}\n", token.reveal()).as_bytes());
@@ -78,7 +78,7 @@ impl Keeper {
     pub(crate) async fn replace_authority(self: &Arc<Self>, caller: &Identity) -> Result<(), Status> {
         let replace = |directory: &Directory| {
             let previous = directory.settings.as_ref().and_then(Settings::signer);
-            let new = authority::create(previous, moment::now());
+            let new = authority::create(previous, datetime::now());
             directory
                 .replace_authority(caller, new.map_err(|error| access::directory::Refusal::Invalid(error.to_string()))?)
         };

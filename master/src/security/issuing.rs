@@ -11,8 +11,9 @@ use access::{
     directory::{Admission, Applicant, Certified},
     token::Token,
 };
-use kit::{gate::Caller, moment, secrets, tls::certificate::Unit};
+use proffer_client::{datetime, secrets, tls::certificate::Unit};
 use proffer_proto::v1::{EnrolRequest, Enrolment};
+use proffer_server::gate::Caller;
 use proto_types::Principal;
 use std::sync::Arc;
 use tonic::Status;
@@ -35,9 +36,9 @@ impl Keeper {
             Applicant { kind, token, certified, hosts: &request.hosts, address: caller.address(), suffix: &suffix() };
         self.key()?;
         // Once without waiting, so that strangers do not hold up those who change something.
-        self.directory().admit(&applicant, moment::now()).map_err(refused)?;
+        self.directory().admit(&applicant, datetime::now()).map_err(refused)?;
         let turn = self.turn().await;
-        let admission = self.directory().admit(&applicant, moment::now()).map_err(refused)?;
+        let admission = self.directory().admit(&applicant, datetime::now()).map_err(refused)?;
         self.issue(turn, admission, request, certified).await.map(|(enrolment, _)| enrolment)
     }
 
@@ -69,7 +70,7 @@ impl Keeper {
         request: &EnrolRequest,
         certified: Option<&Certified>,
     ) -> Result<(Enrolment, Turn), Status> {
-        let (chain, now_ms) = (self.sign(&mut admission, request, certified)?, moment::now());
+        let (chain, now_ms) = (self.sign(&mut admission, request, certified)?, datetime::now());
         let (key, machine) = (self.key()?, &admission.machine);
         let principal = format!("{}:{}", machine.kind, admission.name);
         let runs_frameworks = machine.kind == Kind::Service && machine.account.permissions.include_a_framework();
@@ -89,7 +90,7 @@ impl Keeper {
         request: &EnrolRequest,
         certified: Option<&Certified>,
     ) -> Result<String, Status> {
-        let (directory, now_ms, machine) = (self.directory(), moment::now(), &mut admission.machine);
+        let (directory, now_ms, machine) = (self.directory(), datetime::now(), &mut admission.machine);
         let settings = directory
             .settings
             .as_ref()

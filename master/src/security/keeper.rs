@@ -12,14 +12,14 @@ use access::{
 };
 use arc_swap::{ArcSwap, Guard};
 use imbl::OrdMap;
-use kit::{
-    gate::{Denial, Proof, Verified},
-    moment,
-    shutdown::CancellationToken,
-};
 use master_core::{OperatorCall, effect::AgentStanding};
 use membership::Member;
+use proffer_client::datetime;
 use proffer_proto::v1;
+use proffer_server::{
+    gate::{Denial, Proof, Verified},
+    shutdown::CancellationToken,
+};
 use proto_types::{
     AgentId, Principal,
     registry::{Fact, RegistryChange},
@@ -238,7 +238,7 @@ impl Keeper {
             fingerprints: settings.map(|settings| settings.trusted()).unwrap_or_default(),
             authorities: authorities.rev().map(|authority| authority.certificate.as_str()).collect(),
             is_open: directory.is_open(),
-            now_ms: moment::now(),
+            now_ms: datetime::now(),
         }
     }
 
@@ -266,8 +266,8 @@ impl Keeper {
         let (mut identity, expires_ms) = match proof {
             Proof::Token(token) if token.kind == Kind::Task => (self.identify_task(token)?, None),
             Proof::Token(token) => {
-                let hash = kit::secrets::hash(&token.secret);
-                directory.identify_user(token, &hash, moment::now()).map_err(|refusal| {
+                let hash = proffer_client::secrets::hash(&token.secret);
+                directory.identify_user(token, &hash, datetime::now()).map_err(|refusal| {
                     match directory.holder(&hash) {
                         Some(user) => {
                             Denial::Lapsed { holder: format!("{}:{user}", Kind::User), why: refusal.to_string() }

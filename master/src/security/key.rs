@@ -5,7 +5,7 @@ use access::{
     directory::Change,
     token::{SECRET_DIGITS, Token},
 };
-use kit::secrets;
+use proffer_client::secrets;
 use proto_types::TaskKey;
 use ring::{
     aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},

@@ -5,8 +5,8 @@ use access::{
     directory::{Change, Directory, Settings},
     token::Token,
 };
-use kit::credentials::logins::{Addresses, Login};
 use master_core::effect::AgentStanding;
+use proffer_client::credentials::logins::{Addresses, Login};
 use proto_types::Principal;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tonic::{Code, Status};
@@ -149,7 +149,7 @@ impl Keeper {
             gone.remove(&agent.principal);
         }
         let revoked = gone.into_iter().filter_map(|principal| directory.revoke_gone(principal.as_str()));
-        revoked.chain(directory.forget_machines(kit::moment::now())).collect()
+        revoked.chain(directory.forget_machines(proffer_client::datetime::now())).collect()
     }
 
     fn principal(&self) -> Principal {

@@ -5,8 +5,8 @@ use access::{
     Kind,
     directory::{Directory, StoredToken},
 };
-use kit::moment;
 use master_core::{effect::AgentStanding, problems::names};
+use proffer_client::datetime;
 use proffer_proto::v1::Warning;
 use proto_types::{
     problem::{Problem, ProblemKind, Severity},
@@ -138,7 +138,7 @@ impl Finding {
 }
 
 fn dated(name: &str, expires_ms: u64) -> String {
-    format!("{name} ({})", moment::show(expires_ms))
+    format!("{name} ({})", datetime::show(expires_ms))
 }
 
 impl Keeper {
@@ -154,7 +154,7 @@ impl Keeper {
 
     fn findings(&self) -> impl Iterator<Item = Finding> {
         let history = AUDIT_BEHIND.about(self.member.history().trouble().into_iter());
-        let all = self.of_openness().into_iter().chain(of_expiry(&self.directory(), moment::now()));
+        let all = self.of_openness().into_iter().chain(of_expiry(&self.directory(), datetime::now()));
         all.chain([self.of_operator_certificates(), history]).flatten()
     }
 
@@ -182,7 +182,7 @@ impl Keeper {
         let own =
             self.member.operator_certificate().map(|certificate| (self.member.principal(), certificate.expires_ms));
         let soon =
-            own.into_iter().chain(others).filter(|(_, expires)| *expires < moment::now() + CERTIFICATE_NOTICE_MS);
+            own.into_iter().chain(others).filter(|(_, expires)| *expires < datetime::now() + CERTIFICATE_NOTICE_MS);
         OPERATOR_CERTIFICATE.about(soon.map(|(name, expires)| dated(&name, expires)))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Board, announcement::MASTER};
 use crate::read_model::Snapshot;
-use kit::moment;
+use proffer_client::datetime;
 use proffer_proto::v1;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::watch;
@@ -31,7 +31,7 @@ impl Board {
     pub(super) fn publish_addresses(&self, status: &v1::ClusterStatus, snapshot: &Snapshot) {
         let frameworks = snapshot.frameworks.iter().filter(|(_, framework)| !framework.removed);
         let names = frameworks.map(|(id, framework)| (id.as_str(), framework.info.name.as_str()));
-        let addresses = list(status, &names.collect::<Vec<_>>(), moment::now());
+        let addresses = list(status, &names.collect::<Vec<_>>(), datetime::now());
         self.addresses.send_if_modified(|shown| {
             let is_news = **shown != addresses;
             *shown = Arc::new(addresses);

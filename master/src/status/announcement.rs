@@ -1,9 +1,10 @@
 //! Checks what a server says about itself, and limits its size.
 
 use access::Kind;
-use kit::{gate::Caller, printable};
 use master_core::problems::{SUBJECTS_MAX, ServerKey, ServerReport};
+use proffer_client::printable;
 use proffer_proto::v1;
+use proffer_server::gate::Caller;
 use proto_types::{FrameworkId, problem::Severity, server::ServerState, time::Wall};
 use tonic::Status;
 

@@ -19,9 +19,9 @@ use crate::{
     usage::Usages,
 };
 use arc_swap::ArcSwapOption;
-use kit::{gate::Caller, shutdown::CancellationToken};
 use master_core::problems::ZooKeeperServer;
 use proffer_proto::v1;
+use proffer_server::{gate::Caller, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
 use proto_types::Epoch;
 use std::{

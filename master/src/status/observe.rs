@@ -2,9 +2,10 @@
 
 use super::{Board, announcement::MASTER, term::election};
 use crate::{read_model::ReadModel, security::Keeper};
-use kit::{gate::Caller, moment, shutdown::CancellationToken};
 use master_core::problems::{Clock, ELECTION_WINDOW, Election, ZooKeeperServer};
+use proffer_client::datetime;
 use proffer_proto::v1;
+use proffer_server::{gate::Caller, shutdown::CancellationToken};
 use proto_types::{Epoch, subject::Subject, time::Wall};
 use std::{sync::Arc, time::Duration};
 use tokio::{
@@ -96,7 +97,7 @@ impl Board {
             let host = snapshot.agents.get(&id)?.info.hostname.clone();
             Some(Clock { subject: Subject::agent(&id, &host), host, ahead_ms, since })
         });
-        let (clocks, security) = (clocks.collect(), keeper.problems(Wall(moment::now())));
+        let (clocks, security) = (clocks.collect(), keeper.problems(Wall(datetime::now())));
         let history_trouble = self.events.trouble();
         let setups = self.usages.setups(&snapshot);
         self.with_term(model, |term| {

@@ -52,7 +52,7 @@ impl Term {
     pub(super) fn new(model: &ReadModel) -> Self {
         let stored = model.first_servers.get().cloned().unwrap_or_default();
         let announcements = stored.iter().map(|(key, state)| (key.clone(), announcement::stored(key, state))).collect();
-        let now = Now { monotonic: Monotonic::default(), wall: Wall(kit::moment::now()) };
+        let now = Now { monotonic: Monotonic::default(), wall: Wall(proffer_client::datetime::now()) };
         Self {
             epoch: model.epoch,
             observations: Observations { elections: vec![election(model)], ..Observations::default() },
@@ -67,7 +67,7 @@ impl Term {
     fn now(&mut self) -> Now {
         let ((time, read), instant) = (self.clock, Instant::now());
         self.clock = (time + instant.duration_since(read).min(STEP_MAX), instant);
-        Now { monotonic: self.clock.0, wall: Wall(kit::moment::now()) }
+        Now { monotonic: self.clock.0, wall: Wall(proffer_client::datetime::now()) }
     }
 
     /// Notes an announcement, and says whether it differs from the server's previous one.

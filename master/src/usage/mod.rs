@@ -14,9 +14,9 @@ mod track;
 pub(crate) use listing::Selection;
 
 use crate::{handle::Handle, read_model::Snapshot, security::Security};
-use kit::{gate::Caller, shutdown::CancellationToken};
 use master_core::problems::Setup;
 use proffer_proto::v1;
+use proffer_server::{gate::Caller, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
 use proto_types::{
     AgentId, Now,
@@ -147,7 +147,7 @@ impl Usages {
     }
 
     fn now(&self) -> Now {
-        Now { monotonic: Monotonic(self.started.elapsed()), wall: Wall(kit::moment::now()) }
+        Now { monotonic: Monotonic(self.started.elapsed()), wall: Wall(proffer_client::datetime::now()) }
     }
 
     fn reports(&self) -> MutexGuard<'_, Reports> {

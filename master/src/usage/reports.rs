@@ -2,11 +2,11 @@
 
 use super::track::{Latest, Track, forget_old};
 use crate::read_model::Snapshot;
-use kit::printable;
 use master_core::{
     effect::{AgentStanding, AgentView},
     problems::Setup,
 };
+use proffer_client::printable;
 use proffer_proto::v1;
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, Now, TaskKey,

@@ -86,7 +86,7 @@ async fn a_scheduler_that_does_not_read_is_cut_off_and_told() {
     let master = Running::start(directory.path()).await;
     let mut agent = Agent::register(&master.channel, "", "one", 2).await;
     // A connection of its own: that one does not read must not stop the others.
-    let channel = kit::channel::tcp(&master.address).await.unwrap();
+    let channel = proffer_client::channel::tcp(&master.address).await.unwrap();
     let mut slow = Scheduler::subscribe(&channel, framework("", "slow")).await.unwrap();
     let message =
         v1::AgentExecutorMessage { framework_id: slow.id.clone(), executor_id: "e".to_owned(), data: vec![7; 1 << 18] };

@@ -1,11 +1,11 @@
 //! What a master writes down, and what becomes of it when it cannot.
 
 use crate::world::{Agent, Gate, Gated, Running, Scheduler, framework};
-use kit::shutdown::CancellationToken;
 use proffer_proto::{
     convert::status::{self, Problem},
     v1::{self, master_message::Message as ToAgent},
 };
+use proffer_server::shutdown::CancellationToken;
 use std::sync::{Arc, atomic::Ordering};
 
 async fn frameworks(master: &Running) -> Vec<v1::FrameworkRecord> {
@@ -206,6 +206,10 @@ async fn a_directory_serves_one_master() {
     let options = crate::world::options(directory.path(), &[]).unwrap();
     let error = master::run(options, CancellationToken::new(), |_| {}).await.unwrap_err();
     assert!(error.is_usage());
-    assert!(kit::exit::chain(&error).contains("another process is using"), "{}", kit::exit::chain(&error));
+    assert!(
+        proffer_client::exit::chain(&error).contains("another process is using"),
+        "{}",
+        proffer_client::exit::chain(&error)
+    );
     master.stop().await;
 }

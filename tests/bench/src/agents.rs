@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use futures::StreamExt;
-use kit::credentials::Credential;
+use proffer_client::credentials::Credential;
 use proffer_proto::v1::{
     AgentInfo, AgentMessage, AgentTask, AgentUpdate, AgentUpdates, MasterMessage, Pong, Range, Ranges, Register,
     Resource, TaskState, TaskStatus, agent_message, agent_service_client::AgentServiceClient, master_message, resource,
@@ -93,7 +93,7 @@ impl Agent {
     /// If there is no master, or it does not admit the agent.
     pub(crate) async fn link(&mut self, master: &str) -> Result<Link> {
         let channel = match &self.credential {
-            Some(credential) => kit::channel::to_master(master, credential).await?,
+            Some(credential) => proffer_client::channel::to_master(master, credential).await?,
             None => connect(master).await?,
         };
         self.register(channel).await

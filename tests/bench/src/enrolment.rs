@@ -3,7 +3,7 @@
 use anyhow::{Context, Result};
 use e2e::pass::{Pass, Role};
 use futures::{StreamExt, TryStreamExt, stream};
-use kit::{
+use proffer_client::{
     credentials::Credential,
     tls::{Keyring, certificate},
 };
@@ -25,7 +25,7 @@ pub(crate) type Papers = (Vec<String>, String);
 pub(crate) async fn enrol(pass: &Pass, agents: usize) -> Result<Vec<Papers>> {
     let (Some(tokens), Some(token)) = (pass.tokens(), pass.joining(Role::Agent)) else { return Ok(Vec::new()) };
     let stranger = Credential::of_keyring(Arc::new(Keyring::trusting(token.fingerprints.clone())), "to join");
-    let client = MembershipServiceClient::new(kit::channel::to_master(&tokens.master, &stranger).await?);
+    let client = MembershipServiceClient::new(proffer_client::channel::to_master(&tokens.master, &stranger).await?);
     let requests = (0..agents).map(|index| enrol_one(client.clone(), token.reveal(), index));
     stream::iter(requests).buffered(AT_ONCE).try_collect().await
 }

@@ -5,8 +5,8 @@
 use crate::wait::until;
 use access::token::{self, Token};
 use anyhow::{Context, Result};
-use kit::{credentials::Credential, requests::Sender, tls::Expected};
 use nix::unistd::{Uid, User};
+use proffer_client::{credentials::Credential, requests::Sender, tls::Expected};
 use proffer_proto::v1::{
     AccountChange, CreateTokenRequest, UserRequest, WhoAmIRequest, access_service_client::AccessServiceClient,
 };
@@ -77,7 +77,7 @@ impl Pass {
         let file = directory.join("security/administrator.token");
         let (administrator, mut client, standing) = until("the master has secured its cluster", || async {
             let token: Token = std::fs::read_to_string(&file).ok()?.parse().ok()?;
-            let channel = kit::channel::to_master(master, &credential_of(&token)).await.ok()?;
+            let channel = proffer_client::channel::to_master(master, &credential_of(&token)).await.ok()?;
             let mut client = AccessServiceClient::new(channel);
             let standing = client.who_am_i(WhoAmIRequest {}).await.ok()?.into_inner().standing?;
             Some((token, client, standing))
@@ -154,7 +154,7 @@ impl Pass {
         // Without pings: tests have masters stand still, and cut their links.
         let endpoint = Channel::from_shared(format!("http://{master}")).context("address of the master")?;
         match self {
-            Self::Secured(_) => Ok(kit::channel::lazy_to_master(&endpoint, Some(self.credential()))),
+            Self::Secured(_) => Ok(proffer_client::channel::lazy_to_master(&endpoint, Some(self.credential()))),
             Self::Open | Self::Insecure => endpoint.connect().await.context("connect to the master"),
         }
     }

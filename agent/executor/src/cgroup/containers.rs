@@ -29,7 +29,7 @@ impl Hierarchy {
 /// A running container's directory in the tree with the memory controller, if its cgroup has this parent.
 #[must_use]
 pub fn container_cgroup(parent: &str, id: &str) -> Option<PathBuf> {
-    let parent = kit::memory::tree().join(parent.trim_start_matches('/'));
+    let parent = proffer_os::memory::tree().join(parent.trim_start_matches('/'));
     let names = [id.to_owned(), format!("docker-{id}.scope"), format!("libpod-{id}"), format!("libpod-{id}.scope")];
     names.into_iter().map(|name| parent.join(name)).find(|cgroup| cgroup.is_dir())
 }

@@ -10,8 +10,8 @@ pub use containers::container_cgroup;
 pub use limits::{Limits, cpu_weight};
 
 use crate::trees::Tree;
-use kit::memory::OomKills;
 use nix::errno::Errno;
+use proffer_os::memory::OomKills;
 use std::{
     fmt, fs, io,
     path::{Path, PathBuf},
@@ -185,9 +185,9 @@ impl Hierarchy {
     pub fn memory_bytes(&self, name: &Path) -> Option<(u64, u64)> {
         let bytes = fs::read_to_string(self.memory_usage(name)).ok()?.trim().parse().ok()?;
         let text = fs::read_to_string(self.memory_stat(name)).ok()?;
-        let stat = |name: &str| kit::memory::field(&text, name);
+        let stat = |name: &str| proffer_os::memory::field(&text, name);
         let mapped = stat("total_mapped_file").or_else(|| stat("file_mapped")).unwrap_or(0);
-        Some((kit::memory::without_cache(bytes, stat), mapped))
+        Some((proffer_os::memory::without_cache(bytes, stat), mapped))
     }
 
     /// The processes of a cgroup that were killed for lack of memory.

@@ -5,7 +5,7 @@ use bollard::{
     Docker,
     models::{ContainerCreateBody, SystemInfo, SystemInfoCgroupDriverEnum as Driver},
 };
-use kit::memory::OomKills;
+use proffer_os::memory::OomKills;
 use tokio::time::timeout;
 
 impl Engine {
@@ -34,7 +34,7 @@ impl Engine {
     /// Only version 2 of cgroups counts them there.
     pub(crate) fn oom_kills(&self) -> OomKills {
         let parent = self.shared.settings.cgroup_parent.as_deref().map(|path| path.trim_start_matches('/'));
-        parent.map(|parent| OomKills::read(&kit::memory::tree().join(parent))).unwrap_or_default()
+        parent.map(|parent| OomKills::read(&proffer_os::memory::tree().join(parent))).unwrap_or_default()
     }
 }
 

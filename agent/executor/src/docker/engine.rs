@@ -18,7 +18,7 @@ use bollard::{
     models::{ContainerCreateBody, ContainerCreateResponse, ImageConfig},
     query_parameters::{CreateContainerOptionsBuilder, KillContainerOptionsBuilder, RemoveContainerOptionsBuilder},
 };
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use proto_types::{GpuDevice, TaskInfo, container};
 use std::{
     collections::HashMap,

@@ -3,7 +3,7 @@
 use super::{Engine, Error};
 use bollard::{models::ContainerStatsResponse, query_parameters::StatsOptionsBuilder};
 use futures::StreamExt;
-use kit::memory::without_cache;
+use proffer_os::memory::without_cache;
 use proto_types::metering::Usage;
 use std::{convert::Infallible, time::Duration};
 use tokio::time::sleep;

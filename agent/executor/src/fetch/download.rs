@@ -2,7 +2,7 @@
 
 use super::{Fault, Owner};
 use futures::StreamExt;
-use kit::signals::UsualSignals;
+use proffer_os::signals::UsualSignals;
 use std::{
     fs, io,
     os::unix::fs::PermissionsExt,
@@ -95,7 +95,9 @@ impl Source {
 
 fn client(stall_timeout: Duration) -> reqwest::Result<reqwest::Client> {
     crate::tls();
-    kit::servers::client(|| reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).read_timeout(stall_timeout))
+    proffer_client::framework_api::client(|| {
+        reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).read_timeout(stall_timeout)
+    })
 }
 
 async fn over_http(client: &reqwest::Client, stall: Duration, uri: &str, target: &Path) -> Result<(), Fault> {

@@ -38,7 +38,7 @@ pub struct Owner {
 
 /// Something could not be fetched. Its text is one line with the cause in it: it becomes the message of a task.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot fetch {:?}: {fault}", kit::passwords::hide_in_address(.uri))]
+#[error("cannot fetch {:?}: {fault}", proffer_client::passwords::hide_in_address(.uri))]
 pub struct Error {
     /// What.
     pub uri: String,
@@ -169,7 +169,7 @@ impl One {
         let keep = move || Ok(cache::keep(&cache, &kept, &from, cache::BYTES_MAX));
         // A copy that cannot be kept is no reason to fail the task.
         if let Err(error) = blocking(keep).await? {
-            let uri = kit::passwords::hide_in_address(&self.uri.value);
+            let uri = proffer_client::passwords::hide_in_address(&self.uri.value);
             tracing::warn!(%error, uri, "cannot cache a fetched file");
         }
         Ok(())
@@ -185,7 +185,7 @@ impl One {
             Ok(()) => Ok(true),
             Err(Fault::Checksum { .. }) => {
                 tracing::warn!(
-                    uri = kit::passwords::hide_in_address(&self.uri.value),
+                    uri = proffer_client::passwords::hide_in_address(&self.uri.value),
                     "a cached file is damaged; fetching it again"
                 );
                 Ok(false)

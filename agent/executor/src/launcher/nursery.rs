@@ -11,7 +11,6 @@ use super::{
     spawn::{self, Parent},
 };
 use crate::descriptors;
-use kit::relay::Relay;
 use nix::{
     libc,
     sched::{sched_getaffinity, sched_setaffinity},
@@ -22,6 +21,7 @@ use nix::{
     },
     unistd::{ForkResult, Pid, fork},
 };
+use proffer_os::relay::Relay;
 use proffer_proto::storage::v1::{
     LauncherRecord, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSpec, ProcessStarted,
     launcher_record::Record,

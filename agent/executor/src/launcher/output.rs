@@ -1,7 +1,7 @@
 //! The output of a task: pipes, which its nursery or guardian copies to the files in its sandbox.
 
 use crate::{beneath::open_regular, fetch::Owner, users};
-use kit::relay::Relay;
+use proffer_os::relay::Relay;
 use proffer_proto::storage::v1::ProcessSpec;
 use std::{
     fs::{self, File, OpenOptions},

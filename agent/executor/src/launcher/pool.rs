@@ -8,8 +8,8 @@ use super::{
     optional::{self, remove_everywhere},
 };
 use crate::cgroup::{self, Hierarchy};
-use kit::memory::OomKills;
 use nix::unistd::Pid;
+use proffer_os::memory::OomKills;
 use proffer_proto::storage::v1::{DeviceNumber, ProcessSpec};
 use std::{
     collections::BTreeSet,

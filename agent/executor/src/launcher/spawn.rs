@@ -6,7 +6,6 @@ use crate::{
     kernel::{Stat, boot_ticks},
     sandbox::{self, Access},
 };
-use kit::relay::Relay;
 use nix::{
     errno::Errno,
     libc,
@@ -14,6 +13,7 @@ use nix::{
     sys::signal::SigSet,
     unistd::Pid,
 };
+use proffer_os::relay::Relay;
 use proffer_proto::storage::v1::{ProcessSpec, ProcessStarted};
 use std::{
     ffi::{CString, NulError},
@@ -70,7 +70,7 @@ const STACK_BYTES: usize = 64 * 1024;
 
 /// Gives every signal but SIGPIPE its default effect, once for all processes that this one starts. It takes 64 system calls.
 pub(super) fn prepare_signals() {
-    let _ = kit::signals::reset();
+    let _ = proffer_os::signals::reset();
     // SAFETY: no handler is installed.
     #[expect(unsafe_code, reason = "ignoring a signal has no safe form")]
     unsafe {

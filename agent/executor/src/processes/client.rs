@@ -7,7 +7,7 @@ use crate::{
     launcher::{Frames, SOCKET, read_records},
 };
 use executor_core::{Exit, Input};
-use kit::signals::UsualSignals;
+use proffer_os::signals::UsualSignals;
 use proffer_proto::storage::v1::{
     LauncherEnd, LauncherRecord, LauncherRequest, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSignal,
     ProcessSpec, ProcessStarted, launcher_record::Record, launcher_request::Request,

@@ -49,7 +49,7 @@ pub fn run() -> ExitCode {
     let first = control().and_then(|mut control| Ok((receive::<Plan>(&mut control, &mut frames)?, control)));
     let Ok((plan, mut control)) = first else {
         eprintln!("proffer: only agents use this command; see `proffer exec --help`");
-        return ExitCode::from(kit::exit::USAGE);
+        return ExitCode::from(proffer_client::exit::USAGE);
     };
     let _ = prctl::set_name(c"proffer");
     // Signals for the agent must not end this process before it has tidied up.
@@ -88,7 +88,7 @@ fn sweep(plan: &Plan) {
 fn supervise(plan: &Plan, mut control: UnixStream) -> u8 {
     let fail = |control: &mut UnixStream, error: io::Error| {
         let _ = write!(control, "{error}");
-        kit::exit::FAILED
+        proffer_client::exit::FAILED
     };
     let launcher = descendants::parent_of(plan.pid).filter(|pid| *pid > 0 && !plan.is_container);
     let (task, children, forked) = match prepare(plan) {
@@ -169,7 +169,7 @@ fn visit(plan: &Plan, environment: Environment) -> u8 {
         }),
         None => Ok(()),
     };
-    copied.map_err(|error| warn(error.to_string())).map_or(kit::exit::FAILED, |()| 0)
+    copied.map_err(|error| warn(error.to_string())).map_or(proffer_client::exit::FAILED, |()| 0)
 }
 
 /// Becomes the command, and only returns if that fails.
@@ -183,7 +183,7 @@ fn execute(command: &ExecCommand, mut environment: Environment) -> u8 {
             libc::ioctl(libc::STDIN_FILENO, libc::TIOCSCTTY, 0);
         }
     }
-    let _ = kit::signals::reset();
+    let _ = proffer_os::signals::reset();
     let error = Command::new(program).args(arguments).env_clear().envs(&environment).exec();
     // A directory of PATH that is closed to the user makes a missing program look like a forbidden one.
     let path = environment.get(OsStr::new("PATH")).filter(|_| !program.contains('/'));

@@ -12,7 +12,7 @@ use crate::{
     sandbox::substitute_in_container,
 };
 use executor_core::{Adoption, Exit, Input, oom_cause};
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use proto_types::{
     FrameworkId, ResourceName, TaskId,
     container::{Container, Docker, Network, OF_TASK},
@@ -119,7 +119,7 @@ impl Containers {
                     let _ = events.send(Event::Input(Input::Started { task: task.clone(), container })).await;
                     exited(&engine, &launch, &started.id, &events).await
                 }
-                Err(error) => Input::StartFailed { task, message: kit::exit::chain(&error) },
+                Err(error) => Input::StartFailed { task, message: proffer_client::exit::chain(&error) },
             };
             let _ = events.send(Event::Input(input)).await;
         });
@@ -137,7 +137,7 @@ impl Containers {
                     Ok(found) => break found,
                     Err(error) => {
                         // As long as the engine says nothing, nothing is known.
-                        tracing::warn!(error = %kit::exit::chain(&error), %task, "cannot look for a container");
+                        tracing::warn!(error = %proffer_client::exit::chain(&error), %task, "cannot look for a container");
                         tokio::time::sleep(Duration::from_secs(1)).await;
                     }
                 }
@@ -174,7 +174,7 @@ impl Containers {
         tokio::spawn(async move {
             let stopped = if hard { engine.signal(&id, "SIGKILL").await } else { engine.stop(&id).await };
             if let Err(error) = stopped {
-                tracing::warn!(error = %kit::exit::chain(&error), %task, hard, "cannot signal a container");
+                tracing::warn!(error = %proffer_client::exit::chain(&error), %task, hard, "cannot signal a container");
             }
         });
     }
@@ -280,7 +280,7 @@ async fn exited(engine: &Engine, launch: &TaskLaunch, id: &str, events: &mpsc::S
             let is_machine_full = exit.oom_killed && engine.oom_kills().since(kills_before).is_machine_full();
             exit_of(launch, &exit, is_machine_full)
         }
-        Err(error) => Exit::Unknown(format!("exit code unknown: {}", kit::exit::chain(&error))),
+        Err(error) => Exit::Unknown(format!("exit code unknown: {}", proffer_client::exit::chain(&error))),
     };
     Input::Exited { task: launch.task.id.clone(), exit }
 }

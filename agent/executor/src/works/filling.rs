@@ -14,7 +14,7 @@ pub(super) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, 
     let access = aside(launch, move |launch| make(launch, &group, |sandbox, _| sandbox::make_closed(sandbox))).await?;
     let uris: Vec<_> = launch.task.command.uris.iter().filter(|uri| !uri.is_secret()).cloned().collect();
     let fetched = fetch::fetch(&uris, &launch.sandbox, access.owner(), cache).await;
-    fetched.map_err(|error| kit::exit::chain(&error))?;
+    fetched.map_err(|error| proffer_client::exit::chain(&error))?;
     let hand_over = move |launch: &TaskLaunch| {
         secret_files::write(launch, access)?;
         let given = sandbox::hand_over(&launch.sandbox, access);

@@ -67,7 +67,7 @@ impl Left {
                 Ok(found) => return found,
                 Err(error) => {
                     tracing::debug!(
-                        error = %kit::exit::chain(&error),
+                        error = %proffer_client::exit::chain(&error),
                         "cannot look for leftover containers, because the Docker engine is not available"
                     )
                 }

@@ -17,7 +17,7 @@ use bollard::{
 };
 use bytes::Bytes;
 use futures::StreamExt;
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use proto_types::{
     KillPolicy, Resource, ResourceName, Resources, Scalar, TaskInfo,
     container::{self, EngineOption, Mount, Network, PortMapping, Protocol},

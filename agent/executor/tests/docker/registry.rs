@@ -7,7 +7,7 @@ use bollard::{
     query_parameters::{PushImageOptionsBuilder, RemoveImageOptions, TagImageOptionsBuilder},
 };
 use futures::StreamExt;
-use kit::shutdown::CancellationToken;
+use proffer_server::shutdown::CancellationToken;
 use serde_json::json;
 use std::{
     fs,

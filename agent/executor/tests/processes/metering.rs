@@ -159,7 +159,7 @@ async fn tasks_of_all_executors_are_siblings_without_swap() {
     for _ in 0..2 {
         let mut world = World::new().await;
         world.launch(shell("t", "exec sleep 1000")).await;
-        let cgroup = kit::memory::task_cgroup(world.running("t").await.container.unwrap().pid).unwrap();
+        let cgroup = proffer_os::memory::task_cgroup(world.running("t").await.container.unwrap().pid).unwrap();
         let settings =
             [("memory.swap.max", "0\n"), ("memory.memsw.limit_in_bytes", "67108864\n"), ("memory.swappiness", "0\n")];
         let found = settings.iter().find_map(|(file, text)| Some((fs::read_to_string(cgroup.join(file)).ok()?, text)));

@@ -2,7 +2,6 @@
 
 use crate::wait::{PATIENCE, until};
 use agent_executor::{isolation::Choice, layout::Layout};
-use kit::guard::Guard;
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
@@ -11,6 +10,7 @@ use proffer_proto::v1::{
     ExecutorCall, ExecutorEvent, ExecutorLaunch, executor_event,
     executor_service_server::{ExecutorService, ExecutorServiceServer},
 };
+use proffer_server::guard::Guard;
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, KillPolicy, TaskId, TaskInfo, TaskState, TaskStatus,
     executing::{FromExecutor, NumberedStatus, TaskLaunch, ToExecutor},
@@ -126,10 +126,15 @@ impl World {
         let layout = Layout::new(place.path());
         let (sender, calls) = mpsc::channel(64);
         let service = Service { calls: sender, events: Arc::default() };
-        let listener = kit::listen::unix(&layout.socket()).unwrap();
+        let listener = proffer_server::listen::unix(&layout.socket()).unwrap();
         let routes = tonic::service::Routes::new(ExecutorServiceServer::new(service.clone()));
-        let stop = kit::shutdown::CancellationToken::new();
-        tokio::spawn(kit::serve::serve(listener, Guard::default(), routes.prepare().into_axum_router(), stop));
+        let stop = proffer_server::shutdown::CancellationToken::new();
+        tokio::spawn(proffer_server::serve::serve(
+            listener,
+            Guard::default(),
+            routes.prepare().into_axum_router(),
+            stop,
+        ));
         let executor = start(program, &layout, isolation);
         let mut world = Self { place, layout, isolation, service, calls, executor, heard: Vec::new() };
         world.welcome().await;

@@ -153,7 +153,7 @@ fn values(path: &Path) -> Result<Vec<Document>> {
     })?;
     let values = parse::documents(&text, &ending(path)).map_err(|error| wrong(&name, error))?;
     if let Some(path) = values.iter().find_map(parse::without_value) {
-        eprintln!("warning: {name}: {} is null, so it is left out", kit::printable::lines(&path));
+        eprintln!("warning: {name}: {} is null, so it is left out", proffer_client::printable::lines(&path));
     }
     let is_single = values.len() == 1;
     let source = |index: usize| if is_single { name.clone() } else { format!("{name}, document {}", index + 1) };

@@ -2,7 +2,7 @@
 
 use super::plan::Change;
 use crate::output::{self, Listed, Output};
-use kit::printable;
+use proffer_client::printable;
 use proto_types::wording::count;
 use serde_json::Value;
 use std::{collections::BTreeMap, io};

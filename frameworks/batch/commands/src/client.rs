@@ -2,11 +2,11 @@
 
 use batch_core::{JobId, Progress, Recognition, Submitted, Update, listing::Node, spec::Array};
 use clap::Args;
-use kit::{
+use proffer_client::{
     api_address::ApiAddress,
     credentials::{Ways, logins},
     discovery::{Instances, Wanted},
-    servers::{Answer, Servers, Unanswered},
+    framework_api::{Answer, Servers, Unanswered},
 };
 use proffer_framework::{MasterAddress, operator::Operator};
 use reqwest::Method;
@@ -249,7 +249,8 @@ impl BatchClient {
 
     /// Submits a job. However often the request has to be sent, it creates one job.
     pub(crate) async fn submit(&self, user: String, spec: &Value) -> Result<Submitted, Refusal> {
-        let query = [("user", user), (REQUEST_ID, kit::secrets::hash(kit::secrets::random::<16>()))];
+        let query =
+            [("user", user), (REQUEST_ID, proffer_client::secrets::hash(proffer_client::secrets::random::<16>()))];
         let servers = self.servers().await?;
         let answer = send(servers, &Method::POST, &["jobs"], &query, Some(spec)).await?;
         let is_earlier_release =

@@ -50,7 +50,7 @@ impl From<batch_steps::Error> for Failure {
     fn from(error: batch_steps::Error) -> Self {
         match error {
             batch_steps::Error::Here { source, .. } if source.kind() == io::ErrorKind::BrokenPipe => Self::Exit(141),
-            error => Self::Other(kit::exit::chain(&error)),
+            error => Self::Other(proffer_client::exit::chain(&error)),
         }
     }
 }

@@ -42,7 +42,7 @@ async fn print_reasons(client: &BatchClient, job: JobId, command: &str) -> Infal
         let pending = entry::fetch(client, &selection).await.unwrap_or_default();
         if let Some(new) = pending.iter().find(|one| !said.contains(&one.row.reason)) {
             said.push(new.row.reason);
-            let why = kit::printable::lines(&new.details().explanation);
+            let why = proffer_client::printable::lines(&new.details().explanation);
             eprintln!("{command}: job {job} is pending ({}): {why}", new.reason());
         }
     }

@@ -3,7 +3,7 @@
 use access::Forbidden;
 use axum::{extract::Request, middleware::Next, response::Response};
 use batch_core::{Job, JobId, Refused, View};
-use kit::gate::Caller;
+use proffer_server::gate::Caller;
 
 /// Names a job as the object of a request.
 pub(super) fn concerns(caller: &Caller, job: JobId) {

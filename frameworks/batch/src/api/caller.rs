@@ -9,8 +9,8 @@ use axum::{
     response::Response,
 };
 use batch_core::{Caller, Command, Recognition, UnixUser};
-use kit::{gate, serve::PeerUser};
 use nix::unistd::{Uid, User};
+use proffer_server::{gate, serve::PeerUser};
 use tokio::task::spawn_blocking;
 
 /// The header with the [`UnixUser`] as JSON, so that a standby passes it on to the leader. It only counts for clients

@@ -81,7 +81,7 @@ fn anonymous() -> String {
 pub(crate) async fn list(
     Extension(term): Leading,
     Identified(caller): Identified,
-    Extension(audited): Extension<kit::gate::Caller>,
+    Extension(audited): Extension<proffer_server::gate::Caller>,
     Query(filter): Query<Filter>,
 ) -> Result<Json<Vec<ShownJob>>, Failure> {
     let (view, now) = (term.view(), now());
@@ -160,7 +160,7 @@ pub(crate) async fn show(
     Extension(term): Leading,
     Identified(caller): Identified,
     Path(id): Path<JobId>,
-    Extension(audited): Extension<kit::gate::Caller>,
+    Extension(audited): Extension<proffer_server::gate::Caller>,
     Query(Detail { brief }): Query<Detail>,
 ) -> Result<Json<JobDetail>, Failure> {
     let view = term.view();
@@ -224,7 +224,7 @@ pub(super) fn read_spec(body: Result<Bytes, BytesRejection>) -> Result<Spec, Fai
 pub(crate) async fn submit(
     Extension(term): Leading,
     caller: Identified,
-    Extension(audited): Extension<kit::gate::Caller>,
+    Extension(audited): Extension<proffer_server::gate::Caller>,
     Query(Submitter { user, request_id }): Query<Submitter>,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<(StatusCode, Json<Submitted>), Failure> {
@@ -232,7 +232,7 @@ pub(crate) async fn submit(
     term.await_restore_check().await;
     // Each user has ids of their own.
     let request_id = request_id.filter(|id| !id.is_empty());
-    let id = request_id.map(|id| kit::secrets::hash(format!("{}\0{user}\0{id}", audited.principal)));
+    let id = request_id.map(|id| proffer_client::secrets::hash(format!("{}\0{user}\0{id}", audited.principal)));
     let mut command = caller.gives(Command::Submit { user, spec: Box::new(spec) });
     if let Some(id) = id {
         command = Command::Once { id, command: Box::new(command) };

@@ -30,7 +30,7 @@ const NODES_PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) async fn jobs(
     Extension(term): Extension<Arc<Term>>,
     Identified(caller): Identified,
-    Extension(audited): Extension<kit::gate::Caller>,
+    Extension(audited): Extension<proffer_server::gate::Caller>,
     body: Bytes,
 ) -> Result<Response, Failure> {
     caller.require_lists(&term.view())?;

@@ -95,5 +95,5 @@ async fn lead(State(api): State<Api>, mut request: Request, next: Next) -> Respo
 }
 
 async fn metrics(State(api): State<Api>, headers: HeaderMap) -> Response {
-    kit::metrics::answer(&api.metrics, &headers)
+    proffer_server::metrics::answer(&api.metrics, &headers)
 }

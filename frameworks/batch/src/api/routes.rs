@@ -2,7 +2,7 @@
 
 use super::console;
 use framework_durable::{backup, rehearsal};
-use kit::gate::{Need, Route, Table};
+use proffer_server::gate::{Need, Route, Table};
 
 /// All routes of the batch framework. The core decides which jobs a caller may see and change.
 #[must_use]

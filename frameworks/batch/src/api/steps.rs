@@ -9,7 +9,7 @@ use batch_core::{Command, JobId, Recognition, View, slurm::StepReport};
 
 pub(crate) async fn record(
     Extension(term): Leading,
-    Extension(caller): Extension<kit::gate::Caller>,
+    Extension(caller): Extension<proffer_server::gate::Caller>,
     Path(job): Path<JobId>,
     body: Bytes,
 ) -> Answered {

@@ -2,10 +2,10 @@
 
 use crate::{Error, inherited};
 use batch_core::slurm::{SCRIPT_JOB, Variables};
-use kit::{
+use proffer_client::{
     api_address::ApiAddress,
     discovery::{Discovery, Instances, Store, Wanted},
-    servers::Servers,
+    framework_api::Servers,
 };
 use reqwest::Method;
 use std::{

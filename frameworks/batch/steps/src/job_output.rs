@@ -1,7 +1,7 @@
 //! Runs the command of a job that names its output files, and copies the output there.
 
 use crate::{Error, oom, supervisor::end_like};
-use kit::{relay::Relay, signals::UsualSignals};
+use proffer_os::{relay::Relay, signals::UsualSignals};
 use std::{fs::File, io, os::fd::AsFd, process::ExitStatus, time::Duration};
 use tokio::{
     process::Command,

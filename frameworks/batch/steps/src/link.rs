@@ -49,7 +49,7 @@ pub(crate) fn is_own_user(stream: &UnixStream) -> bool {
 /// The abstract name of a supervisor's socket. All users can see it, so it contains a hash or only a quarter of the key.
 pub(crate) fn socket_name(key: &str, node: usize) -> String {
     if is_secured(key) {
-        return format!("\0proffer-job-{:.32}", kit::secrets::hash(format!("{key}-{node}")));
+        return format!("\0proffer-job-{:.32}", proffer_client::secrets::hash(format!("{key}-{node}")));
     }
     format!("\0proffer-job-{key:.8}-{node}")
 }

@@ -1,10 +1,10 @@
 //! Notices that the kernel killed processes of the job for lack of memory, and says so in Slurm's words.
 
-use kit::memory::{OomKills, field, task_cgroup};
 use nix::{
     fcntl::{OFlag, open},
     sys::stat::Mode,
 };
+use proffer_os::memory::{OomKills, field, task_cgroup};
 use std::fs;
 
 /// The highest `oom_score_adj`. It adds the whole memory limit to a process's size.

@@ -61,7 +61,7 @@ struct Pair {
 
 impl Pair {
     fn of(key: &str) -> io::Result<Arc<Self>> {
-        let seed = kit::secrets::derive(key.as_bytes(), "TLS between the processes of a job");
+        let seed = proffer_client::secrets::derive(key.as_bytes(), "TLS between the processes of a job");
         let private = PrivatePkcs8KeyDer::from([PKCS8_PREFIX, &seed].concat());
         let signer = ring::sign::any_eddsa_type(&private).map_err(io::Error::other)?;
         let public = signer.public_key().ok_or_else(|| io::Error::other("the job's key has no public part"))?.to_vec();

@@ -91,8 +91,9 @@ impl<E: Executor> Driver<'_, E> {
     /// Connects and talks until the connection breaks (false) or the executor has ended (true).
     async fn attach(&mut self) -> Result<bool, Status> {
         let socket = self.reporter.environment().socket.clone();
-        let channel =
-            kit::channel::unix(socket).await.map_err(|error| Status::unavailable(kit::exit::chain(&error)))?;
+        let channel = proffer_client::channel::unix(socket)
+            .await
+            .map_err(|error| Status::unavailable(proffer_client::exit::chain(&error)))?;
         let (outgoing, receiver) = mpsc::channel::<v1::ExecutorCall>(OUTGOING_MAX);
         let subscribe = FromExecutor::Subscribe(self.subscription()).split();
         let calls = tokio_stream::iter(subscribe).map(v1::ExecutorCall::from).chain(ReceiverStream::new(receiver));

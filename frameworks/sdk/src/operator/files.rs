@@ -1,7 +1,7 @@
 //! Files of a task's sandbox.
 
 use super::{Operator, OperatorError, v1};
-use kit::discovery::Leader;
+use proffer_client::discovery::Leader;
 use tonic::Streaming;
 
 /// Selects a file or directory in a task's sandbox.

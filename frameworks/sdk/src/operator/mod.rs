@@ -12,7 +12,7 @@ use crate::{
     MasterAddress,
     connect::{describe, discovery},
 };
-use kit::{
+use proffer_client::{
     credentials::Credential,
     discovery::{Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, Retry},
 };

@@ -1,7 +1,7 @@
 //! Reads a certificate file together with the files that belong to it.
 
 use haproxy_gen_core::certificates::Validity;
-use kit::tls::certificate;
+use proffer_client::tls::certificate;
 use std::{collections::BTreeSet, fs, io, os::unix::fs::MetadataExt, path::Path};
 
 /// The endings of the files that HAProxy reads for one certificate. The first is the certificate's own.

@@ -65,7 +65,7 @@ impl Certificates {
         let kinds =
             members.iter().zip(named.values()).flat_map(|(files, kind)| files.iter().map(move |file| (file, *kind)));
         self.read_changed(&kinds.collect()).await;
-        let now = Wall(kit::moment::now());
+        let now = Wall(proffer_client::datetime::now());
         let state = |(file, seen): (&String, &Seen)| choose(file, self.served.get(file), &seen.found, now);
         let mut states: BTreeMap<&String, Certificate> = self.seen.iter().map(|one| (one.0, state(one))).collect();
         self.served = states.values().filter_map(|state| Some((state.file.clone(), state.served.clone()?))).collect();
@@ -177,8 +177,11 @@ impl Certificates {
                 format!("listen check{number}\n  bind 127.0.0.1:1 {bind}\n  server none 127.0.0.1:1 {server}\n");
             config.push_str(&lines);
         }
-        self.files.write(CHECK, &config).map_err(|error| kit::exit::chain(&error))?;
-        self.program.complaints(&self.files.directory().join(CHECK)).await.map_err(|error| kit::exit::chain(&error))
+        self.files.write(CHECK, &config).map_err(|error| proffer_client::exit::chain(&error))?;
+        self.program
+            .complaints(&self.files.directory().join(CHECK))
+            .await
+            .map_err(|error| proffer_client::exit::chain(&error))
     }
 
     /// The path that HAProxy gets for a name, or why there is none.

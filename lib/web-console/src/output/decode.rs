@@ -42,7 +42,7 @@ fn clean(text: &str) -> String {
             None => plain.extend(["\x1b[", part]),
         }
     }
-    kit::printable::lines(&plain).into_owned()
+    proffer_client::printable::lines(&plain).into_owned()
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ fn page_of(text: &str, visit: &Visit) -> Page {
     let event = v1::HistoryEvent { summary: owned(), principal: owned(), subjects, ..Default::default() };
     let events = v1::ListEventsResponse { events: vec![event], next_page_token: owned() };
     let used = Some(v1::Usage { cpus_milli: Some(5), ..v1::Usage::default() });
-    let points = vec![v1::UsagePoint { time_ms: kit::moment::now(), requested: used, used }];
+    let points = vec![v1::UsagePoint { time_ms: proffer_client::datetime::now(), requested: used, used }];
     let cells = || vec![Cell::link(text, "/").note(text).bar(1, 1, 2), Cell::code(text), Cell::state(Tone::Bad, text)];
     let action = Action::post(text, "/", text).confirm(text).command(text).text("a", text, text).number("n", text, 1);
     let bodies = [

@@ -11,8 +11,8 @@ pub(crate) use scheduler::{Scheduler, framework};
 pub(crate) use store::{Gate, Gated};
 
 use clap::Parser;
-use kit::shutdown::CancellationToken;
 use proffer_proto::v1::operator_service_client::OperatorServiceClient;
+use proffer_server::shutdown::CancellationToken;
 use std::{path::Path, sync::Arc};
 use tokio::{sync::oneshot, task::JoinHandle};
 use tonic::transport::Channel;
@@ -61,7 +61,7 @@ impl Running {
             }
         });
         let address = address.await.expect("the master starts");
-        let channel = kit::channel::tcp(&address).await.unwrap();
+        let channel = proffer_client::channel::tcp(&address).await.unwrap();
         Self { address, channel, stop, ended }
     }
 

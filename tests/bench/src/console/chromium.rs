@@ -50,7 +50,7 @@ async fn kill_shown_task(browser: &Browser, scheduler: &mut Scheduler) -> Result
                    .textContent.match(/task-\\d+-\\d/)[0]";
     let task: String = serde_json::from_value(browser.run(running, json!([])).await?)?;
     anyhow::ensure!(browser.run(AWAIT_END, json!([task])).await? == true, "{task} is not shown as running");
-    let start = kit::moment::now();
+    let start = proffer_client::datetime::now();
     scheduler.kill(&task).await?;
     let shown = browser.run("return window.ended", json!([])).await?.as_f64().context("the time of the change")?;
     Ok(shown - start as f64)

@@ -40,7 +40,7 @@ const SAMPLES: usize = 31;
 const WATCH: Duration = viewers::REFRESH;
 
 pub(crate) async fn run(figures: &Figures) -> Result<()> {
-    kit::limits::raise_open_files();
+    proffer_os::rlimits::raise_open_files();
     let cluster = Ground::prepare(false).await?.start(Security::Secured, 0, "").await?;
     let (mut scheduler, _agents) = populate(&cluster).await?;
     for (name, path) in [("first_page", "/"), ("task_list", "/ui/tasks"), ("filtered_tasks", "/ui/tasks?q=task-7-")] {

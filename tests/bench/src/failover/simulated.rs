@@ -46,7 +46,7 @@ pub(crate) async fn run(arguments: &[String]) -> Result<()> {
     let [address, agents, cpus, tasks, frameworks @ ..] = arguments else {
         bail!("the agents need an address, their number, cpus, tasks and frameworks")
     };
-    kit::limits::raise_open_files();
+    proffer_os::rlimits::raise_open_files();
     let (agents, cpus): (usize, u64) = (agents.parse()?, cpus.parse()?);
     let tasks: usize = tasks.parse()?;
     let detector = Arc::new(Detector::new(address.parse().context("address of ZooKeeper")?));

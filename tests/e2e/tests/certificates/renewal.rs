@@ -19,7 +19,10 @@ async fn certificates_are_renewed_and_recovered_after_all_have_expired() -> Resu
     kill(&mut master).await?;
     let own = std::fs::read_to_string(site.home().join("master/security/membership.json"))?;
     let expires = serde_json::from_str::<serde_json::Value>(&own)?["expires_ms"].as_u64().unwrap();
-    e2e::wait::until("the master's has expired too", || async { (kit::moment::now() > expires).then_some(()) }).await?;
+    e2e::wait::until("the master's has expired too", || async {
+        (proffer_client::datetime::now() > expires).then_some(())
+    })
+    .await?;
 
     let _master = site.found(flags).await?;
     let agent = site.agent("agent", "")?;

@@ -7,7 +7,7 @@ use e2e::{
     wait::{PATIENCE, until},
     zookeeper::Ensemble,
 };
-use kit::{credentials::Credential, requests::Sender, tls::Expected};
+use proffer_client::{credentials::Credential, requests::Sender, tls::Expected};
 use reqwest::{Method, Response, header::CONTENT_TYPE, redirect::Policy};
 use serde_json::{Value, json};
 use std::sync::Mutex;

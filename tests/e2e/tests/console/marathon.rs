@@ -8,8 +8,8 @@ use e2e::{
     wait::until,
     zookeeper::Ensemble,
 };
-use kit::{credentials::Credential, requests::Sender, tls::Expected};
 use nix::sys::signal::Signal;
+use proffer_client::{credentials::Credential, requests::Sender, tls::Expected};
 use proffer_proto::v1::{
     self, access_service_client::AccessServiceClient, history_service_client::HistoryServiceClient,
     status_service_client::StatusServiceClient,

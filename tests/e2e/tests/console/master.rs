@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use e2e::{site::Site, wait::until};
-use kit::{credentials::Credential, requests::Sender};
+use proffer_client::{credentials::Credential, requests::Sender};
 use reqwest::{Method, StatusCode, header};
 use serde_json::Value;
 

@@ -7,7 +7,7 @@ use e2e::{
     marathon::Marathon,
     wait::until,
 };
-use kit::credentials::Credential;
+use proffer_client::credentials::Credential;
 use proffer_proto::v1::{self, usage_service_client::UsageServiceClient};
 use serde_json::{Value, json};
 use tokio::process::Command;
@@ -119,7 +119,8 @@ async fn users_only_see_their_own(cluster: &Cluster, task: &Value) -> Result<()>
 async fn series(cluster: &Cluster, token: Option<&str>, task: &Value) -> Result<Vec<v1::UsagePoint>> {
     let channel = match token {
         Some(token) => {
-            kit::channel::to_master(&cluster.address, &Credential::of_token(token.parse()?, "in a test")).await?
+            proffer_client::channel::to_master(&cluster.address, &Credential::of_token(token.parse()?, "in a test"))
+                .await?
         }
         None => cluster.pass.channel(&cluster.address).await?,
     };

@@ -9,7 +9,7 @@ use crate::{
     visitors::{self, Visitors},
 };
 use anyhow::{Context, Result, ensure};
-use kit::moment::now;
+use proffer_client::datetime::now;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use serde_json::Value;
 use std::{

@@ -2,8 +2,8 @@
 
 use crate::{cluster::Cluster, shell::eventually};
 use anyhow::{Result, ensure};
-use kit::moment::now;
 use nix::sys::signal::Signal;
+use proffer_client::datetime::now;
 
 /// How long a load balancer stays away: long enough for `proffer status` to have to show it.
 const BALANCER_AWAY_MS: u64 = 22_000;

@@ -104,7 +104,7 @@ async fn operate(cluster: &mut Cluster, seed: u64, duration: Duration) -> Result
             if round > 0 && start.elapsed() >= duration {
                 return cluster.jobs.wait_for_all().await;
             }
-            println!("{:4} s  {operation:?} at {}", start.elapsed().as_secs(), kit::moment::now());
+            println!("{:4} s  {operation:?} at {}", start.elapsed().as_secs(), proffer_client::datetime::now());
             cluster.jobs.keep_busy().await?;
             operation.perform(cluster, &mut random).await.with_context(|| format!("{operation:?}"))?;
             cluster.wait_for_recovery().await.with_context(|| format!("after {operation:?}"))?;

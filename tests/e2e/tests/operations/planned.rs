@@ -2,7 +2,7 @@
 
 use crate::{cluster::Cluster, machine::Machine, shell::eventually};
 use anyhow::{Context, Result, ensure};
-use kit::moment::now;
+use proffer_client::datetime::now;
 use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};
 
 const CERTIFICATE_START: &str = "-----BEGIN CERTIFICATE";

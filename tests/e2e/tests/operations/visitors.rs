@@ -3,7 +3,7 @@
 use crate::{pace, record::Record, shell::Shell};
 use anyhow::{Context, Result, ensure};
 use futures::StreamExt;
-use kit::moment::now;
+use proffer_client::datetime::now;
 use reqwest::{Client, tls::TlsInfo};
 use serde_json::Value;
 use std::{cell::RefCell, path::Path, time::Duration};

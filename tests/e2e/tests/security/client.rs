@@ -4,7 +4,7 @@ use access::token::Token;
 use anyhow::{Context, Result, ensure};
 use bytes::{Buf, BufMut};
 use e2e::wait::PATIENCE;
-use kit::{
+use proffer_client::{
     credentials::Credential,
     requests::Sender,
     tls::{Expected, Keyring},
@@ -78,7 +78,7 @@ impl Client {
     }
 
     pub(crate) async fn channel(&self, master: &str) -> Result<Channel> {
-        Ok(kit::channel::to_master(master, &self.credential).await?)
+        Ok(proffer_client::channel::to_master(master, &self.credential).await?)
     }
 }
 

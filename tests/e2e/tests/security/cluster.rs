@@ -8,7 +8,7 @@ use e2e::{
     site::{Site, address},
     wait::until,
 };
-use kit::gate::{Route, Table};
+use proffer_server::gate::{Route, Table};
 use std::collections::BTreeMap;
 
 /// A role that listens.

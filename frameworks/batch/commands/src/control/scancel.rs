@@ -191,7 +191,7 @@ async fn delete(client: BatchClient, job: JobId, elements: Option<String>) -> Re
 
 /// Cancels or signals jobs, and returns the exit code.
 pub(crate) async fn scancel(arguments: &[String]) -> Result<i32, Failure> {
-    kit::purpose::state("cancel job");
+    proffer_client::purpose::state("cancel job");
     let options: Options = arguments::parse("scancel", arguments)?;
     let read = |name: &str| name.parse().map_err(|_| plain_failure(format!("Unknown job signal: {name}")));
     let SignalNumber(signal) = options.signal.as_deref().map_or(Ok(SignalNumber(KILL)), read)?;

@@ -73,7 +73,7 @@ pub(crate) async fn scontrol(arguments: &[String]) -> Result<i32, Failure> {
     let (client, name, words) = (BatchClient::from_environment()?, &command[0], &command[1..]);
     if let Some(verb @ ("hold" | "uhold" | "release" | "requeue" | "requeuehold" | "update")) = keyword(name, &COMMANDS)
     {
-        kit::purpose::state(&format!("{verb} job"));
+        proffer_client::purpose::state(&format!("{verb} job"));
     }
     match keyword(name, &COMMANDS) {
         Some("ping") => show::ping(&client).await,

@@ -20,7 +20,7 @@ impl FromStr for Begin {
 
     fn from_str(text: &str) -> Result<Self, &'static str> {
         let now = Timestamp::now().to_zoned_datetime(TimeZone::system());
-        let moment = kit::moment::parse(text).or_else(|| read(&text.trim().to_ascii_lowercase(), &now));
+        let moment = proffer_client::datetime::parse(text).or_else(|| read(&text.trim().to_ascii_lowercase(), &now));
         moment.map(Self).ok_or("write a time such as 2030-12-01T02:00:00 (local time), 16:00, tomorrow, now+60 or 2h")
     }
 }

@@ -6,7 +6,7 @@ use super::{
 };
 use axum::{Extension, response::Response};
 use batch_core::{Command, Job, JobId};
-use kit::gate::Caller;
+use proffer_server::gate::Caller;
 use proto_types::wording::count;
 use web_console::{Action, Fields, go_to};
 

@@ -19,8 +19,8 @@ use axum::{
 };
 use batch_core::{Caller, Job, JobId, View};
 use framework_durable::{Problems, now};
-use kit::gate::{Need, Route};
 use proffer_proto::v1;
+use proffer_server::gate::{Need, Route};
 use proto_types::{problem::Problem, subject::Subject};
 use std::{collections::BTreeSet, sync::Arc};
 use tokio::sync::watch;

@@ -106,7 +106,7 @@ fn has_only_loopback() -> bool {
         let has_address = interface.address.is_some_and(|address| address.as_sockaddr_in().is_some());
         has_address && !interface.flags.contains(InterfaceFlags::IFF_LOOPBACK)
     };
-    kit::listen::outward_address(Ipv4Addr::UNSPECIFIED.into()).is_none()
+    proffer_client::own_address::outward_address(Ipv4Addr::UNSPECIFIED.into()).is_none()
         && getifaddrs().is_ok_and(|mut all| !all.any(leads_out))
 }
 
@@ -115,5 +115,8 @@ fn has_only_loopback() -> bool {
 pub fn is_this_machine(host: &str) -> bool {
     use std::net::ToSocketAddrs;
     let is_own_name = || host.parse::<IpAddr>().is_err() && nix::unistd::gethostname().is_ok_and(|own| own == host);
-    is_own_name() || (host, 0).to_socket_addrs().is_ok_and(|mut all| all.any(|one| kit::listen::is_here(one.ip())))
+    is_own_name()
+        || (host, 0)
+            .to_socket_addrs()
+            .is_ok_and(|mut all| all.any(|one| proffer_client::own_address::is_here(one.ip())))
 }

@@ -91,7 +91,7 @@ impl Step {
         let too_old = || Error::Usage("--distribution=arbitrary needs an upgrade of the job's first agent".to_owned());
         let layout = Layout::new(self, &job, &grant, self.distribution.places(&grant.shares).ok_or_else(too_old)?, mpi);
         // Each task needs a connection. The layout has already noted the limit that the tasks inherit.
-        kit::limits::raise_open_files();
+        proffer_os::rlimits::raise_open_files();
         let running = Running::start(&layout)?;
         let nodes: Vec<usize> = (0..layout.size()).map(|rank| layout.node(rank)).collect();
         let server = launcher.as_ref().map(|path| open_mpi::serve(&job, path, &grant, &nodes, self.variables.clone()));

@@ -199,7 +199,10 @@ impl<'a> Running<'a> {
                 _ => {}
             },
             Event::Broken(rank, error) if self.tasks.contains_key(&rank) => {
-                self.abort(Abort { why: format!("lost the connection to {}", kit::exit::chain(&error)), code: None });
+                self.abort(Abort {
+                    why: format!("lost the connection to {}", proffer_client::exit::chain(&error)),
+                    code: None,
+                });
                 self.on_exit(rank, -libc::SIGKILL);
             }
             Event::Broken(..) => {}

@@ -16,7 +16,7 @@ const LOCAL: [&str; 19] = [
     "MESOS_SANDBOX",
     "NVIDIA_VISIBLE_DEVICES",
     "PROFFER_AGENT_ID",
-    kit::discovery::VARIABLE,
+    proffer_client::discovery::VARIABLE,
     "PROFFER_CORES",
     "PROFFER_CPUS",
     "PROFFER_DISK",
@@ -59,7 +59,7 @@ impl Site {
 
     /// Prepares the sandbox of the agent at this position in the job.
     pub(super) fn with_tools(own: Variables, node: u32) -> Result<Self, Error> {
-        kit::limits::raise_open_files();
+        proffer_os::rlimits::raise_open_files();
         let mut site = Self::bare(own);
         let tools = links::create_for_job(site.sandbox(), Path::new(site.variable("PROFFER_PROGRAM")));
         site.tools = tools.map_err(Error::here("cannot link Slurm's commands into the sandbox"))?;

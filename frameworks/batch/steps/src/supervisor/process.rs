@@ -38,7 +38,7 @@ pub(super) fn command(task: &Task, variables: &Variables, job_cpus: usize, kept:
             }
             let failed = (has_terminal && libc::ioctl(0, libc::TIOCSCTTY, 0) < 0)
                 || kept.is_some_and(|descriptor| libc::fcntl(descriptor, libc::F_SETFD, 0) < 0);
-            if failed { Err(io::Error::last_os_error()) } else { kit::signals::reset() }
+            if failed { Err(io::Error::last_os_error()) } else { proffer_os::signals::reset() }
         });
     }
     command

@@ -9,11 +9,11 @@ use batch_core::{
     listing::ranges,
     slurm::{STEP_TEXT_MAX, STEPS_MAX, StepRecord, StepReport, StepResult},
 };
-use kit::{
+use proffer_client::{
     api_address::ApiAddress,
     credentials::{self, Credential},
     discovery::{Discovery, Instances, Store, Wanted},
-    servers::Servers,
+    framework_api::Servers,
 };
 use reqwest::Method;
 use std::{
@@ -111,7 +111,8 @@ impl Supervisor {
 
     /// Tells the framework why the script could not be started, because the user may have no output to read it in.
     pub(super) async fn report_failure(&self, error: &crate::Error) {
-        let report = StepReport { key: self.key.clone(), steps: Vec::new(), failure: Some(kit::exit::chain(error)) };
+        let report =
+            StepReport { key: self.key.clone(), steps: Vec::new(), failure: Some(proffer_client::exit::chain(error)) };
         for _ in 0..FAILURE_ATTEMPTS {
             if self.ending.is_cancelled() || Box::pin(send(&self.site, &report)).await.is_some() {
                 return;

@@ -7,8 +7,8 @@ use super::{
 };
 use crate::{Error, download, orders::Task};
 use batch_core::slurm::{SCRIPT, SCRIPT_JOB, Script};
-use kit::relay::Relay;
 use nix::sys::stat::{Mode, umask};
+use proffer_os::relay::Relay;
 use std::{
     fs::{self, File},
     io::{self, Write},
@@ -72,7 +72,7 @@ async fn attend(
         let (job, host) = (supervisor.site.variable("SLURM_JOB_ID"), supervisor.site.host());
         let why =
             if limit.is_some_and(|limit| Instant::now() + START_DELAY >= limit) { " DUE TO TIME LIMIT" } else { "" };
-        let now = kit::moment::show(now_ms());
+        let now = proffer_client::datetime::show(now_ms());
         let line = format!("slurmstepd: error: *** JOB {job} ON {host} CANCELLED AT {now:.19}{why} ***\n");
         let _ = errors.write_all(line.as_bytes());
     }
@@ -102,7 +102,7 @@ async fn text(supervisor: &Supervisor) -> io::Result<String> {
         return Ok(supervisor.site.variable(SCRIPT).to_owned());
     }
     let download = supervisor.ending.run_until_cancelled(Box::pin(download::script(&supervisor.site.own))).await;
-    download.ok_or(io::ErrorKind::Interrupted)?.map_err(|error| io::Error::other(kit::exit::chain(&error)))
+    download.ok_or(io::ErrorKind::Interrupted)?.map_err(|error| io::Error::other(proffer_client::exit::chain(&error)))
 }
 
 async fn start(supervisor: &Supervisor, script: &Script, output: File, errors: &File) -> io::Result<Child> {

@@ -10,11 +10,11 @@ use crate::{
     wire::Kind,
 };
 use batch_core::slurm::Variables;
-use kit::relay::{Background, Relay};
 use nix::{
     fcntl::{FcntlArg, OFlag, fcntl},
     pty::openpty,
 };
+use proffer_os::relay::{Background, Relay};
 use std::{
     fs::File,
     io,

@@ -13,8 +13,8 @@ use crate::{
     wire::{self, Kind, OOM_KILLED, Piece},
 };
 use batch_core::{Consumed, slurm::Variables};
-use kit::memory::OomKills;
 use nix::{libc, sys::signal::killpg, unistd::Pid};
+use proffer_os::memory::OomKills;
 use std::{
     io,
     os::{fd::OwnedFd, unix::process::ExitStatusExt},

@@ -31,11 +31,11 @@ pub(super) fn measure(state: &State) -> Vec<Usage> {
             continue;
         };
         let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-        let kib = |name| kit::memory::field(&status, name).unwrap_or(0);
+        let kib = |name| proffer_os::memory::field(&status, name).unwrap_or(0);
         task.cpu_ms += ticks * TICK_MS;
         // Peaks cannot be added, because processes may share their pages.
         let together = shares.entry(task.pid).or_default();
-        *together += kit::memory::process_bytes(pid.cast_unsigned()).unwrap_or(0) / 1024;
+        *together += proffer_os::memory::process_bytes(pid.cast_unsigned()).unwrap_or(0) / 1024;
         task.resident_kib = task.resident_kib.max(*together).max(kib("VmHWM:").saturating_sub(kib("RssFile:")));
         task.virtual_kib += kib("VmPeak:");
     }

@@ -4,8 +4,8 @@ use super::{
     Case,
     objects::{OWNER, Objects, Session, Task},
 };
-use kit::gate::Route;
 use proffer_proto::v1::{self, exec_start::Action};
+use proffer_server::gate::Route;
 use prost::Message;
 
 /// The variant in which the caller subscribes first, and uses that session.

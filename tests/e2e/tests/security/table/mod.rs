@@ -17,9 +17,9 @@ use e2e::{
     wait::{PATIENCE, until},
 };
 use futures::future::try_join_all;
-use kit::gate::{GRPC, Route};
 use objects::{OWNER, Objects, Session};
 use proffer_proto::v1::{WatchEvent, watch_event::Change};
+use proffer_server::gate::{GRPC, Route};
 use prost::Message;
 use prost_types::FileDescriptorSet;
 use reqwest::Response;

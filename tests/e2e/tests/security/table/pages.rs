@@ -5,7 +5,7 @@ use super::{
     objects::{Group, OWNER, Objects, app, pod},
 };
 use crate::cluster::Role;
-use kit::gate::Route;
+use proffer_server::gate::Route;
 use serde_json::{Value, json};
 
 const AS_ROOT: &str = "as root";

@@ -1,0 +1,32 @@
+//! TLS 1.3 between the parts of a cluster.
+//!
+//! Peers recognise each other by the fingerprint of an authority's key, which is in every token, and by the role in a
+//! certificate. Each side sends the certificates of its authorities along with its own, so nobody needs a file of them.
+
+pub mod certificate;
+mod client;
+mod closing;
+mod keyring;
+mod trust;
+
+pub use client::{Expected, connect, is_rejection};
+pub use keyring::Keyring;
+pub use rustls::{pki_types::CertificateDer, sign::CertifiedKey};
+pub use trust::{Flaw, Signed, check};
+
+pub(crate) use client::configuration as client_configuration;
+pub use closing::Closing;
+
+use rustls::crypto::CryptoProvider;
+use std::sync::{Arc, LazyLock};
+
+/// The protocol of a connection that begins with a token, which then counts for all its calls: two bytes with the
+/// token's length, the token, and HTTP/2. So any gRPC client can use a channel without knowing about tokens.
+pub const WITH_TOKEN: &[u8] = b"proffer-token-h2";
+
+/// A protocol that Proffer's own clients offer and no server chooses. It says that the client recognises servers by
+/// their role, not by their host name.
+const OWN_CLIENT: &[u8] = b"proffer";
+
+pub static PROVIDER: LazyLock<Arc<CryptoProvider>> =
+    LazyLock::new(|| Arc::new(rustls::crypto::ring::default_provider()));

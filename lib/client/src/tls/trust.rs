@@ -1,0 +1,147 @@
+//! Checking that a chain of certificates leads to a trusted authority.
+
+use super::{
+    PROVIDER,
+    certificate::{Details, details, fingerprint, is_authority},
+};
+use crate::datetime;
+use rustls::{
+    CertificateError, RootCertStore,
+    client::verify_server_cert_signed_by_trust_anchor,
+    pki_types::{CertificateDer, UnixTime},
+    server::ParsedCertificate,
+};
+use std::time::Duration;
+
+/// The most certificates of a chain that are tried as its authority.
+const CHAIN_MAX: usize = 10;
+
+/// What is wrong with a certificate. It reads after "the certificate".
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Flaw {
+    /// It cannot be read.
+    #[error("is damaged")]
+    Damaged,
+    /// No trusted authority is in its chain.
+    #[error("belongs to another cluster or authority: no trusted authority has signed it")]
+    Foreign,
+    /// It is that of an authority, which cannot identify a server.
+    #[error("is itself a CA; create one with basicConstraints=CA:FALSE")]
+    Authority,
+    /// An authority in its chain has an unsupported key, or has signed with an unsupported hash.
+    #[error(
+        "has a signature that cannot be checked; a CA's key must be {}, and it must sign with SHA-256 or SHA-384",
+        external_tls::SUPPORTED_KEYS
+    )]
+    Signature,
+    /// Its chain does not hold.
+    #[error("is not valid: {0}")]
+    Invalid(String),
+    /// It is not valid yet. Times are in milliseconds since 1970.
+    #[error(
+        "is only valid from {}, but the clock of the machine that checks it says {}; set the clocks, for example with \
+         NTP",
+        datetime::show(*.begins_ms), datetime::show(*.now_ms)
+    )]
+    Early {
+        /// When it becomes valid.
+        begins_ms: u64,
+        /// The time here.
+        now_ms: u64,
+    },
+    /// It is not valid any more.
+    #[error(
+        "expired at {}, and the clock of the machine that checks it says {}; if that clock is right, \
+         `proffer ca recover` lets machines renew their certificates",
+        datetime::show(*.expires_ms), datetime::show(*.now_ms)
+    )]
+    Expired {
+        /// When it expired.
+        expires_ms: u64,
+        /// The time here.
+        now_ms: u64,
+    },
+}
+
+/// Checks that a chain, its holder's certificate first, leads to an authority with one of these fingerprints and is valid.
+///
+/// # Errors
+/// What is wrong with it.
+pub fn check(chain: &[CertificateDer<'_>], trusted: &[String]) -> Result<(), Flaw> {
+    let (own, others) = chain.split_first().ok_or(Flaw::Damaged)?;
+    Signed::check(own, others, trusted)?.check_time()
+}
+
+/// A certificate that a trusted authority signed. It may not be valid at present.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Signed {
+    pub details: Details,
+    /// The fingerprint of the authority.
+    pub authority: String,
+}
+
+impl Signed {
+    /// Checks that one of the other certificates is that of a trusted authority, and that the chain leads to it.
+    pub fn check(own: &CertificateDer<'_>, others: &[CertificateDer<'_>], trusted: &[String]) -> Result<Self, Flaw> {
+        let details = details(own).ok_or(Flaw::Damaged)?;
+        let parsed = ParsedCertificate::try_from(own).map_err(|error| Flaw::Invalid(error.to_string()))?;
+        // The times are checked separately, because an expired certificate can still be renewed.
+        let valid = datetime::now().min(details.expires_ms).max(details.begins_ms);
+        let valid = UnixTime::since_unix_epoch(Duration::from_millis(valid));
+        let algorithms = PROVIDER.signature_verification_algorithms.all;
+        let mut flaw = Flaw::Foreign;
+        for anchor in others.iter().take(CHAIN_MAX) {
+            let Some(authority) = fingerprint(anchor).filter(|one| trusted.contains(one)) else { continue };
+            let mut roots = RootCertStore::empty();
+            roots.add(anchor.clone()).map_err(|_| Flaw::Damaged)?;
+            match verify_server_cert_signed_by_trust_anchor(&parsed, &roots, others, valid, algorithms) {
+                Ok(()) => return Ok(Self { details, authority }),
+                Err(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {}
+                Err(_) if is_authority(own) => flaw = Flaw::Authority,
+                Err(rustls::Error::InvalidCertificate(
+                    CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+                    | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
+                )) => flaw = Flaw::Signature,
+                Err(error) => flaw = Flaw::Invalid(error.to_string()),
+            }
+        }
+        Err(flaw)
+    }
+
+    /// Checks that it is valid now.
+    pub fn check_time(&self) -> Result<(), Flaw> {
+        let Details { begins_ms, expires_ms, .. } = self.details;
+        match datetime::now() {
+            now_ms if now_ms < begins_ms => Err(Flaw::Early { begins_ms, now_ms }),
+            now_ms if now_ms >= expires_ms => Err(Flaw::Expired { expires_ms, now_ms }),
+            _ => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Flaw, check, fingerprint};
+    use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+
+    fn parameters(name: &str, is_ca: IsCa) -> CertificateParams {
+        let mut parameters = CertificateParams::default();
+        parameters.distinguished_name.push(DnType::CommonName, name);
+        parameters.is_ca = is_ca;
+        parameters
+    }
+
+    #[test]
+    fn a_certificate_that_is_itself_an_authority_is_explained() {
+        let key = KeyPair::generate().unwrap();
+        let authority = parameters("authority", IsCa::Ca(BasicConstraints::Unconstrained));
+        let root = authority.self_signed(&key).unwrap().der().clone();
+        let (trusted, issuer) = ([fingerprint(&root).unwrap()], Issuer::new(authority, key));
+        let checked = |is_ca: IsCa| {
+            let own = parameters("server", is_ca).signed_by(&KeyPair::generate().unwrap(), &issuer).unwrap();
+            check(&[own.der().clone(), root.clone()], &trusted)
+        };
+        assert_eq!(checked(IsCa::ExplicitNoCa), Ok(()));
+        assert_eq!(checked(IsCa::Ca(BasicConstraints::Unconstrained)), Err(Flaw::Authority));
+    }
+}

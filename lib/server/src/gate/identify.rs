@@ -1,0 +1,219 @@
+//! Finding out who calls: by a token, by a certificate, or not at all.
+
+use super::{
+    Caller, Denial, Gate,
+    caller::{Known, VOUCHED},
+};
+use crate::{
+    handshake::Shown,
+    serve::{Peer, PeerUser},
+};
+use access::{
+    Forbidden, Identity, Kind, Permission,
+    token::{InvalidToken, Token},
+};
+use axum::http::{HeaderMap, header, request::Parts};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use futures::future::BoxFuture;
+use std::{
+    net::IpAddr,
+    sync::{Arc, LazyLock},
+};
+use tokio::sync::watch;
+
+/// What a caller without a credential is told.
+pub const NO_CREDENTIAL: &str = "this cluster needs a credential: log in with `proffer login MASTER`, set PROFFER_TOKEN, or send \
+     a token over https as `Authorization: Bearer TOKEN` or as the password; agents, masters and services start with \
+     --join TOKEN";
+
+static UNCHECKED: LazyLock<Arc<Identity>> = LazyLock::new(|| Arc::new(Identity::unchecked()));
+static STRANGER: LazyLock<Arc<Identity>> = LazyLock::new(|| Arc::new(Identity::stranger()));
+
+/// What a caller has shown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Proof {
+    /// A token.
+    Token(Token),
+    /// A valid certificate for this principal. It may be revoked.
+    Certified(String),
+}
+
+/// The holder of a credential.
+#[derive(Debug, Clone)]
+pub struct Verified {
+    /// Who it is.
+    pub identity: Arc<Identity>,
+    /// When the credential expires, in milliseconds since 1970. None: not by time.
+    pub expires_ms: Option<u64>,
+}
+
+/// Says whose a credential is: the leading master by itself, every other server by asking it.
+pub trait Verifier: Send + Sync {
+    /// The holder of a credential. `is_call` says that the request is a gRPC call, which only a leader serves.
+    fn verify<'a>(&'a self, proof: &'a Proof, is_call: bool) -> BoxFuture<'a, Result<Verified, Denial>>;
+
+    /// Whether programs on this machine need no credential.
+    fn is_open(&self) -> bool;
+
+    /// Changes whenever an earlier answer may have become wrong.
+    fn changes(&self) -> watch::Receiver<u64>;
+}
+
+impl Gate {
+    /// The caller of a request. If they are a stranger, also why.
+    pub(super) async fn identify(&self, request: &Parts, is_call: bool) -> (Caller, Option<Denial>) {
+        let mut known = Known::new(Arc::clone(&STRANGER));
+        let peer = request.extensions.get().map(|Peer(peer)| peer.ip().to_canonical());
+        known.shown = request.extensions.get().cloned();
+        known.address = match (peer, request.extensions.get()) {
+            (None, Some(PeerUser(uid))) => format!("uid {uid}"),
+            (peer, _) => peer.map(|peer| peer.to_string()).unwrap_or_default(),
+        };
+        let is_local = peer.is_none_or(|peer| peer.is_loopback());
+        let needs_none = self.0.parts.is_insecure || is_local && self.0.parts.verifier.is_open();
+        let verified = match proof(&request.headers, known.shown.as_deref()) {
+            // A task may do what everybody may.
+            Ok(Some(Proof::Token(token))) if needs_none && token.kind == Kind::Task => Ok(None),
+            _ if needs_none && self.keyring().is_empty() => Ok(None),
+            Ok(Some(_)) if !needs_none && !is_local && known.shown.is_none() => Err(Denial::Unauthenticated(
+                "the token was sent without TLS, so others may have read it; use https://, and replace the token"
+                    .to_owned(),
+            )),
+            Ok(Some(proof)) => self.verify(proof, &request.headers, &mut known, is_call).await.map(Some),
+            Ok(None) => Ok(None),
+            // A proxy in front of the server may have asked for a password of its own.
+            Err(Unproved::Token(InvalidToken::Foreign)) if needs_none => Ok(None),
+            Err(unproved) => Err(Denial::Unauthenticated(unproved.to_string())),
+        };
+        let denial = match verified {
+            Ok(Some(Verified { identity, expires_ms })) => {
+                (known.identity, known.expires_ms) = (identity, expires_ms);
+                None
+            }
+            Ok(None) | Err(Denial::Unavailable(_)) if needs_none => {
+                (known.identity, known.proof) = (Arc::clone(&UNCHECKED), None);
+                None
+            }
+            Ok(None) => Some(Denial::Unauthenticated(NO_CREDENTIAL.to_owned())),
+            Err(denial) => Some(denial),
+        };
+        match &denial {
+            Some(Denial::Gone(why)) => known.gone = Some(why.clone()),
+            Some(Denial::Lapsed { holder, .. }) => known.holder = Some(holder.clone()),
+            _ => {}
+        }
+        let caller = Caller(Arc::new(known));
+        if let Some(purpose) =
+            request.headers.get(proffer_client::purpose::HEADER).and_then(|value| value.to_str().ok())
+        {
+            caller.intends(purpose);
+        }
+        (caller, denial)
+    }
+
+    /// Checks a proof. A standby that passes a request on is believed where it comes from and, if it was made with a
+    /// certificate, whose that is.
+    async fn verify(
+        &self,
+        proof: Proof,
+        headers: &HeaderMap,
+        known: &mut Known,
+        is_call: bool,
+    ) -> Result<Verified, Denial> {
+        let verifier = &self.0.parts.verifier;
+        let certified =
+            known.shown.as_ref().filter(|shown| shown.flaw.is_none()).and_then(|shown| shown.certified.as_ref());
+        let is_passed_on = !is_call && headers.contains_key(header::VIA);
+        let standby = match certified.filter(|one| is_passed_on && one.kind == Kind::Service && !one.is_observer) {
+            Some(standby) => Some(verifier.verify(&Proof::Certified(standby.principal()), is_call).await?.identity),
+            None => None,
+        };
+        let vouched = standby.as_ref().and_then(|_| headers.get(VOUCHED)?.to_str().ok());
+        let proof = vouched.map_or(proof, |principal| Proof::Certified(principal.to_owned()));
+        let verified = verifier.verify(&proof, is_call).await?;
+        if let Some(standby) = standby {
+            if vouched.is_some() {
+                may_vouch(&standby, &verified.identity).map_err(|why| Denial::Forbidden(why.0))?;
+            }
+            let last = headers.get_all("x-forwarded-for").iter().next_back();
+            if let Some(first) = last.and_then(|value| value.to_str().ok()?.parse::<IpAddr>().ok()) {
+                known.address = format!("{} via {}", first.to_canonical(), known.address);
+            }
+        }
+        known.proof = Some(proof);
+        Ok(verified)
+    }
+}
+
+/// Checks that a standby gains nothing by naming another caller.
+fn may_vouch(standby: &Identity, other: &Identity) -> Result<(), Forbidden> {
+    if other.kind != Kind::Service {
+        return Err(Forbidden(format!(
+            "{} cannot pass on requests of {}; ask the leader",
+            standby.principal, other.principal
+        )));
+    }
+    standby.require_all(&other.permissions)?;
+    other.unix_user.iter().try_for_each(|user| standby.require(&Permission::RunAs(user.clone())))
+}
+
+/// Why what a caller showed is no proof.
+#[derive(Debug, thiserror::Error)]
+enum Unproved {
+    #[error(transparent)]
+    Token(#[from] InvalidToken),
+    #[error("{0}")]
+    Certificate(String),
+}
+
+/// The token of the request, or else that of the connection, or else its certificate.
+fn proof(headers: &HeaderMap, shown: Option<&Shown>) -> Result<Option<Proof>, Unproved> {
+    if let Some(value) = headers.get(header::AUTHORIZATION) {
+        return Ok(Some(Proof::Token(token_in(&String::from_utf8_lossy(value.as_bytes()))?)));
+    }
+    match shown {
+        Some(Shown { token: Some(token), .. }) => Ok(Some(Proof::Token(token.clone()?))),
+        Some(Shown { flaw: Some(flaw), .. }) => Err(Unproved::Certificate(flaw.clone())),
+        Some(Shown { certified: Some(certified), .. }) => Ok(Some(Proof::Certified(certified.principal()))),
+        _ => Ok(None),
+    }
+}
+
+/// Reads `Bearer TOKEN`, Marathon's `token=TOKEN`, and HTTP Basic with the token as the password or as the user.
+fn token_in(authorization: &str) -> Result<Token, InvalidToken> {
+    let (scheme, rest) = authorization.trim().split_once([' ', '=']).ok_or(InvalidToken::Foreign)?;
+    match scheme.to_ascii_lowercase().as_str() {
+        "bearer" | "token" => rest.parse(),
+        "basic" => {
+            let decoded = STANDARD.decode(rest.trim()).map_err(|_| InvalidToken::Foreign)?;
+            let decoded = String::from_utf8_lossy(&decoded);
+            let (user, password) = decoded.split_once(':').unwrap_or((&decoded, ""));
+            if password.is_empty() { user.parse() } else { password.parse() }
+        }
+        _ => Err(InvalidToken::Foreign),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_is_found_as_each_client_sends_it() {
+        let token = Token { kind: Kind::User, fingerprints: vec!["a".repeat(32)], secret: "b".repeat(48) };
+        let text = token.reveal();
+        let basic = |pair: String| format!("Basic {}", STANDARD.encode(pair));
+        let forms = [
+            format!("bearer  {text}"),
+            format!("token={text}"),
+            basic(format!("joe:{text}")),
+            basic(format!("{text}:")),
+        ];
+        for form in forms {
+            assert_eq!(token_in(&form), Ok(token.clone()), "{form}");
+        }
+        for other in ["", "Bearer", "Basic !", "Digest a=b", &basic("joe:password".to_owned())] {
+            assert_eq!(token_in(other), Err(InvalidToken::Foreign), "{other}");
+        }
+    }
+}

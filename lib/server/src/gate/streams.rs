@@ -1,0 +1,131 @@
+//! Ends the streams of a caller who loses a permission or their credential.
+
+use super::{Caller, Denial, Gate, usage::Usage};
+use access::Kind;
+use axum::{body::Body, http::HeaderMap, response::Response};
+use bytes::Bytes;
+use http_body::{Frame, SizeHint};
+use proffer_client::datetime;
+use std::{
+    pin::Pin,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    task::{Context, Poll, Waker},
+    time::Duration,
+};
+use tokio::{sync::watch::Receiver, time::timeout};
+use tokio_util::task::AbortOnDropHandle;
+use tonic::Status;
+
+/// Between two checks of a task's credential, whose end nobody announces, and of one that could not be checked.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+impl Gate {
+    /// Waits until a caller may do less than when they were identified.
+    pub(super) async fn outdated(self, caller: Caller, mut changes: Receiver<u64>, is_call: bool) {
+        let (parts, mut is_unsure) = (&self.0.parts, false);
+        loop {
+            let left =
+                caller.0.expires_ms.map(|expires| Duration::from_millis(expires.saturating_sub(datetime::now())));
+            let pause = if is_unsure || caller.kind == Kind::Task { Some(CHECK_INTERVAL) } else { left };
+            let changed = match pause {
+                Some(pause) => timeout(pause.max(CHECK_INTERVAL), changes.changed()).await.unwrap_or(Ok(())),
+                None => changes.changed().await,
+            };
+            let is_outdated = match &caller.0.proof {
+                _ if changed.is_err() => true,
+                None => caller.is_unchecked() && !parts.is_insecure && !parts.verifier.is_open(),
+                Some(proof) => {
+                    let verified = parts.verifier.verify(proof, is_call).await;
+                    is_unsure = matches!(verified, Err(Denial::Unavailable(_) | Denial::Elsewhere(_)));
+                    !is_unsure && verified.ok().is_none_or(|now| now.identity.is_less_than(&caller))
+                }
+            };
+            if is_outdated {
+                return;
+            }
+        }
+    }
+}
+
+/// The response, with a body that ends when `outdated` does. The client then connects again, and is judged anew.
+///
+/// A task of its own drops the body, because nobody polls it while the client does not read.
+pub(super) fn watch(
+    response: Response,
+    usage: Usage,
+    outdated: impl Future<Output = ()> + Send + 'static,
+    is_call: bool,
+) -> Response {
+    response.map(|body| {
+        let shared = Arc::new(Mutex::new(Shared { body: Some(body), waker: None }));
+        let watcher = AbortOnDropHandle::new(tokio::spawn({
+            let shared = Arc::clone(&shared);
+            async move {
+                outdated.await;
+                let Shared { waker, .. } = std::mem::take(&mut *lock(&shared));
+                waker.into_iter().for_each(Waker::wake);
+            }
+        }));
+        Body::new(Watched { shared, is_call, _held: (usage, watcher) })
+    })
+}
+
+#[derive(Default)]
+struct Shared {
+    /// None: it was cut off.
+    body: Option<Body>,
+    waker: Option<Waker>,
+}
+
+fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+struct Watched {
+    shared: Arc<Mutex<Shared>>,
+    is_call: bool,
+    _held: (Usage, AbortOnDropHandle<()>),
+}
+
+impl http_body::Body for Watched {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let Shared { body, waker } = &mut *lock(&self.shared);
+        if let Some(body) = body {
+            waker.get_or_insert_with(|| context.waker().clone()).clone_from(context.waker());
+            return Pin::new(body).poll_frame(context);
+        }
+        *body = Some(Body::empty());
+        let why = "the caller's permissions have changed";
+        if !self.is_call {
+            return Poll::Ready(Some(Err(axum::Error::new(why))));
+        }
+        let mut trailers = HeaderMap::new();
+        let written = Status::unavailable(why).add_header(&mut trailers).map_err(axum::Error::new);
+        Poll::Ready(Some(written.map(|()| Frame::trailers(trailers))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        lock(&self.shared).body.as_ref().is_some_and(Body::is_end_stream)
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        lock(&self.shared).body.as_ref().map(Body::size_hint).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_stream_is_cut_off_although_nobody_reads_it() {
+        let (sender, receiver) = tokio::sync::mpsc::channel::<Result<Bytes, axum::Error>>(1);
+        let body = Body::from_stream(tokio_stream::wrappers::ReceiverStream::new(receiver));
+        let response = watch(Response::new(body), Usage::default(), async {}, false);
+        sender.closed().await;
+        assert!(axum::body::to_bytes(response.into_body(), 9).await.is_err());
+    }
+}

@@ -1,0 +1,148 @@
+//! Accepts TLS connections, and reads the client's certificate and token.
+
+use access::{directory::Certified, token};
+use proffer_client::tls::{Keyring, PROVIDER, Signed, WITH_TOKEN, certificate::Unit};
+use rustls::{
+    DigitallySignedStruct, DistinguishedName, ServerConfig, SignatureScheme,
+    client::danger::HandshakeSignatureValid,
+    crypto::verify_tls13_signature,
+    pki_types::{CertificateDer, UnixTime},
+    server::{
+        NoServerSessionStorage,
+        danger::{ClientCertVerified, ClientCertVerifier},
+    },
+};
+use std::{io, sync::Arc};
+use tokio::{io::AsyncReadExt, net::TcpStream};
+use tokio_rustls::{TlsAcceptor, server::TlsStream};
+
+/// How every TLS connection begins, and no HTTP request.
+pub(crate) const FIRST_BYTE: u8 = 0x16;
+
+/// The name CN=Proffer in DER. Browsers have no certificate of such an authority, so they do not ask people for one.
+const HINT: &[u8] = b"\x30\x12\x31\x10\x30\x0e\x06\x03\x55\x04\x03\x0c\x07Proffer";
+
+/// Shakes hands with clients. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Acceptor {
+    acceptor: TlsAcceptor,
+    keyring: Arc<Keyring>,
+}
+
+/// What a client showed when it connected.
+#[derive(Debug, Default)]
+pub(crate) struct Shown {
+    /// Its certificate, if a trusted authority signed it. It may have expired.
+    pub(crate) certified: Option<Certified>,
+    /// Why its certificate does not identify it.
+    pub(crate) flaw: Option<String>,
+    /// The token for all calls of the connection.
+    pub(crate) token: Option<Result<token::Token, token::InvalidToken>>,
+}
+
+/// Only checks that a client has the key of its certificate. The certificate is judged after the handshake, when the
+/// client can be told what is wrong with it.
+#[derive(Debug)]
+struct Possession([DistinguishedName; 1]);
+
+impl ClientCertVerifier for Possession {
+    fn client_auth_mandatory(&self) -> bool {
+        false
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &self.0
+    }
+
+    fn verify_client_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: UnixTime,
+    ) -> Result<ClientCertVerified, rustls::Error> {
+        Ok(ClientCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Err(rustls::PeerIncompatible::Tls12NotOffered.into())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, certificate, signature, &PROVIDER.signature_verification_algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        PROVIDER.signature_verification_algorithms.supported_schemes()
+    }
+}
+
+impl Acceptor {
+    pub(crate) fn new(keyring: Arc<Keyring>) -> Self {
+        let mut configuration = ServerConfig::builder_with_provider(Arc::clone(&PROVIDER))
+            .with_protocol_versions(&[&rustls::version::TLS13])
+            .expect("ring has TLS 1.3")
+            .with_client_cert_verifier(Arc::new(Possession([HINT.to_vec().into()])))
+            .with_cert_resolver(Arc::clone(&keyring) as _);
+        configuration.alpn_protocols = vec![WITH_TOKEN.to_vec(), b"h2".to_vec(), b"http/1.1".to_vec()];
+        configuration.session_storage = Arc::new(NoServerSessionStorage {});
+        configuration.send_tls13_tickets = 0;
+        Self { acceptor: TlsAcceptor::from(Arc::new(configuration)), keyring }
+    }
+
+    pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, Shown)> {
+        if !self.keyring.can_serve() {
+            return Err(io::Error::other("a client wants TLS, and this server has no certificate"));
+        }
+        let mut stream = self.acceptor.accept(stream).await?;
+        let mut shown = self.judge(stream.get_ref().1.peer_certificates().unwrap_or_default());
+        if stream.get_ref().1.alpn_protocol() == Some(WITH_TOKEN) {
+            let length = usize::from(stream.read_u16().await?);
+            if length > token::BYTES_MAX {
+                return Err(io::Error::other("a client's token is too long"));
+            }
+            let mut text = vec![0; length];
+            stream.read_exact(&mut text).await?;
+            shown.token = Some(String::from_utf8_lossy(&text).parse());
+        }
+        Ok((stream, shown))
+    }
+
+    fn judge(&self, chain: &[CertificateDer<'_>]) -> Shown {
+        let Some((own, others)) = chain.split_first() else { return Shown::default() };
+        let flawed = |flaw: &dyn std::fmt::Display| Some(format!("the client's certificate {flaw}"));
+        let signed = match Signed::check(own, others, &self.keyring.trusted().borrow()) {
+            Ok(signed) => signed,
+            Err(flaw) => return Shown { flaw: flawed(&flaw), ..Shown::default() },
+        };
+        let flaw = signed.check_time().err().and_then(|flaw| flawed(&flaw));
+        let Signed { details, authority } = signed;
+        let is_name = |name: &str| {
+            (1..=200).contains(&name.len()) && name.bytes().all(|one| one.is_ascii_graphic() && !b"/\\".contains(&one))
+        };
+        let Some(unit) = details.unit.filter(|_| is_name(&details.name)) else {
+            let flaw = flawed(&"needs a role, such as OU=proffer-agent, and a common name without spaces or slashes");
+            return Shown { flaw, ..Shown::default() };
+        };
+        let is_observer = unit == Unit::Observer;
+        let certified =
+            Certified { kind: unit.kind(), is_observer, name: details.name, authority, expires_ms: details.expires_ms };
+        Shown { certified: Some(certified), flaw, token: None }
+    }
+
+    /// Waits until the authority that signed a client's certificate is no longer trusted.
+    pub(crate) async fn distrusted(&self, shown: &Shown) {
+        let Some(certified) = &shown.certified else { return std::future::pending().await };
+        // The sender lives in the keyring, which is held here.
+        let _ = self.keyring.trusted().wait_for(|trusted| !trusted.contains(&certified.authority)).await;
+    }
+}

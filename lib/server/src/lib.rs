@@ -1,0 +1,17 @@
+//! What every server needs: listeners, the gate that identifies callers, configuration, telemetry and shutdown.
+//!
+//! **Architecture invariant:** no other crate binds a port, so every request passes the same checks.
+
+pub mod advertise;
+mod call_limit;
+pub mod configuration;
+pub mod gate;
+pub mod guard;
+mod handshake;
+pub mod listen;
+pub mod metrics;
+pub mod serve;
+pub mod shutdown;
+pub mod telemetry;
+mod unix_authority;
+pub mod web;
