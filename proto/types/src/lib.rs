@@ -27,6 +27,7 @@ pub mod registry;
 pub mod release;
 mod reservation;
 pub mod resources;
+pub mod retry;
 pub mod scheduling;
 mod secret_file;
 pub mod server;
