@@ -1,4 +1,4 @@
-//! What an operator may set.
+//! The core's settings and their defaults.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use std::time::Duration;
 /// finer, and an idle master wakes for nothing.
 pub const TICK: Duration = Duration::from_millis(250);
 
-/// What an operator may set. The defaults are those of `DESIGN` section 12.
+/// What an operator may set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
     /// How long an offer may be held.

@@ -4,12 +4,10 @@
 //!            agents                    schedulers                operators
 //!              | FromAgent                 | Subscribe, Call          | OperatorCall
 //!              v                           v                          v
-//!   register  liveness  updates     subscribe  accept  calls       operate, drain, maintenance, gone
-//!              |                            |                         |
-//!              +------------------- reservations --------------------+
-//!              \           |            /                             |
-//!               agents   frameworks (tasks, sessions)   offers   roles, explain
-//!                              \        |        /
+//!           agents/                   frameworks/              operator_calls, explain/
+//!               \                          |                          /
+//!                +------ tasks/   offers/   roles/   registry/ ------+
+//!                                       |
 //!                               allocator::round      (paced by the shell)
 //!                                       |
 //!                     Effect { after, body }: append, send, reply, changed
@@ -20,77 +18,42 @@
 //!
 //! **Architecture invariant:** handlers mark what changed; only [`Input::Allocate`] allocates.
 
-mod abridge;
-mod accept;
-mod access;
-mod accounts;
-mod adoption;
 mod agents;
 mod allocator;
-mod answers;
-mod calls;
-pub mod check;
 pub mod config;
-mod description;
-mod drain;
+pub mod dry_run;
 pub mod effect;
 mod explain;
 mod frameworks;
-mod gone;
-mod history;
 pub mod input;
-mod liveness;
-mod maintenance;
-mod minted;
-mod neglect;
-mod notices;
 mod offers;
-mod operate;
-mod output;
-mod outranked;
-mod own_executors;
-mod plan;
+mod operator_calls;
 pub mod problems;
-mod reconcile;
-mod recover;
-mod register;
-pub mod rehearsal;
-mod removal;
-mod reservations;
+mod registry;
 mod roles;
-mod seat;
-mod servers;
-mod session;
-mod strays;
-mod subscribe;
-mod succession;
-mod table;
+mod state;
 mod tasks;
 #[cfg(test)]
 mod tests;
-mod timers;
-mod updates;
-mod volumes;
 
+pub use agents::liveness::Absence;
 pub use allocator::RoundReport;
-pub use check::Violation;
 pub use config::Config;
 pub use effect::{Body, Change, Effect, LogIndex, Recipient};
 pub use input::{CallId, ConnectionId, Input, LinkId, OperatorCall, OperatorReply, RoleChange};
-pub use liveness::Absence;
+pub use state::invariants::Violation;
 
-use adoption::Adoption;
 use agents::Agents;
 use allocator::Allocator;
+use effect::output::Output;
 use frameworks::Frameworks;
-use history::History;
-use minted::Mint;
 use offers::Offers;
-use output::Output;
 use proto_types::{ClusterId, Epoch, Now, Principal, link::FromAgent, time::Monotonic};
+use registry::adoption::Adoption;
 use roles::Roles;
+use state::{ids::Mint, timers::Timers};
 use std::{collections::BTreeMap, sync::Arc};
-use timers::Timers;
+use tasks::history::History;
 
 /// A master for one term.
 #[derive(Debug)]

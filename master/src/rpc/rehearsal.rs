@@ -1,7 +1,7 @@
 //! `RehearsalService`: dry runs on a snapshot of the read model.
 
 use crate::{handle::Handle, read_model::Snapshot, shared::Shared};
-use master_core::rehearsal::{self, Cluster, Imagined, Move, Proposal};
+use master_core::dry_run::{self, Cluster, Imagined, Move, Proposal};
 use proffer_proto::{
     convert::{limits_to_wire, resources_from_wire, resources_to_wire, status},
     v1::{
@@ -96,7 +96,7 @@ fn rehearse(
     agents: &[AgentId],
     proposals: Vec<(TaskKey, Proposal)>,
 ) -> Result<v1::Rehearsal, Status> {
-    let moves = rehearsal::without(cluster(snapshot), &known(snapshot, agents)?, proposals);
+    let moves = dry_run::without(cluster(snapshot), &known(snapshot, agents)?, proposals);
     Ok(v1::Rehearsal { moves: moves.into_iter().filter_map(|one| move_to_wire(snapshot, one)).collect() })
 }
 

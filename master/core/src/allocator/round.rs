@@ -1,7 +1,7 @@
 //! Which agents a round looks at, and in which order.
 
 use super::{Allocator, RoundReport, search::Taker};
-use crate::{Body, Change, LogIndex, Master, roles::slots::Slot, table::Map};
+use crate::{Body, Change, LogIndex, Master, roles::slots::Slot, state::collections::Map};
 use proto_types::{
     AgentId, FrameworkId, Offer, Role,
     scheduling::Event,

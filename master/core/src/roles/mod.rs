@@ -11,7 +11,7 @@ pub(crate) mod slots;
 
 use crate::{
     effect::RoleView,
-    table::{Keys, Map, Table, Touched},
+    state::collections::{Keys, Map, Table, Touched},
 };
 use imbl::OrdSet;
 use proto_types::{

@@ -1,4 +1,4 @@
-use super::world::{AgentHandle, World, launch, task, task_id};
+use super::harness::{AgentHandle, World, launch, task, task_id};
 use crate::LinkId;
 use proto_types::{
     AgentId, AgentInfo, Epoch, ExecutorId, Filters, KillPolicy, RejectionKind, RequestId, TaskState,

@@ -1,6 +1,6 @@
 //! Schedulers hear the new hostname of an agent that runs their tasks.
 
-use super::world::{Scheduler, World, framework};
+use super::harness::{Scheduler, World, framework};
 use crate::Input;
 use proto_types::{
     FrameworkId, FrameworkInfo, TaskKey, TaskState,

@@ -1,8 +1,8 @@
 //! A registry in the place of one that was lost.
 
 use super::{
+    harness::{AgentHandle, Scheduler, World, framework, principal},
     operating::{is_refused_as_gone, running, try_register},
-    world::{AgentHandle, Scheduler, World, framework, principal},
 };
 use crate::effect::AgentStanding;
 use proto_types::{

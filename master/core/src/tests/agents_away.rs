@@ -1,4 +1,4 @@
-use super::world::{AgentHandle, World, task_id};
+use super::harness::{AgentHandle, World, task_id};
 use crate::{Input, LinkId, effect::AgentStanding};
 use proto_types::{
     AgentId, AgentInfo, Epoch, KillPolicy, TaskState,
@@ -167,7 +167,7 @@ fn an_older_task_with_the_id_of_one_elsewhere_is_ended() {
     let old = world.agent("cpus:4");
     let key = world.run(&scheduler, "t", "cpus:1");
     world.fail_over();
-    let info = proto_types::FrameworkInfo { id: Some(scheduler.id), ..super::world::framework("f", &["*"]) };
+    let info = proto_types::FrameworkInfo { id: Some(scheduler.id), ..super::harness::framework("f", &["*"]) };
     let scheduler = world.subscribe(info, 1, Default::default(), None);
     let other = world.agent("cpus:4");
     world.run(&scheduler, "t", "cpus:2");
@@ -205,7 +205,7 @@ fn a_removed_frameworks_tasks_are_ended() {
     let told = world.to_agents[&agent.link].iter();
     assert!(told.clone().any(|m| matches!(m, ToAgent::ShutdownFramework(_))));
     assert_eq!(world.master.frameworks.task(&key).unwrap().state(), TaskState::Running);
-    let framework = Box::new(super::world::framework("again", &["*"]));
+    let framework = Box::new(super::harness::framework("again", &["*"]));
     let late = world.call(&scheduler, Call::UpdateFramework { framework, wants: Default::default() });
     assert_eq!(late, Err(Refusal::FrameworkRemoved(scheduler.id.clone())), "it does not come alive again");
     assert_eq!(world.call(&scheduler, Call::Teardown), Ok(Reply::Done));

@@ -1,8 +1,8 @@
 //! Frameworks that take part in drains.
 
 use super::{
+    harness::{AgentHandle, Scheduler, World, framework, task_id},
     operating::kills,
-    world::{AgentHandle, Scheduler, World, framework, task_id},
 };
 use crate::OperatorCall;
 use proto_types::{

@@ -1,4 +1,4 @@
-use super::world::{World, framework, role, task_id};
+use super::harness::{World, framework, role, task_id};
 use crate::{OperatorCall, RoleChange};
 use proto_types::{
     ResourceName, Scalar,

@@ -1,4 +1,4 @@
-use super::world::{AgentHandle, Scheduler, World, framework, launch, role, task, task_id};
+use super::harness::{AgentHandle, Scheduler, World, framework, launch, role, task, task_id};
 use crate::{
     Body, Change, Config, ConnectionId, Effect, Input, OperatorCall, OperatorReply, RoleChange, effect::AgentStanding,
 };
@@ -251,8 +251,8 @@ fn an_accept_of_an_earlier_epoch_has_an_unknown_outcome() {
     world.allocate();
     let offers = world.offers(&scheduler);
     world.fail_over();
-    let task = super::world::task("t", "cpus:1");
-    let verdicts = world.accept(&scheduler, &offers, vec![super::world::launch(&[task])]);
+    let task = super::harness::task("t", "cpus:1");
+    let verdicts = world.accept(&scheduler, &offers, vec![super::harness::launch(&[task])]);
     assert_eq!(verdicts[0].result.as_ref().unwrap_err().kind, RejectionKind::OutcomeUnknown);
 }
 

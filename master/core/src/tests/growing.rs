@@ -1,6 +1,6 @@
 //! Work and memory follow the change, not the size of the cluster.
 
-use super::world::{World, launch, role, task};
+use super::harness::{World, launch, role, task};
 use crate::{Body, Change, Input, OperatorCall, RoleChange};
 use proto_types::{Resources, TaskInfo, TaskKey, TaskState, weight::Weigh};
 use std::{sync::Arc, time::Duration};

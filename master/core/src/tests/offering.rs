@@ -1,4 +1,4 @@
-use super::world::{AgentHandle, Scheduler, World, framework, launch, role, task};
+use super::harness::{AgentHandle, Scheduler, World, framework, launch, role, task};
 use crate::{LinkId, OperatorCall, OperatorReply, RoleChange};
 use proto_types::{
     Offer, ResourceName, Resources, Scalar,

@@ -1,6 +1,6 @@
 //! What operators do to agents.
 
-use super::world::{AgentHandle, Scheduler, World, framework, task_id};
+use super::harness::{AgentHandle, Scheduler, World, framework, task_id};
 use crate::{Body, Change, Config, Input, LogIndex, OperatorCall, OperatorReply, effect::AgentStanding};
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, FrameworkInfo, TaskKey, TaskState,
@@ -198,7 +198,8 @@ fn a_deactivated_agent_is_not_offered_and_its_tasks_run_on() {
     assert_eq!(offers.len(), 1);
     world.operate(OperatorCall::DeactivateAgent(agent.id.clone())).unwrap();
     assert_eq!(world.offers(&scheduler).len(), 0, "it is taken back");
-    let verdicts = world.accept(&scheduler, &offers, vec![super::world::launch(&[super::world::task("u", "cpus:1")])]);
+    let verdicts =
+        world.accept(&scheduler, &offers, vec![super::harness::launch(&[super::harness::task("u", "cpus:1")])]);
     assert!(verdicts[0].result.is_err());
     let scheduler = again(&mut world, &scheduler);
     let held = world.held(&key, "cpus:1", TaskState::Running, &[]);

@@ -1,6 +1,6 @@
 //! The list of problems, fed with the changes of a real core.
 
-use super::world::{World, framework};
+use super::harness::{World, framework};
 use crate::{
     Body, Change, Input, OperatorCall,
     effect::{AgentView, FrameworkView},

@@ -1,4 +1,4 @@
-use super::world::World;
+use super::harness::World;
 use crate::{Body, OperatorCall};
 use proto_types::{
     TaskState,
@@ -27,7 +27,7 @@ fn each_row_of_the_table() {
     assert_eq!(state(&world.reconcile(&scheduler, "x", Some(&agent.id))), TaskState::Gone);
     assert_eq!(state(&world.reconcile(&scheduler, "x", None)), TaskState::Unknown);
     world.fail_over();
-    let info = super::world::framework("f", &["*"]);
+    let info = super::harness::framework("f", &["*"]);
     let info = proto_types::FrameworkInfo { id: Some(scheduler.id), ..info };
     let scheduler = world.subscribe(info, 1, Default::default(), None);
     world.advance(Duration::from_secs(601));
@@ -97,7 +97,7 @@ fn after_asking_about_everything_a_scheduler_hears_of_tasks_on_late_agents() {
         let agent = world.agent("cpus:4");
         let key = world.run(&scheduler, "t", "cpus:1");
         world.fail_over();
-        let info = proto_types::FrameworkInfo { id: Some(scheduler.id), ..super::world::framework("f", &["*"]) };
+        let info = proto_types::FrameworkInfo { id: Some(scheduler.id), ..super::harness::framework("f", &["*"]) };
         let scheduler = world.subscribe(info, 1, Default::default(), None);
         if has_asked {
             assert_eq!(world.reconcile_all(&scheduler, None), (Vec::new(), false));

@@ -1,4 +1,4 @@
-use super::world::{AgentHandle, Scheduler, World, launch, role, task};
+use super::harness::{AgentHandle, Scheduler, World, launch, role, task};
 use crate::{OperatorCall, OperatorReply, RoleChange};
 use proto_types::{
     ReservationInfo, Resource, ResourceName, Resources, Scalar, TaskInfo, TaskKey, TaskState,

@@ -1,8 +1,8 @@
 //! Tasks and schedulers that make no progress are problems.
 
 use super::{
+    harness::{AgentHandle, Scheduler, launch, task},
     problems::Surveyed,
-    world::{AgentHandle, Scheduler, launch, task},
 };
 use crate::{Input, OperatorCall};
 use proto_types::{

@@ -1,6 +1,6 @@
 //! Two schedulers of one framework with the same incarnation: the later one wins, and the earlier one stops.
 
-use super::world::{Scheduler, World, framework};
+use super::harness::{Scheduler, World, framework};
 use crate::{ConnectionId, Input};
 use proto_types::{
     FrameworkInfo, SchedulerId,

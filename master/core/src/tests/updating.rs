@@ -1,4 +1,4 @@
-use super::world::{World, framework};
+use super::harness::{World, framework};
 use crate::Body;
 use proto_types::{
     FrameworkInfo, TaskState,

@@ -12,7 +12,7 @@ use marathon_lite_core::{
     scheduler::{self, Body, Command, Config, Input, Marathon, RequestId},
     support::Support,
 };
-use master_core::rehearsal::{Cluster, Imagined};
+use master_core::dry_run::{Cluster, Imagined};
 use proto_types::{AgentId, Filters, Resources, Role};
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -1,0 +1,202 @@
+//! Deactivates, drains and reactivates agents.
+
+use crate::{LogIndex, Master, agents::Agent, effect::AgentStanding, state::timers::Timer};
+use proto_types::{
+    AgentId, FrameworkId, KillPolicy, Principal, TaskId, TaskKey, TaskState, TaskStatus,
+    agent::{Drain, Duty},
+    drain::DrainPolicy,
+    link::ToAgent,
+    registry::Fact,
+    status::Reason,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+impl Master {
+    /// Has no more offers made of the agent. One that drains or is drained has none made anyway; if that was for its
+    /// maintenance, it stays so when that ends.
+    pub(crate) fn deactivate(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
+        let agent = self.agents.get(id)?;
+        if let Some(mut drain) = agent.duty.drain().filter(|drain| drain.maintenance) {
+            drain.maintenance = false;
+            return Some(self.begin_drain(id, principal, drain));
+        }
+        if agent.duty != Duty::Active {
+            return agent.written;
+        }
+        let written = self.out.append(principal, Fact::AgentDeactivated { agent: id.clone() });
+        self.agents.set_duty(id, Duty::Deactivated, principal);
+        self.withdraw(id, written);
+        Some(written)
+    }
+
+    /// Has the agent offered again. What has been told to end still does; maintenance that has begun is over.
+    pub(crate) fn reactivate(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
+        let agent = self.agents.get(id)?;
+        let mut written = agent.written;
+        if agent.unavailability.is_some_and(|planned| planned.start <= self.now.wall) {
+            written = self.end_maintenance(id, principal);
+        }
+        let agent = self.agents.get(id)?;
+        if agent.duty == Duty::Active {
+            return written;
+        }
+        let written = self.out.append(principal, Fact::AgentReactivated { agent: id.clone() });
+        self.agents.set_duty(id, Duty::Active, principal);
+        self.readmit(id, written);
+        Some(written)
+    }
+
+    /// Has the agent offered no more, and its tasks ended.
+    pub(crate) fn drain(&mut self, id: &AgentId, principal: &Principal, drain: Drain) -> Option<LogIndex> {
+        let agent = self.agents.get(id)?;
+        if agent.duty.drain() == Some(drain) {
+            return agent.written;
+        }
+        Some(self.begin_drain(id, principal, drain))
+    }
+
+    fn begin_drain(&mut self, id: &AgentId, principal: &Principal, drain: Drain) -> LogIndex {
+        let written = self.out.append(principal, Fact::AgentDrainBegun { agent: id.clone(), drain });
+        self.agents.set_duty(id, Duty::Draining(drain), principal);
+        self.withdraw(id, written);
+        self.arm_drain(id);
+        self.kill_for_drain(id);
+        written
+    }
+
+    /// Goes on with the agent's drain when it comes back. If it has tasks although it was drained, that begins anew.
+    pub(crate) fn drain_again(&mut self, id: &AgentId) {
+        let Some(agent) = self.agents.get(id) else { return };
+        match agent.duty {
+            Duty::Drained(drain) if !agent.is_idle() => {
+                let principal = agent.duty_by.clone();
+                self.begin_drain(id, &principal, drain);
+            }
+            _ => self.kill_for_drain(id),
+        }
+    }
+
+    /// Takes back what of the agent is offered, and has nothing more offered.
+    pub(crate) fn withdraw(&mut self, id: &AgentId, written: LogIndex) {
+        let Some(agent) = self.agents.change(id) else { return };
+        agent.written = Some(written);
+        let offers: Vec<_> = agent.offers.iter().cloned().collect();
+        self.agents.account(id);
+        self.rescind(offers);
+    }
+
+    /// The agent is offered again.
+    pub(crate) fn readmit(&mut self, id: &AgentId, written: LogIndex) {
+        let Some(agent) = self.agents.change(id) else { return };
+        agent.written = Some(written);
+        self.timers.cancel(agent.drain_timer.take());
+        self.agents.account(id);
+    }
+
+    /// Sets the clock of the agent's drain. Within a term it is not moved by changes of the wall clock.
+    pub(crate) fn arm_drain(&mut self, id: &AgentId) {
+        let Some(agent) = self.agents.change(id) else { return };
+        self.timers.cancel(agent.drain_timer.take());
+        let deadline = agent.duty.drain().and_then(|drain| drain.deadline);
+        if let Some(deadline) = deadline.filter(|_| matches!(agent.duty, Duty::Draining(_))) {
+            let left = Duration::from_millis(deadline.0.saturating_sub(self.now.wall.0));
+            agent.drain_timer = Some(self.timers.set(self.now.monotonic + left, Timer::DrainDeadline(id.clone())));
+        }
+    }
+
+    pub(crate) fn on_drain_deadline(&mut self, id: &AgentId) {
+        if let Some(agent) = self.agents.change(id) {
+            agent.drain_timer = None;
+        }
+        self.kill_for_drain(id);
+    }
+
+    /// Stores the policy of the framework's latest scheduler. A new leader needs it before that scheduler returns.
+    pub(crate) fn set_drain_policy(&mut self, id: &FrameworkId, policy: DrainPolicy) {
+        let Some(framework) = self.frameworks.change(id).filter(|one| one.drain_policy != policy) else { return };
+        let before = std::mem::replace(&mut framework.drain_policy, policy);
+        framework.written = Some(self.out.append(&framework.principal, framework.fact()));
+        if before != DrainPolicy::StopTasks {
+            // The new scheduler may not move the tasks that were left to the old one.
+            self.agents.draining.clone().iter().for_each(|agent| self.kill_for_drain(agent));
+        }
+    }
+
+    /// Whether the drain of the task's agent leaves it to its framework for now.
+    pub(crate) fn is_kept(&self, agent: &Agent, key: &TaskKey) -> bool {
+        let (Some(drain), Some(framework)) = (agent.duty.drain(), self.frameworks.get(&key.framework)) else {
+            return false;
+        };
+        framework.drain_policy.keeps_tasks(drain) && !framework.removed && !is_overdue(agent, drain)
+    }
+
+    /// Tells a draining agent to end its tasks, except those that their frameworks keep until the deadline. It is told
+    /// again whenever it comes back, until none is left.
+    pub(crate) fn kill_for_drain(&mut self, id: &AgentId) {
+        let Some(agent) = self.agents.get(id) else { return };
+        let (Duty::Draining(drain), Some(link), after) = (agent.duty, agent.link, agent.written) else { return };
+        // At the deadline the grace is not only short: no executor may hold what is left any longer.
+        let (policy, max_grace) = if is_overdue(agent, drain) {
+            (KillPolicy::HARD, Some(Duration::ZERO))
+        } else {
+            (KillPolicy::default(), drain.max_grace)
+        };
+        let mut kills: BTreeMap<FrameworkId, Vec<TaskId>> = BTreeMap::new();
+        // A task that its framework is stopping already gets the drain's limit too.
+        let is_due = |key: &TaskKey| !self.is_kept(agent, key) || agent.kills.contains_key(key);
+        for key in self.tasks_of_agent(id).into_iter().filter(is_due).chain(agent.strays.keys().cloned()) {
+            kills.entry(key.framework).or_default().push(key.task);
+        }
+        for (framework, tasks) in kills {
+            let kill = ToAgent::Kill { framework, tasks, policy, max_grace };
+            self.out.send_agent(after, link, kill);
+        }
+    }
+
+    /// Notes which draining agents have no task any more.
+    pub(crate) fn conclude_drains(&mut self) {
+        let touched = self.agents.touched.iter().filter(|id| self.agents.draining.contains(*id));
+        let idle: BTreeSet<AgentId> = touched.filter(|id| self.is_drained(id)).cloned().collect();
+        for id in idle {
+            let Some(agent) = self.agents.get(&id) else { continue };
+            let Duty::Draining(drain) = agent.duty else { continue };
+            let principal = agent.duty_by.clone();
+            let written = self.out.append(&principal, Fact::AgentDrained { agent: id.clone() });
+            self.agents.set_duty(&id, Duty::Drained(drain), &principal);
+            if let Some(agent) = self.agents.change(&id) {
+                agent.written = Some(written);
+                self.timers.cancel(agent.drain_timer.take());
+            }
+            if drain.mark_gone {
+                self.mark_gone(&id, &principal);
+            }
+        }
+    }
+
+    /// Whether nothing runs on a draining agent, and we have it from itself. If it is to be gone, its frameworks have to
+    /// know too, as long as there is time: the agent does not keep for them what they have not acknowledged.
+    fn is_drained(&self, id: &AgentId) -> bool {
+        let Some(agent) = self.agents.get(id).filter(|agent| agent.standing == AgentStanding::Connected) else {
+            return false;
+        };
+        let waits = |drain: Drain| drain.mark_gone && !is_overdue(agent, drain) && !agent.tasks.is_empty();
+        agent.is_idle() && !agent.duty.drain().is_some_and(waits)
+    }
+
+    /// The update as frameworks are told it: a task that is killed on an agent that drains is killed because of that.
+    pub(crate) fn with_cause(&self, agent: &AgentId, mut status: TaskStatus) -> TaskStatus {
+        let drains = self.agents.get(agent).is_some_and(|agent| agent.duty.drain().is_some());
+        if drains && matches!(status.state, TaskState::Killing | TaskState::Killed) {
+            status.reason = Some(Reason::AgentDraining);
+        }
+        status
+    }
+}
+
+/// Whether the agent's tasks have had their time.
+fn is_overdue(agent: &Agent, drain: Drain) -> bool {
+    drain.deadline.is_some() && agent.drain_timer.is_none()
+}

@@ -1,0 +1,456 @@
+//! The table of agents. The submodules follow an agent from its registration until it is gone.
+
+pub(crate) mod drain;
+pub(crate) mod gone;
+pub(crate) mod liveness;
+pub(crate) mod maintenance;
+pub(crate) mod notices;
+pub(crate) mod register;
+pub(crate) mod reservations;
+pub(crate) mod volumes;
+
+use crate::{
+    allocator::Refusals,
+    effect::{AgentStanding, AgentView, LogIndex},
+    input::LinkId,
+    state::{
+        collections::{Map, Table, Touched},
+        timers::TimerKey,
+    },
+    tasks::orphans::Stray,
+};
+use proto_types::{
+    AgentId, AgentInfo, ExecutorId, FrameworkId, KillPolicy, OfferId, Principal, ReservationId, ReservationInfo,
+    Resource, ResourceName, Resources, Role, TaskId, TaskKey, VolumeId,
+    agent::{Duty, Unavailability},
+    link::HeldExecutor,
+    resources::{Quantities, Value},
+    time::Wall,
+};
+use smallvec::SmallVec;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+    sync::Arc,
+};
+use volumes::Borrowed;
+
+#[derive(Debug, Default)]
+pub(crate) struct Agents {
+    by_id: Table<AgentId, Agent>,
+    links: BTreeMap<LinkId, AgentId>,
+    /// Those that have not registered in this term and are not gone.
+    unheard: BTreeSet<AgentId>,
+    /// Those with something to offer, and some that had it. An offer that is declined does not change this set.
+    offerable: BTreeSet<AgentId>,
+    /// Those of which a round of allocation must look at anew.
+    pub(crate) dirty: BTreeSet<AgentId>,
+    pub(crate) touched: Touched<AgentId>,
+    /// Those whose tasks have to end.
+    pub(crate) draining: BTreeSet<AgentId>,
+    /// Those whose drain or maintenance has changed since schedulers were last told.
+    pub(crate) notices_due: BTreeSet<AgentId>,
+    /// When maintenance begins or ends.
+    pub(crate) maintenance: BTreeSet<(Wall, AgentId)>,
+    /// Those that are gone, oldest first.
+    pub(crate) gone: BTreeSet<(Wall, AgentId)>,
+    /// What is free for everybody, over all agents.
+    pub(crate) free: Quantities,
+}
+
+#[derive(Debug)]
+pub(crate) struct Agent {
+    pub(crate) info: Arc<AgentInfo>,
+    /// All it has, with what is reserved at run time marked so.
+    pub(crate) total: Resources,
+    /// What is reserved on it at run time.
+    pub(crate) reservations: BTreeMap<ReservationId, Reserved>,
+    /// Volumes that are no more, and whose data it may still have.
+    pub(crate) discarded: BTreeSet<VolumeId>,
+    /// Who registered the description.
+    pub(crate) principal: Principal,
+    pub(crate) standing: AgentStanding,
+    pub(crate) since: Wall,
+    /// Who caused the standing that the registry holds.
+    pub(crate) marked_by: Principal,
+    pub(crate) duty: Duty,
+    /// Who wants it so.
+    pub(crate) duty_by: Principal,
+    pub(crate) unavailability: Option<Unavailability>,
+    /// Who planned it.
+    pub(crate) unavailability_by: Principal,
+    /// Kills hard what is left when it has been draining for too long.
+    pub(crate) drain_timer: Option<TimerKey>,
+    pub(crate) link: Option<LinkId>,
+    /// Which descriptions of tasks it can read.
+    pub(crate) task_format: u32,
+    /// Its disk is full: what is free of it is not offered.
+    pub(crate) disk_full: bool,
+    /// The last write about it: what is said about it must not leave before.
+    pub(crate) written: Option<LogIndex>,
+    /// Whether it registered in this term, so that the table of tasks holds all of its tasks.
+    pub(crate) known: bool,
+    /// Its tasks that are not over and acknowledged, and how many of them use resources.
+    pub(crate) tasks: BTreeSet<TaskKey>,
+    pub(crate) active_tasks: u32,
+    /// Its tasks that were lost when it did not answer any more.
+    pub(crate) lost_tasks: u32,
+    /// Tasks that it holds for nobody, and was told to end.
+    pub(crate) strays: BTreeMap<TaskKey, Stray>,
+    pub(crate) executors: BTreeMap<(FrameworkId, ExecutorId), HeldExecutor>,
+    /// Tasks of frameworks' own executors on which it has not reported yet.
+    pub(crate) under_way: BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>,
+    /// The result of [`Agent::unused`] at the last [`Agents::account`]. Offers come and go without changing it.
+    unused: Resources,
+    pub(crate) used: Resources,
+    pub(crate) borrowed: Borrowed,
+    pub(crate) offered: Resources,
+    pub(crate) free: Resources,
+    /// Whether it is in [`Agents::offerable`].
+    is_listed: bool,
+    /// Oldest first.
+    pub(crate) offers: SmallVec<[OfferId; 1]>,
+    pub(crate) filters: Map<(FrameworkId, Role), Filter>,
+    pub(crate) refusals: Refusals,
+    /// Kills that it may not have got.
+    pub(crate) kills: BTreeMap<TaskKey, KillPolicy>,
+    pub(crate) liveness: Liveness,
+}
+
+/// A reservation made at run time.
+#[derive(Debug, Clone)]
+pub(crate) struct Reserved {
+    pub(crate) info: Arc<ReservationInfo>,
+    /// Who made it.
+    pub(crate) by: Principal,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Liveness {
+    pub(crate) number: u64,
+    pub(crate) unanswered: u32,
+    /// When the next ping was due although the last one had no answer.
+    pub(crate) silent_since: Option<Wall>,
+    pub(crate) timer: Option<TimerKey>,
+}
+
+/// What a framework does not want to be offered of an agent.
+#[derive(Debug)]
+pub(crate) struct Filter {
+    pub(crate) refused: Resources,
+    pub(crate) timer: TimerKey,
+    /// Its scheduler did not refuse it: it let the offer expire.
+    pub(crate) ignored: bool,
+}
+
+impl Agent {
+    pub(crate) fn new(info: Arc<AgentInfo>, principal: Principal, standing: AgentStanding, since: Wall) -> Self {
+        Self {
+            total: info.resources.clone(),
+            info,
+            reservations: BTreeMap::new(),
+            discarded: BTreeSet::new(),
+            principal,
+            standing,
+            since,
+            marked_by: Principal::anonymous(),
+            duty: Duty::Active,
+            duty_by: Principal::anonymous(),
+            unavailability: None,
+            unavailability_by: Principal::anonymous(),
+            drain_timer: None,
+            link: None,
+            task_format: 0,
+            disk_full: false,
+            written: None,
+            known: false,
+            tasks: BTreeSet::new(),
+            active_tasks: 0,
+            lost_tasks: 0,
+            strays: BTreeMap::new(),
+            executors: BTreeMap::new(),
+            under_way: BTreeMap::new(),
+            unused: Resources::default(),
+            used: Resources::default(),
+            borrowed: Borrowed::default(),
+            offered: Resources::default(),
+            free: Resources::default(),
+            is_listed: false,
+            offers: SmallVec::new(),
+            filters: Map::default(),
+            refusals: Refusals::default(),
+            kills: BTreeMap::new(),
+            liveness: Liveness::default(),
+        }
+    }
+
+    /// Puts a reservation in the place of the one with this id, or ends that. The data of volumes that are no more has to
+    /// go. Afterwards the total has to be counted.
+    pub(crate) fn reserve(&mut self, id: &ReservationId, reserved: Option<Reserved>) {
+        if let Some(old) = self.reservations.remove(id) {
+            let kept = reserved.as_ref().map(|reserved| &reserved.info.volumes);
+            let lost = old.info.volumes.keys().filter(|volume| kept.is_none_or(|kept| !kept.contains_key(*volume)));
+            self.discarded.extend(lost.cloned());
+        }
+        if let Some(reserved) = reserved {
+            self.reservations.insert(id.clone(), reserved);
+        }
+    }
+
+    /// Counts anew what it has, after its description or its reservations changed.
+    pub(crate) fn count_total(&mut self) {
+        let reservations = self.reservations.values().map(|reserved| &*reserved.info);
+        self.total = ReservationInfo::apply(&self.info.resources, reservations);
+    }
+
+    /// All it would have if the reservation of this id were this one, or none.
+    pub(crate) fn total_with(&self, id: &ReservationId, changed: Option<&ReservationInfo>) -> Resources {
+        let mut reservations: BTreeMap<&ReservationId, &ReservationInfo> =
+            self.reservations.iter().map(|(id, reserved)| (id, &*reserved.info)).collect();
+        match changed {
+            Some(changed) => reservations.insert(id, changed),
+            None => reservations.remove(id),
+        };
+        ReservationInfo::apply(&self.info.resources, reservations.into_values())
+    }
+
+    /// What neither its tasks nor its executors use.
+    pub(crate) fn unused(&self) -> Resources {
+        unused(&self.total, &self.used).minus(&self.borrowed.among(&self.total))
+    }
+
+    /// Resources of the agent that may be offered now.
+    pub(crate) fn offerable(&self) -> Resources {
+        self.offerable_of(&self.unused())
+    }
+
+    fn offerable_of(&self, unused: &Resources) -> Resources {
+        if !self.may_be_offered() {
+            return Resources::default();
+        }
+        let free = unused.minus(&self.offered);
+        if self.disk_full { free.iter().filter(|resource| !is_plain_disk(resource)).cloned().collect() } else { free }
+    }
+
+    /// Whether all its tasks have ended.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.active_tasks + self.lost_tasks == 0 && self.strays.is_empty()
+    }
+
+    /// Whether its resources may be offered and used: it is there, and no operator wants it otherwise.
+    pub(crate) fn may_be_offered(&self) -> bool {
+        self.standing == AgentStanding::Connected && self.duty == Duty::Active
+    }
+
+    /// Whether its resources count as the cluster's.
+    pub(crate) fn counts(&self) -> bool {
+        matches!(self.standing, AgentStanding::Connected | AgentStanding::Disconnected)
+    }
+
+    /// The filter that keeps `resources` from the framework.
+    pub(crate) fn filtered(&self, framework: &FrameworkId, role: &Role, resources: &Resources) -> Option<&Filter> {
+        self.filters.get(&(framework.clone(), role.clone())).filter(|filter| filter.refused.contains(resources))
+    }
+
+    pub(crate) fn view(&self) -> AgentView {
+        AgentView {
+            info: Arc::clone(&self.info),
+            standing: self.standing,
+            since: self.since,
+            reservations: self.reservations.values().map(|reserved| Arc::clone(&reserved.info)).collect(),
+            duty: self.duty,
+            disk_full: self.disk_full,
+            silent_since: self.liveness.silent_since,
+            unavailability: self.unavailability,
+            used: self.used.clone(),
+            offered: self.offered.clone(),
+            tasks: self.active_tasks + self.lost_tasks,
+            principal: self.principal.clone(),
+        }
+    }
+}
+
+impl Agents {
+    pub(crate) fn get(&self, id: &AgentId) -> Option<&Agent> {
+        self.by_id.get(id)
+    }
+
+    /// The agent, to be changed.
+    pub(crate) fn change(&mut self, id: &AgentId) -> Option<&mut Agent> {
+        let agent = self.by_id.get_mut(id)?;
+        self.touched.insert(id.clone());
+        Some(agent)
+    }
+
+    /// The agent, for a change that its view doesn't show.
+    pub(crate) fn change_unseen(&mut self, id: &AgentId) -> Option<&mut Agent> {
+        self.by_id.get_mut(id)
+    }
+
+    /// Whether some agent of the registry still has time to return to this master.
+    pub(crate) fn are_awaited(&self) -> bool {
+        self.unheard.iter().filter_map(|id| self.get(id)).any(|agent| agent.standing == AgentStanding::Recovered)
+    }
+
+    /// Whether tasks may run on some agent that this master does not know of.
+    pub(crate) fn may_hold_unknown_tasks(&self) -> bool {
+        !self.unheard.is_empty()
+    }
+
+    pub(crate) fn insert(&mut self, id: AgentId, agent: Agent) {
+        self.touched.insert(id.clone());
+        self.unheard.insert(id.clone());
+        self.by_id.insert(id, agent);
+    }
+
+    /// Takes the agent out; nobody hears of it any more.
+    pub(crate) fn remove(&mut self, id: &AgentId) -> Option<Agent> {
+        let agent = self.by_id.remove(id)?;
+        self.offerable.remove(id);
+        self.dirty.remove(id);
+        self.unheard.remove(id);
+        self.draining.remove(id);
+        self.gone.remove(&(agent.since, id.clone()));
+        self.set_edges(id, agent.unavailability, None);
+        Some(agent)
+    }
+
+    /// Has the agent do what operators want now.
+    pub(crate) fn set_duty(&mut self, id: &AgentId, duty: Duty, by: &Principal) {
+        let Some(agent) = self.change(id) else { return };
+        let is_news = agent.duty.drain() != duty.drain();
+        (agent.duty, agent.duty_by) = (duty, by.clone());
+        self.notices_due.extend(is_news.then(|| id.clone()));
+        if matches!(duty, Duty::Draining(_)) {
+            self.draining.insert(id.clone());
+        } else {
+            self.draining.remove(id);
+        }
+    }
+
+    /// Notes what is planned for the agent now.
+    pub(crate) fn set_unavailability(&mut self, id: &AgentId, planned: Option<Unavailability>, by: &Principal) {
+        let Some(agent) = self.change(id) else { return };
+        let old = std::mem::replace(&mut agent.unavailability, planned);
+        agent.unavailability_by = by.clone();
+        self.notices_due.extend((old != planned).then(|| id.clone()));
+        self.set_edges(id, old, planned);
+    }
+
+    fn set_edges(&mut self, id: &AgentId, old: Option<Unavailability>, new: Option<Unavailability>) {
+        for edge in old.into_iter().flat_map(edges) {
+            self.maintenance.remove(&(edge, id.clone()));
+        }
+        self.maintenance.extend(new.into_iter().flat_map(edges).map(|edge| (edge, id.clone())));
+    }
+
+    /// Ends the agent's maintenance, and with it the drain that it began.
+    pub(crate) fn end_maintenance(&mut self, id: &AgentId, by: &Principal) {
+        self.set_unavailability(id, None, by);
+        let began = |agent: &Agent| agent.duty.drain().is_some_and(|drain| drain.maintenance);
+        if self.get(id).is_some_and(began) {
+            self.set_duty(id, Duty::Active, by);
+        }
+    }
+
+    /// The agent is gone for good: nothing is wanted of it or planned for it any more.
+    pub(crate) fn set_gone(&mut self, id: &AgentId, since: Wall, by: &Principal) {
+        let Some(agent) = self.change(id) else { return };
+        (agent.standing, agent.since, agent.marked_by) = (AgentStanding::Gone, since, by.clone());
+        agent.reservations.clear();
+        agent.discarded.clear();
+        self.unheard.remove(id);
+        self.gone.insert((since, id.clone()));
+        self.set_duty(id, Duty::Active, by);
+        self.set_unavailability(id, None, by);
+    }
+
+    pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (&AgentId, &Agent)> {
+        self.by_id.iter()
+    }
+
+    pub(crate) fn by_link(&self, link: LinkId) -> Option<&AgentId> {
+        self.links.get(&link)
+    }
+
+    pub(crate) fn bind(&mut self, link: LinkId, id: &AgentId) {
+        self.unheard.remove(id);
+        self.links.insert(link, id.clone());
+    }
+
+    pub(crate) fn unbind(&mut self, link: LinkId) -> Option<AgentId> {
+        self.links.remove(&link)
+    }
+
+    /// Computes anew what is free on the agent, and marks it for allocation.
+    pub(crate) fn account(&mut self, id: &AgentId) {
+        self.account_after(id, |agent| agent.unused = agent.unused());
+    }
+
+    /// The same after a change of the agent's offers.
+    pub(crate) fn account_after(&mut self, id: &AgentId, change: impl FnOnce(&mut Agent)) {
+        let Some(agent) = self.by_id.get_mut(id) else { return };
+        change(agent);
+        self.free.subtract_unreserved(&agent.free);
+        agent.free = agent.offerable_of(&agent.unused);
+        self.free.add_unreserved(&agent.free);
+        self.touched.insert(id.clone());
+        if agent.free.is_empty() {
+            self.dirty.remove(id);
+            return;
+        }
+        self.dirty.insert(id.clone());
+        if !std::mem::replace(&mut agent.is_listed, true) {
+            self.offerable.insert(id.clone());
+        }
+    }
+
+    /// The first agent in a range of ids that has something to offer.
+    pub(crate) fn first_offerable(&mut self, range: (Bound<&AgentId>, Bound<&AgentId>)) -> Option<AgentId> {
+        loop {
+            let id = self.offerable.range::<AgentId, _>(range).next()?.clone();
+            match self.by_id.get_mut(&id) {
+                Some(agent) if !agent.free.is_empty() => return Some(id),
+                Some(agent) => agent.is_listed = false,
+                None => {}
+            }
+            self.offerable.remove(&id);
+        }
+    }
+}
+
+/// Whether this is disk to be filled. A persistent volume is not: it has its data, and its task has to get at them.
+pub(crate) fn is_plain_disk(resource: &Resource) -> bool {
+    resource.kind.name == ResourceName::Disk && resource.kind.volume.is_none()
+}
+
+/// What is left of `total`. More may be used of a kind than there is: the agent has shrunk since, or nobody remembers the
+/// reservation, because the registry was lost. It is taken from what is for everybody, and then from what is idle.
+pub(crate) fn unused(total: &Resources, used: &Resources) -> Resources {
+    let left = total.minus(used);
+    if total.contains(used) {
+        return left;
+    }
+    let excess = used.minus(total).as_registered();
+    let mut missing = excess.minus(&left).quantities();
+    let left = left.minus(&excess);
+    if missing.is_empty() {
+        return left;
+    }
+    let mut rest = Resources::default();
+    for resource in left.iter() {
+        let mut resource = resource.clone();
+        if let Value::Scalar(amount) = &mut resource.value {
+            let taken = missing.get(&resource.kind.name).min(*amount);
+            missing.set(&resource.kind.name, missing.get(&resource.kind.name).saturating_sub(taken));
+            *amount = amount.saturating_sub(taken);
+        }
+        rest.add_resource(resource);
+    }
+    rest
+}
+
+/// When something is to be done about what is planned.
+fn edges(planned: Unavailability) -> impl Iterator<Item = Wall> {
+    [planned.start].into_iter().chain(planned.end)
+}

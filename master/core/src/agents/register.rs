@@ -1,0 +1,454 @@
+//! Registers new and returning agents with their tasks and executors, and handles closed links.
+
+use crate::{
+    Body, LinkId, Master,
+    agents::Agent,
+    effect::{AgentStanding, LogIndex},
+    state::{accounting::Charges, timers::Timer},
+    tasks::Task,
+};
+use proto_types::{
+    AgentId, ExecutorId, FrameworkId, KillPolicy, Principal, TaskKey, TaskState, TaskStatus,
+    link::{ExecutorMessage, HeldExecutor, HeldTask, RefusedReason, Registration, ToAgent},
+    registry::Fact,
+    release,
+    scheduling::Event,
+    status::{Reason, Source},
+};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
+
+/// Between two agents that come back, on average: a master takes in an agent with its connection and tasks in about
+/// this time. A few agents are back at once, ten thousand within two seconds and a half.
+const REGISTRATION_PAUSE: Duration = Duration::from_micros(250);
+
+/// What comes of the tasks that an agent came with, once all were looked at: it has many, and what they have in common
+/// is done once.
+#[derive(Debug, Default)]
+struct Taken {
+    /// Tasks that this master did not know.
+    new: BTreeSet<TaskKey>,
+    charges: Charges,
+    /// Frameworks for which there are updates.
+    told: BTreeSet<FrameworkId>,
+}
+
+impl Master {
+    pub(crate) fn on_register(&mut self, link: LinkId, principal: Principal, registration: Registration) {
+        if let Err((reason, message)) = self.may_register(&registration) {
+            if reason == RefusedReason::NotLeader {
+                self.on_outranked(&principal, registration.epoch);
+            }
+            // It ends all that is its if it is told that it is gone: that has to be stored first.
+            let written = registration.id.as_ref().and_then(|id| self.agents.get(id)).and_then(|agent| agent.written);
+            self.out.send_agent(written, link, ToAgent::Refused { reason, message });
+            self.out.push(written, Body::CloseLink(link));
+            return;
+        }
+        let newest = registration.id.as_ref().and_then(|id| self.agents.get(id)).and_then(|agent| agent.link);
+        if newest.is_some_and(|newest| link < newest) {
+            // What an agent said before it opened its present link comes late: its tasks were others then.
+            self.out.push(None, Body::CloseLink(link));
+            return;
+        }
+        let id = registration.id.clone().unwrap_or_else(|| self.mint.agent());
+        let was_unreachable = self.agents.get(&id).is_some_and(|agent| agent.standing == AgentStanding::Unreachable);
+        let written = self.admit_agent(&id, &principal, Arc::new(registration.info));
+        self.link(&id, link);
+        if let Some(agent) = self.agents.change(&id) {
+            agent.task_format = registration.task_format;
+        }
+        let message = ToAgent::Registered {
+            id: id.clone(),
+            cluster: self.cluster.clone(),
+            ping_interval: self.config.ping_interval,
+            ping_misses: self.config.ping_misses,
+            reconnect_within: self.reconnect_within(),
+            past_tasks_max: self.past_tasks_wanted(),
+        };
+        self.out.send_agent(written, link, message);
+        self.take_lost_frameworks(&principal, &registration.executors, &registration.tasks);
+        self.meet_frameworks(&id, link, &registration.executors, &registration.tasks);
+        self.take_executors(&id, registration.executors);
+        self.take_tasks(&id, registration.tasks, was_unreachable);
+        self.resend_kills(&id, link);
+        self.drain_again(&id);
+        self.wipe_volumes(&id);
+        self.agents.account(&id);
+    }
+
+    /// Over how long agents should spread when they come back to another master.
+    fn reconnect_within(&self) -> Duration {
+        let agents = u32::try_from(self.agents.iter().len()).unwrap_or(u32::MAX);
+        REGISTRATION_PAUSE * agents
+    }
+
+    fn may_register(&self, registration: &Registration) -> Result<(), (RefusedReason, String)> {
+        if let Some(theirs) = registration.cluster.as_ref().filter(|theirs| **theirs != self.cluster) {
+            let message = format!(
+                "the master belongs to cluster {}, but the agent belongs to cluster {theirs}; check the master's \
+                 address, and whether the masters' registry was moved or wiped",
+                self.cluster
+            );
+            return Err((RefusedReason::WrongCluster, message));
+        }
+        let (theirs, own) = (&registration.info.version, &self.config.version);
+        if release::are_far_apart(theirs, own) {
+            let message = format!(
+                "the agent has version {theirs}, which is more than one release away from the master's version, {own}. \
+                 Its tasks keep running. Upgrade or roll back the agent or the masters, one release at a time"
+            );
+            return Err((RefusedReason::Invalid, message));
+        }
+        if self.is_impossible(registration.epoch) {
+            let message = format!(
+                "the agent says that it has seen epoch {}, but the cluster is in epoch {}; the agent's work directory is damaged",
+                registration.epoch, self.epoch
+            );
+            return Err((RefusedReason::Invalid, message));
+        }
+        if self.is_outranked(registration) {
+            let message = format!(
+                "the agent knows a newer state of the cluster than this master (the agent has seen epoch {}, the \
+                 master is in epoch {}); the agent can register when a leader starts a later epoch",
+                registration.epoch, self.epoch
+            );
+            return Err((RefusedReason::NotLeader, message));
+        }
+        // An agent that names this cluster was admitted to it: if it is not known, it was gone and is forgotten.
+        let gone = |id: &AgentId| match self.agents.get(id) {
+            Some(agent) => agent.standing == AgentStanding::Gone,
+            None => registration.cluster.is_some() && !self.may_be_lost_agent(id),
+        };
+        if let Some(id) = registration.id.as_ref().filter(|id| gone(id)) {
+            return Err((
+                RefusedReason::Gone,
+                format!("agent {id} is gone: an operator marked it as gone, or it was unreachable for too long"),
+            ));
+        }
+        if registration.info.resources.as_registered() != registration.info.resources {
+            let message = "agent.resources: must not contain dynamic reservations, which only masters make; use the \
+                 agent's --resources for static reservations"
+                .to_owned();
+            return Err((RefusedReason::Invalid, message));
+        }
+        if registration.info.hostname.is_empty() {
+            return Err((RefusedReason::Invalid, "agent.hostname: must not be empty".to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Stores what is new about the agent, and takes it over.
+    fn admit_agent(
+        &mut self,
+        id: &AgentId,
+        principal: &Principal,
+        info: Arc<proto_types::AgentInfo>,
+    ) -> Option<LogIndex> {
+        let old = self.agents.get(id).map(|agent| (Arc::clone(&agent.info), agent.standing));
+        let mut written = None;
+        // From now on only the holder of this certificate may register under the id.
+        let is_claimed =
+            principal.is_verified() && self.agents.get(id).is_some_and(|agent| agent.principal != *principal);
+        if is_claimed || old.as_ref().is_none_or(|(old, _)| **old != *info) {
+            let fact = Fact::AgentAdmitted { agent: id.clone(), info: Arc::clone(&info) };
+            written = Some(self.out.append(principal, fact));
+        }
+        if old.as_ref().is_some_and(|(_, standing)| *standing == AgentStanding::Unreachable) {
+            written = Some(self.out.append(principal, Fact::AgentMarkedReachable { agent: id.clone() }));
+        }
+        match self.agents.get(id) {
+            None => {
+                let agent = Agent::new(Arc::clone(&info), principal.clone(), AgentStanding::Recovered, self.now.wall);
+                self.agents.insert(id.clone(), agent);
+            }
+            Some(agent) if agent.counts() => self.roles.subtract_total(&agent.total),
+            Some(agent) if agent.standing == AgentStanding::Recovered => self.roles.expect_no_more(&agent.total),
+            Some(_) => {}
+        }
+        let wall = self.now.wall;
+        if let Some(agent) = self.agents.change(id) {
+            if is_claimed || agent.info != info {
+                (agent.info, agent.principal) = (info, principal.clone());
+                agent.count_total();
+            }
+            self.roles.add_total(&agent.total);
+            agent.written = written.or(agent.written);
+            if agent.standing != AgentStanding::Connected {
+                (agent.standing, agent.since) = (AgentStanding::Connected, wall);
+            }
+            agent.known = true;
+            return agent.written;
+        }
+        written
+    }
+
+    /// Binds the agent to its newest link; an older one is ended, and what was offered through it taken back.
+    fn link(&mut self, id: &AgentId, link: LinkId) {
+        let due = self.now.monotonic + self.config.ping_interval;
+        let ping = self.timers.set(due, Timer::Ping(id.clone()));
+        let Some(agent) = self.agents.change(id) else { return };
+        self.timers.cancel(agent.liveness.timer.replace(ping));
+        (agent.liveness.unanswered, agent.liveness.silent_since) = (0, None);
+        let old = agent.link.replace(link).filter(|old| *old != link);
+        let offers: Vec<_> = agent.offers.iter().cloned().collect();
+        if let Some(old) = old {
+            self.agents.unbind(old);
+            self.out.push(None, Body::CloseLink(old));
+        }
+        self.agents.bind(link, id);
+        self.rescind(offers);
+        self.clear_agent_filters(id);
+    }
+
+    /// Notes where frameworks have something. What a dead one has has to end.
+    fn meet_frameworks(&mut self, id: &AgentId, link: LinkId, executors: &[HeldExecutor], tasks: &[HeldTask]) {
+        let of_tasks = tasks.iter().map(|task| &task.key.framework);
+        let of_executors = executors.iter().map(|executor| &executor.framework);
+        let met: BTreeSet<&FrameworkId> = of_tasks.chain(of_executors).collect();
+        for framework in met {
+            if self.is_dead(framework) {
+                self.out.send_agent(self.last_removal, link, ToAgent::ShutdownFramework(framework.clone()));
+            } else if let Some(known) = self.frameworks.change_on(framework, id) {
+                known.agents.insert(id.clone());
+                self.send_registration_notice(framework, id);
+            }
+        }
+    }
+
+    /// Those of dead frameworks too use what they have until they end.
+    fn take_executors(&mut self, id: &AgentId, held: Vec<HeldExecutor>) {
+        let custom = held.into_iter().filter(|executor| !executor.info.id.is_built_in());
+        let executors: BTreeMap<_, _> =
+            custom.map(|executor| ((executor.framework.clone(), executor.info.id.clone()), executor)).collect();
+        let old = match self.agents.change(id) {
+            Some(agent) => std::mem::take(&mut agent.executors),
+            None => return,
+        };
+        for executor in old.values() {
+            self.discharge(id, &executor.framework, &executor.role, &executor.info.resources);
+        }
+        for executor in executors.values() {
+            self.charge(id, &executor.framework, &executor.role, &executor.info.resources);
+        }
+        if let Some(agent) = self.agents.change(id) {
+            agent.executors = executors;
+        }
+    }
+
+    /// Compares the agent's tasks with ours. What it has is so; what it does not have is no more.
+    fn take_tasks(&mut self, id: &AgentId, held: Vec<HeldTask>, was_unreachable: bool) {
+        let mut missing = self.agents.get(id).map(|agent| agent.tasks.clone()).unwrap_or_default();
+        let mut done = Vec::new();
+        let mut taken = Taken::default();
+        self.release_strays(id);
+        for task in held {
+            let known = missing.remove(&task.key);
+            if !known && self.is_dead(&task.key.framework) {
+                done.extend(task.unacknowledged.iter().map(|status| (task.key.clone(), status.sequence)));
+                self.keep_stray(id, &task);
+                continue;
+            }
+            self.take_task(id, task, was_unreachable, &mut taken);
+        }
+        self.acknowledge_to_agent(id, done);
+        if let Some(agent) = self.agents.change(id) {
+            agent.tasks.append(&mut taken.new);
+        }
+        self.charge_tasks(id, taken.charges);
+        for key in missing {
+            self.on_task_missing(id, &key);
+            taken.told.insert(key.framework);
+        }
+        for framework in taken.told {
+            self.pump(&framework);
+        }
+    }
+
+    fn take_task(&mut self, id: &AgentId, held: HeldTask, was_unreachable: bool, taken: &mut Taken) {
+        let Some(framework) = self.frameworks.change(&held.key.framework) else { return };
+        let completed = framework.completed_on.contains_key(&held.key.task);
+        if framework.tasks.get(&held.key.task).map_or(completed, |known| known.agent != *id) {
+            self.end_stray(id, &held);
+            return;
+        }
+        let HeldTask { key, executor, role, info, latest, unacknowledged } = held;
+        let was_left_out = framework.has_reconciled_all && !framework.tasks.contains_key(&key.task);
+        let task = framework.tasks.entry(key.task.clone()).or_insert_with(|| {
+            taken.new.insert(key.clone());
+            let first = unacknowledged.first().map_or(latest.sequence + 1, |status| status.sequence);
+            let acknowledged = first.saturating_sub(1);
+            Task {
+                info,
+                agent: id.clone(),
+                executor,
+                role,
+                principal: framework.principal.clone(),
+                latest: latest.clone(),
+                tail: VecDeque::new(),
+                sent: 0,
+                acknowledged,
+                received: acknowledged,
+                mastered: 0,
+                charged: false,
+                lost: false,
+                waits: false,
+                successors: VecDeque::new(),
+            }
+        });
+        let mut told = false;
+        for status in unacknowledged {
+            if task.is_new(status.sequence) {
+                task.push(status);
+                told = true;
+            }
+        }
+        if !told && task.state() == TaskState::Unreachable {
+            task.latest = TaskStatus { sequence: 0, ..latest.clone() };
+        }
+        if task.is_active() {
+            taken.charges.add(&key.framework, task);
+        }
+        if told {
+            framework.backlog.insert(key.task.clone());
+            taken.told.insert(key.framework.clone());
+        }
+        self.frameworks.touched_tasks.insert(key.clone());
+        self.settle(&key);
+        if (was_unreachable || was_left_out) && !told && !latest.state.is_terminal() {
+            let reason = if was_unreachable { Reason::AgentReregistered } else { Reason::Reconciliation };
+            let status =
+                TaskStatus { sequence: 0, ..latest }.because(reason, "the agent came back and the task is still there");
+            self.make_update(&key, status);
+            taken.told.insert(key.framework);
+        }
+    }
+
+    /// The agent came back without a task that was given to it.
+    fn on_task_missing(&mut self, id: &AgentId, key: &TaskKey) {
+        let Some(task) = self.frameworks.task(key) else { return };
+        if task.state().is_terminal() {
+            return;
+        }
+        let never_reported = task.received == 0;
+        let (state, reason, message) = if never_reported {
+            let message = "the agent did not accept the task: it lost its connection before the task arrived, \
+                or it could not write to its disk";
+            (TaskState::Dropped, Reason::AgentDisconnected, message)
+        } else {
+            (TaskState::Gone, Reason::AgentRestarted, "the agent came back without the task")
+        };
+        let mut status =
+            TaskStatus::new(key.task.clone(), state, Source::Master, self.now.wall).because(reason, message);
+        status.agent = Some(id.clone());
+        self.make_update(key, status);
+    }
+
+    fn resend_kills(&mut self, id: &AgentId, link: LinkId) {
+        let Some(agent) = self.agents.get(id) else { return };
+        let mut kills: BTreeMap<(FrameworkId, KillPolicy), Vec<_>> = BTreeMap::new();
+        for (key, policy) in &agent.kills {
+            kills.entry((key.framework.clone(), *policy)).or_default().push(key.task.clone());
+        }
+        for ((framework, policy), tasks) in kills {
+            self.out.send_agent(None, link, ToAgent::Kill { framework, tasks, policy, max_grace: None });
+        }
+    }
+
+    pub(crate) fn on_link_closed(&mut self, link: LinkId) {
+        let Some(id) = self.agents.unbind(link) else { return };
+        // What it did not answer before its link broke counts.
+        let unanswered = self.agents.get(&id).map_or(0, |agent| agent.liveness.unanswered);
+        let window = self.config.ping_interval * self.config.ping_misses.saturating_sub(unanswered);
+        let missing = self.timers.set(self.now.monotonic + window, Timer::Missing(id.clone()));
+        let wall = self.now.wall;
+        let Some(agent) = self.agents.change(&id) else { return };
+        (agent.link, agent.standing, agent.since) = (None, AgentStanding::Disconnected, wall);
+        self.timers.cancel(agent.liveness.timer.replace(missing));
+        let offers: Vec<_> = agent.offers.iter().cloned().collect();
+        self.agents.account(&id);
+        self.rescind(offers);
+    }
+
+    pub(crate) fn on_executor_message(&mut self, id: &AgentId, message: ExecutorMessage) {
+        let event = Event::Message { agent: id.clone(), executor: message.executor, data: message.data };
+        self.tell(&message.framework, None, event);
+    }
+
+    pub(crate) fn on_executor_exited(
+        &mut self,
+        id: &AgentId,
+        framework: FrameworkId,
+        executor: ExecutorId,
+        message: String,
+    ) {
+        // For a launch that the agent has not heard of yet it starts the executor again.
+        if !self.has_launch_under_way(id, &framework, &executor)
+            && let Some(agent) = self.agents.change(id)
+            && let Some(held) = agent.executors.remove(&(framework.clone(), executor.clone()))
+        {
+            self.discharge(id, &framework, &held.role, &held.info.resources);
+        }
+        let event = Event::Failure { agent: id.clone(), executor: Some(executor), message };
+        self.tell(&framework, None, event);
+    }
+
+    /// Whether the framework is torn down or was never registered: its tasks must end.
+    pub(crate) fn is_dead(&self, framework: &FrameworkId) -> bool {
+        self.frameworks.get(framework).is_none_or(|framework| framework.removed)
+    }
+
+    /// The tasks that are or were last known to be on the agent and are not over.
+    pub(crate) fn tasks_of_agent(&self, id: &AgentId) -> Vec<TaskKey> {
+        let tasks = self.agents.get(id).map(|agent| &agent.tasks).into_iter().flatten();
+        let active = |key: &&TaskKey| self.frameworks.task(key).is_some_and(|task| !task.state().is_terminal());
+        tasks.filter(active).cloned().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Config, Input};
+    use proto_types::{
+        AgentInfo, ClusterId, Epoch, Now,
+        link::FromAgent,
+        time::{Monotonic, Wall},
+    };
+
+    /// What a master of version 0.3.1 answers an agent of this version, and whether it stores anything.
+    fn answer(version: &str) -> (ToAgent, bool) {
+        let now = Now { monotonic: Monotonic(Duration::ZERO), wall: Wall(0) };
+        let config = Config { version: "0.3.1".to_owned(), ..Config::default() };
+        let mut master = Master::recover(config, ClusterId::new("c").unwrap(), Epoch(1), [], now);
+        let info = AgentInfo { hostname: "host".to_owned(), version: version.to_owned(), ..AgentInfo::default() };
+        let (tasks, executors) = (Vec::new(), Vec::new());
+        let registration =
+            Registration { id: None, cluster: None, info, epoch: Epoch(0), tasks, executors, task_format: 0 };
+        let (message, mut effects) = (FromAgent::Register(Box::new(registration)), Vec::new());
+        master.handle(now, Input::Agent { link: LinkId(1), principal: Principal::anonymous(), message }, &mut effects);
+        let stores = effects.iter().any(|effect| matches!(effect.body, Body::Append(..)));
+        let told = effects.into_iter().find_map(|effect| match effect.body {
+            Body::ToAgent(_, message) => Some(message),
+            _ => None,
+        });
+        (told.unwrap(), stores)
+    }
+
+    #[test]
+    fn only_agents_of_neighbouring_releases_register() {
+        for near in ["0.2.0", "0.3.0", "0.4.7"] {
+            assert!(matches!(answer(near), (ToAgent::Registered { .. }, true)), "{near}");
+        }
+        for far in ["0.1.0", "0.5.0"] {
+            // An agent ends its tasks only if it is refused as gone.
+            let (ToAgent::Refused { reason: RefusedReason::Invalid, message }, false) = answer(far) else {
+                panic!("{far}: {:?}", answer(far));
+            };
+            assert!(message.contains(far) && message.contains("0.3.1"), "{message}");
+        }
+    }
+}

@@ -1,0 +1,266 @@
+//! Dynamic reservations and persistent volumes, made by operators and frameworks.
+//!
+//! The registry stores a reservation, so it holds while the agent is away and every leader knows it. The agent removes
+//! the data of destroyed volumes. The master repeats that request until the agent confirms it.
+
+use crate::{
+    LogIndex, Master,
+    agents::{Agent, Reserved, unused},
+    effect::AgentStanding,
+};
+use proto_types::{
+    AgentId, FrameworkId, OfferId, Principal, ReservationId, ReservationInfo, Resources, Role, VolumeId, link::ToAgent,
+    registry::Fact, resources::Quantities, scheduling::Refusal,
+};
+use std::{collections::BTreeSet, sync::Arc};
+
+/// So many an agent has at most: each is stored, and shown with it.
+const RESERVATIONS_MAX: usize = 1000;
+
+/// Volumes in one record of what an agent wiped, so that it stays far below the size of an entry of the log.
+const WIPED_MAX: usize = 1000;
+
+/// So many volumes it has at most. Their names fit into a message, however long they are.
+const VOLUMES_MAX: usize = 1000;
+
+impl Master {
+    /// Sets resources of an agent aside, in the stead of those of the same id. A framework may take what is free and what
+    /// it is offered; for an operator offers are taken back.
+    pub(crate) fn reserve(
+        &mut self,
+        framework: Option<&FrameworkId>,
+        principal: &Principal,
+        agent_id: &AgentId,
+        info: ReservationInfo,
+    ) -> Result<Option<LogIndex>, Refusal> {
+        self.check_own(framework, &info.role, "reservation.role")?;
+        if let Some(message) = info.resources.mistaken() {
+            return Err(Refusal::Invalid { field: "reservation.resources".to_owned(), message });
+        }
+        let agent = self.reservable(agent_id)?;
+        let old = agent.reservations.get(&info.id).map(|reserved| &reserved.info);
+        if let Some(old) = old {
+            self.check_own(framework, &old.role, "reservation.id")?;
+        }
+        if old.is_some_and(|old| **old == info) {
+            return Ok(agent.written);
+        }
+        check_count(agent_id, agent, &info)?;
+        check_volumes(agent, &info)?;
+        let before = old.map(|old| agent.total.common(&old.makes()).as_registered()).unwrap_or_default();
+        check_room(agent_id, agent, &info, &before)?;
+        let total = agent.total_with(&info.id, Some(&info));
+        let mut offers = self.offers_in_the_way(agent_id, agent, &total, framework)?;
+        let same_role = old.is_some_and(|old| old.role == info.role);
+        let more = if same_role { info.needs().minus(&before) } else { info.needs() };
+        offers.extend(self.check_bounds(framework, &info.role, &more.quantities(), &offers)?);
+        let reservation = Arc::new(info);
+        let fact = Fact::AgentReserved { agent: agent_id.clone(), reservation: Arc::clone(&reservation) };
+        let written = self.out.append(principal, fact);
+        let id = reservation.id.clone();
+        let reserved = Reserved { info: reservation, by: principal.clone() };
+        self.change_reservation(agent_id, &id, Some(reserved), offers, written);
+        Ok(Some(written))
+    }
+
+    /// Has reserved resources be for everybody again, if nothing uses them.
+    pub(crate) fn unreserve(
+        &mut self,
+        framework: Option<&FrameworkId>,
+        principal: &Principal,
+        agent_id: &AgentId,
+        id: &ReservationId,
+    ) -> Result<Option<LogIndex>, Refusal> {
+        let agent = self.reservable(agent_id)?;
+        let Some(old) = agent.reservations.get(id) else { return Ok(agent.written) };
+        self.check_own(framework, &old.info.role, "reservation_id")?;
+        let total = agent.total_with(id, None);
+        let offers = self.offers_in_the_way(agent_id, agent, &total, framework)?;
+        let fact = Fact::AgentUnreserved { agent: agent_id.clone(), reservation: id.clone() };
+        let written = self.out.append(principal, fact);
+        self.change_reservation(agent_id, id, None, offers, written);
+        Ok(Some(written))
+    }
+
+    fn change_reservation(
+        &mut self,
+        agent_id: &AgentId,
+        id: &ReservationId,
+        reserved: Option<Reserved>,
+        offers: BTreeSet<OfferId>,
+        written: LogIndex,
+    ) {
+        self.rescind(offers);
+        let Some(agent) = self.agents.change(agent_id) else { return };
+        self.roles.subtract_total(&agent.total);
+        agent.reserve(id, reserved);
+        agent.count_total();
+        agent.written = Some(written);
+        self.roles.add_total(&agent.total);
+        self.wipe_volumes(agent_id);
+        self.agents.account(agent_id);
+    }
+
+    /// Frameworks reserve for their own roles alone.
+    fn check_own(&self, framework: Option<&FrameworkId>, role: &Role, field: &str) -> Result<(), Refusal> {
+        let Some(framework) = framework.and_then(|id| self.frameworks.get(id)) else { return Ok(()) };
+        if framework.info.roles.contains(role) {
+            return Ok(());
+        }
+        let message = format!("role {role} is not among the framework's roles");
+        Err(Refusal::Invalid { field: field.to_owned(), message })
+    }
+
+    /// An agent of which it is known what runs there.
+    fn reservable(&self, id: &AgentId) -> Result<&Agent, Refusal> {
+        let Some(agent) = self.agents.get(id) else {
+            return Err(if self.expects_lost_agents() && self.may_be_lost_agent(id) {
+                Refusal::Conflict(format!("agent {id} is expected back; try again later"))
+            } else {
+                Refusal::NotFound(format!("there is no agent {id}"))
+            });
+        };
+        match agent.standing {
+            AgentStanding::Connected => Ok(agent),
+            AgentStanding::Gone => Err(Refusal::NotFound(format!("agent {id} is gone"))),
+            standing => Err(Refusal::Conflict(format!("agent {id} is {}; try again later", standing.name()))),
+        }
+    }
+
+    /// The offers that hold what would be another resource then; of a framework that reserves for itself all of the agent,
+    /// since what they hold is what it may take.
+    fn offers_in_the_way(
+        &self,
+        id: &AgentId,
+        agent: &Agent,
+        total: &Resources,
+        framework: Option<&FrameworkId>,
+    ) -> Result<BTreeSet<OfferId>, Refusal> {
+        let mut used = agent.used.clone();
+        used.add(&agent.borrowed.among(&agent.total).minus(&agent.used));
+        let newly_missing = used.minus(total).minus(&used.minus(&agent.total));
+        if !newly_missing.is_empty() {
+            let message = format!("tasks on agent {id} use {newly_missing}; stop them first");
+            return Err(Refusal::Conflict(message));
+        }
+        let mut left = unused(total, &agent.used);
+        let mut in_the_way = BTreeSet::new();
+        for offer in agent.offers.iter().filter_map(|id| self.offers.get(id)) {
+            let own = framework == Some(&offer.framework);
+            if !own && left.subtract(&offer.resources).is_ok() {
+                continue;
+            }
+            // Operators may take from anybody.
+            if framework.is_some() && !own {
+                let message =
+                    format!("{} of agent {id} are offered to other frameworks; try again later", offer.resources);
+                return Err(Refusal::Conflict(message));
+            }
+            in_the_way.insert(offer.id.clone());
+        }
+        Ok(in_the_way)
+    }
+
+    /// Limits hold for reservations as for tasks; what is guaranteed to others is the operator's affair. `taken_back` are
+    /// offers that will be no more. Says which others have to be taken back, for an operator: what is only offered is in
+    /// nobody's way.
+    fn check_bounds(
+        &self,
+        framework: Option<&FrameworkId>,
+        role: &Role,
+        more: &Quantities,
+        taken_back: &BTreeSet<OfferId>,
+    ) -> Result<BTreeSet<OfferId>, Refusal> {
+        let held = |ids: &BTreeSet<OfferId>| {
+            let mut held = Quantities::default();
+            let offers = ids.iter().filter_map(|id| self.offers.get(id)).filter(|offer| offer.role.is_within(role));
+            offers.for_each(|offer| held.add_unreserved(&offer.resources));
+            held
+        };
+        let room = self.room(role);
+        let wanted = more.minus(&held(taken_back));
+        if !room.limit.admit(&wanted) {
+            let of_role = self.offers.iter().filter(|offer| offer.role.is_within(role));
+            let all: BTreeSet<OfferId> = of_role.map(|offer| offer.id.clone()).collect();
+            if framework.is_none() && room.limit.admit(&more.minus(&held(&all))) {
+                return Ok(all);
+            }
+            let message = format!("needs {wanted} more, but the limits of role {role} allow only {} more", room.limit);
+            return Err(Refusal::Conflict(message));
+        }
+        let more = wanted;
+        if framework.is_some() && !room.spare.admit(&more) {
+            let withheld = self.roles.withheld_from(role);
+            let message = format!("needs {more} more, but {withheld} are kept free for the guarantees of other roles");
+            return Err(Refusal::Conflict(message));
+        }
+        Ok(BTreeSet::new())
+    }
+
+    /// Tells the agent which data it has to remove.
+    pub(crate) fn wipe_volumes(&mut self, id: &AgentId) {
+        let Some(agent) = self.agents.get(id).filter(|agent| !agent.discarded.is_empty()) else { return };
+        let Some(link) = agent.link else { return };
+        let volumes: Vec<VolumeId> = agent.discarded.iter().cloned().collect();
+        for some in volumes.chunks(VOLUMES_MAX) {
+            self.out.send_agent(agent.written, link, ToAgent::WipeVolumes(some.to_vec()));
+        }
+    }
+
+    pub(crate) fn on_volumes_wiped(&mut self, id: &AgentId, volumes: Vec<VolumeId>) {
+        let Some(agent) = self.agents.change(id) else { return };
+        let wiped: Vec<VolumeId> = volumes.into_iter().filter(|volume| agent.discarded.remove(volume)).collect();
+        if wiped.is_empty() {
+            return;
+        }
+        // An agent that was away for long has many.
+        for volumes in wiped.chunks(WIPED_MAX) {
+            let fact = Fact::AgentVolumesWiped { agent: id.clone(), volumes: volumes.to_vec() };
+            agent.written = Some(self.out.append(&agent.principal, fact));
+        }
+    }
+}
+
+/// Checks that the agent does not get too many reservations and volumes.
+fn check_count(id: &AgentId, agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
+    let others = || agent.reservations.values().filter(|reserved| reserved.info.id != info.id);
+    let volumes = info.volumes.len() + others().map(|reserved| reserved.info.volumes.len()).sum::<usize>();
+    if others().count() < RESERVATIONS_MAX && volumes <= VOLUMES_MAX {
+        return Ok(());
+    }
+    let message = format!("agent {id} may have at most {RESERVATIONS_MAX} reservations and {VOLUMES_MAX} volumes");
+    Err(Refusal::Conflict(message))
+}
+
+/// Checks that the ids of new volumes are free on the agent.
+fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
+    let others = agent.reservations.values().filter(|reserved| reserved.info.id != info.id);
+    let taken: BTreeSet<&VolumeId> = others.flat_map(|reserved| reserved.info.volumes.keys()).collect();
+    for (index, volume) in info.volumes.keys().enumerate() {
+        if taken.contains(volume) {
+            let field = format!("reservation.volumes[{index}].id");
+            let message = format!("another reservation of the agent has a volume {volume}; use another id");
+            return Err(Refusal::Invalid { field, message });
+        }
+        if agent.discarded.contains(volume) {
+            let message =
+                format!("the agent is still removing the data of an earlier volume {volume}; try again later");
+            return Err(Refusal::Conflict(message));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that the agent has what is needed for everybody, together with what the reservation had before.
+fn check_room(id: &AgentId, agent: &Agent, info: &ReservationInfo, before: &Resources) -> Result<(), Refusal> {
+    // What is used beyond what there is, is used of that too.
+    let excess = agent.used.minus(&agent.total).as_registered();
+    let mut available = agent.total.unreserved().minus(&excess);
+    available.add(before);
+    let needed = info.needs();
+    if available.contains(&needed) {
+        return Ok(());
+    }
+    let left = if available.is_empty() { "nothing".to_owned() } else { format!("only {available}") };
+    Err(Refusal::Conflict(format!("needs {needed} on agent {id}, which has {left} unreserved")))
+}

@@ -1,0 +1,56 @@
+//! Persistent volumes that the tasks of a group share.
+//!
+//! One task has the volume among its resources, and the others borrow it. The owner may end first, so the master counts
+//! the borrowers. Their descriptions name the volume, so a new leader counts them again when the agent registers.
+
+use crate::offers::accept::reject;
+use proto_types::{Rejection, RejectionKind, Resource, Resources, TaskInfo, VolumeId, task::DirectorySource};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How often each volume of an agent is borrowed by running tasks.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Borrowed(BTreeMap<VolumeId, u32>);
+
+impl Borrowed {
+    pub(crate) fn add(&mut self, volumes: &[VolumeId]) {
+        for volume in volumes {
+            *self.0.entry(volume.clone()).or_default() += 1;
+        }
+    }
+
+    pub(crate) fn remove(&mut self, volumes: &[VolumeId]) {
+        for volume in volumes {
+            match self.0.get_mut(volume) {
+                Some(count) if *count > 1 => *count -= 1,
+                _ => drop(self.0.remove(volume)),
+            }
+        }
+    }
+
+    /// The borrowed volumes among `resources`.
+    pub(crate) fn among(&self, resources: &Resources) -> Resources {
+        let borrowed = |resource: &&Resource| resource.kind.volume.as_ref().is_some_and(|id| self.0.contains_key(id));
+        resources.iter().filter(borrowed).cloned().collect()
+    }
+}
+
+/// The volumes that a task borrows. Empty if its description is unknown.
+pub(crate) fn borrowed_by(task: Option<&TaskInfo>) -> Vec<VolumeId> {
+    task.into_iter().flat_map(TaskInfo::borrowed_volumes).cloned().collect()
+}
+
+/// Checks that a task mounts only its own volumes and those of its group.
+pub(crate) fn check_mounts(at: &str, task: &TaskInfo, of_group: Option<&BTreeSet<VolumeId>>) -> Result<(), Rejection> {
+    for (index, directory) in task.command.directories.iter().enumerate() {
+        let DirectorySource::Volume(id) = &directory.source else { continue };
+        let message = match of_group {
+            Some(volumes) if !volumes.contains(id) => {
+                format!("no task of the group has volume {id} among its resources; add it to one of them")
+            }
+            None if task.own_volumes().all(|own| own != id) => format!("volume {id} is not among the task's resources"),
+            _ => continue,
+        };
+        return Err(reject(RejectionKind::Invalid, format!("{at}.command.directories[{index}].volume_id"), message));
+    }
+    Ok(())
+}

@@ -1,0 +1,93 @@
+//! Dry runs: where tasks would find room without some agents. They work on a copy, and change nothing.
+//!
+//! Frameworks know their constraints, so their [`Proposal`]s take room first. The master estimates all other tasks from
+//! their resources. Every replacement must stay within the limits of its role.
+
+mod estimate;
+mod simulation;
+#[cfg(test)]
+mod tests;
+
+pub use simulation::Imagined;
+
+use crate::effect::{AgentView, RoleView, TaskView};
+use imbl::OrdMap;
+use proto_types::{AgentId, Resources, Role, TaskKey, TaskState};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+/// The cluster as it is shown.
+#[derive(Debug, Clone, Copy)]
+pub struct Cluster<'a> {
+    /// Its agents.
+    pub agents: &'a OrdMap<AgentId, Arc<AgentView>>,
+    /// Its tasks, also ended ones.
+    pub tasks: &'a OrdMap<TaskKey, Arc<TaskView>>,
+    /// Its roles.
+    pub roles: &'a OrdMap<Role, Arc<RoleView>>,
+}
+
+/// What a framework would do with one of its tasks.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Proposal {
+    /// It would start a replacement on this agent, with these resources.
+    Replace(AgentId, Resources),
+    /// It would find no place, for this reason.
+    Stranded(String),
+    /// It would need no replacement.
+    Unneeded,
+}
+
+/// What would become of one task.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Move {
+    /// The task.
+    pub task: TaskKey,
+    /// An agent with room for it, or the reason why there is none.
+    pub to: Result<AgentId, String>,
+    /// Whether this follows from resources alone, without the framework's constraints.
+    pub is_estimate: bool,
+}
+
+/// What would become of the tasks of some agents. Tasks without a place come first.
+///
+/// A proposal may also concern a task on another agent, which would restart together with an affected one.
+#[must_use]
+pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<(TaskKey, Proposal)>) -> Vec<Move> {
+    let mut imagined = Imagined::new(cluster, agents);
+    let is_affected = |(_, task): &(&TaskKey, &Arc<TaskView>)| agents.contains(&task.agent) && holds_room(task);
+    let mut undecided: BTreeMap<&TaskKey, &TaskView> =
+        cluster.tasks.iter().filter(is_affected).map(|(key, task)| (key, &**task)).collect();
+    let mut decided = BTreeSet::new();
+    let mut proposed = Vec::new();
+    for (key, proposal) in proposals {
+        let Some((key, task)) = cluster.tasks.get_key_value(&key) else { continue };
+        if holds_room(task) && decided.insert(key) {
+            if undecided.remove(key).is_none() {
+                imagined.release(key, task);
+            }
+            proposed.push((key, task, proposal));
+        }
+    }
+    let mut moves = Vec::new();
+    for (key, task, proposal) in proposed {
+        let to = match proposal {
+            Proposal::Replace(agent, resources) => imagined.launch(key, &task.role, &agent, &resources).map(|()| agent),
+            Proposal::Stranded(reason) => Err(reason),
+            Proposal::Unneeded => continue,
+        };
+        moves.push(Move { task: key.clone(), to, is_estimate: false });
+    }
+    moves.extend(estimate::place(&mut imagined, undecided));
+    moves.sort_by(|one, other| (one.to.is_ok(), &one.task).cmp(&(other.to.is_ok(), &other.task)));
+    moves
+}
+
+/// Whether a task is active and has resources of its own. A successor that still waits shares those of its line.
+fn holds_room(task: &TaskView) -> bool {
+    let is_successor = task.info.as_ref().is_some_and(|info| info.successor_of().is_some());
+    let waits = is_successor && task.latest.state == TaskState::Staging;
+    !waits && !task.latest.state.is_terminal()
+}

@@ -1,0 +1,138 @@
+//! Simulates the cluster without some agents, on a copy of its free resources and roles.
+
+use super::{Cluster, holds_room};
+use crate::{
+    agents::{is_plain_disk, unused},
+    effect::{AgentStanding, AgentView, TaskView},
+    roles::{Roles, Settings},
+};
+use proto_types::{
+    AgentId, Principal, ReservationInfo, Resource, Resources, Role, TaskKey,
+    agent::Duty,
+    resources::{Limits, Quantities},
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+/// The free resources and the roles of a cluster from which some agents and their tasks are gone.
+#[derive(Debug)]
+pub struct Imagined {
+    free: BTreeMap<AgentId, Resources>,
+    /// The sum of the free resources that are not reserved.
+    unreserved: Quantities,
+    /// None if no role has a limit or a guarantee.
+    roles: Option<Roles>,
+}
+
+impl Imagined {
+    /// The cluster without these agents.
+    #[must_use]
+    pub fn new(cluster: Cluster<'_>, without: &BTreeSet<AgentId>) -> Self {
+        let takes_tasks = |(id, agent): &(&AgentId, &Arc<AgentView>)| {
+            agent.standing == AgentStanding::Connected && agent.duty == Duty::Active && !without.contains(*id)
+        };
+        let free: BTreeMap<AgentId, Resources> =
+            cluster.agents.iter().filter(takes_tasks).map(|(id, agent)| (id.clone(), free_of(agent))).collect();
+        let mut unreserved = Quantities::default();
+        free.values().for_each(|resources| unreserved.add_unreserved(resources));
+        let has_bounds = cluster.roles.values().any(|role| !role.limit.is_empty() || !role.guarantee.is_empty());
+        Self { free, unreserved, roles: has_bounds.then(|| roles_of(cluster, without)) }
+    }
+
+    /// The connected and active agents with what no task uses. Offered resources count as free.
+    #[must_use]
+    pub const fn free(&self) -> &BTreeMap<AgentId, Resources> {
+        &self.free
+    }
+
+    /// How much more of the unreserved resources a role may get, by its limits and the guarantees of other roles.
+    #[must_use]
+    pub fn headroom(&self, role: &Role) -> Limits {
+        let Some(roles) = &self.roles else { return Limits::default() };
+        let mut headroom = roles.headroom(role);
+        for (name, withheld) in roles.withheld_from(role).iter() {
+            headroom.tighten(name, self.unreserved.get(name).saturating_sub(*withheld));
+        }
+        headroom
+    }
+
+    /// Charges the replacement of a task to an agent and a role, or says why that is impossible.
+    pub(super) fn launch(
+        &mut self,
+        task: &TaskKey,
+        role: &Role,
+        agent: &AgentId,
+        resources: &Resources,
+    ) -> Result<(), String> {
+        let (headroom, needed) = (self.headroom(role), resources.unreserved().quantities());
+        if !headroom.admit(&needed) {
+            return Err(format!("needs {needed}, but limits and guarantees leave role {role} only {headroom}"));
+        }
+        let free = self.free.get_mut(agent).ok_or_else(|| format!("agent {agent} is not active any more"))?;
+        *free = free.minus(resources);
+        self.unreserved.subtract_unreserved(resources);
+        if let Some(roles) = &mut self.roles {
+            roles.allocate(role, &task.framework, resources);
+        }
+        Ok(())
+    }
+
+    /// Frees the resources of a task on an agent that stays.
+    pub(super) fn release(&mut self, key: &TaskKey, task: &TaskView) {
+        let Some(info) = &task.info else { return };
+        if let Some(free) = self.free.get_mut(&task.agent) {
+            free.add(&info.resources);
+            self.unreserved.add_unreserved(&info.resources);
+        }
+        if let Some(roles) = &mut self.roles {
+            roles.release(&task.role, &key.framework, &info.resources);
+        }
+    }
+}
+
+fn total_of(agent: &AgentView) -> Resources {
+    ReservationInfo::apply(&agent.info.resources, agent.reservations.iter().map(|reservation| &**reservation))
+}
+
+/// What no task uses. Only reservations with volumes keep their ids, because only they belong to particular tasks.
+fn free_of(agent: &AgentView) -> Resources {
+    let with_volumes = agent.reservations.iter().filter(|reservation| !reservation.volumes.is_empty());
+    let with_volumes: BTreeSet<_> = with_volumes.map(|reservation| &reservation.id).collect();
+    let pooled = |resource: &Resource| {
+        let mut resource = resource.clone();
+        if let Some(reservation) = &mut resource.kind.reservation {
+            reservation.id.take_if(|id| !with_volumes.contains(id));
+        }
+        resource
+    };
+    let free = unused(&total_of(agent), &agent.used);
+    free.iter().filter(|resource| !(agent.disk_full && is_plain_disk(resource))).map(pooled).collect()
+}
+
+/// The allocator's tree of roles, built again from the agents that stay and their tasks.
+fn roles_of(cluster: Cluster<'_>, without: &BTreeSet<AgentId>) -> Roles {
+    let mut roles = Roles::default();
+    for (role, view) in cluster.roles {
+        let settings = Settings { limit: view.limit.clone(), guarantee: view.guarantee.clone(), ..Settings::default() };
+        roles.configure(role, settings, Principal::anonymous());
+    }
+    let mut counted = BTreeSet::new();
+    for (id, agent) in cluster.agents.iter().filter(|(id, _)| !without.contains(*id)) {
+        match agent.standing {
+            AgentStanding::Connected | AgentStanding::Disconnected => {
+                roles.add_total(&total_of(agent));
+                counted.insert(id);
+            }
+            AgentStanding::Recovered => roles.expect(&agent.info.resources),
+            AgentStanding::Unreachable | AgentStanding::Gone => {}
+        }
+    }
+    for (key, task) in cluster.tasks.iter().filter(|(_, task)| holds_room(task) && counted.contains(&task.agent)) {
+        if let Some(info) = &task.info {
+            roles.allocate(&task.role, &key.framework, &info.resources);
+        }
+    }
+    roles
+}

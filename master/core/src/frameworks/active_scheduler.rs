@@ -1,0 +1,60 @@
+//! Decides which scheduler of a framework is the active one. Of two with the same incarnation, the later one wins.
+
+use crate::state::ids::number_of;
+use proto_types::{
+    Epoch, SchedulerId, SessionId,
+    scheduling::{Resume, Subscribe},
+};
+
+/// The age of a session: later ones are greater, also over terms.
+type Age = (Epoch, u64);
+
+/// The present scheduler of a framework.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Seat {
+    scheduler: Option<SchedulerId>,
+    /// Its first session in this term. All later sessions of the framework are its own, too.
+    first: Age,
+    /// The session of an earlier term with which it came.
+    brought: Option<Age>,
+}
+
+/// A subscriber, compared with the present scheduler of the same incarnation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Claimant {
+    /// The present scheduler.
+    Present,
+    /// One that came later: it takes over.
+    Later,
+    /// One that was replaced before.
+    Earlier,
+}
+
+impl Seat {
+    /// The seat of a scheduler that subscribed so and got this session.
+    pub(crate) fn new(request: &Subscribe, session: &SessionId) -> Self {
+        let first = number_of(session.as_str()).unwrap_or_default();
+        let brought = request.resume.as_ref().and_then(age).filter(|age| age.0 < first.0);
+        Self { scheduler: request.scheduler.clone(), first, brought }
+    }
+
+    /// Decides which scheduler a subscription comes from.
+    pub(crate) fn judge(&self, request: &Subscribe) -> Claimant {
+        let other = match (&self.scheduler, &request.scheduler) {
+            (Some(present), Some(claimant)) if present == claimant => return Claimant::Present,
+            (Some(_), Some(_)) => true,
+            _ => false,
+        };
+        let Some(session) = request.resume.as_ref().and_then(age) else { return Claimant::Later };
+        if !other && (session >= self.first || self.brought == Some(session)) {
+            return Claimant::Present;
+        }
+        // Both were there in an earlier term: then the one with the later session is the later scheduler.
+        let is_later = session.0 < self.first.0 && self.brought.is_some_and(|brought| session > brought);
+        if is_later { Claimant::Later } else { Claimant::Earlier }
+    }
+}
+
+fn age(resume: &Resume) -> Option<Age> {
+    number_of(resume.session.as_str())
+}

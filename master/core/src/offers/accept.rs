@@ -1,0 +1,408 @@
+//! Handles Accept. The master first plans against the present state, with a verdict for each task, and then carries out
+//! the plan. A refused part changes nothing.
+
+use super::plan::{Plan, Savepoint, Step};
+use crate::{
+    CallId, Master,
+    agents::{is_plain_disk, volumes::check_mounts},
+    roles::lineage,
+    state::{accounting::Charges, ids::epoch_of},
+    tasks::{Task, successors::Firsts, validate::validate_task},
+};
+use proto_types::{
+    AgentId, ExecutorId, Filters, FrameworkId, OfferId, Principal, Rejection, RejectionKind, Resource, Resources, Role,
+    Scalar, TaskInfo, TaskKey, TaskState, TaskStatus,
+    link::{AgentLaunch, HeldExecutor, ToAgent},
+    offer::REFUSE_DEFAULT,
+    resources::Quantities,
+    scheduling::{Accept, Acceptance, Reply, TaskPlace},
+    status::Source,
+    task::{ExecutorInfo, Launch},
+    verdict::TaskVerdict,
+    weight::{BATCH_MAX, Weigh},
+};
+use std::{collections::VecDeque, sync::Arc};
+
+/// How many acceptances in a row may be refused before what they named is kept away as usual. A scheduler that repeats a
+/// mistake would be offered the same agent again without end.
+const REJECTIONS_MAX: u32 = 16;
+
+impl Master {
+    pub(crate) fn on_accept(&mut self, call: CallId, principal: &Principal, id: &FrameworkId, accept: Accept) {
+        let Some(framework) = self.frameworks.get(id) else { return };
+        let written = framework.written;
+        if let Some(answer) = framework.answers.get(&accept.request) {
+            let verdicts = answer.to_vec();
+            self.out.reply(written, call, Ok(Reply::Verdicts(verdicts)));
+            return;
+        }
+        let mut plan = Plan { malformed: accept.malformed, ..Plan::default() };
+        for (index, acceptance) in accept.acceptances.into_iter().enumerate() {
+            self.plan_acceptance(&mut plan, id, index, acceptance);
+        }
+        let refused = !plan.malformed.is_empty() || plan.verdicts.iter().any(|verdict| verdict.result.is_err());
+        if accept.all_or_nothing && refused {
+            abort(&mut plan);
+        }
+        for step in std::mem::take(&mut plan.steps) {
+            self.carry_out(principal, id, step);
+        }
+        let mut verdicts = plan.verdicts;
+        shorten(&mut verdicts);
+        if let Some(framework) = self.frameworks.change(id) {
+            framework.answers.keep(accept.request, verdicts.clone());
+        }
+        self.out.reply(written, call, Ok(Reply::Verdicts(verdicts)));
+    }
+
+    fn plan_acceptance(&self, plan: &mut Plan, id: &FrameworkId, index: usize, acceptance: Acceptance) {
+        let at = format!("accepts[{index}]");
+        let mut step = match self.plan_offers(plan, id, &at, &acceptance) {
+            Ok(step) => step,
+            Err(rejection) => {
+                let tasks = acceptance.launches.iter().flat_map(|launch| &launch.tasks);
+                plan.verdicts
+                    .extend(tasks.map(|task| TaskVerdict { task: task.id.clone(), result: Err(rejection.clone()) }));
+                return;
+            }
+        };
+        let first = plan.verdicts.len();
+        for (position, launch) in acceptance.launches.into_iter().enumerate() {
+            self.plan_launch(plan, id, TaskPlace { acceptance: index, launch: position, task: 0 }, &mut step, launch);
+        }
+        let malformed = plan.malformed.range(TaskPlace { acceptance: index, launch: 0, task: 0 }..).next();
+        let malformed = malformed.is_some_and(|place| place.acceptance == index);
+        step.rejected = malformed || plan.verdicts[first..].iter().any(|verdict| verdict.result.is_err());
+        plan.steps.push(step);
+    }
+
+    /// Checks the offers of an acceptance and puts what they hold into the pool of their agent.
+    fn plan_offers(
+        &self,
+        plan: &mut Plan,
+        id: &FrameworkId,
+        at: &str,
+        acceptance: &Acceptance,
+    ) -> Result<Step, Rejection> {
+        let mut place: Option<(AgentId, Role)> = None;
+        let mut left = Resources::default();
+        for (index, offer_id) in acceptance.offers.iter().enumerate() {
+            let field = || format!("{at}.offer_ids[{index}]");
+            let offer = self.offers.get(offer_id).filter(|offer| offer.framework == *id);
+            let Some(offer) = offer.filter(|_| !plan.offers.contains(offer_id)) else {
+                return Err(self.offer_gone(field(), offer_id));
+            };
+            let (agent, role) = place.get_or_insert_with(|| (offer.agent.clone(), offer.role.clone()));
+            if (&offer.agent, &offer.role) != (&*agent, &*role) {
+                let message = format!(
+                    "offer {offer_id} is for agent {} and role {}, but the others are for agent {agent} and role \
+                     {role}; accept them separately",
+                    offer.agent, offer.role
+                );
+                return Err(reject(RejectionKind::Invalid, field(), message));
+            }
+            left.add(&offer.resources);
+        }
+        let Some((agent_id, role)) = place else {
+            let message = "must name at least one offer".to_owned();
+            return Err(reject(RejectionKind::Invalid, format!("{at}.offer_ids"), message));
+        };
+        let Some(agent) = self.agents.get(&agent_id).filter(|agent| agent.may_be_offered()) else {
+            let message = format!("agent {agent_id} is not connected, or an operator took it out of service");
+            return Err(reject(RejectionKind::AgentGone, at.to_owned(), message));
+        };
+        plan.offers.extend(acceptance.offers.iter().cloned());
+        plan.pools.entry(agent_id.clone()).or_insert_with(|| agent.free.clone()).add(&left);
+        let offers = acceptance.offers.clone();
+        let (launches, new_executors, filters) = (Vec::new(), Vec::new(), acceptance.filters);
+        let barred = self.roles.excess(&role);
+        let rejected = false;
+        Ok(Step { agent: agent_id, role, offers, launches, new_executors, left, barred, rejected, filters })
+    }
+
+    fn offer_gone(&self, field: String, offer: &OfferId) -> Rejection {
+        match epoch_of(offer.as_str()) {
+            Some(epoch) if epoch < self.epoch => {
+                let message = format!(
+                    "offer {offer} is from epoch {epoch}, but the current epoch is {}; reconcile the tasks",
+                    self.epoch
+                );
+                reject(RejectionKind::OutcomeUnknown, field, message)
+            }
+            _ => {
+                let message = format!(
+                    "offer {offer} is not outstanding: it was never made to this framework, or is used, expired or rescinded"
+                );
+                reject(RejectionKind::OfferGone, field, message)
+            }
+        }
+    }
+
+    /// Plans the tasks of one launch: each for itself, or as a group all or none.
+    fn plan_launch(&self, plan: &mut Plan, id: &FrameworkId, place: TaskPlace, step: &mut Step, launch: Launch) {
+        let kind = if launch.group { "launch_group" } else { "launch" };
+        let at = &format!("accepts[{}].operations[{}].{kind}", place.acceptance, place.launch);
+        let first = plan.verdicts.len();
+        let numbers: Vec<usize> = plan.numbers(place).take(launch.tasks.len()).collect();
+        let malformed = plan.malformed.range(place..).next().is_some_and(|other| other.launches_with(place));
+        let undo = launch.group.then(|| Savepoint::of(plan, step));
+        let executor = launch.executor.as_ref();
+        let planned = executor.and_then(|executor| plan.executors.get(&(step.agent.clone(), executor.id.clone())));
+        let mut needs_executor = match self.needs_executor(&step.agent, id, at, executor, planned) {
+            Ok(needed) => needed,
+            Err(rejection) => {
+                let refused =
+                    |task: &Arc<TaskInfo>| TaskVerdict { task: task.id.clone(), result: Err(rejection.clone()) };
+                plan.verdicts.extend(launch.tasks.iter().map(refused));
+                return;
+            }
+        };
+        let volumes = launch.group.then(|| launch.tasks.iter().flat_map(|task| task.own_volumes()).cloned().collect());
+        let (mut accepted, mut firsts) = (Vec::new(), Firsts::of(&launch));
+        for (index, task) in numbers.into_iter().zip(launch.tasks) {
+            let at = format!("{at}.tasks[{index}]");
+            let extra = if needs_executor { launch.executor.as_ref() } else { None };
+            let readable = self.check_readable(&step.agent, &at, &task, launch.executor.is_some());
+            let result = readable
+                .and_then(|()| check_mounts(&at, &task, volumes.as_ref()))
+                .and_then(|()| self.plan_description(plan, id, &at, &task))
+                .and_then(|()| match task.successor_of() {
+                    Some(first) => firsts.check(&at, &task, first),
+                    None => self.plan_resources(plan, &at, step, &task, extra),
+                });
+            let is_accepted = result.is_ok();
+            plan.verdicts.push(TaskVerdict { task: task.id.clone(), result });
+            if is_accepted {
+                needs_executor = false;
+                firsts.add(&task);
+                accepted.push(task);
+            }
+        }
+        let refused = malformed || plan.verdicts.len() - first > accepted.len();
+        if refused && let Some(savepoint) = undo {
+            savepoint.restore(plan, step);
+            abort_from(plan, first, "another task of the group was refused");
+            return;
+        }
+        if accepted.is_empty() {
+            return;
+        }
+        if let Some(executor) = &launch.executor {
+            let key = (step.agent.clone(), executor.id.clone());
+            if plan.executors.insert(key, executor.clone()).is_none()
+                && !self.has_executor(&step.agent, id, &executor.id)
+            {
+                step.new_executors.push(executor.clone());
+            }
+        }
+        step.launches.push(Launch { executor: launch.executor, tasks: accepted, group: launch.group });
+    }
+
+    /// Checks a task's description, and claims its id.
+    fn plan_description(&self, plan: &mut Plan, id: &FrameworkId, at: &str, task: &TaskInfo) -> Result<(), Rejection> {
+        validate_task(at, task)?;
+        let used = self.frameworks.get(id).is_some_and(|framework| framework.had_task(&task.id));
+        if used || !plan.task_ids.insert(task.id.clone()) {
+            let message = format!("task id {} was used before; every task needs a new one", task.id);
+            return Err(reject(RejectionKind::Invalid, format!("{at}.id"), message));
+        }
+        Ok(())
+    }
+
+    /// Takes the resources of a task, and of the executor that has to be started for it.
+    fn plan_resources(
+        &self,
+        plan: &mut Plan,
+        at: &str,
+        step: &mut Step,
+        task: &TaskInfo,
+        executor: Option<&ExecutorInfo>,
+    ) -> Result<(), Rejection> {
+        let mut need = task.resources.clone();
+        if let Some(executor) = executor {
+            need.add(&executor.resources);
+        }
+        let field = || format!("{at}.resources");
+        if let Some(foreign) = need.iter().find(|resource| !resource.kind.usable_by(&step.role)) {
+            let message = format!("{foreign} is reserved for a role other than {}", step.role);
+            return Err(reject(RejectionKind::Invalid, field(), message));
+        }
+        if self.agents.get(&step.agent).is_some_and(|agent| agent.disk_full) && need.iter().any(is_plain_disk) {
+            let message = format!("the disk of agent {} is full; launch tasks that need disk elsewhere", step.agent);
+            return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free: None });
+        }
+        // What is reserved for the role itself counts as its own already.
+        let own = |resource: &&Resource| resource.kind.reservation.as_ref().is_some_and(|of| of.role == step.role);
+        let beyond = need.minus(&step.left);
+        let beyond = beyond.iter().filter(|resource| !own(resource)).cloned().collect::<Resources>().quantities();
+        if let Err(message) = self.admit_beyond(plan, &step.role, &beyond) {
+            let free = Some(step.left.clone());
+            return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free });
+        }
+        if let Some(message) = over_limit(step, &need) {
+            let free = Some(step.left.clone());
+            return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free });
+        }
+        if let Some(volume) = self.shared_volume(&step.agent, &need) {
+            let message = format!("{volume} is only part of a volume; a task must use the whole volume");
+            return Err(reject(RejectionKind::Invalid, field(), message));
+        }
+        let pool = plan.pools.entry(step.agent.clone()).or_default();
+        if let Err(insufficient) = pool.subtract(&need) {
+            let message =
+                format!("{insufficient} left, counting the offered and the free resources of agent {}", step.agent);
+            return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free: Some(pool.clone()) });
+        }
+        if !beyond.is_empty() {
+            lineage(&step.role).for_each(|role| plan.beyond.entry(role).or_default().join(&beyond));
+            plan.taken.join(&beyond);
+        }
+        step.left = step.left.minus(&need);
+        Ok(())
+    }
+
+    /// A volume of which a task wants a part: another one could have the rest, and both would write to the same files.
+    fn shared_volume<'a>(&self, agent: &AgentId, need: &'a Resources) -> Option<&'a Resource> {
+        let total = &self.agents.get(agent)?.total;
+        let whole = |resource: &Resource| total.iter().any(|one| one == resource);
+        need.iter().find(|resource| resource.kind.volume.is_some() && !whole(resource))
+    }
+
+    /// Checks what a role would get beyond what it was offered, out of what is free for everybody.
+    fn admit_beyond(&self, plan: &Plan, role: &Role, beyond: &Quantities) -> Result<(), String> {
+        if beyond.is_empty() {
+            return Ok(());
+        }
+        let headroom = self.roles.headroom_beside(role, &plan.beyond);
+        if !headroom.admit(beyond) {
+            return Err(format!("needs {beyond} more than was offered, but role {role} may get only {headroom} more"));
+        }
+        let mut taken = plan.taken.clone();
+        taken.join(beyond);
+        if self.room(role).spare.admit(&taken) {
+            return Ok(());
+        }
+        let withheld = self.roles.withheld_from(role);
+        Err(format!(
+            "needs {beyond} more than was offered, but {withheld} are kept free for the guarantees of other roles"
+        ))
+    }
+
+    fn carry_out(&mut self, principal: &Principal, id: &FrameworkId, step: Step) {
+        for offer in &step.offers {
+            if let Some(offer) = self.let_go(offer) {
+                self.heed(&offer);
+            }
+        }
+        let repeated = self.repeats_mistakes(id, step.rejected && step.launches.is_empty());
+        for executor in step.new_executors {
+            self.charge(&step.agent, id, &step.role, &executor.resources);
+            let held = HeldExecutor { framework: id.clone(), info: executor, role: step.role.clone() };
+            if let Some(agent) = self.agents.change(&step.agent) {
+                agent.executors.insert((id.clone(), held.info.id.clone()), held);
+            }
+        }
+        for launch in step.launches {
+            self.launch(principal, id, &step.agent, &step.role, launch);
+        }
+        if !step.rejected || repeated {
+            // A scheduler may ask to see resources again immediately after a launch, but not after repeated mistakes.
+            let refuse = if repeated { step.filters.refuse.max(REFUSE_DEFAULT) } else { step.filters.refuse };
+            self.refuse(&step.agent, id, &step.role, &step.left, Filters { refuse });
+        }
+    }
+
+    /// Counts acceptances of which every task was refused. Says whether they are too many to offer the agent again at once.
+    fn repeats_mistakes(&mut self, id: &FrameworkId, all_refused: bool) -> bool {
+        let Some(framework) = self.frameworks.change(id) else { return false };
+        framework.rejections = if all_refused { framework.rejections.saturating_add(1) } else { 0 };
+        framework.rejections > REJECTIONS_MAX
+    }
+
+    fn launch(&mut self, principal: &Principal, id: &FrameworkId, agent_id: &AgentId, role: &Role, launch: Launch) {
+        let executor = launch.executor.as_ref().map_or_else(ExecutorId::built_in, |executor| executor.id.clone());
+        let mut charges = Charges::default();
+        for info in &launch.tasks {
+            let key = TaskKey { framework: id.clone(), task: info.id.clone() };
+            let mut latest = TaskStatus::new(info.id.clone(), TaskState::Staging, Source::Master, self.now.wall);
+            latest.agent = Some(agent_id.clone());
+            latest.executor = Some(executor.clone());
+            let mut task = Task {
+                info: Some(Arc::clone(info)),
+                agent: agent_id.clone(),
+                executor: executor.clone(),
+                role: role.clone(),
+                principal: principal.clone(),
+                latest,
+                tail: VecDeque::new(),
+                sent: 0,
+                acknowledged: 0,
+                received: 0,
+                mastered: 0,
+                charged: false,
+                lost: false,
+                waits: info.successor_of().is_some(),
+                successors: VecDeque::new(),
+            };
+            if task.waits {
+                self.line_up(id, info);
+            } else {
+                charges.add(id, &mut task);
+            }
+            self.insert_task(&key, task);
+        }
+        self.charge_tasks(agent_id, charges);
+        if let Some(framework) = self.frameworks.change_on(id, agent_id) {
+            framework.agents.insert(agent_id.clone());
+        }
+        let Some(agent) = self.agents.get(agent_id) else { return };
+        let Some(framework) = self.frameworks.get(id) else { return };
+        let after = agent.written.max(framework.written);
+        let message =
+            AgentLaunch { framework: id.clone(), user: framework.info.user.clone(), role: role.clone(), launch };
+        if let Some(link) = agent.link {
+            self.out.send_agent(after, link, ToAgent::Launch(Box::new(message)));
+        }
+    }
+}
+
+/// What of the offers a task would take although its role is over its limit.
+fn over_limit(step: &Step, need: &Resources) -> Option<String> {
+    let rest = step.left.minus(need);
+    let (name, over) =
+        step.barred.iter().find(|(name, over)| need.scalar(name) > Scalar::ZERO && rest.scalar(name) < *over)?;
+    Some(format!(
+        "needs {name}:{}, but role {} has gone over its limit by {name}:{over} since the offer was made",
+        need.scalar(name),
+        step.role
+    ))
+}
+
+pub(crate) fn reject(kind: RejectionKind, field: String, message: String) -> Rejection {
+    Rejection { kind, field, message, free: None }
+}
+
+/// What is free is told until it makes up a message, for it may be long and there may be thousands of verdicts.
+fn shorten(verdicts: &mut [TaskVerdict]) {
+    let mut weight = 0;
+    for rejection in verdicts.iter_mut().filter_map(|verdict| verdict.result.as_mut().err()) {
+        weight += rejection.free.as_ref().map_or(0, Weigh::weight);
+        if weight > BATCH_MAX {
+            rejection.free = None;
+        }
+    }
+}
+
+/// Gives up the whole plan: the tasks that would have been accepted are told why they are not.
+fn abort(plan: &mut Plan) {
+    plan.steps.clear();
+    abort_from(plan, 0, "another part of the all-or-nothing request was refused");
+}
+
+fn abort_from(plan: &mut Plan, first: usize, message: &str) {
+    for verdict in &mut plan.verdicts[first..] {
+        if verdict.result.is_ok() {
+            verdict.result = Err(reject(RejectionKind::GangAborted, String::new(), message.to_owned()));
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Schedulers that let offers expire. Nobody can use the resources in these offers, so such schedulers get fewer offers
+//! until they answer.
+
+use crate::{Master, state::timers::Timer};
+use proto_types::{AgentId, Filters, FrameworkId, Offer, Role, offer::REFUSE_DEFAULT, time::Monotonic};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// Maximum pause between offers after one has expired, also for schedulers that work again.
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// How a scheduler treats its offers.
+#[derive(Debug, Default)]
+pub(crate) struct Neglect {
+    /// When it last said what it does with offers, or wants some.
+    answered: Option<Monotonic>,
+    /// How often in a row offers expired without a word from it. Those that it held at the same time count once.
+    silences: u32,
+    /// When the first of these expired the last time.
+    silent_at: Option<Monotonic>,
+    /// Until when it is offered nothing.
+    until: Option<Monotonic>,
+    /// Whose offer was the latest to expire without a word from it.
+    last_agent: Option<AgentId>,
+    /// How often in a row the offers of an agent expired although the scheduler answers others.
+    ignored: BTreeMap<AgentId, BTreeMap<Role, u32>>,
+}
+
+impl Neglect {
+    /// Maximum number of outstanding offers for a scheduler that accepts `credit` of them.
+    pub(crate) fn credit(&self, credit: u32) -> u32 {
+        if self.silences > 0 { credit.min(1) } else { credit }
+    }
+
+    /// Until when it is offered nothing.
+    pub(crate) fn until(&self) -> Option<Monotonic> {
+        self.until
+    }
+
+    /// How often in a row offers expired without a word from it.
+    pub(crate) fn silences(&self) -> u32 {
+        self.silences
+    }
+
+    /// Whose offer was the latest to expire without a word from it. None if it answers.
+    pub(crate) fn last_agent(&self) -> Option<&AgentId> {
+        self.last_agent.as_ref().filter(|_| self.silences > 0)
+    }
+
+    pub(crate) fn forget_agent(&mut self, agent: &AgentId) {
+        self.ignored.remove(agent);
+    }
+
+    /// Forgets which agents it ignored for some roles, or for all.
+    pub(crate) fn forget_roles(&mut self, roles: Option<&BTreeSet<Role>>) {
+        self.ignored.retain(|_, ignored| {
+            ignored.retain(|role, _| roles.is_some_and(|roles| !roles.contains(role)));
+            !ignored.is_empty()
+        });
+    }
+}
+
+/// Doubles with each time after the first.
+fn pause(times: u32) -> Duration {
+    REFUSE_DEFAULT.saturating_mul(1 << times.saturating_sub(1).min(16)).min(PAUSE_MAX)
+}
+
+impl Master {
+    /// An offer was held for too long, since it was made then. Its resources go to others first.
+    pub(crate) fn on_offer_neglected(&mut self, offer: &Offer, made: Monotonic) {
+        let now = self.now.monotonic;
+        let Some(framework) = self.frameworks.change_on(&offer.framework, &offer.agent) else { return };
+        let neglect = &mut framework.neglect;
+        let mut refuse = REFUSE_DEFAULT;
+        if neglect.answered.is_some_and(|answered| answered > made) {
+            let times = neglect.ignored.entry(offer.agent.clone()).or_default().entry(offer.role.clone()).or_default();
+            *times += 1;
+            refuse = pause(*times);
+        } else if neglect.silent_at.is_none_or(|last| made >= last) {
+            neglect.silent_at = Some(now);
+            neglect.silences += 1;
+            neglect.last_agent = Some(offer.agent.clone());
+            let until = now + pause(neglect.silences);
+            neglect.until = Some(until);
+            self.timers.set(until, Timer::Neglect(offer.framework.clone()));
+        }
+        self.refuse(&offer.agent, &offer.framework, &offer.role, &offer.resources, Filters { refuse });
+        let key = (offer.framework.clone(), offer.role.clone());
+        if let Some(filter) = self.agents.change(&offer.agent).and_then(|agent| agent.filters.get_mut(&key)) {
+            filter.ignored = true;
+        }
+    }
+
+    /// The pause after an expired offer is over.
+    pub(crate) fn on_neglect_over(&mut self, id: &FrameworkId) {
+        let now = self.now.monotonic;
+        let Some(framework) = self.frameworks.change(id) else { return };
+        if framework.neglect.until.is_some_and(|until| until <= now) {
+            framework.neglect.until = None;
+            self.activate(id);
+        }
+    }
+
+    /// The scheduler says what it does with this offer.
+    pub(crate) fn heed(&mut self, offer: &Offer) {
+        if let Some(framework) = self.frameworks.change_unseen(&offer.framework)
+            && let Some(ignored) = framework.neglect.ignored.get_mut(&offer.agent)
+        {
+            ignored.remove(&offer.role);
+        }
+    }
+
+    /// The scheduler has something to say about offers.
+    pub(crate) fn on_scheduler_answers(&mut self, id: &FrameworkId) {
+        let now = self.now.monotonic;
+        let Some(framework) = self.frameworks.change(id) else { return };
+        framework.neglect.answered = Some(now);
+        if framework.neglect.silences > 0 {
+            (framework.neglect.silences, framework.neglect.until) = (0, None);
+            self.activate(id);
+        }
+    }
+}

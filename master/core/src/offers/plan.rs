@@ -1,0 +1,79 @@
+//! The plan of an Accept, which is made before any state changes.
+
+use crate::roles::lineage;
+use proto_types::{
+    AgentId, ExecutorId, Filters, OfferId, Resources, Role, TaskId,
+    resources::Quantities,
+    scheduling::TaskPlace,
+    task::{ExecutorInfo, Launch},
+    verdict::TaskVerdict,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What an accept would do.
+#[derive(Debug, Default)]
+pub(crate) struct Plan {
+    pub(crate) steps: Vec<Step>,
+    /// Tasks that were left out as malformed: they count as refused.
+    pub(crate) malformed: BTreeSet<TaskPlace>,
+    pub(crate) verdicts: Vec<TaskVerdict>,
+    pub(crate) task_ids: BTreeSet<TaskId>,
+    pub(crate) offers: BTreeSet<OfferId>,
+    /// What is left on each agent.
+    pub(crate) pools: BTreeMap<AgentId, Resources>,
+    /// What each role, with those below it, gets beyond what was offered.
+    pub(crate) beyond: BTreeMap<Role, Quantities>,
+    /// What is taken beyond what was offered, by all of them.
+    pub(crate) taken: Quantities,
+    pub(crate) executors: BTreeMap<(AgentId, ExecutorId), ExecutorInfo>,
+}
+
+/// What is done with the offers of one acceptance.
+#[derive(Debug)]
+pub(crate) struct Step {
+    pub(crate) agent: AgentId,
+    pub(crate) role: Role,
+    pub(crate) offers: Vec<OfferId>,
+    pub(crate) launches: Vec<Launch>,
+    pub(crate) new_executors: Vec<ExecutorInfo>,
+    /// What of the offers no task took.
+    pub(crate) left: Resources,
+    /// What of them no task may take, because the role is over its limit by so much.
+    pub(crate) barred: Quantities,
+    /// Whether a task was refused: then what is left is offered again at once.
+    pub(crate) rejected: bool,
+    pub(crate) filters: Filters,
+}
+
+impl Plan {
+    /// The numbers that the tasks of a launch had before some were left out.
+    pub(crate) fn numbers(&self, launch: TaskPlace) -> impl Iterator<Item = usize> {
+        (0..).filter(move |task| !self.malformed.contains(&TaskPlace { task: *task, ..launch }))
+    }
+}
+
+/// The amounts of a plan that one task group can change: those of its agent and its role.
+pub(crate) struct Savepoint {
+    pool: Resources,
+    beyond: Vec<Quantities>,
+    taken: Quantities,
+    left: Resources,
+}
+
+impl Savepoint {
+    pub(crate) fn of(plan: &Plan, step: &Step) -> Self {
+        Self {
+            pool: plan.pools.get(&step.agent).cloned().unwrap_or_default(),
+            beyond: lineage(&step.role).map(|role| plan.beyond.get(&role).cloned().unwrap_or_default()).collect(),
+            taken: plan.taken.clone(),
+            left: step.left.clone(),
+        }
+    }
+
+    /// Gives back the resources of a refused group.
+    pub(crate) fn restore(self, plan: &mut Plan, step: &mut Step) {
+        plan.pools.insert(step.agent.clone(), self.pool);
+        plan.beyond.extend(lineage(&step.role).zip(self.beyond));
+        (plan.taken, step.left) = (self.taken, self.left);
+    }
+}

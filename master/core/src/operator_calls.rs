@@ -1,0 +1,235 @@
+//! Dispatches the calls of operators, updates roles and locates tasks.
+
+use crate::{
+    CallId, LogIndex, Master, OperatorCall, OperatorReply,
+    effect::AgentStanding,
+    input::RoleChange,
+    roles::{Node, Settings},
+};
+use proto_types::{
+    AgentId, FrameworkId, Principal, Role, TaskId, TaskKey,
+    agent::{Drain, Unavailability},
+    scheduling::Refusal,
+    time::Wall,
+};
+use std::time::Duration;
+
+impl Master {
+    pub(crate) fn on_operate(&mut self, call: CallId, principal: &Principal, body: OperatorCall) {
+        let is_about_task = matches!(body, OperatorCall::KillTask { .. } | OperatorCall::LocateTask { .. });
+        let reply = match body {
+            OperatorCall::ExplainFramework(id) => self.explain_framework(&id).map(OperatorReply::Explanation),
+            OperatorCall::ExplainTask { framework, task } => {
+                let explained = self.find_task(framework, task).and_then(|key| self.explain_task(&key));
+                explained.map(OperatorReply::Explanation)
+            }
+            OperatorCall::ExplainRole(role) => self.explain_role(&role).map(OperatorReply::Explanation),
+            OperatorCall::ExplainAgent(id) => self.explain_agent(&id).map(OperatorReply::Explanation),
+            OperatorCall::UpdateRole { role, change } => {
+                let written = self.update_role(principal, &role, *change);
+                return self.answer_written(call, written);
+            }
+            OperatorCall::Reserve { agent, reservation } => {
+                let written = self.reserve(None, principal, &agent, *reservation);
+                return self.answer_written(call, written);
+            }
+            OperatorCall::Unreserve { agent, reservation } => {
+                let written = self.unreserve(None, principal, &agent, &reservation);
+                return self.answer_written(call, written);
+            }
+            OperatorCall::KillTask { framework, task, policy } => self.find_task(framework, task).map(|key| {
+                let owner = key.framework.clone();
+                self.kill(vec![key], policy);
+                OperatorReply::Killed(owner)
+            }),
+            OperatorCall::TeardownFramework(id) => {
+                let known = self.frameworks.get(&id).is_some_and(|framework| !framework.removed);
+                if known {
+                    let written = self.remove_framework(&id, principal);
+                    return self.out.operator_reply(written, call, Ok(OperatorReply::Done));
+                }
+                Err(Refusal::NotFound(format!("there is no framework {id}")))
+            }
+            OperatorCall::DeactivateAgent(id) => {
+                return self.on_agents(call, &[id], "agent_id", |master, id| master.deactivate(id, principal));
+            }
+            OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone, let_jobs_finish } => {
+                let mut drain = Drain::default();
+                drain.deadline = deadline.map(|left| Wall(self.now.wall.0.saturating_add(millis(left))));
+                (drain.max_grace, drain.mark_gone, drain.let_jobs_finish) = (max_grace, mark_gone, let_jobs_finish);
+                return self.on_agents(call, &[agent], "agent_id", |master, id| master.drain(id, principal, drain));
+            }
+            OperatorCall::ReactivateAgent(id) => {
+                return self.on_agents(call, &[id], "agent_id", |master, id| master.reactivate(id, principal));
+            }
+            OperatorCall::MarkAgentGone(id) => {
+                if !self.is_gone(&id) {
+                    return self.on_agents(call, &[id], "agent_id", |master, id| master.mark_gone(id, principal));
+                }
+                let written = self.agents.get(&id).and_then(|agent| agent.written);
+                return self.out.operator_reply(written, call, Ok(OperatorReply::Done));
+            }
+            OperatorCall::ScheduleMaintenance { agents, unavailability } => {
+                return self.on_schedule_maintenance(call, principal, &agents, unavailability);
+            }
+            OperatorCall::CancelMaintenance(agents) => {
+                return self
+                    .on_agents(call, &agents, "agent_ids", |master, id| master.cancel_maintenance(id, principal));
+            }
+            OperatorCall::StoreAccess(records) => {
+                let written = self.store_access(principal, records);
+                return self.out.operator_reply(written, call, Ok(OperatorReply::Done));
+            }
+            OperatorCall::StoreServers(changes) => {
+                let written = self.store_servers(principal, changes);
+                return self.answer_written(call, Ok(written));
+            }
+            OperatorCall::LocateTask { framework, task, agent } => {
+                let found = self.find_task(framework.clone(), task).and_then(|key| self.locate(&key));
+                found.or_else(|refusal| self.locate_as_told(framework, agent).ok_or(refusal))
+            }
+        };
+        let reply = match reply {
+            Err(Refusal::NotFound(_)) if is_about_task && (self.agents.are_awaited() || self.expects_lost_agents()) => {
+                Ok(OperatorReply::Recovering)
+            }
+            reply => reply,
+        };
+        self.out.operator_reply(self.last_removal, call, reply);
+    }
+
+    /// Does something to agents, if none of them is unknown or gone.
+    fn on_agents(
+        &mut self,
+        call: CallId,
+        agents: &[AgentId],
+        field: &str,
+        mut act: impl FnMut(&mut Self, &AgentId) -> Option<LogIndex>,
+    ) {
+        let invalid = |message: String| Err(Refusal::Invalid { field: field.to_owned(), message });
+        if agents.is_empty() {
+            return self.out.operator_reply(None, call, invalid("must name at least one agent".to_owned()));
+        }
+        if let Some(id) = agents.iter().find(|id| self.agents.get(id).is_none()) {
+            let refusal = Refusal::NotFound(format!("there is no agent {id}"));
+            return self.out.operator_reply(None, call, Err(refusal));
+        }
+        if let Some(id) = agents.iter().find(|id| self.is_gone(id)) {
+            let written = self.agents.get(id).and_then(|agent| agent.written);
+            let message = format!("agent {id} was marked gone and cannot return");
+            return self.out.operator_reply(written, call, invalid(message));
+        }
+        let written = agents.iter().filter_map(|id| act(self, id)).max();
+        self.out.operator_reply(written, call, Ok(OperatorReply::Done));
+    }
+
+    fn is_gone(&self, id: &AgentId) -> bool {
+        self.agents.get(id).is_some_and(|agent| agent.standing == AgentStanding::Gone)
+    }
+
+    fn on_schedule_maintenance(
+        &mut self,
+        call: CallId,
+        principal: &Principal,
+        agents: &[AgentId],
+        unavailability: Unavailability,
+    ) {
+        if let Some(end) = unavailability.end.filter(|end| *end <= self.now.wall) {
+            let message = format!(
+                "is in the past: the value is {} and the current time is {}, both in ms since 1970",
+                end, self.now.wall
+            );
+            let refusal = Refusal::Invalid { field: "unavailability.end_ms".to_owned(), message };
+            return self.out.operator_reply(None, call, Err(refusal));
+        }
+        self.on_agents(call, agents, "agent_ids", |master, id| {
+            master.schedule_maintenance(id, principal, unavailability)
+        });
+    }
+
+    fn answer_written(&mut self, call: CallId, written: Result<Option<LogIndex>, Refusal>) {
+        match written {
+            Ok(written) => self.out.operator_reply(written, call, Ok(OperatorReply::Done)),
+            Err(refusal) => self.out.operator_reply(None, call, Err(refusal)),
+        }
+    }
+
+    fn update_role(
+        &mut self,
+        principal: &Principal,
+        role: &Role,
+        change: RoleChange,
+    ) -> Result<Option<LogIndex>, Refusal> {
+        let RoleChange { weight_milli, limit, guarantee, force } = change;
+        let invalid = |field: &str, message: String| Err(Refusal::Invalid { field: field.to_owned(), message });
+        if weight_milli == Some(0) {
+            return invalid("weight_milli", "must be at least 0.001".to_owned());
+        }
+        let old = self.roles.get(role).map(Node::settings).unwrap_or_default();
+        let settings = Settings {
+            weight_milli: weight_milli.unwrap_or(old.weight_milli),
+            limit: limit.unwrap_or(old.limit),
+            guarantee: guarantee.clone().unwrap_or(old.guarantee),
+        };
+        if !settings.limit.admit(&settings.guarantee) {
+            let message = format!("{} is more than the role's limit, {}", settings.guarantee, settings.limit);
+            return invalid("guarantee", message);
+        }
+        let together = self.roles.guaranteed_with(role, &settings.guarantee);
+        let total = self.roles.capacity();
+        if guarantee.is_some() && !force && !together.fits_in(&total) {
+            let has = if total.is_empty() { "no resources".to_owned() } else { format!("only {total}") };
+            let message = format!(
+                "all guarantees together would be {together}, but the cluster has {has}; add agents first, or \
+                 use --force"
+            );
+            return invalid("guarantee", message);
+        }
+        let written = self.out.append(principal, settings.clone().fact(role));
+        self.roles.configure(role, settings, principal.clone());
+        Ok(Some(written))
+    }
+
+    /// Where the task is or was.
+    fn locate(&self, key: &TaskKey) -> Result<OperatorReply, Refusal> {
+        let active = self.frameworks.task(key).map(|task| &task.agent);
+        let agent = active.or_else(|| self.past_task(key).map(|past| &past.agent));
+        let agent = agent.ok_or_else(|| Refusal::NotFound(format!("there is no task {key}")))?.clone();
+        let link = self.agents.get(&agent).and_then(|agent| agent.link);
+        Ok(OperatorReply::Located { framework: key.framework.clone(), agent, link })
+    }
+
+    /// Where the caller says that the task ran: it may have been over before this master led. The agent knows.
+    fn locate_as_told(&self, framework: Option<FrameworkId>, agent: Option<AgentId>) -> Option<OperatorReply> {
+        let (framework, agent) = (framework?, agent?);
+        let link = self.agents.get(&agent)?.link;
+        Some(OperatorReply::Located { framework, agent, link })
+    }
+
+    /// The task that is meant, if exactly one framework has or had it.
+    fn find_task(&self, framework: Option<FrameworkId>, task: TaskId) -> Result<TaskKey, Refusal> {
+        if let Some(framework) = framework {
+            let key = TaskKey { framework, task };
+            return if self.frameworks.task(&key).is_some() || self.past_task(&key).is_some() {
+                Ok(key)
+            } else {
+                Err(Refusal::NotFound(format!("there is no task {key}")))
+            };
+        }
+        let present = self.frameworks.iter().filter(|(_, framework)| framework.had_task(&task)).map(|(id, _)| id);
+        let is_present = |id: &FrameworkId| self.frameworks.get(id).is_some_and(|framework| framework.had_task(&task));
+        let past = self.history.owners(&task).filter(|id| !is_present(id));
+        let owners: Vec<FrameworkId> = present.chain(past).take(2).cloned().collect();
+        match owners.as_slice() {
+            [] => Err(Refusal::NotFound(format!("there is no task {task}"))),
+            [owner] => Ok(TaskKey { framework: owner.clone(), task }),
+            [one, another, ..] => Err(Refusal::Ambiguous(format!(
+                "frameworks {one} and {another} both have a task {task}; name the framework, as in {one}/{task}"
+            ))),
+        }
+    }
+}
+
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

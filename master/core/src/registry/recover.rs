@@ -1,0 +1,276 @@
+//! Rebuilds a master from the registry, and takes snapshots for it.
+
+use super::adoption::Adoption;
+use crate::{
+    Config, Master,
+    agents::{Agent, Agents, Reserved},
+    allocator::{Allocator, RoundReport},
+    effect::{AgentStanding, output::Output},
+    frameworks::{Framework, Frameworks},
+    offers::Offers,
+    roles::{Roles, Settings},
+    state::{
+        ids::Mint,
+        timers::{Timer, Timers},
+    },
+    tasks::history::History,
+};
+use proto_types::{
+    ClusterId, Epoch, FrameworkId, Now, Principal,
+    agent::Duty,
+    registry::{Fact, RegistryChange},
+};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+impl Master {
+    /// A master that begins its term with what its registry holds, oldest change first.
+    #[must_use]
+    pub fn recover(
+        config: Config,
+        cluster: ClusterId,
+        epoch: Epoch,
+        registry: impl IntoIterator<Item = RegistryChange>,
+        now: Now,
+    ) -> Self {
+        let mut master = Self {
+            config,
+            cluster,
+            epoch,
+            now,
+            mint: Mint::new(epoch),
+            agents: Agents::default(),
+            frameworks: Frameworks::default(),
+            offers: Offers::default(),
+            roles: Roles::default(),
+            timers: Timers::default(),
+            out: Output::default(),
+            last_tick: None,
+            last_round: RoundReport::default(),
+            allocator: Allocator::default(),
+            history: History::default(),
+            last_marked: None,
+            absence: None,
+            last_removal: None,
+            adoption: None,
+            outranked: None,
+            access: BTreeMap::new(),
+            servers: BTreeMap::new(),
+        };
+        let mut remaining = BTreeMap::new();
+        for change in registry {
+            master.replay(change, &mut remaining);
+        }
+        master.agents.notices_due.clear();
+        master.arm(&remaining);
+        master
+    }
+
+    fn replay(&mut self, change: RegistryChange, remaining: &mut BTreeMap<FrameworkId, Duration>) {
+        match change.fact {
+            Fact::ClusterAdopted { above } => {
+                let until = self.now.monotonic + self.config.reregistration_timeout;
+                match &mut self.adoption {
+                    Some(adoption) => adoption.extend(above, until),
+                    None => self.adoption = Some(Adoption::new(above, until)),
+                }
+            }
+            Fact::AgentAdmitted { agent: id, info } => match self.agents.change(&id) {
+                Some(agent) => (agent.info, agent.principal) = (info, change.principal),
+                None => {
+                    let agent = Agent::new(info, change.principal, AgentStanding::Recovered, self.now.wall);
+                    self.agents.insert(id, agent);
+                }
+            },
+            Fact::AgentMarkedUnreachable { agent: id, since } => {
+                if let Some(agent) = self.agents.change(&id) {
+                    (agent.standing, agent.since) = (AgentStanding::Unreachable, since);
+                    agent.marked_by = change.principal;
+                }
+            }
+            Fact::AgentMarkedReachable { agent: id } => {
+                if let Some(agent) = self.agents.change(&id) {
+                    (agent.standing, agent.since) = (AgentStanding::Recovered, self.now.wall);
+                }
+            }
+            Fact::AgentMarkedGone { agent: id, since } => {
+                self.agents.set_gone(&id, since, &change.principal);
+            }
+            Fact::AgentForgotten { agent: id } => {
+                self.agents.remove(&id);
+                self.remember_forgotten_agent(&id);
+            }
+            Fact::AgentDeactivated { agent: id } => {
+                self.agents.set_duty(&id, Duty::Deactivated, &change.principal);
+            }
+            Fact::AgentReactivated { agent: id } => self.agents.set_duty(&id, Duty::Active, &change.principal),
+            Fact::AgentDrainBegun { agent: id, drain } => {
+                self.agents.set_duty(&id, Duty::Draining(drain), &change.principal);
+            }
+            Fact::AgentDrained { agent: id } => {
+                let drain = self.agents.get(&id).and_then(|agent| agent.duty.drain()).unwrap_or_default();
+                self.agents.set_duty(&id, Duty::Drained(drain), &change.principal);
+            }
+            Fact::AgentMaintenanceScheduled { agent: id, unavailability } => {
+                self.agents.set_unavailability(&id, Some(unavailability), &change.principal);
+            }
+            Fact::AgentMaintenanceEnded { agent: id } => self.agents.end_maintenance(&id, &change.principal),
+            Fact::AgentReserved { agent: id, reservation } => {
+                if let Some(agent) = self.agents.change(&id) {
+                    let id = reservation.id.clone();
+                    agent.reserve(&id, Some(Reserved { info: reservation, by: change.principal }));
+                }
+            }
+            Fact::AgentUnreserved { agent: id, reservation } => {
+                if let Some(agent) = self.agents.change(&id) {
+                    agent.reserve(&reservation, None);
+                }
+            }
+            Fact::AgentVolumesDiscarded { agent: id, volumes } => {
+                if let Some(agent) = self.agents.change(&id) {
+                    agent.discarded.extend(volumes);
+                }
+            }
+            Fact::AgentVolumesWiped { agent: id, volumes } => {
+                if let Some(agent) = self.agents.change(&id) {
+                    for volume in &volumes {
+                        agent.discarded.remove(volume);
+                    }
+                }
+            }
+            Fact::FrameworkRegistered { info, incarnation, registered, drain_policy } => {
+                let Some(id) = info.id.clone() else { return };
+                match self.frameworks.change(&id) {
+                    Some(framework) => {
+                        (framework.info, framework.incarnation, framework.drain_policy) =
+                            (info, incarnation, drain_policy);
+                        if change.principal.is_verified() {
+                            framework.principal = change.principal;
+                        }
+                    }
+                    None => {
+                        let mut framework = Framework::new(info, incarnation, change.principal, registered);
+                        framework.drain_policy = drain_policy;
+                        self.frameworks.insert(id, framework);
+                    }
+                }
+            }
+            Fact::FrameworkDisconnected { framework, remaining: left } => drop(remaining.insert(framework, left)),
+            Fact::FrameworkConnected { framework } => drop(remaining.remove(&framework)),
+            Fact::FrameworkRemoved { framework } => {
+                self.frameworks.remove(&framework);
+                self.remember_dead_framework(&framework);
+            }
+            Fact::AccessChanged { key, sealed } => self.keep_access(change.principal, key, sealed),
+            Fact::ServerChanged(server) => self.keep_server(*server),
+            Fact::RoleUpdated { role, weight_milli, limit, guarantee } => {
+                self.roles.configure(&role, Settings { weight_milli, limit, guarantee }, change.principal);
+            }
+        }
+    }
+
+    /// Sets the clocks of a new term: agents and frameworks have the re-registration period to come back, frameworks that
+    /// were away before what was left of their failover timeout when a leader last led.
+    fn arm(&mut self, remaining: &BTreeMap<FrameworkId, Duration>) {
+        let changed: Vec<_> = self.agents.iter().map(|(id, _)| id.clone()).collect();
+        for id in changed {
+            self.agents.change(&id).into_iter().for_each(Agent::count_total);
+        }
+        let deadline = self.now.monotonic + self.config.reregistration_timeout;
+        let recovered: Vec<_> = self
+            .agents
+            .iter()
+            .filter(|(_, agent)| agent.standing == AgentStanding::Recovered)
+            .map(|(id, _)| id.clone())
+            .collect();
+        for id in recovered {
+            let timer = self.timers.set(deadline, Timer::Missing(id.clone()));
+            if let Some(agent) = self.agents.change(&id) {
+                self.roles.expect(&agent.total);
+                agent.liveness.timer = Some(timer);
+            }
+        }
+        let unreachable: Vec<_> = self
+            .agents
+            .iter()
+            .filter(|(_, agent)| agent.standing == AgentStanding::Unreachable)
+            .map(|(id, agent)| (id.clone(), self.waits_for(agent.since)))
+            .collect();
+        for (id, left) in unreachable {
+            self.arm_giving_up(&id, left);
+        }
+        for id in self.agents.draining.clone() {
+            self.arm_drain(&id);
+        }
+        let frameworks: Vec<_> =
+            self.frameworks.iter().map(|(id, framework)| (id.clone(), framework.info.failover_timeout)).collect();
+        for (id, timeout) in frameworks {
+            // A scheduler that was there lost its leader: it gets the time that agents get, however short its own is.
+            let left = remaining.get(&id).copied().unwrap_or(timeout.max(self.config.reregistration_timeout));
+            self.arm_failover(&id, left);
+            self.subscribe_roles(&id);
+        }
+    }
+
+    /// The changes that rebuild the present registry, for a snapshot.
+    #[must_use]
+    pub fn snapshot(&self) -> Vec<RegistryChange> {
+        let mut changes = Vec::new();
+        let mut push =
+            |principal: &Principal, fact| changes.push(RegistryChange { principal: principal.clone(), fact });
+        for fact in self.adoption.iter().flat_map(Adoption::facts).chain(self.server_facts()) {
+            push(&Principal::anonymous(), fact);
+        }
+        for (key, (principal, sealed)) in &self.access {
+            push(principal, Fact::AccessChanged { key: key.clone(), sealed: Some(Arc::clone(sealed)) });
+        }
+        for (role, node) in self.roles.iter() {
+            let settings = node.settings();
+            if settings != Settings::default() {
+                push(&node.configured_by, settings.fact(role));
+            }
+        }
+        for (id, agent) in self.agents.iter() {
+            push(&agent.principal, Fact::AgentAdmitted { agent: id.clone(), info: Arc::clone(&agent.info) });
+            let since = agent.since;
+            match agent.standing {
+                AgentStanding::Unreachable => {
+                    push(&agent.marked_by, Fact::AgentMarkedUnreachable { agent: id.clone(), since });
+                }
+                AgentStanding::Gone => push(&agent.marked_by, Fact::AgentMarkedGone { agent: id.clone(), since }),
+                AgentStanding::Connected | AgentStanding::Disconnected | AgentStanding::Recovered => {}
+            }
+            let by = &agent.duty_by;
+            if agent.duty == Duty::Deactivated {
+                push(by, Fact::AgentDeactivated { agent: id.clone() });
+            }
+            if let Some(drain) = agent.duty.drain() {
+                push(by, Fact::AgentDrainBegun { agent: id.clone(), drain });
+            }
+            if matches!(agent.duty, Duty::Drained(_)) {
+                push(by, Fact::AgentDrained { agent: id.clone() });
+            }
+            if agent.standing != AgentStanding::Gone {
+                for reserved in agent.reservations.values() {
+                    let reservation = Arc::clone(&reserved.info);
+                    push(&reserved.by, Fact::AgentReserved { agent: id.clone(), reservation });
+                }
+                if !agent.discarded.is_empty() {
+                    let volumes = agent.discarded.iter().cloned().collect();
+                    push(&Principal::anonymous(), Fact::AgentVolumesDiscarded { agent: id.clone(), volumes });
+                }
+            }
+            if let Some(unavailability) = agent.unavailability {
+                let fact = Fact::AgentMaintenanceScheduled { agent: id.clone(), unavailability };
+                push(&agent.unavailability_by, fact);
+            }
+        }
+        for (id, framework) in self.frameworks.iter().filter(|(_, framework)| !framework.removed) {
+            push(&framework.principal, framework.fact());
+            if let Some(away) = &framework.away {
+                let remaining = away.deadline.since(self.now.monotonic);
+                push(&framework.principal, Fact::FrameworkDisconnected { framework: id.clone(), remaining });
+            }
+        }
+        changes
+    }
+}

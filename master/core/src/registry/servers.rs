@@ -1,0 +1,34 @@
+//! Stores the list of the cluster's servers. The problem detector follows them, so the core only stores them.
+
+use crate::{LogIndex, Master};
+use proto_types::{Principal, registry::Fact, server::ServerChange};
+
+impl Master {
+    /// Stores these changes in one batch.
+    pub(crate) fn store_servers(&mut self, principal: &Principal, changes: Vec<ServerChange>) -> Option<LogIndex> {
+        let mut written = None;
+        for change in changes {
+            self.keep_server(change.clone());
+            written = Some(self.out.append(principal, Fact::ServerChanged(Box::new(change))));
+        }
+        written
+    }
+
+    pub(crate) fn keep_server(&mut self, (key, state): ServerChange) {
+        match state {
+            Some(state) => drop(self.servers.insert(key, state)),
+            None => drop(self.servers.remove(&key)),
+        }
+    }
+
+    /// The facts that rebuild the list of servers.
+    pub(crate) fn server_facts(&self) -> impl Iterator<Item = Fact> {
+        self.servers.iter().map(|(key, state)| Fact::ServerChanged(Box::new((key.clone(), Some(state.clone())))))
+    }
+
+    /// The servers in the registry.
+    #[must_use]
+    pub fn servers(&self) -> &crate::problems::StoredServers {
+        &self.servers
+    }
+}

@@ -1,0 +1,91 @@
+//! Generates ids. The epoch in them makes them unique in the cluster for ever.
+
+use proto_types::{AgentId, Epoch, FrameworkId, OfferId, SessionId};
+
+#[derive(Debug)]
+pub(crate) struct Mint {
+    epoch: Epoch,
+    agents: Counter,
+    frameworks: Counter,
+    sessions: Counter,
+    offers: Counter,
+}
+
+/// Counts the ids of one kind. It keeps the last one as text, because most new ids differ from it in one digit.
+#[derive(Debug)]
+struct Counter {
+    count: u64,
+    text: String,
+}
+
+impl Counter {
+    fn new(letter: char, epoch: Epoch) -> Self {
+        Self { count: 0, text: format!("{letter}{epoch}-0") }
+    }
+
+    fn next(&mut self) -> &str {
+        self.count += 1;
+        match (self.count % 10) as u8 {
+            0 => {
+                self.text.truncate(self.text.trim_end_matches(|letter| letter != '-').len());
+                self.text.push_str(&self.count.to_string());
+            }
+            digit => {
+                self.text.pop();
+                self.text.push(char::from(b'0' + digit));
+            }
+        }
+        &self.text
+    }
+}
+
+macro_rules! mint {
+    ($name:ident, $counter:ident, $kind:ident) => {
+        pub(crate) fn $name(&mut self) -> $kind {
+            $kind::new(self.$counter.next()).unwrap_or_else(|_| unreachable!("letters, digits and a dash make an id"))
+        }
+    };
+}
+
+impl Mint {
+    pub(crate) fn new(epoch: Epoch) -> Self {
+        let [agents, frameworks, sessions, offers] = ['A', 'F', 'S', 'O'].map(|letter| Counter::new(letter, epoch));
+        Self { epoch, agents, frameworks, sessions, offers }
+    }
+
+    mint!(agent, agents, AgentId);
+    mint!(framework, frameworks, FrameworkId);
+    mint!(session, sessions, SessionId);
+    mint!(offer, offers, OfferId);
+}
+
+impl Mint {
+    /// Whether an agent's id is of this epoch, and yet was never given: another master of the same epoch gave it.
+    pub(crate) fn has_not_given(&self, id: &AgentId) -> bool {
+        let number = id.as_str().rsplit_once('-').and_then(|(_, number)| number.parse::<u64>().ok());
+        epoch_of(id.as_str()) == Some(self.epoch) && number.is_some_and(|number| number > self.agents.count)
+    }
+}
+
+/// The epoch in which a master gave this id; none if no master did.
+pub(crate) fn epoch_of(id: &str) -> Option<Epoch> {
+    let (epoch, _) = id.get(1..)?.split_once('-')?;
+    epoch.parse().ok().map(Epoch)
+}
+
+/// The epoch in which a master gave this id, and its number among those of its kind; none if no master did.
+pub(crate) fn number_of(id: &str) -> Option<(Epoch, u64)> {
+    let (_, number) = id.split_once('-')?;
+    Some((epoch_of(id)?, number.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_count_up_from_one() {
+        let mut mint = Mint::new(Epoch(19));
+        (1..=1100).for_each(|number| assert_eq!(mint.offer().as_str(), format!("O19-{number}")));
+    }
+}

@@ -1,0 +1,326 @@
+//! The invariants of a master's state, as named functions. Simulations run them all the time, operators on demand.
+
+use crate::{
+    Master,
+    agents::{
+        Agent,
+        volumes::{Borrowed, borrowed_by},
+    },
+    effect::AgentStanding,
+};
+use proto_types::{AgentId, Resources, agent::Duty, resources::Quantities, status::MASTER_SEQUENCES};
+use std::collections::BTreeSet;
+
+/// An invariant that does not hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Violation {
+    /// Which: the name of the function that found it.
+    pub invariant: &'static str,
+    /// Of what, with numbers.
+    pub detail: String,
+}
+
+type Check = fn(&Master, &mut Vec<String>);
+
+/// All invariants by name.
+const CHECKS: [(&str, Check); 16] = [
+    ("borrowed_volumes_are_counted", borrowed_volumes_are_counted),
+    ("agents_use_what_their_tasks_and_executors_use", agents_use_what_their_tasks_and_executors_use),
+    ("agents_offer_what_their_offers_hold", agents_offer_what_their_offers_hold),
+    ("no_resource_is_promised_twice", no_resource_is_promised_twice),
+    ("frameworks_have_what_their_tasks_and_offers_hold", frameworks_have_what_their_tasks_and_offers_hold),
+    ("roles_have_what_their_frameworks_have", roles_have_what_their_frameworks_have),
+    ("limits_count_agents_that_are_not_back", limits_count_agents_that_are_not_back),
+    ("offers_are_of_active_agents_to_connected_frameworks", offers_are_of_active_agents_to_connected_frameworks),
+    ("only_tasks_that_may_run_use_resources", only_tasks_that_may_run_use_resources),
+    ("lost_tasks_are_counted", lost_tasks_are_counted),
+    ("updates_wait_in_order", updates_wait_in_order),
+    ("filters_are_in_both_books", filters_are_in_both_books),
+    ("agents_out_of_use_have_nothing_left", agents_out_of_use_have_nothing_left),
+    ("reservations_are_made_of_what_agents_have", reservations_are_made_of_what_agents_have),
+    ("roles_count_what_is_reserved_for_them", roles_count_what_is_reserved_for_them),
+    ("what_is_free_for_everybody_is_counted", what_is_free_for_everybody_is_counted),
+];
+
+impl Master {
+    /// Every invariant that does not hold. Empty in a sound master. Looks at everything: not for every event of a
+    /// large cluster.
+    #[must_use]
+    pub fn check(&self) -> Vec<Violation> {
+        let mut violations = Vec::new();
+        for (invariant, check) in CHECKS {
+            let mut details = Vec::new();
+            check(self, &mut details);
+            violations.extend(details.into_iter().map(|detail| Violation { invariant, detail }));
+        }
+        violations
+    }
+}
+
+fn agents_use_what_their_tasks_and_executors_use(master: &Master, details: &mut Vec<String>) {
+    for (id, agent) in master.agents.iter() {
+        let used = used_on(master, agent);
+        if used != agent.used {
+            details.push(format!("agent {id}: the book says {}, tasks and executors use {used}", agent.used));
+        }
+    }
+}
+
+fn borrowed_volumes_are_counted(master: &Master, details: &mut Vec<String>) {
+    for (id, agent) in master.agents.iter() {
+        let mut borrowed = Borrowed::default();
+        let tasks = agent.tasks.iter().filter_map(|key| master.frameworks.task(key)).filter(|task| task.charged);
+        tasks.for_each(|task| borrowed.add(&borrowed_by(task.info.as_deref())));
+        agent.strays.values().for_each(|stray| borrowed.add(&stray.borrowed));
+        if borrowed != agent.borrowed {
+            details.push(format!("agent {id}: the book says {:?}, tasks have {borrowed:?}", agent.borrowed));
+        }
+    }
+}
+
+fn used_on(master: &Master, agent: &Agent) -> Resources {
+    let mut used = Resources::default();
+    for key in &agent.tasks {
+        if let Some(task) = master.frameworks.task(key).filter(|task| task.charged) {
+            used.add(&task.resources());
+        }
+    }
+    for executor in agent.executors.values() {
+        used.add(&executor.info.resources);
+    }
+    agent.strays.values().for_each(|stray| used.add(&stray.resources));
+    used
+}
+
+fn agents_offer_what_their_offers_hold(master: &Master, details: &mut Vec<String>) {
+    for (id, agent) in master.agents.iter() {
+        let offered =
+            sum(agent.offers.iter().filter_map(|offer| master.offers.get(offer)).map(|offer| &offer.resources));
+        if offered != agent.offered {
+            details.push(format!("agent {id}: the book says {}, offers hold {offered}", agent.offered));
+        }
+    }
+}
+
+fn no_resource_is_promised_twice(master: &Master, details: &mut Vec<String>) {
+    for (id, agent) in master.agents.iter() {
+        // An agent that came back smaller may use more than it has; it must then have nothing on offer.
+        let free_of_tasks = agent.unused();
+        if !free_of_tasks.contains(&agent.offered) {
+            details.push(format!("agent {id}: offered {}, not used are {free_of_tasks}", agent.offered));
+        }
+        let free = agent.offerable();
+        if agent.may_be_offered() && agent.free != free {
+            details.push(format!("agent {id}: the book says {} are free, it is {free}", agent.free));
+        }
+    }
+}
+
+fn frameworks_have_what_their_tasks_and_offers_hold(master: &Master, details: &mut Vec<String>) {
+    for (id, framework) in master.frameworks.iter() {
+        let mut used = Quantities::default();
+        for task in framework.tasks.values().filter(|task| task.charged) {
+            used.add(&task.resources());
+        }
+        for (_, agent) in master.agents.iter() {
+            let own = agent.executors.iter().filter(|((owner, _), _)| owner == id);
+            own.for_each(|(_, executor)| used.add(&executor.info.resources));
+            let strays = agent.strays.iter().filter(|(key, _)| key.framework == *id);
+            strays.for_each(|(_, stray)| used.add(&stray.resources));
+        }
+        if used != framework.used {
+            details.push(format!("framework {id}: the book says {}, it uses {used}", framework.used));
+        }
+        let mut offered = Quantities::default();
+        for offer in framework.offers.iter().filter_map(|offer| master.offers.get(offer)) {
+            offered.add(&offer.resources);
+        }
+        if offered != framework.offered {
+            details.push(format!("framework {id}: the book says {} offered, it is {offered}", framework.offered));
+        }
+    }
+}
+
+fn roles_have_what_their_frameworks_have(master: &Master, details: &mut Vec<String>) {
+    for (role, node) in master.roles.iter() {
+        let mut allocated = Quantities::default();
+        for (_, framework) in master.frameworks.iter() {
+            let tasks = framework.tasks.values().filter(|task| task.charged && task.role.is_within(role));
+            tasks.for_each(|task| allocated.add(&task.resources()));
+        }
+        // What is left of a removed framework uses what it has until it ends.
+        for (_, agent) in master.agents.iter() {
+            let own = agent.executors.values().filter(|held| held.role.is_within(role));
+            own.for_each(|executor| allocated.add(&executor.info.resources));
+            let strays = agent.strays.values().filter(|stray| stray.role.is_within(role));
+            strays.for_each(|stray| allocated.add(&stray.resources));
+        }
+        for offer in master.offers.iter().filter(|offer| offer.role.is_within(role)) {
+            allocated.add(&offer.resources);
+        }
+        if allocated != node.allocated {
+            details.push(format!("role {role}: the book says {}, it has {allocated}", node.allocated));
+        }
+    }
+}
+
+fn limits_count_agents_that_are_not_back(master: &Master, details: &mut Vec<String>) {
+    let mut missing = Quantities::default();
+    let away = master.agents.iter().filter(|(_, agent)| agent.standing == AgentStanding::Recovered);
+    away.for_each(|(_, agent)| missing.add(&agent.total));
+    if missing != *master.roles.missing() {
+        details.push(format!("the book says {}, agents that are not back have {missing}", master.roles.missing()));
+    }
+}
+
+fn offers_are_of_active_agents_to_connected_frameworks(master: &Master, details: &mut Vec<String>) {
+    for offer in master.offers.iter() {
+        let agent = master.agents.get(&offer.agent);
+        if !agent.is_some_and(Agent::may_be_offered) {
+            let standing = agent.map(|agent| (agent.standing.name(), agent.duty.name()));
+            details.push(format!("offer {}: agent {} is {standing:?}", offer.id, offer.agent));
+        }
+        if !master.frameworks.get(&offer.framework).is_some_and(|f| f.is_connected() && !f.removed) {
+            details.push(format!("offer {}: framework {} is not connected", offer.id, offer.framework));
+        }
+    }
+}
+
+fn only_tasks_that_may_run_use_resources(master: &Master, details: &mut Vec<String>) {
+    for (id, framework) in master.frameworks.iter() {
+        for (task_id, task) in &framework.tasks {
+            if task.is_active() != task.charged {
+                details.push(format!("task {id}/{task_id} is {} and charged: {}", task.state(), task.charged));
+            }
+            if !holds_task(master, &task.agent, id, task_id) {
+                details.push(format!("task {id}/{task_id} is not in the book of agent {}", task.agent));
+            }
+        }
+    }
+}
+
+fn lost_tasks_are_counted(master: &Master, details: &mut Vec<String>) {
+    let is_lost = |key: &proto_types::TaskKey| {
+        master.frameworks.task(key).is_some_and(|task| task.state() == proto_types::TaskState::Unreachable)
+    };
+    for (id, agent) in master.agents.iter() {
+        let lost = agent.tasks.iter().filter(|key| is_lost(key)).count();
+        if lost != agent.lost_tasks as usize {
+            details.push(format!("agent {id}: the book says {} lost tasks, there are {lost}", agent.lost_tasks));
+        }
+    }
+    for (id, framework) in master.frameworks.iter() {
+        let lost = framework.tasks.values().filter(|task| task.state() == proto_types::TaskState::Unreachable).count();
+        if lost != framework.lost_tasks as usize {
+            details
+                .push(format!("framework {id}: the book says {} lost tasks, there are {lost}", framework.lost_tasks));
+        }
+    }
+}
+
+fn holds_task(
+    master: &Master,
+    agent: &AgentId,
+    framework: &proto_types::FrameworkId,
+    task: &proto_types::TaskId,
+) -> bool {
+    let key = proto_types::TaskKey { framework: framework.clone(), task: task.clone() };
+    master.agents.get(agent).is_some_and(|agent| agent.tasks.contains(&key))
+}
+
+fn updates_wait_in_order(master: &Master, details: &mut Vec<String>) {
+    for (id, framework) in master.frameworks.iter() {
+        let sent: usize = framework.tasks.values().map(|task| task.sent).sum();
+        if framework.is_connected() && sent != framework.in_flight as usize {
+            details.push(format!("framework {id}: {sent} updates sent, the book says {}", framework.in_flight));
+        }
+        for (task_id, task) in &framework.tasks {
+            let rising = |masters: bool| {
+                let own = task.tail.iter().map(|status| status.sequence);
+                own.filter(|sequence| (*sequence >= MASTER_SEQUENCES) == masters).is_sorted_by(|a, b| a < b)
+            };
+            if !rising(true) || !rising(false) || task.sent > task.tail.len() {
+                let sequences: Vec<u64> = task.tail.iter().map(|status| status.sequence).collect();
+                details.push(format!("task {id}/{task_id}: {} sent of {sequences:?}", task.sent));
+            }
+        }
+    }
+}
+
+fn filters_are_in_both_books(master: &Master, details: &mut Vec<String>) {
+    let by_agent: BTreeSet<_> = master
+        .agents
+        .iter()
+        .flat_map(|(agent, found)| found.filters.keys().map(move |(framework, role)| (framework, agent, role)))
+        .collect();
+    let by_framework: BTreeSet<_> = master
+        .frameworks
+        .iter()
+        .flat_map(|(framework, found)| found.filtered.iter().map(move |(agent, role)| (framework, agent, role)))
+        .collect();
+    for (framework, agent, role) in by_agent.symmetric_difference(&by_framework) {
+        details.push(format!("framework {framework}, agent {agent}, role {role}: a filter is in one book only"));
+    }
+}
+
+/// An agent that is gone has no link and runs nothing; one that is drained and here runs nothing.
+fn agents_out_of_use_have_nothing_left(master: &Master, details: &mut Vec<String>) {
+    for (id, agent) in master.agents.iter() {
+        let gone = agent.standing == AgentStanding::Gone;
+        let drained = matches!(agent.duty, Duty::Drained(_)) && agent.standing == AgentStanding::Connected;
+        let left = master.tasks_of_agent(id).len();
+        if (gone || drained) && left > 0 {
+            details.push(format!(
+                "agent {id} is {}, {}, and has {left} tasks",
+                agent.standing.name(),
+                agent.duty.name()
+            ));
+        }
+        if gone && agent.link.is_some() {
+            details.push(format!("agent {id} is gone and has a link"));
+        }
+    }
+}
+
+fn reservations_are_made_of_what_agents_have(master: &Master, details: &mut Vec<String>) {
+    for (id, agent) in master.agents.iter() {
+        if agent.total.as_registered() != agent.info.resources {
+            details.push(format!("agent {id}: it has {}, the book says {}", agent.info.resources, agent.total));
+        }
+        let volumes = agent.reservations.values().flat_map(|reserved| reserved.info.volumes.keys());
+        let mut seen = agent.discarded.clone();
+        for twice in volumes.filter(|volume| !seen.insert((*volume).clone())) {
+            details.push(format!("agent {id}: volume {twice} is there twice, or was discarded"));
+        }
+    }
+}
+
+fn roles_count_what_is_reserved_for_them(master: &Master, details: &mut Vec<String>) {
+    for (role, node) in master.roles.iter() {
+        let mut reserved = Quantities::default();
+        for (_, agent) in master.agents.iter().filter(|(_, agent)| agent.counts()) {
+            let own = agent.total.iter().filter(|resource| {
+                resource.kind.reservation.as_ref().is_some_and(|reservation| reservation.role.is_within(role))
+            });
+            reserved.add(&own.cloned().collect());
+        }
+        if reserved != node.reserved {
+            details.push(format!("role {role}: the book says {}, reserved are {reserved}", node.reserved));
+        }
+    }
+}
+
+fn what_is_free_for_everybody_is_counted(master: &Master, details: &mut Vec<String>) {
+    let mut free = Quantities::default();
+    master.agents.iter().for_each(|(_, agent)| free.add_unreserved(&agent.free));
+    if free != master.agents.free {
+        details.push(format!("the book says {}, free are {free}", master.agents.free));
+    }
+}
+
+fn sum<'a>(all: impl Iterator<Item = &'a Resources>) -> Resources {
+    all.fold(Resources::default(), |mut sum, resources| {
+        sum.add(resources);
+        sum
+    })
+}

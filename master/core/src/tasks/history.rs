@@ -1,0 +1,141 @@
+//! Keeps finished tasks, so that users can still see how they ended and read their logs.
+
+use super::truncate;
+use crate::{Body, Change, Master, effect::TaskView};
+use proto_types::{
+    AgentId, FrameworkId, KillPolicy, Principal, TaskId, TaskInfo, TaskKey, link::PastTask, task::Command,
+};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
+
+#[derive(Debug, Default)]
+pub(crate) struct History {
+    /// Removed frameworks, and how their tasks ended.
+    order: VecDeque<FrameworkId>,
+    tasks: BTreeMap<FrameworkId, BTreeMap<TaskId, Arc<TaskView>>>,
+    told: Told,
+}
+
+/// Tasks that were over before this master led, as their agents tell it. No decision may rest on them: another task with
+/// the same id may run by now.
+#[derive(Debug, Default)]
+struct Told {
+    order: VecDeque<TaskKey>,
+    tasks: BTreeMap<TaskId, BTreeMap<FrameworkId, Arc<TaskView>>>,
+}
+
+impl History {
+    pub(crate) fn keep(&mut self, framework: FrameworkId, tasks: BTreeMap<TaskId, Arc<TaskView>>) {
+        self.order.push_back(framework.clone());
+        self.tasks.insert(framework, tasks);
+    }
+
+    /// Forgets the oldest framework if there are more than `max`.
+    pub(crate) fn trim(&mut self, max: usize) -> Option<(FrameworkId, BTreeMap<TaskId, Arc<TaskView>>)> {
+        if self.order.len() <= max {
+            return None;
+        }
+        let oldest = self.order.pop_front()?;
+        let tasks = self.tasks.remove(&oldest).unwrap_or_default();
+        Some((oldest, tasks))
+    }
+
+    pub(crate) fn owners(&self, task: &TaskId) -> impl Iterator<Item = &FrameworkId> {
+        let removed = self.tasks.iter().filter(|(_, tasks)| tasks.contains_key(task)).map(|(framework, _)| framework);
+        let told = self.told.tasks.get(task).into_iter().flat_map(BTreeMap::keys);
+        removed
+            .chain(told.filter(|framework| !self.tasks.get(*framework).is_some_and(|tasks| tasks.contains_key(task))))
+    }
+
+    /// How a task ended.
+    fn task(&self, key: &TaskKey) -> Option<&Arc<TaskView>> {
+        let removed = self.tasks.get(&key.framework).and_then(|tasks| tasks.get(&key.task));
+        removed.or_else(|| self.told.tasks.get(&key.task)?.get(&key.framework))
+    }
+
+    fn tell(&mut self, key: TaskKey, view: Arc<TaskView>) {
+        self.told.tasks.entry(key.task.clone()).or_default().insert(key.framework.clone(), view);
+        self.told.order.push_back(key);
+    }
+
+    /// Forgets the first that agents told of if there are more than `max`.
+    fn trim_told(&mut self, max: usize) -> Option<TaskKey> {
+        if self.told.order.len() <= max {
+            return None;
+        }
+        let oldest = self.told.order.pop_front()?;
+        let owners = self.told.tasks.get_mut(&oldest.task)?;
+        owners.remove(&oldest.framework);
+        if owners.is_empty() {
+            self.told.tasks.remove(&oldest.task);
+        }
+        Some(oldest)
+    }
+}
+
+impl Master {
+    /// How a task ended that is over, as long as it is remembered.
+    pub(crate) fn past_task(&self, key: &TaskKey) -> Option<&Arc<TaskView>> {
+        let framework = self.frameworks.get(&key.framework);
+        let completed = framework.and_then(|framework| framework.completed_on.get(&key.task));
+        completed.or_else(|| self.history.task(key))
+    }
+
+    /// How many tasks that are over each agent should tell of: together not many more than are kept.
+    pub(crate) fn past_tasks_wanted(&self) -> u32 {
+        let agents = self.agents.iter().len().max(1);
+        u32::try_from(self.config.told_tasks_max / agents).unwrap_or(u32::MAX).max(1)
+    }
+
+    /// An agent tells of tasks that are over and whose sandboxes it still has.
+    pub(crate) fn on_past(&mut self, agent: &AgentId, tasks: Vec<PastTask>) {
+        let hostname = self.agents.get(agent).map_or_else(String::new, |agent| agent.info.hostname.clone());
+        for past in tasks {
+            let key = past.key.clone();
+            let framework = self.frameworks.get(&key.framework);
+            let principal = framework.map_or_else(Principal::anonymous, |framework| framework.principal.clone());
+            if framework.is_some_and(|framework| framework.had_task(&key.task)) || self.history.task(&key).is_some() {
+                continue;
+            }
+            let view = Arc::new(view(past, agent, &hostname, principal));
+            self.out.push(None, Body::Changed(Change::Task(key.clone(), Arc::clone(&view))));
+            self.history.tell(key, view);
+            if let Some(oldest) = self.history.trim_told(self.config.told_tasks_max)
+                && !self.frameworks.get(&oldest.framework).is_some_and(|framework| framework.had_task(&oldest.task))
+            {
+                self.out.push(None, Body::Changed(Change::TaskForgotten(oldest)));
+            }
+        }
+    }
+}
+
+fn view(mut past: PastTask, agent: &AgentId, hostname: &str, principal: Principal) -> TaskView {
+    truncate::status(&mut past.latest);
+    let info = TaskInfo {
+        id: past.key.task,
+        name: past.name,
+        resources: past.resources,
+        command: Command::default(),
+        container: None,
+        health_check: None,
+        kill_policy: KillPolicy::default(),
+        max_completion_time: None,
+        labels: past.labels,
+        data: Vec::new(),
+        discovery: None,
+    };
+    TaskView {
+        info: Some(Arc::new(info)),
+        agent: agent.clone(),
+        hostname: hostname.to_owned(),
+        executor: past.executor,
+        latest: past.latest,
+        unacknowledged: 0,
+        is_waiting: false,
+        kill: None,
+        role: past.role,
+        principal,
+    }
+}

@@ -1,0 +1,70 @@
+//! Orphaned tasks: their framework was removed, or only their agent still takes them for running. Until they end, their
+//! resources and volumes stay in use and are not offered.
+
+use crate::{Master, agents::volumes::borrowed_by};
+use proto_types::{
+    AgentId, FrameworkId, KillPolicy, Resources, Role, TaskKey, VolumeId,
+    link::{HeldTask, ToAgent},
+};
+
+/// What a task uses that runs for nobody.
+#[derive(Debug)]
+pub(crate) struct Stray {
+    pub(crate) role: Role,
+    pub(crate) resources: Resources,
+    pub(crate) borrowed: Vec<VolumeId>,
+}
+
+impl Master {
+    /// The agent holds a task that nobody waits for: it was over and acknowledged, and the agent has not heard of that
+    /// yet; or an older task has the id of one that is elsewhere. If it still runs, it runs for nobody.
+    pub(crate) fn end_stray(&mut self, id: &AgentId, held: &HeldTask) {
+        let HeldTask { key, latest, .. } = held;
+        self.acknowledge_to_agent(id, vec![(key.clone(), latest.sequence)]);
+        self.keep_stray(id, held);
+        let Some(link) = self.agents.get(id).and_then(|agent| agent.link).filter(|_| !latest.state.is_terminal())
+        else {
+            return;
+        };
+        let (framework, tasks) = (key.framework.clone(), vec![key.task.clone()]);
+        let policy = KillPolicy::UNDRAINED;
+        self.out.send_agent(self.last_removal, link, ToAgent::Kill { framework, tasks, policy, max_grace: None });
+    }
+
+    /// Accounts what the task uses to it, if it still runs.
+    pub(crate) fn keep_stray(&mut self, id: &AgentId, held: &HeldTask) {
+        let Some(agent) = self.agents.change(id).filter(|agent| !agent.strays.contains_key(&held.key)) else { return };
+        if held.latest.state.is_terminal() {
+            return;
+        }
+        let resources = held.info.as_ref().map(|info| info.resources.clone()).unwrap_or_default();
+        let borrowed = borrowed_by(held.info.as_deref());
+        agent.borrowed.add(&borrowed);
+        agent
+            .strays
+            .insert(held.key.clone(), Stray { role: held.role.clone(), resources: resources.clone(), borrowed });
+        self.charge(id, &held.key.framework, &held.role, &resources);
+    }
+
+    /// The task is over, if it was one that ran for nobody.
+    pub(crate) fn release_stray(&mut self, id: &AgentId, key: &TaskKey) {
+        if let Some(stray) = self.agents.change(id).and_then(|agent| agent.strays.remove(key)) {
+            self.discharge_stray(id, &key.framework, &stray);
+        }
+    }
+
+    fn discharge_stray(&mut self, id: &AgentId, framework: &FrameworkId, stray: &Stray) {
+        if let Some(agent) = self.agents.change(id) {
+            agent.borrowed.remove(&stray.borrowed);
+        }
+        self.discharge(id, framework, &stray.role, &stray.resources);
+    }
+
+    /// Nobody knows any more what runs for nobody on the agent.
+    pub(crate) fn release_strays(&mut self, id: &AgentId) {
+        let strays = self.agents.change(id).map(|agent| std::mem::take(&mut agent.strays));
+        for (key, stray) in strays.into_iter().flatten() {
+            self.discharge_stray(id, &key.framework, &stray);
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Chains of successors. The resources of a chain are charged to one of its tasks at a time, and are never free in
+//! between.
+
+use crate::{Master, offers::accept::reject, tasks::Task};
+use proto_types::{
+    FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, succession::SUCCESSOR_OF, task::Launch,
+};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// The accepted tasks of one launch that may have successors.
+#[derive(Debug, Default)]
+pub(crate) struct Firsts(Option<BTreeMap<TaskId, Arc<TaskInfo>>>);
+
+impl Firsts {
+    /// Keeps track only if the launch has successors and may have them.
+    pub(crate) fn of(launch: &Launch) -> Self {
+        let may_have = !launch.group && launch.executor.is_none();
+        let has = || launch.tasks.iter().any(|task| task.successor_of().is_some());
+        Self((may_have && has()).then(BTreeMap::new))
+    }
+
+    /// Notes an accepted task.
+    pub(crate) fn add(&mut self, task: &Arc<TaskInfo>) {
+        if let Some(firsts) = self.0.as_mut().filter(|_| task.successor_of().is_none()) {
+            firsts.insert(task.id.clone(), Arc::clone(task));
+        }
+    }
+
+    /// Checks that a successor can take over the resources of the task `first`.
+    pub(crate) fn check(&self, at: &str, successor: &TaskInfo, first: &str) -> Result<(), Rejection> {
+        let label = || format!("{at}.labels[{SUCCESSOR_OF}]");
+        let Some(firsts) = &self.0 else {
+            let message = "task groups and custom executors cannot have successors".to_owned();
+            return Err(reject(RejectionKind::Invalid, label(), message));
+        };
+        let Some(first) = firsts.get(first) else {
+            let message = "must name an accepted task that comes earlier in this launch and is not a successor itself";
+            return Err(reject(RejectionKind::GangAborted, label(), message.to_owned()));
+        };
+        if first.resources != successor.resources {
+            let message = format!("must equal the resources of task {}, which are {}", first.id, first.resources);
+            return Err(reject(RejectionKind::Invalid, format!("{at}.resources"), message));
+        }
+        Ok(())
+    }
+}
+
+impl Master {
+    /// Puts a successor at the end of its line. The first task was launched just before it.
+    pub(crate) fn line_up(&mut self, framework: &FrameworkId, successor: &TaskInfo) {
+        let Some(first) = successor.successor_of().and_then(|first| TaskId::new(first).ok()) else { return };
+        if let Some(first) = self.frameworks.change_task(&TaskKey { framework: framework.clone(), task: first }) {
+            first.successors.push_back(successor.id.clone());
+        }
+    }
+
+    /// Passes the resources of a task that is over to its next successor, and returns that.
+    pub(crate) fn hand_over(&mut self, key: &TaskKey) -> Option<TaskKey> {
+        let task = self.frameworks.change_task(key)?;
+        let mut successors = std::mem::take(&mut task.successors);
+        let keys = std::iter::from_fn(|| successors.pop_front());
+        let next = keys.map(|task| TaskKey { framework: key.framework.clone(), task }).find(|next| {
+            self.frameworks.task(key).zip(self.frameworks.task(next)).is_some_and(|(task, next)| next.can_succeed(task))
+        })?;
+        let charged = std::mem::take(&mut self.frameworks.change_task(key)?.charged);
+        let successor = self.frameworks.change_task(&next)?;
+        (successor.waits, successor.charged, successor.successors) = (false, charged, successors);
+        Some(next)
+    }
+}
+
+impl Task {
+    /// Whether it still waits for the resources of `before`. They are compared, because a scheduler may have given the id
+    /// of a dropped successor to another task.
+    fn can_succeed(&self, before: &Self) -> bool {
+        let same_place = self.agent == before.agent && self.role == before.role;
+        self.waits && !self.state().is_terminal() && same_place && self.resources() == before.resources()
+    }
+}

@@ -1,0 +1,60 @@
+//! Validates a task's description, as far as that is possible without looking at the cluster.
+
+use crate::{Master, offers::accept::reject};
+use proto_types::{
+    AgentId, Rejection, RejectionKind, TaskInfo,
+    container::{Container, Network},
+};
+
+/// Finds mistakes in a task's description that the types do not exclude.
+pub(crate) fn validate_task(at: &str, task: &TaskInfo) -> Result<(), Rejection> {
+    let invalid = |field: &str, message: String| Err(reject(RejectionKind::Invalid, format!("{at}.{field}"), message));
+    if task.resources.is_empty() {
+        return invalid("resources", "must not be empty; request at least some cpus or mem".to_owned());
+    }
+    if let Some(mistake) = task.resources.mistaken() {
+        return invalid("resources", mistake);
+    }
+    if task.command.shell && task.command.value.trim().is_empty() {
+        return invalid("command.value", "must not be blank; specify what to run".to_owned());
+    }
+    if task.max_completion_time.is_some_and(|time| time.is_zero()) {
+        let message =
+            "must be at least 1, or the task would be killed immediately; leave it out for no limit".to_owned();
+        return invalid("max_completion_time_ms", message);
+    }
+    let Some(Container::Docker(docker)) = &task.container else { return Ok(()) };
+    if docker.port_mappings.is_empty() {
+        return Ok(());
+    }
+    if matches!(docker.network, Network::Host | Network::None) {
+        let message = "port mappings need a bridge or named network".to_owned();
+        return invalid("container.docker.port_mappings", message);
+    }
+    let ports = task.resources.ports();
+    let strange = |port: u16| !ports.contains(&proto_types::resources::Ranges::single(u64::from(port)));
+    match docker.port_mappings.iter().find(|mapping| strange(mapping.host_port)) {
+        Some(mapping) => {
+            let message = format!("host port {} is not among the task's ports {ports}", mapping.host_port);
+            invalid("container.docker.port_mappings", message)
+        }
+        None => Ok(()),
+    }
+}
+
+impl Master {
+    /// Agents of earlier versions pass over a launch that they cannot read: nobody would hear of its tasks again.
+    pub(crate) fn check_readable(
+        &self,
+        agent: &AgentId,
+        at: &str,
+        task: &TaskInfo,
+        own_executor: bool,
+    ) -> Result<(), Rejection> {
+        let format = self.agents.get(agent).map_or(0, |agent| agent.task_format);
+        let Some(what) = task.unreadable(format, own_executor) else { return Ok(()) };
+        let message =
+            format!("agent {agent} runs an earlier version of Proffer that does not support {what}; upgrade the agent");
+        Err(reject(RejectionKind::Invalid, at.to_owned(), message))
+    }
+}
