@@ -1,8 +1,14 @@
 //! The commands of the command line.
 
 use crate::{
-    backup, completions, copy, demo, exec, files, generate, history, job, kill, lists, logs, maintenance, map, role,
-    roles, run, security, server, services, slurm, status, teardown, top, up, why,
+    admin::{backup, maintenance, role, server, teardown},
+    daemons, demo,
+    generate::{self, completions},
+    inspect::{history, lists, status, top, why},
+    job::{self, slurm},
+    security, services,
+    task::{cp, exec, files, kill, logs, map, run},
+    up,
 };
 use clap::{CommandFactory, Parser, Subcommand};
 
@@ -62,7 +68,7 @@ pub(crate) enum Command {
     /// Run a command or open a terminal inside a running task.
     Exec(exec::Options),
     /// Copy files to or from a running task.
-    Cp(copy::Options),
+    Cp(cp::Options),
     /// Kill a task.
     Kill(kill::Options),
     /// Explain the state of an agent, framework, task, role, app or job.
@@ -93,28 +99,28 @@ pub(crate) enum Command {
     Whoami(security::login::WhoAmI),
     /// Show, replace or recover the cluster's certificate authority.
     #[command(subcommand)]
-    Ca(security::authority::Action),
+    Ca(security::ca::Action),
     /// Show the audit log of changes and refused requests.
     Audit(security::audit::Options),
     /// Run a master.
-    Master(Box<roles::MasterRole>),
+    Master(Box<daemons::MasterRole>),
     /// Run an agent, or manage agents: drain, reactivate, reserve and more.
-    Agent(Box<roles::AgentRole>),
+    Agent(Box<daemons::AgentRole>),
     /// Run marathon-lite, which keeps services running (Marathon's REST API).
-    Marathon(Box<roles::MarathonRole>),
+    Marathon(Box<daemons::MarathonRole>),
     /// Run the batch framework, which runs jobs.
-    Batch(Box<roles::BatchRole>),
+    Batch(Box<daemons::BatchRole>),
     /// Route traffic to services through HAProxy.
     #[command(after_long_help = haproxy_gen::LABELS)]
-    HaproxyGen(Box<roles::HaproxyGenRole>),
+    HaproxyGen(Box<daemons::HaproxyGenRole>),
     /// Serve DNS names for services, agents and masters.
-    Dns(Box<roles::DnsRole>),
+    Dns(Box<daemons::DnsRole>),
     /// Run tasks for an agent; agents start this.
     #[command(hide = true)]
-    Executor(roles::ExecutorRole),
+    Executor(daemons::ExecutorRole),
     /// Start processes for an executor; executors start this.
     #[command(hide = true)]
-    Launcher(roles::LauncherRole),
+    Launcher(daemons::LauncherRole),
     /// Run a job of sbatch, srun or salloc on one agent; agents start this.
     #[command(hide = true)]
     JobSupervisor,
@@ -141,7 +147,7 @@ pub(crate) enum Command {
     StepServer,
     /// Start a process on another agent of a job; `mpirun` starts this.
     #[command(hide = true)]
-    StepShell(roles::StepShell),
+    StepShell(daemons::StepShell),
     /// Serve the demonstration's web pages; its instances run this.
     #[command(hide = true)]
     DemoService,

@@ -4,43 +4,23 @@
 //! asked for failed, with 2 when it was asked for wrongly, and `run` with its task's own exit code. An agent ends with 3 when
 //! an operator has given it up.
 
-mod agent;
+mod admin;
 mod arguments;
-mod backup;
-mod completions;
-mod copy;
+mod daemons;
 mod demo;
-mod exec;
+mod dry_run;
 mod failure;
-mod files;
 mod generate;
-mod history;
+mod inspect;
 mod interrupts;
 mod job;
-mod kill;
-mod lists;
-mod logs;
-mod maintenance;
-mod map;
+mod lookup;
 mod master_option;
 mod output;
-mod polling;
-mod reading;
-mod rehearsal;
-mod reservation;
-mod role;
-mod roles;
-mod run;
 mod security;
-mod server;
 mod services;
-mod slurm;
-mod status;
-mod subject;
-mod teardown;
-mod top;
+mod task;
 mod up;
-mod why;
 
 use arguments::{Cli, Command};
 use clap::FromArgMatches;
@@ -59,7 +39,7 @@ fn main() -> ExitCode {
     }
     if arguments.get(1).is_some_and(|command| command == agent_executor::MOUNTED) {
         // It becomes a task's program, whose environment says nothing of this one's settings.
-        return roles::mounted(&arguments[2..]);
+        return daemons::mounted(&arguments[2..]);
     }
     if arguments.get(1).is_some_and(|command| command == agent_executor::visit::COMMAND) {
         // It enters a task's namespaces, which only a process of one thread may do.
@@ -84,7 +64,7 @@ fn main() -> ExitCode {
     };
     if let Command::Launcher(role) = &cli.command {
         // A launcher forks, which only a process of one thread may do.
-        return roles::launcher(role);
+        return daemons::launcher(role);
     }
     let ended = runtime(&cli.command)
         .map_err(anyhow::Error::from)
@@ -113,25 +93,25 @@ fn runtime(command: &Command) -> std::io::Result<tokio::runtime::Runtime> {
 
 async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
     match cli.command {
-        Command::Master(options) => roles::master(options).await,
-        Command::Agent(role) => roles::agent(role).await,
-        Command::Marathon(role) => roles::marathon(role).await,
-        Command::Batch(role) => roles::batch(role).await,
-        Command::HaproxyGen(role) => roles::haproxy_gen(role).await,
-        Command::Dns(role) => roles::dns(role).await,
-        Command::Executor(role) => roles::executor(role).await,
-        Command::Launcher(role) => Ok(roles::launcher(&role)),
+        Command::Master(options) => daemons::master(options).await,
+        Command::Agent(role) => daemons::agent(role).await,
+        Command::Marathon(role) => daemons::marathon(role).await,
+        Command::Batch(role) => daemons::batch(role).await,
+        Command::HaproxyGen(role) => daemons::haproxy_gen(role).await,
+        Command::Dns(role) => daemons::dns(role).await,
+        Command::Executor(role) => daemons::executor(role).await,
+        Command::Launcher(role) => Ok(daemons::launcher(&role)),
         Command::Demo(options) => demo::run(options).await,
         Command::Up(options) => up::run(options).await,
-        Command::Run(options) => run::run(options).await,
-        Command::Map(options) => map::run(options).await,
+        Command::Run(options) => task::run::run(options).await,
+        Command::Map(options) => task::map::run(options).await,
         Command::Job(options) => job::run(*options).await,
-        Command::Slurm(action) => slurm::run(action),
+        Command::Slurm(action) => job::slurm::run(action),
         Command::JobSupervisor => job::code(batch_steps::supervise().await),
         Command::JobScript => job::code(batch_steps::print_script().await.map(|()| 0)),
         Command::StepPlaceholder { step, nodes } => job::code(batch_steps::mpi::lend(step, &nodes).await),
         Command::JobOutput { command } => job::code(batch_steps::run_with_output(&command).await),
-        Command::StepServer => Ok(roles::step_server().await),
+        Command::StepServer => Ok(daemons::step_server().await),
         Command::StepShell(options) => job::code(batch_steps::shell(&options.arguments).await),
         Command::Apply(options) => services::apply::run(options).await,
         Command::App(options) => services::app::run(*options).await,
@@ -139,33 +119,33 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Pod(options) => services::pod::run(options).await,
         Command::Deployment(options) => services::deployment::run(options).await,
         Command::DemoService => demo::serve().await,
-        Command::Top(options) => top::run(options).await,
-        Command::History(options) => history::run(options).await,
-        Command::Exec(options) => exec::run(options).await,
-        Command::Cp(options) => copy::run(options).await,
-        Command::Agents(options) => lists::agents::run(options).await,
-        Command::Frameworks(options) => lists::frameworks::run(options).await,
-        Command::Tasks(options) => lists::tasks::run(options).await,
-        Command::Offers(options) => lists::offers::run(options).await,
-        Command::Roles(options) => lists::roles::run(options).await,
-        Command::Logs(options) => logs::run(options).await,
-        Command::Files(options) => files::run(options).await,
-        Command::Kill(options) => kill::run(options).await,
-        Command::Why(options) => why::run(options).await,
-        Command::Role(options) => role::run(options).await,
-        Command::Maintenance(options) => maintenance::run(options).await,
-        Command::Backup(action) => backup::run(*action).await,
-        Command::Teardown(options) => teardown::run(options).await,
-        Command::Server(action) => server::run(action).await,
-        Command::Status(options) => status::run(options).await,
+        Command::Top(options) => inspect::top::run(options).await,
+        Command::History(options) => inspect::history::run(options).await,
+        Command::Exec(options) => task::exec::run(options).await,
+        Command::Cp(options) => task::cp::run(options).await,
+        Command::Agents(options) => inspect::lists::agents::run(options).await,
+        Command::Frameworks(options) => inspect::lists::frameworks::run(options).await,
+        Command::Tasks(options) => inspect::lists::tasks::run(options).await,
+        Command::Offers(options) => inspect::lists::offers::run(options).await,
+        Command::Roles(options) => inspect::lists::roles::run(options).await,
+        Command::Logs(options) => task::logs::run(options).await,
+        Command::Files(options) => task::files::run(options).await,
+        Command::Kill(options) => task::kill::run(options).await,
+        Command::Why(options) => inspect::why::run(options).await,
+        Command::Role(options) => admin::role::run(options).await,
+        Command::Maintenance(options) => admin::maintenance::run(options).await,
+        Command::Backup(action) => admin::backup::run(*action).await,
+        Command::Teardown(options) => admin::teardown::run(options).await,
+        Command::Server(action) => admin::server::run(action).await,
+        Command::Status(options) => inspect::status::run(options).await,
         Command::Token(action) => security::token::run(action).await,
         Command::User(action) => security::user::run(*action).await,
         Command::Login(options) => security::login::login(options).await,
         Command::Logout => security::login::logout(),
         Command::Whoami(options) => security::login::who_am_i(options).await,
-        Command::Ca(action) => security::authority::run(action).await,
+        Command::Ca(action) => security::ca::run(action).await,
         Command::Audit(options) => security::audit::run(options).await,
-        Command::Completions(options) => Ok(completions::run(&options)),
+        Command::Completions(options) => Ok(generate::completions::run(&options)),
         Command::Generate(action) => generate::run(action),
     }
 }

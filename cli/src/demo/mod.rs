@@ -1,13 +1,13 @@
 //! `proffer demo`: a real cluster, real work, every result checked.
 
+mod clients;
 mod files;
+mod health_check;
 mod image;
 mod map;
 mod service;
 mod services;
 mod summary;
-mod visitors;
-mod watch;
 
 pub(crate) use service::serve;
 
@@ -98,7 +98,7 @@ async fn work(cluster: &mut Cluster, files: &[File], image: &Image) -> Result<Su
         }
         Image::Missing(why) => say(&format!("no Docker: {why}; skipping the part with containers")),
     }
-    for part in watch::run(&master).await? {
+    for part in health_check::run(&master).await? {
         summary.add(part);
     }
     for part in services::run(&layout.marathon, layout.http).await? {

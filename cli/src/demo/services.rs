@@ -2,13 +2,13 @@
 //! each time.
 
 use super::{
+    clients::{Visitors, Visits},
     say,
     summary::Part,
-    visitors::{Visitors, Visits},
 };
 use crate::services::{
     client::{Marathon, Request},
-    waiting::follow,
+    deployment::wait::follow,
 };
 use anyhow::{Context, Result, bail};
 use reqwest::{Client, Method};

@@ -1,5 +1,6 @@
 //! `proffer generate`: ZooKeeper's configuration, and documentation from the definition of the command line.
 
+pub(crate) mod completions;
 mod config;
 mod man;
 mod page;

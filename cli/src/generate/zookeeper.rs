@@ -1,7 +1,7 @@
 //! `proffer generate zookeeper`: configures this machine as one server of a ZooKeeper ensemble.
 
 use super::zookeeper_tls::{self, Tls, TlsOptions};
-use crate::{output, security::join_commands::quoted, usage};
+use crate::{output, security::token::join_commands::quoted, usage};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use std::{

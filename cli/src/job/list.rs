@@ -1,9 +1,6 @@
 //! `proffer job list`.
 
-use crate::{
-    output::{Listed, Output, ago},
-    polling,
-};
+use crate::output::{Listed, Output, ago, polling};
 use anyhow::Result;
 use batch_commands::{BatchClient, BatchOption, Refusal};
 use batch_core::ShownJob;

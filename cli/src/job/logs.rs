@@ -4,7 +4,7 @@ use super::{
     output_file::OutputFile,
     target::{Target, find_job},
 };
-use crate::{logs, master_option, usage};
+use crate::{master_option, task::logs, usage};
 use anyhow::Result;
 use batch_commands::BatchOption;
 use batch_core::{JobDetail, ShownRun};

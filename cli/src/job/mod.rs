@@ -5,6 +5,7 @@ mod list;
 mod logs;
 mod output_file;
 mod show;
+pub(crate) mod slurm;
 mod submit;
 mod target;
 mod wait;
@@ -75,7 +76,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     }
 }
 
-impl crate::polling::Trouble for Refusal {
+impl crate::output::polling::Trouble for Refusal {
     fn is_passing(&self) -> bool {
         Self::is_passing(self)
     }

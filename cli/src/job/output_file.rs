@@ -1,6 +1,6 @@
 //! Prints the file that a job's `--output` or `--error` names.
 
-use crate::{logs::Output, reading::Screen};
+use crate::task::logs::{Output, reader::Screen};
 use anyhow::Result;
 use batch_commands::BatchClient;
 use batch_core::{

@@ -1,16 +1,14 @@
 //! The commands for users, tokens, logins, the certificate authority and the audit log.
 
-mod account;
-mod attempt;
 pub(crate) mod audit;
-pub(crate) mod authority;
-pub(crate) mod join_commands;
+pub(crate) mod ca;
+mod grants;
+mod hidden_objects;
 pub(crate) mod login;
 pub(crate) mod token;
 pub(crate) mod user;
-mod withdraw;
 
-pub(crate) use attempt::{missing, purpose};
+pub(crate) use hidden_objects::{missing, purpose};
 
 use crate::master_option::MasterOption;
 use access::{Permission, Permissions};

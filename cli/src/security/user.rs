@@ -1,8 +1,9 @@
 //! `proffer user`: adding, changing, listing and removing users.
 
 use super::{
-    account::{Grants, joined},
-    call, overview,
+    call,
+    grants::{Grants, joined},
+    overview,
     token::show_for_user,
     validity,
 };

@@ -3,10 +3,10 @@
 use super::{
     app::App,
     client::{MarathonOption, Request},
+    deployment::wait::ChangeOptions,
+    ids::{GroupId, Id},
     lists::{self, ListOptions},
-    path::{GroupId, Id},
     versions::{self, Kind},
-    waiting::ChangeOptions,
 };
 use crate::{
     output::{Listed, Output},

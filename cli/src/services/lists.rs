@@ -4,10 +4,7 @@ use super::{
     client::{Marathon, MarathonOption},
     refusal::Refusal,
 };
-use crate::{
-    output::{Listed, Output},
-    polling,
-};
+use crate::output::{Listed, Output, polling};
 use anyhow::Result;
 use clap::Args;
 use std::process::ExitCode;

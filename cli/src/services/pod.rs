@@ -3,10 +3,10 @@
 use super::{
     app::{self, describe},
     client::{MarathonOption, Request},
-    explained,
+    deployment::wait::ChangeOptions,
+    explanations,
+    ids::Id,
     lists::{self, ListOptions},
-    path::Id,
-    waiting::ChangeOptions,
 };
 use crate::output::{self, Listed, Output};
 use anyhow::Result;
@@ -71,11 +71,12 @@ impl Listed for Pod {
         let containers = spec["containers"].as_array().into_iter().flatten().filter_map(|one| one["name"].as_str());
         vec![
             pod["id"].as_str().unwrap_or_default().to_owned(),
-            if explained::is_loop(pod) { "RESTARTING" } else { pod["status"].as_str().unwrap_or_default() }.to_owned(),
+            if explanations::is_loop(pod) { "RESTARTING" } else { pod["status"].as_str().unwrap_or_default() }
+                .to_owned(),
             format!("{stable}/{}", spec["scaling"]["instances"].as_u64().unwrap_or(1)),
             app::since(&spec["version"]),
             containers.collect::<Vec<_>>().join(","),
-            explained::restarts(pod),
+            explanations::restarts(pod),
         ]
     }
 
@@ -109,7 +110,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             let fetch = async |marathon: &super::client::Marathon| {
                 let all = marathon.get("pods::status").await?;
                 let mut pods: Vec<Pod> = all.as_array().into_iter().flatten().cloned().map(Pod).collect();
-                explained::add_to(marathon, &mut pods.iter_mut().map(|Pod(pod)| pod).collect::<Vec<_>>()).await?;
+                explanations::add_to(marathon, &mut pods.iter_mut().map(|Pod(pod)| pod).collect::<Vec<_>>()).await?;
                 Ok(pods)
             };
             lists::show(&options, fetch).await

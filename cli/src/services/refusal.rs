@@ -1,6 +1,6 @@
 //! Why marathon-lite did not do something, as people read it.
 
-use crate::polling::Trouble;
+use crate::output::polling::Trouble;
 use proffer_client::framework_api::Unanswered;
 use serde_json::Value;
 use std::fmt;

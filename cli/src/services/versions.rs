@@ -2,10 +2,10 @@
 
 use super::{
     client::{Marathon, MarathonOption, Request},
-    difference::{differences, without_counts},
-    path::Id,
+    deployment::wait::ChangeOptions,
+    diff::{differences, without_counts},
+    ids::Id,
     refusal::Refusal,
-    waiting::ChangeOptions,
 };
 use crate::output::{Listed, Output};
 use anyhow::{Result, bail};

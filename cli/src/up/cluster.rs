@@ -2,8 +2,8 @@
 
 use super::{
     containers,
-    family::{Ended, Family},
     layout::{Layout, Plan},
+    processes::{Ended, Family},
     role::Role,
     start::{last_words, start},
     tokens::{Tokens, credential},

@@ -1,9 +1,9 @@
 //! Where the parts of a cluster are, and with what each is started.
 
 use super::{
+    agent_resources::{cores, gpu_devices, shares},
     ports::Ports,
     role::Role,
-    shares::{cores, gpu_devices, shares},
     start::this_program,
     zookeeper::Ensemble,
 };

@@ -1,12 +1,12 @@
 //! `proffer up`: a whole cluster on this machine.
 
+mod agent_resources;
 pub(crate) mod cluster;
 pub(crate) mod containers;
-mod family;
 pub(crate) mod layout;
 mod ports;
+mod processes;
 mod role;
-mod shares;
 mod start;
 mod tokens;
 mod zookeeper;
@@ -139,7 +139,7 @@ fn welcome(layout: &Layout) -> String {
     );
     let jobs = if layout.has_usual_batch() { String::new() } else { format!("PROFFER_BATCH={} ", layout.batch) };
     let _ = writeln!(text, "and a job:              {jobs}proffer job submit --array 1-9 -- sleep 10");
-    let slurm = crate::slurm::link(&layout.directory.join("bin"));
+    let slurm = crate::job::slurm::link(&layout.directory.join("bin"));
     let slurm = slurm.map_or_else(|error| format!("{error:#}"), |export| format!("{export} {jobs}"));
     let _ = writeln!(text, "for sbatch and squeue:  {}", slurm.trim_end());
     let _ = writeln!(text, "To require credentials: {master}proffer user add NAME --may developer");

@@ -4,7 +4,7 @@ use crate::{
     output::{Listed, ago},
     services::{
         client::Marathon,
-        explained,
+        explanations,
         lists::{ListOptions, show},
         refusal::Refusal,
     },
@@ -23,7 +23,7 @@ pub(super) async fn run(options: ListOptions) -> Result<ExitCode> {
 /// The apps of a list, with what is known of them beyond it.
 pub(in crate::services) async fn all(marathon: &Marathon, apps: &Value) -> Result<Vec<App>, Refusal> {
     let mut apps: Vec<App> = apps.as_array().into_iter().flatten().cloned().map(App).collect();
-    explained::add_to(marathon, &mut apps.iter_mut().map(|App(app)| app).collect::<Vec<_>>()).await?;
+    explanations::add_to(marathon, &mut apps.iter_mut().map(|App(app)| app).collect::<Vec<_>>()).await?;
     Ok(apps)
 }
 
@@ -52,7 +52,7 @@ impl App {
             0 => "SUSPENDED",
             wanted if self.over().is_some_and(|(over, has_failed)| over >= wanted && has_failed) => "FAILED",
             wanted if self.over().is_some_and(|(over, _)| over >= wanted) => "FINISHED",
-            _ if explained::is_loop(&self.0) => "RESTARTING",
+            _ if explanations::is_loop(&self.0) => "RESTARTING",
             wanted if self.count("tasksRunning") < wanted => "WAITING",
             _ => "RUNNING",
         }
@@ -81,8 +81,8 @@ impl Listed for App {
             app["cpus"].to_string(),
             app["mem"].to_string(),
             since(&app["version"]),
-            explained::short(&runs.join(" "), COMMAND_MAX),
-            explained::restarts(app),
+            explanations::short(&runs.join(" "), COMMAND_MAX),
+            explanations::restarts(app),
         ]
     }
 

@@ -10,11 +10,11 @@ pub(crate) use why::describe;
 
 use super::{
     client::MarathonOption,
+    deployment::wait::{ChangeOptions, WaitOptions},
     fields::Field,
+    ids::Id,
     lists::ListOptions,
-    path::Id,
     versions::{self, Kind},
-    waiting::{ChangeOptions, WaitOptions},
 };
 use anyhow::Result;
 use clap::{Args, Subcommand};

@@ -3,7 +3,7 @@
 use super::{App, Show, describe, list::since};
 use crate::{
     output::{self, Listed, Output},
-    services::explained,
+    services::explanations,
 };
 use anyhow::Result;
 use serde_json::Value;
@@ -53,7 +53,7 @@ pub(super) async fn run(Show { marathon, json, id }: Show) -> Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let explanation = marathon.get(format!("explain/{id}")).await?;
-    explained::take(&mut app, &explanation);
+    explanations::take(&mut app, &explanation);
     let tasks = app["tasks"].as_array().cloned().unwrap_or_default();
     output::text(&output::table(App::COLUMNS, std::iter::once(App(app).cells())))?;
     output::text(&format!("\n{}\n", describe(&explanation)))?;

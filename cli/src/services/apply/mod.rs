@@ -5,7 +5,7 @@ pub(super) mod parse;
 mod placements;
 mod plan;
 
-use super::{client::Request, refusal::Refusal, waiting::ChangeOptions};
+use super::{client::Request, deployment::wait::ChangeOptions, refusal::Refusal};
 use crate::usage;
 use anyhow::Result;
 use clap::Args;

@@ -2,7 +2,7 @@
 
 use crate::{
     output::Listed,
-    services::difference::{differences, without_counts},
+    services::diff::{differences, without_counts},
 };
 use serde_json::{Value, json};
 use std::fmt;

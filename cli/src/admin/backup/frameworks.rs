@@ -1,0 +1,63 @@
+//! Finds the instances of marathon-lite and the batch framework through the master, and sends them requests.
+
+use crate::lookup::trust::is_trusted;
+use anyhow::{Result, bail};
+use bytes::Bytes;
+use proffer_client::{
+    api_address::ApiAddress,
+    discovery::{Instances, Wanted},
+    framework_api::Servers,
+};
+use proffer_framework::operator::{Operator, v1};
+use proffer_proto::v1::status_service_client::StatusServiceClient;
+use reqwest::{Method, StatusCode};
+use std::collections::BTreeSet;
+
+/// The roles of the frameworks that a backup contains. They are also the default names of these frameworks.
+pub(super) const ROLES: [&str; 2] = ["marathon", "batch"];
+
+/// A registered framework that has stored state.
+pub(super) struct Framework {
+    pub(super) name: String,
+    servers: Servers,
+}
+
+/// All such frameworks, also those that are down.
+pub(super) async fn find(operator: &mut Operator) -> Result<Vec<Framework>> {
+    let status = operator.call(|channel| async move {
+        let mut client = StatusServiceClient::new(channel).max_decoding_message_size(usize::MAX);
+        client.get_status(v1::GetStatusRequest {}).await
+    });
+    let servers: Vec<_> = status.await?.servers.into_iter().filter_map(|server| server.announcement).collect();
+    let role_of = |info: &v1::FrameworkInfo| {
+        let server = servers.iter().find(|one| one.framework_id == info.id || one.framework_name == info.name);
+        let role = server.map_or(&info.name, |server| &server.role);
+        ROLES.into_iter().find(|known| known == role)
+    };
+    let records = operator.frameworks().await?.into_iter().filter(|one| !one.removed && is_trusted(&one.principal));
+    let infos = records.filter_map(|record| record.info);
+    let named: BTreeSet<_> = infos.filter_map(|info| role_of(&info).map(|role| (info.name, role))).collect();
+    let framework = |(name, role): (String, &'static str)| {
+        let wanted = Wanted { role, name: name.clone(), ..Wanted::default() };
+        let servers = Servers::of(Instances::new(wanted, Some(operator.discovery().clone())));
+        Framework { name, servers: servers.on_wait(|why| eprintln!("proffer: waiting for a framework: {why}")) }
+    };
+    Ok(named.into_iter().map(framework).collect())
+}
+
+impl Framework {
+    /// The body of its answer. It waits for a restart or a failover.
+    pub(super) async fn ask(&self, method: &Method, path: &str) -> Result<Bytes> {
+        let route = |server: &ApiAddress| {
+            let mut url = server.url().clone();
+            url.set_path(path);
+            url
+        };
+        let answer = self.servers.ask_idempotent(method, route, None).await?;
+        match answer.status {
+            StatusCode::OK => Ok(answer.body),
+            StatusCode::NOT_FOUND => bail!("it runs a release without backups; upgrade it"),
+            status => bail!("{}", answer.json()["message"].as_str().unwrap_or(status.as_str())),
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! `proffer backup restore`.
+//!
+//! It checks the whole file and takes every store from its servers before it replaces anything. Each store is then
+//! replaced in one step, so an interrupted restore can simply be repeated.
+
+use super::{
+    file::Reader,
+    frameworks::ROLES,
+    stores::{Places, show},
+};
+use crate::{output, usage};
+use anyhow::{Context, Result, anyhow, ensure};
+use clap::Args;
+use framework_durable::{FrameworkRestore, backup::Place};
+use master::MasterRestore;
+use proffer_proto::{
+    storage::v1::{FrameworkBackup, backup_record::Content},
+    v1::BackupCluster,
+};
+use proto_types::release::{Release, VERSION};
+use std::{
+    fs::File,
+    io::{BufReader, Seek},
+    path::PathBuf,
+    process::ExitCode,
+    time::Duration,
+};
+use tokio::time::timeout;
+
+/// How long a store in ZooKeeper may stay in use. The session of a killed server lasts 10 s by default.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// After this time, the operator is told what the command waits for.
+const SILENCE: Duration = Duration::from_secs(2);
+
+/// What `backup restore` takes.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    /// A file from `proffer backup create`, or - for standard input.
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    #[command(flatten)]
+    places: Places,
+    /// Name of the framework to restore, if the backup has several of one kind.
+    #[arg(long, value_name = "NAME")]
+    framework: Vec<String>,
+}
+
+/// A backup without its history, which may be too large for memory.
+struct Backup {
+    cluster: BackupCluster,
+    registry: Vec<u8>,
+    frameworks: Vec<FrameworkBackup>,
+}
+
+/// The stores that no server can use at the moment, each with its description.
+#[derive(Default)]
+struct Stores {
+    master: Option<(MasterRestore, String)>,
+    frameworks: Vec<(FrameworkRestore, String)>,
+}
+
+/// A backup is read twice, so standard input goes to a temporary file first.
+fn open(path: &std::path::Path) -> std::io::Result<File> {
+    if path.as_os_str() != "-" {
+        return File::open(path);
+    }
+    let mut file = tempfile::tempfile()?;
+    std::io::copy(&mut std::io::stdin(), &mut file)?;
+    file.rewind().map(|()| file)
+}
+
+pub(super) async fn run(options: Options) -> Result<ExitCode> {
+    options.places.check()?;
+    let refused = |error: anyhow::Error| usage(format!("cannot restore {}: {error:#}", options.file.display()));
+    let mut file = open(&options.file).map_err(|error| refused(error.into()))?;
+    let mut backup = read(&file).map_err(refused)?;
+    file.rewind().context("it is read twice, so it must be a regular file").map_err(refused)?;
+    let (cluster, created) =
+        (backup.cluster.cluster_id.clone(), proffer_client::datetime::show(backup.cluster.created_ms));
+    let frameworks = choose(std::mem::take(&mut backup.frameworks), &options)?;
+    let mut stores = Stores::default();
+    let restored = match stores.take(backup, frameworks, &options.places).await {
+        Ok(()) => stores.replace(&file).await.context("the restore is incomplete; remove the cause and run it again"),
+        Err(error) => Err(error.context("nothing was restored")),
+    };
+    stores.close().await;
+    restored?;
+    output::text(&format!(
+        "This is the state of cluster {cluster} at {created}. Start the masters and the frameworks, read \
+         `proffer status`, and then run `proffer backup release`."
+    ))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Reads and checks the whole file.
+fn read(file: &File) -> Result<Backup> {
+    let mut reader = Reader::new(BufReader::new(file))?;
+    let (mut cluster, mut registry, mut frameworks) = (None, Vec::new(), Vec::new());
+    while let Some(content) = reader.next()? {
+        match content {
+            Content::Framework(framework) => frameworks.push(framework),
+            Content::Master(chunk) => {
+                cluster = cluster.or(chunk.cluster);
+                registry.extend(chunk.registry);
+            }
+        }
+    }
+    let cluster = cluster.context("it contains no registry")?;
+    for version in frameworks.iter().map(|framework| &framework.version).chain([&cluster.version]) {
+        let is_newer = Release::of(version) > Release::of(VERSION);
+        ensure!(!is_newer, "it comes from version {version}, and this is {VERSION}; use the newer Proffer");
+    }
+    Ok(Backup { cluster, registry, frameworks })
+}
+
+/// The frameworks to restore, with their places. Says which parts are left out.
+fn choose(mut all: Vec<FrameworkBackup>, options: &Options) -> Result<Vec<(FrameworkBackup, Place)>> {
+    if let Some(name) = options.framework.iter().find(|name| !all.iter().any(|one| one.name == **name)) {
+        return Err(usage(format!("--framework: the backup has no framework {name}")));
+    }
+    let mut chosen = Vec::new();
+    for role in ROLES {
+        let mut of_role: Vec<FrameworkBackup> = all.extract_if(.., |one| one.role == role).collect();
+        let names = of_role.iter().map(|one| &*one.name).collect::<Vec<_>>().join(", ");
+        let Some(place) = options.places.framework(role) else {
+            if !of_role.is_empty() {
+                eprintln!("proffer: {names} is not restored, because neither --{role}-dir nor --{role}-zk is given");
+            }
+            continue;
+        };
+        if of_role.len() > 1 {
+            of_role.retain(|one| options.framework.contains(&one.name));
+            if of_role.len() != 1 {
+                return Err(usage(format!("the backup has the frameworks {names}; choose one with --framework")));
+            }
+        }
+        match of_role.pop() {
+            Some(framework) => chosen.push((framework, place)),
+            None => eprintln!("proffer: the backup has no {role} framework, so {} stays as it is", show(&place)),
+        }
+    }
+    match options.places.master() {
+        None if chosen.is_empty() => return Err(usage("the backup contains none of the parts that you named")),
+        None => eprintln!("proffer: the master's state is not restored, because --master-dir is not given"),
+        Some(_) => {}
+    }
+    Ok(chosen)
+}
+
+impl Stores {
+    async fn take(&mut self, backup: Backup, frameworks: Vec<(FrameworkBackup, Place)>, places: &Places) -> Result<()> {
+        if let Some((directory, zk)) = places.master() {
+            let registry = zk.as_ref().map(|zk| format!("{zk} and ")).unwrap_or_default();
+            let part = format!("the master's state in {registry}{}", directory.display());
+            let begun = MasterRestore::begin(backup.cluster, &backup.registry, &directory, zk);
+            self.master = Some((wait_for(&part, Box::pin(begun)).await?, part));
+        }
+        for (framework, place) in frameworks {
+            let part = format!("{} in {}", framework.name, show(&place));
+            self.frameworks.push((wait_for(&part, Box::pin(FrameworkRestore::begin(framework, place))).await?, part));
+        }
+        Ok(())
+    }
+
+    async fn replace(&mut self, file: &File) -> Result<()> {
+        for (framework, part) in &mut self.frameworks {
+            framework.replace().await.context(part.clone())?;
+        }
+        if let Some((master, part)) = &mut self.master {
+            master.replace_registry().await.context(part.clone())?;
+            let mut reader = Reader::new(BufReader::new(file))?;
+            while let Some(content) = reader.next()? {
+                if let Content::Master(chunk) = content {
+                    master.add_history(chunk).await.context(part.clone())?;
+                }
+            }
+        }
+        let parts = self.master.iter().map(|(_, part)| part).chain(self.frameworks.iter().map(|(_, part)| part));
+        for part in parts {
+            output::text(&format!("restored {part}"))?;
+        }
+        for agent in self.master.iter().flat_map(|(master, _)| &master.deactivated) {
+            output::text(&format!("agent {agent} was draining or in maintenance, and is now only deactivated"))?;
+        }
+        Ok(())
+    }
+
+    async fn close(self) {
+        if let Some((master, _)) = self.master {
+            master.close().await;
+        }
+        for (framework, _) in self.frameworks {
+            framework.close().await;
+        }
+    }
+}
+
+/// Waits until no server uses a store.
+async fn wait_for<T, E: Into<anyhow::Error>>(
+    part: &str,
+    mut begun: impl Future<Output = Result<T, E>> + Unpin,
+) -> Result<T> {
+    let begun = match timeout(SILENCE, &mut begun).await {
+        Ok(begun) => begun,
+        Err(_) => {
+            eprintln!("proffer: waiting until no server uses {part}");
+            timeout(PATIENCE, begun).await.map_err(|_| {
+                anyhow!("{part} is still in use, or ZooKeeper does not answer; stop all masters and frameworks first")
+            })?
+        }
+    };
+    begun.map_err(|error| explain(error.into()).context(part.to_owned()))
+}
+
+/// Adds the remedy to an error of a store.
+fn explain(error: anyhow::Error) -> anyhow::Error {
+    let remedy = match error.chain().find_map(|cause| cause.downcast_ref::<coordination::Error>()) {
+        Some(coordination::Error::Busy(_)) => {
+            return anyhow!("a server is using it; stop all masters and frameworks first");
+        }
+        Some(coordination::Error::WrongCluster { .. } | coordination::Error::Damaged { .. }) => {
+            "check the place; to replace this log, first move the file away, or remove the path with `deleteall` in \
+             zkCli.sh"
+        }
+        _ => return error,
+    };
+    anyhow!("{error:#}; {remedy}")
+}

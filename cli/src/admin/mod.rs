@@ -1,0 +1,9 @@
+//! The commands with which operators change the cluster: agents, maintenance, roles, servers and backups.
+
+pub(crate) mod agent;
+pub(crate) mod backup;
+pub(crate) mod maintenance;
+mod reservation;
+pub(crate) mod role;
+pub(crate) mod server;
+pub(crate) mod teardown;

@@ -1,0 +1,225 @@
+//! The commands that start a long-running process: master, agent, frameworks, haproxy-gen, DNS server and executor.
+
+use crate::{admin::agent as agent_actions, failure::Usage};
+use anyhow::Result;
+use clap::{Args, Subcommand};
+use proffer_server::telemetry::LogOptions;
+use std::{path::PathBuf, process::ExitCode};
+
+/// What `master` takes.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub(crate) struct MasterRole {
+    #[command(subcommand)]
+    action: Option<MasterAction>,
+    #[command(flatten)]
+    options: master::Options,
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+/// What is done to masters that do not run.
+#[derive(Debug, Subcommand)]
+enum MasterAction {
+    /// Replace a lost registry, so that the masters accept the cluster's agents and tasks again.
+    Adopt(master::Adopt),
+}
+
+/// What `agent` takes.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub(crate) struct AgentRole {
+    #[command(subcommand)]
+    action: Option<agent_actions::Action>,
+    #[command(flatten)]
+    options: agent::Options,
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+/// What `marathon` takes.
+#[derive(Debug, Args)]
+pub(crate) struct MarathonRole {
+    #[command(flatten)]
+    options: marathon_lite::Options,
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+/// What `batch` takes.
+#[derive(Debug, Args)]
+pub(crate) struct BatchRole {
+    #[command(flatten)]
+    options: batch::Options,
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+/// What `step-shell` takes: what `ssh` would be given.
+#[derive(Debug, Args)]
+#[command(disable_help_flag = true, disable_version_flag = true)]
+pub(crate) struct StepShell {
+    /// Options of `ssh`, then the host, then the command for its shell.
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    pub(crate) arguments: Vec<String>,
+}
+
+/// What `haproxy-gen` takes.
+#[derive(Debug, Args)]
+pub(crate) struct HaproxyGenRole {
+    #[command(flatten)]
+    options: haproxy_gen::Options,
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+/// What `dns` takes.
+#[derive(Debug, Args)]
+pub(crate) struct DnsRole {
+    #[command(flatten)]
+    options: haproxy_gen::dns::Options,
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+/// What `executor` takes.
+#[derive(Debug, Args)]
+pub(crate) struct ExecutorRole {
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+/// What `launcher` takes.
+#[derive(Debug, Args)]
+pub(crate) struct LauncherRole {
+    /// The executor's directory.
+    #[arg(long)]
+    directory: PathBuf,
+    /// How to isolate tasks from each other.
+    #[arg(long, default_value = "auto")]
+    isolation: agent_executor::isolation::Choice,
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+/// Runs a master until it is asked to stop, or begins a registry for masters.
+pub(crate) async fn master(role: Box<MasterRole>) -> Result<ExitCode> {
+    if let Some(MasterAction::Adopt(adopt)) = role.action {
+        let cluster = adopt.cluster.clone();
+        let above = master::adopt(adopt).await?;
+        println!("created a new registry for cluster {cluster}, with epochs above {above}; start its masters now");
+        return Ok(ExitCode::SUCCESS);
+    }
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
+    match Box::pin(master::run(role.options, stop, |address| tracing::info!(%address, "the master listens"))).await {
+        Ok(()) => Ok(ExitCode::SUCCESS),
+        Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
+    }
+}
+
+/// Runs an agent until it is asked to stop, or does something to agents of the cluster.
+pub(crate) async fn agent(role: Box<AgentRole>) -> Result<ExitCode> {
+    if let Some(action) = role.action {
+        return agent_actions::run(action).await;
+    }
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
+    match Box::pin(agent::run(role.options, stop)).await {
+        Ok(()) => Ok(ExitCode::SUCCESS),
+        Err(error) if error.is_final() => Ok(proffer_client::exit::ended(&error)),
+        Err(error) if error.is_misuse() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
+    }
+}
+
+/// Runs services, until it is asked to stop.
+pub(crate) async fn marathon(role: Box<MarathonRole>) -> Result<ExitCode> {
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
+    let ready = |address| tracing::info!(%address, "marathon-lite listens");
+    match Box::pin(marathon_lite::run(role.options, stop, ready)).await {
+        Ok(()) => Ok(ExitCode::SUCCESS),
+        Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
+    }
+}
+
+/// Runs batch jobs, until it is asked to stop.
+pub(crate) async fn batch(role: Box<BatchRole>) -> Result<ExitCode> {
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
+    let ready = |address| tracing::info!(%address, "the batch framework listens");
+    match Box::pin(batch::run(role.options, stop, ready)).await {
+        Ok(()) => Ok(ExitCode::SUCCESS),
+        Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
+    }
+}
+
+/// Waits on an agent for what the script of a job starts there.
+pub(crate) async fn step_server() -> ExitCode {
+    match batch_steps::serve().await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => proffer_client::exit::failed(&error),
+    }
+}
+
+/// Routes traffic to services, until it is asked to stop.
+pub(crate) async fn haproxy_gen(role: Box<HaproxyGenRole>) -> Result<ExitCode> {
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
+    let ready = |address| tracing::info!(%address, "haproxy-gen listens");
+    match Box::pin(haproxy_gen::run(role.options, stop, ready)).await {
+        Ok(()) => Ok(ExitCode::SUCCESS),
+        Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
+    }
+}
+
+/// Gives what runs names, until it is asked to stop.
+pub(crate) async fn dns(role: Box<DnsRole>) -> Result<ExitCode> {
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
+    let ready =
+        |bound: haproxy_gen::dns::Bound| tracing::info!(dns = %bound.dns, http = %bound.http, "names are served");
+    match Box::pin(haproxy_gen::dns::run(role.options, stop, ready)).await {
+        Ok(()) => Ok(ExitCode::SUCCESS),
+        Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
+    }
+}
+
+/// Runs the built-in executor until its agent shuts it down.
+pub(crate) async fn executor(role: ExecutorRole) -> Result<ExitCode> {
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let options = match agent_executor::Options::from_environment() {
+        Ok(options) => options,
+        Err(error) => return Ok(proffer_client::exit::usage(&error)),
+    };
+    match Box::pin(agent_executor::run(options)).await {
+        Ok(()) => Ok(ExitCode::SUCCESS),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
+    }
+}
+
+/// Becomes the program of a task that finds directories at absolute paths.
+pub(crate) fn mounted(arguments: &[std::ffi::OsString]) -> ExitCode {
+    let arguments: Vec<String> = arguments.iter().map(|argument| argument.to_string_lossy().into_owned()).collect();
+    match agent_executor::mounted(&arguments) {
+        Ok(never) => match never {},
+        Err(error) => proffer_client::exit::failed(&error),
+    }
+}
+
+/// Runs a launcher until nobody needs it.
+pub(crate) fn launcher(role: &LauncherRole) -> ExitCode {
+    if let Err(error) = proffer_server::telemetry::begin(&role.log) {
+        return proffer_client::exit::usage(&error);
+    }
+    match agent_executor::launcher(&role.directory, role.isolation) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => proffer_client::exit::failed(&error),
+    }
+}

@@ -1,0 +1,113 @@
+//! Formats the status as text.
+
+use proffer_client::{datetime, printable};
+use proffer_framework::operator::v1;
+use proto_types::{
+    resources::{Quantities, ResourceName},
+    wording::{bytes, count, cpus, span},
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// The most characters of one line. Reasons may quote a task's output.
+const LINE_MAX: usize = 2100;
+
+/// The state of the cluster, and below it the problems.
+pub(super) fn status(status: &v1::ClusterStatus, now_ms: u64) -> String {
+    let facts = facts(status, now_ms).into_iter().filter(|(_, text)| !text.is_empty());
+    let mut lines: Vec<String> = facts.map(|(label, text)| format!("{label:<11} {text}")).collect();
+    lines.push(String::new());
+    lines.push(match (status.problems.len(), status.registry.is_empty()) {
+        (_, true) => "The leader runs an earlier release, and reports only security problems.".to_owned(),
+        (0, false) => "No problems.".to_owned(),
+        (problems, false) => format!("{}:", count(problems as u64, "problem")),
+    });
+    lines.extend(status.problems.iter().flat_map(|one| problem(one, now_ms)));
+    lines.iter().map(|line| printable::line(line, LINE_MAX)).collect::<Vec<_>>().join("\n")
+}
+
+/// Labels and their texts. An empty text is left out.
+fn facts(status: &v1::ClusterStatus, now_ms: u64) -> Vec<(&str, String)> {
+    let cluster = status.cluster.clone().unwrap_or_default();
+    let mut facts = vec![
+        ("cluster", format!("{}, version {}", cluster.cluster_id, cluster.version)),
+        ("console", status.console_url.clone()),
+        ("leader", format!("{} for {}, epoch {}", cluster.leader, age(cluster.elected_ms, now_ms), cluster.epoch)),
+    ];
+    let servers = status.servers.iter().filter_map(|record| Some((record.announcement.as_ref()?, &record.down)));
+    let (standbys, services): (Vec<_>, Vec<_>) = servers.partition(|(said, _)| said.role == "master");
+    facts.extend(standbys.iter().map(|(said, down)| ("standby", server(said, false, down))));
+    let is_alone = standbys.is_empty() && !status.registry.is_empty();
+    facts.extend(is_alone.then(|| ("standby", "none".to_owned())));
+    facts.push(("registry", status.registry.clone()));
+    facts.extend(services.iter().map(|(said, down)| (said.role.as_str(), server(said, said.is_standby, down))));
+    let frameworks = format!("{} connected, {} away", cluster.frameworks_connected, cluster.frameworks_disconnected);
+    facts.extend([
+        ("agents", agents(&cluster, status)),
+        ("frameworks", frameworks),
+        ("tasks", format!("{} active", cluster.tasks_active)),
+    ]);
+    facts.extend(resources(&cluster, status));
+    facts.push(("security", security(status)));
+    facts
+}
+
+fn server(said: &v1::Announcement, is_standby: bool, down: &str) -> String {
+    let place = if said.url.is_empty() || said.role == "master" { &said.address } else { &said.url };
+    let state = match (down.is_empty(), is_standby) {
+        (false, _) => ", down",
+        (true, true) => ", standby",
+        (true, false) => "",
+    };
+    format!("{place}, version {}{state}", said.version)
+}
+
+fn agents(cluster: &v1::Cluster, status: &v1::ClusterStatus) -> String {
+    let away = cluster.agents_disconnected + cluster.agents_unreachable;
+    let versions: BTreeMap<_, _> = status.agent_versions.iter().collect();
+    let describe = |(version, agents)| match versions.len() {
+        1 => format!("; version {version}"),
+        _ => format!("; {agents} of version {version}"),
+    };
+    format!("{} connected, {away} away{}", cluster.agents_connected, versions.iter().map(describe).collect::<String>())
+}
+
+/// One line for each kind of resource that the agents have.
+fn resources(cluster: &v1::Cluster, status: &v1::ClusterStatus) -> Vec<(&'static str, String)> {
+    let read = |wire: &[v1::Resource]| -> Quantities {
+        proffer_proto::convert::quantities_from_wire(wire.to_vec(), "resources").unwrap_or_default()
+    };
+    let (total, requested) = (read(&cluster.total), read(&cluster.used));
+    let line = |name: ResourceName, show: fn(u64) -> String, used: Option<String>| {
+        let (total, requested) = (total.get(&name).milli(), requested.get(&name).milli());
+        let (free, used) = (total.saturating_sub(requested), used.map(|used| format!(", {used} used")));
+        let text = format!("{} of {} free, {} requested", show(free), show(total), show(requested));
+        if total == 0 { String::new() } else { text + &used.unwrap_or_default() }
+    };
+    let mebibytes = |milli: u64| bytes((milli / 1000).saturating_mul(1 << 20));
+    vec![
+        ("cpus", line(ResourceName::Cpus, cpus, status.used_cpus_milli.map(cpus))),
+        ("memory", line(ResourceName::Mem, mebibytes, status.used_memory_bytes.map(bytes))),
+        ("disk", line(ResourceName::Disk, mebibytes, None)),
+        ("gpus", line(ResourceName::Gpus, cpus, None)),
+    ]
+}
+
+fn security(status: &v1::ClusterStatus) -> String {
+    match status.is_secured && !status.authority.is_empty() {
+        true => format!("every caller needs a credential; certificate authority {}", status.authority),
+        false => "callers need no credential".to_owned(),
+    }
+}
+
+fn problem(problem: &v1::Problem, now_ms: u64) -> Vec<String> {
+    let mut lines = vec![String::new(), format!("{}: {}", problem.severity, problem.title)];
+    let since = || format!("{} ({})", datetime::show(problem.since_ms), age(problem.since_ms, now_ms));
+    lines.extend((problem.since_ms > 0).then(|| format!("  since:  {}", since())));
+    lines.push(format!("  reason: {}", problem.reason));
+    lines.extend((!problem.remedy.is_empty()).then(|| format!("  remedy: {}", problem.remedy)));
+    lines
+}
+
+fn age(since_ms: u64, now_ms: u64) -> String {
+    span(Duration::from_millis(now_ms.saturating_sub(since_ms)))
+}

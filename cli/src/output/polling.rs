@@ -1,0 +1,51 @@
+//! Prints a list that a server returns, once or repeatedly.
+
+use crate::output::{Listed, Output};
+use anyhow::Result;
+use serde_json::Value;
+use std::{process::ExitCode, time::Duration};
+use tokio::time::sleep;
+
+/// How often a watched list is looked at.
+const LOOK: Duration = Duration::from_secs(1);
+
+/// Why a list cannot be had.
+pub(crate) trait Trouble: std::error::Error + Send + Sync + 'static {
+    /// Whether it may be otherwise in a moment.
+    fn is_passing(&self) -> bool;
+}
+
+/// Shows a list, and with `watch` again whenever it changed. `server` is who is asked, for people.
+pub(crate) async fn show<T: Listed, E: Trouble>(
+    output: Output,
+    watch: bool,
+    server: &str,
+    fetch: impl AsyncFn() -> Result<Vec<T>, E>,
+) -> Result<ExitCode> {
+    if !watch {
+        output.list(&fetch().await?)?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let (mut shown, mut away) = (None, false);
+    loop {
+        match fetch().await {
+            Ok(list) => {
+                away = false;
+                let now: Vec<Value> = list.iter().map(Listed::json).collect();
+                if shown.as_ref() != Some(&now) {
+                    output.refresh(&list)?;
+                    shown = Some(now);
+                }
+            }
+            // Who has seen the list once waits for a server that is away.
+            Err(error) if shown.is_some() && error.is_passing() => {
+                if !away {
+                    eprintln!("proffer: lost the connection to {server}; reconnecting");
+                }
+                away = true;
+            }
+            Err(error) => return Err(error.into()),
+        }
+        sleep(LOOK).await;
+    }
+}

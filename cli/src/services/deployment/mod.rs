@@ -1,0 +1,149 @@
+//! `proffer deployment`: lists, follows and rolls back deployments.
+
+mod crash_loops;
+mod progress;
+pub(crate) mod wait;
+
+use super::{
+    app::since,
+    client::{MarathonOption, Request},
+    lists::{self, ListOptions},
+};
+use crate::{
+    interrupts::Interrupts,
+    output::{self, Listed, Output},
+};
+use anyhow::Result;
+use clap::{Args, Subcommand};
+use reqwest::Method;
+use serde_json::Value;
+use std::process::ExitCode;
+use wait::{Limits, WaitOptions};
+
+/// What `deployment` takes.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// List the running deployments.
+    List(ListOptions),
+    /// Show a deployment's progress or result.
+    Show(Show),
+    /// Wait until a deployment has ended.
+    Wait(Wait),
+    /// Revert a deployment's changes.
+    Rollback(Rollback),
+    /// Stop a deployment where it is, without reverting it.
+    Stop(Named),
+}
+
+/// A deployment that is looked at.
+#[derive(Debug, Args)]
+struct Show {
+    #[command(flatten)]
+    marathon: MarathonOption,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    /// The deployment's id.
+    #[arg(value_name = "DEPLOYMENT")]
+    id: String,
+}
+
+/// A deployment.
+#[derive(Debug, Args)]
+struct Named {
+    #[command(flatten)]
+    marathon: MarathonOption,
+    /// The deployment's id.
+    #[arg(value_name = "DEPLOYMENT")]
+    id: String,
+}
+
+/// What `deployment wait` takes.
+#[derive(Debug, Args)]
+struct Wait {
+    #[command(flatten)]
+    named: Named,
+    #[command(flatten)]
+    limits: Limits,
+}
+
+/// What `deployment rollback` takes.
+#[derive(Debug, Args)]
+struct Rollback {
+    #[command(flatten)]
+    wait: WaitOptions,
+    /// The deployment's id.
+    #[arg(value_name = "DEPLOYMENT")]
+    id: String,
+}
+
+/// A deployment as the server shows it.
+struct Deployment(Value);
+
+impl Listed for Deployment {
+    const COLUMNS: &'static [&'static str] = &["deployment", "began", "step", "does"];
+
+    fn cells(&self) -> Vec<String> {
+        let actions = self.0["currentActions"].as_array().into_iter().flatten();
+        let action = |action: &Value| {
+            let of = action["app"].as_str().or(action["pod"].as_str()).unwrap_or_default();
+            format!("{} {of}", action["action"].as_str().unwrap_or_default())
+        };
+        vec![
+            self.0["id"].as_str().unwrap_or_default().to_owned(),
+            since(&self.0["version"]),
+            format!("{}/{}", self.0["currentStep"], self.0["totalSteps"]),
+            actions.map(action).collect::<Vec<_>>().join(", "),
+        ]
+    }
+
+    fn json(&self) -> Value {
+        self.0.clone()
+    }
+}
+
+pub(crate) async fn run(options: Options) -> Result<ExitCode> {
+    match options.action {
+        Action::List(options) => {
+            let fetch = async |marathon: &super::client::Marathon| {
+                let all = marathon.get("deployments").await?;
+                Ok(all.as_array().into_iter().flatten().cloned().map(Deployment).collect::<Vec<_>>())
+            };
+            lists::show(&options, fetch).await
+        }
+        Action::Show(options) => show(options).await,
+        Action::Wait(Wait { named: Named { marathon, id }, limits }) => {
+            let mut interrupts = Interrupts::listen()?;
+            let marathon = marathon.client()?;
+            // One that nobody knows is not waited for.
+            marathon.get(format!("deployments/{id}")).await?;
+            wait::wait(&marathon, &id, limits, &mut interrupts, &[], &format!("deployment {id} is done")).await
+        }
+        Action::Rollback(Rollback { wait, id }) => {
+            let request = Request::new(Method::DELETE, format!("deployments/{id}"));
+            wait.carry_out(request, &[], &format!("deployment {id} is rolled back")).await
+        }
+        Action::Stop(Named { marathon, id }) => {
+            let request = Request::new(Method::DELETE, format!("deployments/{id}")).with("force", true);
+            marathon.client()?.ask(request).await?;
+            eprintln!("deployment {id} is stopped; its changes so far remain");
+            Ok(ExitCode::SUCCESS)
+        }
+    }
+}
+
+async fn show(Show { marathon, json, id }: Show) -> Result<ExitCode> {
+    let deployment = marathon.client()?.get(format!("deployments/{id}")).await?;
+    if json {
+        Output::new(true).value(&deployment)?;
+    } else {
+        output::text(&wait::describe(&deployment)?)?;
+    }
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,238 @@
+//! Sends a change to marathon-lite and waits for its deployment.
+
+use super::{
+    crash_loops::CrashLoops,
+    progress::{Part, Shown},
+};
+use crate::{
+    interrupts::Interrupts,
+    output::polling::Trouble,
+    services::{
+        client::{Marathon, MarathonOption, Request},
+        refusal::Refusal,
+    },
+};
+use anyhow::{Result, bail};
+use clap::Args;
+use serde::Deserialize;
+use serde_json::Value;
+use std::{process::ExitCode, time::Duration};
+use tokio::time::{Instant, sleep, timeout};
+
+/// The exit code of what was ended by Ctrl-C.
+const INTERRUPTED: u8 = 130;
+/// How often it is looked how far a deployment is.
+const LOOK: Duration = Duration::from_millis(300);
+/// After so long it is looked whether what was deployed still runs: without health checks an instance counts as soon as its
+/// process is there, and most that fail do so at once.
+const SETTLED: Duration = Duration::from_millis(500);
+/// How long marathon-lite may be away while it is waited for: longer than it takes until another instance leads.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// What commands take that change something.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ChangeOptions {
+    #[command(flatten)]
+    pub(crate) wait: WaitOptions,
+    /// Cancel conflicting deployments.
+    #[arg(long)]
+    force: bool,
+}
+
+/// What commands take after which there is something to wait for.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct WaitOptions {
+    #[command(flatten)]
+    pub(crate) marathon: MarathonOption,
+    /// Print the deployment's id and return without waiting for it to finish.
+    #[arg(long, conflicts_with = "timeout")]
+    no_wait: bool,
+    #[command(flatten)]
+    limits: Limits,
+}
+
+/// When a command stops waiting for a deployment.
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub(crate) struct Limits {
+    /// Stop waiting after this time, such as 90s or 5m, and exit with 1. The deployment continues. Default: no limit.
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    timeout: Option<Duration>,
+    /// Keep waiting although instances keep failing. Default: exit with 1 after a crash loop of 10 seconds.
+    #[arg(long)]
+    ignore_crash_loop: bool,
+}
+
+/// A deployment as the server tells of it.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Look {
+    state: State,
+    progress: Vec<Part>,
+    reason: String,
+    rolled_back_by: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum State {
+    Running,
+    #[default]
+    Succeeded,
+    Failed,
+}
+
+impl ChangeOptions {
+    /// Changes something; see [`WaitOptions::carry_out`].
+    pub(crate) async fn carry_out(&self, request: Request, running: &[String], done: &str) -> Result<ExitCode> {
+        self.wait.carry_out(request.with("force", self.force), running, done).await
+    }
+}
+
+impl WaitOptions {
+    /// Changes something and waits until that is done, which `done` says then. These apps and pods are to run afterwards.
+    pub(crate) async fn carry_out(&self, request: Request, running: &[String], done: &str) -> Result<ExitCode> {
+        let mut interrupts = Interrupts::listen()?;
+        let marathon = self.marathon.client()?;
+        let answer = tokio::select! {
+            answer = marathon.ask(request) => answer?,
+            () = interrupts.next() => {
+                eprintln!("proffer: interrupted before marathon-lite answered; `proffer deployment list` shows whether \
+                     the deployment started");
+                return Ok(ExitCode::from(INTERRUPTED));
+            }
+        };
+        let Some(deployment) = answer.deployment else {
+            eprintln!("{done}");
+            return Ok(ExitCode::SUCCESS);
+        };
+        if self.no_wait {
+            crate::output::text(&deployment)?;
+            return Ok(ExitCode::SUCCESS);
+        }
+        wait(&marathon, &deployment, self.limits, &mut interrupts, running, done).await
+    }
+}
+
+/// Waits until a deployment is done. Who leaves before does not end it.
+pub(crate) async fn wait(
+    marathon: &Marathon,
+    deployment: &str,
+    limits: Limits,
+    interrupts: &mut Interrupts,
+    running: &[String],
+    done: &str,
+) -> Result<ExitCode> {
+    tokio::select! {
+        followed = follow_within(marathon, deployment, limits) => followed?,
+        () = interrupts.next() => {
+            eprintln!("proffer: {}", continues(deployment));
+            return Ok(ExitCode::from(INTERRUPTED));
+        }
+    }
+    run_on(marathon, running).await?;
+    eprintln!("{done}");
+    Ok(ExitCode::SUCCESS)
+}
+
+/// What a user can do about a deployment that the command no longer waits for.
+fn continues(deployment: &str) -> String {
+    format!(
+        "deployment {deployment} continues; `proffer deployment wait {deployment}` waits for it again, `proffer \
+         deployment rollback {deployment}` reverts it"
+    )
+}
+
+/// An error if any of these does not run as it is to.
+async fn run_on(marathon: &Marathon, apps: &[String]) -> Result<()> {
+    if !apps.is_empty() {
+        sleep(SETTLED).await;
+    }
+    for app in apps {
+        let explanation = marathon.get(format!("explain/{app}")).await?;
+        if explanation["reasons"].as_array().is_some_and(|reasons| !reasons.is_empty()) {
+            let summary = explanation["summary"].as_str().unwrap_or_default();
+            bail!("{app} was deployed, but did not keep running: {summary}");
+        }
+    }
+    Ok(())
+}
+
+/// A deployment for people: how far each app is, or what became of all.
+pub(crate) fn describe(deployment: &Value) -> Result<String> {
+    let look = Look::deserialize(deployment)?;
+    let id = deployment["id"].as_str().unwrap_or_default();
+    Ok(match look.state {
+        State::Succeeded => format!("deployment {id} is done"),
+        State::Failed => {
+            let next = look.rolled_back_by.map(|next| format!("; deployment {next} reverts its changes"));
+            format!("deployment {id} failed: {}{}", look.reason, next.unwrap_or_default())
+        }
+        State::Running => {
+            let mut text =
+                format!("deployment {id}, step {} of {}", deployment["currentStep"], deployment["totalSteps"]);
+            look.progress.iter().for_each(|part| text.push_str(&format!("\n  {}", part.in_full())));
+            text
+        }
+    })
+}
+
+/// Shows how far a deployment is until it is over; an error if it did not come to its end.
+pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> {
+    follow_within(marathon, deployment, Limits::default()).await
+}
+
+async fn follow_within(marathon: &Marathon, deployment: &str, limits: Limits) -> Result<()> {
+    let (mut shown, mut id) = (Shown::new(), deployment.to_owned());
+    let following = Box::pin(poll(marathon, &mut id, &mut shown, limits));
+    let Some(limit) = limits.timeout else { return following.await };
+    if let Ok(followed) = timeout(limit, following).await {
+        return followed;
+    }
+    shown.explain();
+    bail!("timed out after {}; {}", humantime::format_duration(limit), continues(&id))
+}
+
+/// `id` becomes that of the rollback, if one follows.
+async fn poll(marathon: &Marathon, id: &mut String, shown: &mut Shown, limits: Limits) -> Result<()> {
+    let (mut failure, mut is_known) = (None, false);
+    let (mut heard, mut crash_loops) = (Instant::now(), CrashLoops::new());
+    loop {
+        let look = match marathon.get(format!("deployments/{id}")).await {
+            Ok(body) => serde_json::from_value(body)?,
+            // One that has nothing to do is over at once, and is not remembered.
+            Err(Refusal::NotFound(_)) if !is_known => Look::default(),
+            Err(Refusal::NotFound(_)) => bail!("the result of deployment {id} is no longer known"),
+            Err(error) if error.is_passing() && heard.elapsed() < PATIENCE => {
+                match &error {
+                    Refusal::Other { status: 429, message } => shown.say(message),
+                    _ => shown.say("lost the connection to marathon-lite; reconnecting"),
+                }
+                sleep(LOOK).await;
+                continue;
+            }
+            Err(error) => return Err(error.into()),
+        };
+        (is_known, heard) = (true, Instant::now());
+        match (look.state, &failure) {
+            (State::Running, _) => {
+                shown.show(&look.progress);
+                if !limits.ignore_crash_loop
+                    && let Some(crash_loop) = crash_loops.find(marathon, &look.progress).await
+                {
+                    bail!("{crash_loop}; {}", continues(id));
+                }
+            }
+            (State::Succeeded, None) => return Ok(()),
+            (State::Succeeded, Some(why)) => bail!("{why}; its changes were rolled back"),
+            (State::Failed, Some(why)) => bail!("{why}; the rollback failed too: {}", look.reason),
+            (State::Failed, None) => {
+                shown.explain();
+                let why = format!("deployment {id} failed: {}", look.reason);
+                let Some(rollback) = look.rolled_back_by else { bail!(why) };
+                shown.say(&format!("{why}; rolling back its changes"));
+                (*id, failure, is_known) = (rollback, Some(why), false);
+            }
+        }
+        sleep(LOOK).await;
+    }
+}

@@ -1,0 +1,145 @@
+//! The client's side of an exec session.
+
+use agent_executor::visit::{CHUNK_BYTES, INPUT_BYTES_AHEAD};
+use anyhow::{Result, anyhow, bail};
+use proffer_framework::operator::Operator;
+use proffer_proto::v1::{
+    ExecInput, ExecOutput, ExecStart, TaskRecord, TerminalSize, exec_input::Input, exec_output::Output,
+    exec_start::Action, terminal_service_client::TerminalServiceClient,
+};
+use std::{io, sync::Arc};
+use tokio::sync::{Semaphore, mpsc};
+use tokio_stream::{StreamExt, wrappers::ReceiverStream};
+use tonic::{Code, Status, Streaming};
+
+/// Messages that wait to be sent.
+const INPUTS_MAX: usize = 4;
+
+/// Characters of the longest message of a server that is shown.
+const MESSAGE_CHARACTERS_MAX: usize = 2000;
+
+const MASTER_TOO_OLD: &str = "the master is too old for exec and cp; upgrade it";
+
+/// An open session. Dropping it ends the command.
+pub(crate) struct Session {
+    outputs: Streaming<ExecOutput>,
+    sender: Sender,
+}
+
+/// The way to the command. Writing blocks while the command takes no input, so it needs a thread of its own.
+#[derive(Clone)]
+pub(crate) struct Sender {
+    inputs: mpsc::Sender<ExecInput>,
+    /// The bytes that may still be sent ahead.
+    room: Arc<Semaphore>,
+}
+
+/// What comes from the command.
+pub(crate) enum Event {
+    Output(Vec<u8>),
+    Errors(Vec<u8>),
+    Exit(u8),
+}
+
+impl Session {
+    /// # Errors
+    /// The master or the agent refuses, or is away.
+    pub(crate) async fn open(operator: &mut Operator, task: &TaskRecord, action: Action) -> Result<Self> {
+        let is_command = matches!(action, Action::Command(_));
+        let start =
+            ExecStart { framework_id: task.framework_id.clone(), task_id: task.id.clone(), action: Some(action) };
+        let opened = operator.call(|channel| {
+            let (inputs, receiver) = mpsc::channel(INPUTS_MAX);
+            let first = ExecInput { input: Some(Input::Start(start.clone())) };
+            let sent = tokio_stream::once(first).chain(ReceiverStream::new(receiver));
+            async move {
+                let mut client = TerminalServiceClient::new(channel);
+                let response = if is_command { client.exec(sent).await } else { client.copy(sent).await };
+                Ok(response.map_err(explain_age)?.map(|outputs| (inputs, outputs)))
+            }
+        });
+        let (inputs, outputs) = Box::pin(opened).await?;
+        Ok(Self { outputs, sender: Sender { inputs, room: Arc::new(Semaphore::new(INPUT_BYTES_AHEAD)) } })
+    }
+
+    pub(crate) fn sender(&self) -> Sender {
+        self.sender.clone()
+    }
+
+    /// The next event. Input only flows while this is called. Cancelling it loses nothing.
+    ///
+    /// # Errors
+    /// The command could not begin, or the session broke.
+    pub(crate) async fn next(&mut self) -> Result<Event> {
+        loop {
+            let Some(message) = self.outputs.message().await.map_err(|status| broken(&status))? else {
+                bail!("the connection to the task's agent was lost, which ends the command");
+            };
+            match message.output {
+                Some(Output::Stdout(bytes)) => return Ok(Event::Output(bytes)),
+                Some(Output::Stderr(bytes)) => return Ok(Event::Errors(bytes)),
+                Some(Output::ExitCode(code)) => return Ok(Event::Exit(u8::try_from(code).unwrap_or(u8::MAX))),
+                Some(Output::InputTaken(count)) => self.sender.room.add_permits(count as usize),
+                None => {}
+            }
+        }
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.sender.room.close();
+    }
+}
+
+fn explain_age(status: Status) -> Status {
+    match status.code() {
+        Code::Unimplemented => Status::failed_precondition(MASTER_TOO_OLD),
+        _ => status,
+    }
+}
+
+fn broken(status: &Status) -> anyhow::Error {
+    let message = proffer_client::printable::line(status.message(), MESSAGE_CHARACTERS_MAX);
+    match status.code() {
+        Code::FailedPrecondition => anyhow!("{message}"),
+        // Version 0.1 answers unknown calls in plain HTTP, which shows only when the stream is read.
+        Code::Internal if message.contains("404 Not Found") => anyhow!(MASTER_TOO_OLD),
+        // What a master itself answers has no cause.
+        _ if std::error::Error::source(status).is_some() => {
+            anyhow!("the connection to the master was lost, which ends the command")
+        }
+        _ => anyhow!("the session broke, which ends the command: {message}"),
+    }
+}
+
+impl Sender {
+    /// Whether the session still takes input.
+    pub(crate) fn is_open(&self) -> bool {
+        !self.room.is_closed() && !self.inputs.is_closed()
+    }
+
+    /// Ends the command's input. It blocks.
+    pub(crate) fn end(&self) {
+        // The session tells why it has ended.
+        let _ = self.inputs.blocking_send(ExecInput { input: Some(Input::EndOfInput(true)) });
+    }
+
+    pub(crate) async fn resize(&self, size: TerminalSize) {
+        let _ = self.inputs.send(ExecInput { input: Some(Input::Resize(size)) }).await;
+    }
+}
+
+impl io::Write for Sender {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let bytes = &bytes[..bytes.len().min(CHUNK_BYTES)];
+        let ended = || io::Error::other("the session has ended");
+        futures::executor::block_on(self.room.acquire_many(bytes.len() as u32)).map_err(|_| ended())?.forget();
+        self.inputs.blocking_send(ExecInput { input: Some(Input::Data(bytes.to_vec())) }).map_err(|_| ended())?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

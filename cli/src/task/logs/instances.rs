@@ -1,0 +1,145 @@
+//! Prints the output of all tasks of an app, a pod or a job.
+
+use super::{
+    Output, copy,
+    reader::{Lines, Screen},
+};
+use crate::{
+    job,
+    lookup::{Owner, Tasks, history::Place, is_over, trust::is_trusted},
+    master_option::MasterOption,
+    output::polling::Trouble,
+    services::{client::Marathon, refusal::Refusal},
+};
+use anyhow::Result;
+use futures::{StreamExt, stream::FuturesUnordered};
+use proffer_client::printable;
+use proffer_framework::operator::{
+    Operator, OperatorError, TaskFilter,
+    v1::{TaskRecord, TaskState, TaskStatus},
+};
+use std::{collections::BTreeSet, io, time::Duration};
+use tokio::time::{Instant, interval};
+
+/// Poll interval for new tasks.
+const POLL: Duration = Duration::from_secs(1);
+const POLL_MAX: Duration = Duration::from_secs(10);
+
+/// Prints the current tasks one after the other. Returns whether nothing is missing.
+pub(super) async fn print(operator: &mut Operator, tasks: &Tasks, output: Output) -> Result<bool> {
+    let mut is_complete = true;
+    for task in tasks.current() {
+        if has_started(task) {
+            is_complete &= show(operator.clone(), task.into(), output, true).await?;
+        } else {
+            eprintln!("proffer: {} has not started yet", task.id);
+        }
+    }
+    Ok(is_complete)
+}
+
+/// Follows the current tasks and all later ones, until no more can start. Returns whether nothing is missing.
+pub(super) async fn follow(master: &MasterOption, tasks: &Tasks, output: Output) -> Result<bool> {
+    let current = tasks.current();
+    let has_prefix = current.len() > 1 || matches!(tasks.owner, Owner::App(_));
+    let mut known: BTreeSet<String> =
+        tasks.all.iter().filter(|task| has_started(task)).map(|task| task.id.clone()).collect();
+    // Each reader has its own connection, because one connection carries only a limited number of streams.
+    let start = |task: &TaskRecord, output, has_prefix| {
+        Box::pin(show(master.operator(), Place::from(task), output, has_prefix))
+    };
+    let mut readers: FuturesUnordered<_> =
+        current.into_iter().filter(|task| has_started(task)).map(|task| start(task, output, has_prefix)).collect();
+    let (mut operator, mut polls, mut is_complete) = (master.operator(), interval(POLL), true);
+    loop {
+        tokio::select! {
+            Some(shown) = readers.next() => {
+                is_complete &= shown?;
+                continue;
+            }
+            _ = polls.tick() => {}
+        }
+        // Asked before the list, so that the list has the last task.
+        let is_last = readers.is_empty() && !may_start_more(&mut operator, tasks).await;
+        let asked = Instant::now();
+        let listed = list(&mut operator, tasks).await;
+        // A long list is asked for less often, to spare the master.
+        polls.reset_after((asked.elapsed() * 20).clamp(POLL, POLL_MAX));
+        let listed = match listed {
+            Ok(listed) => listed,
+            Err(error) if error.is_passing() => continue,
+            Err(error) => return Err(error.into()),
+        };
+        for task in listed.iter().filter(|task| has_started(task)) {
+            if known.insert(task.id.clone()) {
+                readers.push(start(task, Output { tail: None, ..output }, has_prefix || known.len() > 1));
+            }
+        }
+        if is_last && readers.is_empty() && listed.iter().all(|task| is_over(task) || known.contains(&task.id)) {
+            return Ok(is_complete);
+        }
+    }
+}
+
+/// Shows one task's output, and returns whether it is complete. One unreadable task does not stop the others.
+async fn show(mut operator: Operator, place: Place, output: Output, has_prefix: bool) -> Result<bool> {
+    let prefix = if has_prefix { format!("{} | ", place.task) } else { String::new() };
+    match copy(&mut operator, &place, output, &mut Lines::new(Screen::new(), prefix)).await {
+        Ok(_) => Ok(true),
+        Err(error) if error.is::<io::Error>() => Err(error),
+        Err(error) => {
+            eprintln!("proffer: {}: {}", place.task, printable::line(&error.to_string(), 500));
+            Ok(false)
+        }
+    }
+}
+
+/// Until then, a task has no output files.
+fn has_started(task: &TaskRecord) -> bool {
+    !matches!(task.latest.as_ref().map(TaskStatus::state), Some(TaskState::TaskStaging | TaskState::TaskStarting))
+}
+
+async fn list(operator: &mut Operator, tasks: &Tasks) -> Result<Vec<TaskRecord>, OperatorError> {
+    let filter = TaskFilter { framework: tasks.framework.clone(), ..TaskFilter::default() };
+    let mut listed = operator.tasks(&filter).await?;
+    listed.retain(|task| tasks.includes(task));
+    Ok(listed)
+}
+
+/// Asks the framework whether the app or job can get more tasks. A server that is away may come back.
+async fn may_start_more(operator: &mut Operator, tasks: &Tasks) -> bool {
+    if !tasks.is_open() || tasks.is_elements() {
+        return false;
+    }
+    let frameworks = match operator.frameworks().await {
+        Ok(frameworks) => frameworks,
+        Err(error) => return error.is_passing(),
+    };
+    let is_app = matches!(tasks.owner, Owner::App(_));
+    // If the framework cannot be asked, an app is followed until Ctrl-C.
+    let Some(framework) = frameworks.into_iter().find(|one| one.id == tasks.framework) else { return is_app };
+    if framework.removed || !framework.connected {
+        return !framework.removed;
+    }
+    let url = framework.info.filter(|_| is_trusted(&framework.principal)).map(|info| info.webui_url);
+    let Some(url) = url else { return is_app };
+    match &tasks.owner {
+        Owner::App(path) => match Marathon::at(&url) {
+            Ok(marathon) => has_more_runs(&marathon, path).await.unwrap_or_else(|refusal| refusal.is_passing()),
+            Err(_) => true,
+        },
+        Owner::Job(number) => job::describe(&url, number).await.is_some_and(|(_, job)| job["ended_ms"].is_null()),
+        Owner::Framework => false,
+    }
+}
+
+/// False only for a run-once app or pod whose runs have all ended.
+async fn has_more_runs(marathon: &Marathon, path: &str) -> Result<bool, Refusal> {
+    let runs = marathon.get(format!("explain/{path}")).await?["runs"].take();
+    let Some((succeeded, failed)) = runs["succeeded"].as_u64().zip(runs["failed"].as_u64()) else { return Ok(true) };
+    let wanted = match marathon.get(format!("apps/{path}")).await {
+        Err(Refusal::NotFound(_)) => marathon.get(format!("pods/{path}")).await?["scaling"]["instances"].as_u64(),
+        app => app?["app"]["instances"].as_u64(),
+    };
+    Ok(succeeded + failed < wanted.unwrap_or(1))
+}
