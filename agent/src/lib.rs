@@ -2,42 +2,26 @@
 //! tasks outlive it. What it decides is decided in `agent_core`.
 //!
 //! ```text
-//!   link (gRPC to the master)   executors::server (Unix socket)   executors::machine (processes)
+//!   link (gRPC to the master)   executors::server (Unix socket)   executors::supervisor (processes)
 //!            \                            |                             /
 //!             +------------------> driver: core + journal <-----------+
 //!                                         |
-//!                         model (HTTP, metrics, usage, files, gc)
+//!                         model (http, usage, sandbox, exec, gc)
 //! ```
 
-mod allowance;
-mod console;
-mod container_gc;
-pub mod cores;
-mod cpu_shares;
-pub mod detect;
-mod disk_watch;
+mod completed_tasks;
 mod driver;
-mod executor_files;
+mod exec;
 mod executors;
-mod files;
-mod gone;
-pub mod gpus;
+mod gc;
 mod http;
-mod joining;
 pub mod journal;
 mod link;
-mod metrics;
-mod missing_limits;
 pub mod model;
 pub mod options;
-mod origin;
-mod outbox;
-mod output;
-mod past;
-mod sandbox_gc;
+pub mod resources;
+mod sandbox;
 mod start;
-mod terminal;
-mod terms;
 mod usage;
 pub mod work_directory;
 

@@ -1,29 +1,28 @@
 //! From options to a running agent, and to its end.
 
 use crate::{
-    console,
-    container_gc::{self, Owners},
-    cores::{self, Claim},
-    cpu_shares, detect, disk_watch,
-    driver::{Clock, Event},
+    completed_tasks::Past,
+    driver::{Clock, Event, terms::Terms},
     executors::{
-        Escape, ExecutorLimits, Scope,
-        machine::{Launcher, Machine},
-        server,
+        Escape, ExecutorLimits, Scope, server,
         socket::Socket,
+        supervisor::{Launcher, Machine},
     },
-    gone::Gone,
-    gpus::{self, Gpus},
-    http,
-    joining::Joining,
+    gc::{
+        containers::{self, Owners},
+        sandboxes::{self, Policy},
+    },
+    http::{self, console},
     journal::JournalError,
-    link::{Connector, data::Files},
-    missing_limits,
+    link::{Connector, data::Files, gone::Gone, join::Joining},
     model::Model,
     options::Options,
-    past::Past,
-    sandbox_gc::{self, Policy},
-    terms::Terms,
+    resources::{
+        cores::{self, Claim},
+        cpu_shares, detect, disk,
+        gpus::{self, Gpus},
+        missing_limits,
+    },
     usage::{Sources, Usages},
     work_directory::{WorkDirectory, WorkDirectoryError},
 };
@@ -208,7 +207,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         Policy { delay: options.gc_delay, headroom: options.gc_disk_headroom, interval: options.disk_watch_interval };
     let boot_id = kernel::boot_id();
     let gone = Gone::new(options.join_anew);
-    let (retired, marks) = sandbox_gc::marks();
+    let (retired, marks) = sandboxes::marks();
     let past = Past::open(layout.past()).reporting_to(member.clone(), layout.clone());
     let owners = Owners { layout: layout.clone(), model: model.clone(), boot_id: boot_id.clone() };
     let terms = Terms {
@@ -229,9 +228,9 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         begun => begun,
     };
     // It looks at once, which makes room where there was none to begin.
-    let collector = tokio::spawn(sandbox_gc::run(marks, layout.clone(), model.clone(), past.clone(), policy));
+    let collector = tokio::spawn(sandboxes::run(marks, layout.clone(), model.clone(), past.clone(), policy));
     let (disk_sender, disk) = watch::channel(None);
-    let disk_watch = disk_watch::run(layout.root().to_owned(), events.clone(), disk_sender);
+    let disk_watch = disk::run(layout.root().to_owned(), events.clone(), disk_sender);
     tokio::spawn(stop.clone().run_until_cancelled_owned(disk_watch));
     let engine = Engine::new(Settings { socket: Some(options.docker_socket), ..Settings::default() });
     let usages = Usages::new(model.clone(), disk, options.usage_interval);
@@ -245,7 +244,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         member.clone(),
         &stop,
     );
-    tokio::spawn(stop.clone().run_until_cancelled_owned(container_gc::run(engine.clone(), owners, policy.interval)));
+    tokio::spawn(stop.clone().run_until_cancelled_owned(containers::run(engine.clone(), owners, policy.interval)));
     let driver = tokio::spawn(terms.run(first, incoming));
     let files = Files::new(layout, model.clone(), past.clone(), member.credential(), engine);
     let connector = Connector::new(options.masters, member.clone(), options.join_anew, events.clone(), files, past);

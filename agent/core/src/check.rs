@@ -2,9 +2,9 @@
 
 use crate::{
     Agent,
-    cores::CoreLoad,
     frameworks::{Framework, Standing},
-    recover::UPDATES_LOST_MAX,
+    journal::recover::UPDATES_LOST_MAX,
+    resources::cores::CoreLoad,
 };
 use proto_types::{FrameworkId, Resources};
 use std::collections::BTreeSet;

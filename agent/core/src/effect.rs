@@ -1,8 +1,8 @@
 //! Everything that an agent does.
 
 use crate::{
-    fact::{ExecutorStart, Fact},
     input::{ConnectionId, LinkId},
+    journal::fact::{ExecutorStart, Fact},
 };
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, Resources, Role, TaskInfo, TaskKey, TaskStatus,

@@ -1,8 +1,8 @@
 //! The table of frameworks, with their tasks and executors.
 
 use crate::{
-    cores::CoreLoad,
     executors::Executor,
+    resources::cores::CoreLoad,
     tasks::{GroupId, Task},
 };
 use proto_types::{ExecutorId, FrameworkId, Resources, TaskId, TaskKey};

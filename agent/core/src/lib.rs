@@ -4,7 +4,7 @@
 //!         master                        executors                     processes
 //!           | epoch, ToAgent               | FromExecutor                 | ExecutorExited
 //!           v                              v                              v
-//!   session (the fence)                 attach                        lifetime
+//!    link (the fence)                connections                     lifecycle
 //!       |       |      \                   |                              |
 //!    launch    kill   shutdown          updates  ------------------->  restart, adopt
 //!        \       |       |                 |                              |
@@ -20,57 +20,43 @@
 //! obeyed, the launch before the executor has it, the update before anybody hears of it; and a master hears of nothing
 //! that a crash of the machine could undo ([`Durability`]).
 
-mod attach;
 pub mod check;
 pub mod config;
-mod cores;
-mod durability;
 pub mod effect;
 mod executors;
-pub mod fact;
-mod forgotten;
 mod frameworks;
-mod gpus;
-mod image;
 pub mod input;
-mod kill;
-mod launch;
-mod lifetime;
+pub mod journal;
+mod link;
+pub mod message_size;
 mod output;
-pub mod parcel;
-mod recover;
+mod resources;
 pub mod sabotage;
-mod session;
 mod shutdown;
-mod succession;
-mod tail;
 mod tasks;
 mod timers;
-mod updates;
-mod volumes;
 
 #[cfg(test)]
 mod tests;
 
 pub use check::Violation;
 pub use config::Config;
-pub use durability::Durability;
 pub use effect::{AgentView, Body, Change, Closed, Dismissal, Effect, ExecutorView, LogIndex, Recipient, TaskView};
-pub use fact::Fact;
 pub use input::{ConnectionId, Input, LinkId};
-pub use recover::Recovered;
+pub use journal::durability::Durability;
+pub use journal::fact::Fact;
+pub use journal::recover::Recovered;
 pub use sabotage::{Sabotage, Switch};
 
-use forgotten::Forgotten;
 use frameworks::Frameworks;
+use link::Link;
 use output::Output;
 use proto_types::{AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, Now, VolumeId};
-use session::Link;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
-use succession::Lines;
+use tasks::{forgotten::Forgotten, successors::Lines};
 use timers::{Timer, Timers};
 
 /// An agent, from the start of its process to its end.

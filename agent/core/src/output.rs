@@ -1,8 +1,8 @@
 //! Effects on their way out.
 
 use crate::{
-    Agent, AgentView, Body, Change, ConnectionId, Effect, LinkId, LogIndex, fact::Fact, sabotage::Switch,
-    session::Admission,
+    Agent, AgentView, Body, Change, ConnectionId, Effect, LinkId, LogIndex, journal::fact::Fact, link::Admission,
+    sabotage::Switch,
 };
 use proto_types::{executing::ToExecutor, link::FromAgent};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Ends: of a framework, or of everything.
 
-use crate::{Agent, executors::Phase, fact::Fact, frameworks::Standing};
+use crate::{Agent, executors::Phase, frameworks::Standing, journal::fact::Fact};
 use proto_types::{ExecutorId, FrameworkId, KillPolicy, TaskKey, executing::ToExecutor, status::Reason};
 use std::time::Duration;
 

@@ -1,13 +1,13 @@
 //! The command that starts an executor: in a session of its own, with its output in files of its sandbox.
 
 use super::{
-    birth::Birth,
-    machine::Launcher,
     output::pipe_to,
+    pre_exec::Birth,
     process::TOKEN,
     sandbox::{Draft, append},
+    supervisor::Launcher,
 };
-use agent_core::fact::ExecutorStart;
+use agent_core::journal::fact::ExecutorStart;
 use agent_executor::{
     beneath,
     fetch::Owner,

@@ -5,7 +5,7 @@
 //!
 //! Limits rise before the executor hears of a task. They fall a little later, and only once the executor's memory fits.
 
-use super::escape::{group_name, kill_all_in, open_door};
+use super::cgroups::{group_name, kill_all_in, open_door};
 use agent_core::{Body, Change, Effect};
 use agent_executor::{
     beneath::open_regular,

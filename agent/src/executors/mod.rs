@@ -1,19 +1,19 @@
 //! Executors: where they connect, and their processes.
 
-mod birth;
+mod cgroups;
 mod command;
-mod escape;
 mod limits;
-pub(crate) mod machine;
 mod outdated;
 mod output;
+mod pre_exec;
 pub(crate) mod process;
 mod sandbox;
-mod scope;
 pub(crate) mod server;
 pub(crate) mod socket;
+pub(crate) mod supervisor;
+mod systemd_scope;
 
-pub(crate) use escape::Escape;
+pub(crate) use cgroups::Escape;
 pub(crate) use limits::ExecutorLimits;
 pub(crate) use sandbox::PREVIOUS;
-pub(crate) use scope::Scope;
+pub(crate) use systemd_scope::Scope;

@@ -1,6 +1,6 @@
 //! The output of custom executors goes through pipes, because opening /dev/stdout would empty a file.
 
-use super::machine::Launcher;
+use super::supervisor::Launcher;
 use agent_executor::beneath::open_regular;
 use proffer_os::signals::UsualSignals;
 use std::{

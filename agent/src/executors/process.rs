@@ -1,6 +1,6 @@
 //! A process of this machine, told apart from a later one that got the same number.
 
-use super::escape::Escape;
+use super::cgroups::Escape;
 use agent_executor::kernel::{Stat, kill_all_with};
 use nix::{
     sys::signal::{Signal, kill, killpg},

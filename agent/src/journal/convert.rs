@@ -1,6 +1,6 @@
 //! Facts as they are stored.
 
-use agent_core::fact::{ExecutorStart, Fact, LaunchRecord, UpdateRecord};
+use agent_core::journal::fact::{ExecutorStart, Fact, LaunchRecord, UpdateRecord};
 use proffer_proto::{
     convert::Invalid,
     storage::v1::{self, journal_record::Record},

@@ -1,6 +1,6 @@
 //! Rewrites the journal of a stopped agent, so that version 0.1 can read it. Later releases need no such step.
 
-use super::{Journal, JournalError, beginning::Beginning, newest};
+use super::{Journal, JournalError, newest, snapshot::Beginning};
 use crate::{
     driver::Clock,
     work_directory::{WorkDirectory, WorkDirectoryError},

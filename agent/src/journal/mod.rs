@@ -3,14 +3,14 @@
 //! Each file begins with all that the ones before it amount to, and is complete before it gets its name; so the newest
 //! file is all that counts. What was written survives the end of the process; what was synced, that of the machine.
 
-mod beginning;
 mod convert;
 mod downgrade;
+mod encryption;
 pub(crate) mod frame;
 #[cfg(test)]
 mod release_tests;
-mod room;
-mod seal;
+mod reserved_space;
+mod snapshot;
 #[cfg(test)]
 mod tests;
 
@@ -18,7 +18,7 @@ pub use convert::Unreadable;
 pub use downgrade::{Downgrade, DowngradeError};
 
 use agent_core::Fact;
-use beginning::Beginning;
+use encryption::Seal;
 use frame::Frame;
 use proffer_proto::storage::v1::{JournalHeader, JournalRecord, journal_record::Record};
 use prost::Message;
@@ -26,8 +26,8 @@ use proto_types::{
     release::{Newer, VERSION, are_far_apart},
     weight::Weigh,
 };
-use room::Room;
-use seal::Seal;
+use reserved_space::Room;
+use snapshot::Beginning;
 use std::{
     fs::{self, File, OpenOptions},
     io::{self, Write},
@@ -365,14 +365,14 @@ fn close_to_others(directory: &Path) {
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         if entry.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o077 != 0) {
             // Nobody else gets into the directory either.
-            let _ = fs::set_permissions(entry.path(), fs::Permissions::from_mode(seal::PRIVATE));
+            let _ = fs::set_permissions(entry.path(), fs::Permissions::from_mode(encryption::PRIVATE));
         }
     }
 }
 
 /// Keeps what was cut off a file, for people; says where. On a full disk there is no place for it.
 fn keep_aside(path: &Path, torn: &[u8]) -> String {
-    match seal::create(path).and_then(|mut file| file.write_all(torn)) {
+    match encryption::create(path).and_then(|mut file| file.write_all(torn)) {
         Ok(()) => format!(" and kept as {}", path.display()),
         Err(error) => {
             let _ = fs::remove_file(path);
@@ -423,7 +423,7 @@ fn read(path: &Path, bytes: &[u8], seal: &Seal, opened: &mut Opened) -> Result<u
         };
         let Some(record) = record else {
             if !opened.unsealed {
-                return Err(JournalError::Key(seal::path(path.parent().unwrap_or(path))));
+                return Err(JournalError::Key(encryption::path(path.parent().unwrap_or(path))));
             }
             opened.reports.push(format!("{DAMAGED}{}: a record was encrypted with another key", path.display()));
             continue;

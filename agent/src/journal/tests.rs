@@ -1,5 +1,5 @@
 use super::*;
-use agent_core::fact::{ExecutorStart, LaunchRecord, UpdateRecord};
+use agent_core::journal::fact::{ExecutorStart, LaunchRecord, UpdateRecord};
 use proffer_proto::storage::v1::Header;
 use proto_types::{
     AgentId, ClusterId, Epoch, ExecutorId, FrameworkId, GpuDevice, KillPolicy, Labels, Role, TaskId, TaskInfo, TaskKey,

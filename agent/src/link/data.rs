@@ -1,6 +1,11 @@
 //! Files of sandboxes and sessions in tasks, on connections of their own: a slow reader hurts nobody else.
 
-use crate::{executor_files, files, model::Model, past::Past, terminal::Sessions};
+use crate::{
+    completed_tasks::Past,
+    exec::Sessions,
+    model::Model,
+    sandbox::{executor_files, files},
+};
 use agent_executor::{docker::Engine, layout::Layout};
 use proffer_client::credentials::Credential;
 use proffer_proto::v1::{

@@ -1,15 +1,16 @@
 //! The link to the master: found, opened, kept, and found again.
 
 pub(crate) mod data;
-mod pace;
+pub(crate) mod gone;
+pub(crate) mod join;
+mod reconnect;
 mod sending;
 
-use crate::{driver::Event, past::Past};
+use crate::{completed_tasks::Past, driver::Event};
 use agent_core::{Closed, Input, LinkId};
 use coordination::{Detector, Masters};
 use data::{Files, Purpose};
 use membership::Member;
-use pace::Pace;
 use proffer_client::discovery::{Discovery, Leader};
 use proffer_proto::{
     convert::{link::FromMaster, registration::PARTS_ACCEPTED, status},
@@ -19,6 +20,7 @@ use proto_types::{
     Epoch,
     link::{FromAgent, RefusedReason, ToAgent},
 };
+use reconnect::Pace;
 use std::time::{Duration, Instant};
 use tokio::{
     sync::{mpsc, oneshot},
@@ -222,7 +224,7 @@ impl Connector {
                 }
                 warn!(%address, ?reason, "the master refused the agent: {message}");
                 if matches!(reason, RefusedReason::WrongCluster | RefusedReason::Invalid) {
-                    return pace::IN_VAIN;
+                    return reconnect::IN_VAIN;
                 }
             }
             Ended::Closed(why) => info!(%address, ?why, "the link to the master is closed"),

@@ -1,7 +1,7 @@
 //! The current usage next to the requests, for reports, metrics and pages.
 
 use super::{ExecutorKey, Usages, meter::Meter};
-use crate::disk_watch::Disk;
+use crate::resources::disk::Disk;
 use proffer_proto::v1;
 use proto_types::{Resources, TaskKey};
 use std::{collections::BTreeMap, time::Duration};

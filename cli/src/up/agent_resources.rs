@@ -10,7 +10,8 @@ const LEAST: (u64, u64) = (1000, 512);
 /// The resources of each agent: equal parts of this machine, but enough for one job. Many agents can have more in total
 /// than the machine, since they are only for trying things out.
 pub(super) fn shares(agents: u16, ports: &RangeInclusive<u16>, directory: &Path) -> Result<Vec<String>> {
-    let whole = agent::detect::resources(None, directory).context("cannot detect this machine's resources")?;
+    let whole =
+        agent::resources::detect::resources(None, directory).context("cannot detect this machine's resources")?;
     Ok((0..agents).map(|index| share(&whole, ports, agents, index)).collect())
 }
 

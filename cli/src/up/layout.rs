@@ -201,9 +201,9 @@ impl Layout {
             Role::Agent(index) => {
                 let (hostname, resources) = (hostname(index), &self.resources[index]);
                 let place = ["agent", "--listen", "127.0.0.1:0", "--dir", &home, "--hostname", &hostname];
-                let gpus = gpu_devices(&self.resources, index, &agent::gpus::detected());
+                let gpus = gpu_devices(&self.resources, index, &agent::resources::gpus::detected());
                 let gpus = gpus.map(|list| vec!["--gpu-devices".to_owned(), list]).unwrap_or_default();
-                let cores = cores(self.resources.len(), index, &agent::cores::detected());
+                let cores = cores(self.resources.len(), index, &agent::resources::cores::detected());
                 [words(&[&place[..], &["--resources", resources, "--cores", &cores, "--stop-tasks"]].concat()), gpus]
                     .concat()
             }

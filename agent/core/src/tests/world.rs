@@ -3,7 +3,7 @@
 
 use crate::{
     Agent, Body, Change, Config, ConnectionId, Effect, Fact, Input, LinkId, LogIndex, Recovered,
-    fact::{LaunchRecord, UpdateRecord},
+    journal::fact::{LaunchRecord, UpdateRecord},
 };
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, KillPolicy, Labels, Now, Resources, Role, TaskId,
@@ -343,7 +343,7 @@ impl World {
             assert!(newest.state.may_become(status.state), "{status:?} after {newest:?}");
             let next = newest.sequence + 1;
             assert!(
-                status.sequence == next || status.sequence > crate::recover::UPDATES_LOST_MAX,
+                status.sequence == next || status.sequence > crate::journal::recover::UPDATES_LOST_MAX,
                 "{status:?} after {newest:?}"
             );
             self.seen.insert(status.task.clone(), status.clone());

@@ -4,7 +4,7 @@
 mod tasks;
 
 use crate::{hosts::AgentIndex, kernel::Event, time::Time, world::World};
-use agent_core::{ConnectionId, Dismissal, Input, fact::ExecutorStart};
+use agent_core::{ConnectionId, Dismissal, Input, journal::fact::ExecutorStart};
 use proto_types::{
     ExecutorId, FrameworkId, KillPolicy, TaskId, TaskInfo, TaskKey,
     executing::{FromExecutor, NumberedStatus, Subscription, ToExecutor},

@@ -1,0 +1,19 @@
+//! Estimates the size of launches and updates, so that a batch stays below the size limit of a message.
+
+use proto_types::{
+    FrameworkId, TaskStatus,
+    executing::TaskLaunch,
+    weight::{BASE, Weigh},
+};
+
+/// What a launch weighs, with the names of its user and sandbox.
+#[must_use]
+pub fn launch_weight(launch: &TaskLaunch) -> usize {
+    4 * BASE + launch.task.weight() + launch.gpus.len() * BASE
+}
+
+/// What an update weighs.
+#[must_use]
+pub fn update_weight((_, status): &(FrameworkId, TaskStatus)) -> usize {
+    BASE + status.weight()
+}

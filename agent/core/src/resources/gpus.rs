@@ -1,0 +1,131 @@
+//! Assigns GPUs. Each belongs to at most one task or executor, from its launch to its end.
+
+use crate::Agent;
+use proto_types::{GpuDevice, Resources, TaskId, TaskInfo, container::Container};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+/// These choose among the GPUs that ROCm shows, so values from elsewhere would hide a process's GPUs.
+const AFTER_ROCM: [&str; 3] = [GpuDevice::CUDA_VARIABLE, "HIP_VISIBLE_DEVICES", "GPU_DEVICE_ORDINAL"];
+
+impl Agent {
+    /// GPUs for something with these resources. None if the agent does not know its GPUs.
+    pub(crate) fn assign_gpus(&self, resources: &Resources) -> Vec<GpuDevice> {
+        self.assign_free(resources, &mut None)
+    }
+
+    /// GPUs for all of these tasks that need any.
+    pub(crate) fn assign_gpus_to_all(&self, tasks: &[Arc<TaskInfo>]) -> BTreeMap<TaskId, Vec<GpuDevice>> {
+        let mut free = None;
+        let assigned = tasks.iter().map(|task| (task.id.clone(), self.assign_free(&task.resources, &mut free)));
+        assigned.filter(|(_, gpus)| !gpus.is_empty()).collect()
+    }
+
+    /// Takes GPUs off those that are free, which are searched for only if any are needed.
+    fn assign_free(&self, resources: &Resources, free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
+        // Parts of GPUs are refused now. A task that has one since an earlier release has no GPU of its own.
+        let count = resources.gpus().unwrap_or(0);
+        if count == 0 {
+            return Vec::new();
+        }
+        let free = free.get_or_insert_with(|| self.free_gpus());
+        free.drain(..count.min(free.len())).collect()
+    }
+
+    fn free_gpus(&self) -> Vec<GpuDevice> {
+        // An earlier start may have assigned a GPU by its index, before the driver told its UUID.
+        let identity = |gpu: &GpuDevice| self.gpu_index(gpu).unwrap_or_else(|| gpu.clone());
+        let held: BTreeSet<GpuDevice> = self.held_gpus().map(identity).collect();
+        self.config.gpus.iter().flatten().filter(|gpu| !held.contains(&identity(gpu))).cloned().collect()
+    }
+
+    fn gpu_index(&self, gpu: &GpuDevice) -> Option<GpuDevice> {
+        self.config.gpu_indexes.get(gpu).copied().map(GpuDevice::from_index)
+    }
+
+    /// The GPUs of all that is not over.
+    pub(crate) fn held_gpus(&self) -> impl Iterator<Item = &GpuDevice> {
+        let tasks = self.frameworks.with_gpus.iter().filter_map(|key| self.frameworks.task(key));
+        let executors = self.frameworks.all.values().flat_map(|framework| framework.executors.values());
+        tasks.flat_map(|task| &task.gpus).chain(executors.flat_map(|executor| &executor.gpus))
+    }
+
+    /// Assigns GPUs to what an earlier release launched without, so that nothing else gets them.
+    pub(crate) fn assign_missing_gpus(&mut self) {
+        let mut free = Some(self.free_gpus());
+        for (framework, id) in self.frameworks.all_executors() {
+            let Some(executor) = self.frameworks.executor(&framework, &id).filter(|known| known.gpus.is_empty()) else {
+                continue;
+            };
+            let gpus = self.assign_free(&executor.info.resources, &mut free);
+            if let Some(executor) = self.frameworks.change_executor(&framework, &id).filter(|_| !gpus.is_empty()) {
+                executor.gpus = gpus;
+            }
+        }
+        let lacking = self.frameworks.select(|task| !task.is_over() && task.gpus.is_empty());
+        for key in lacking {
+            let Some(info) = self.frameworks.task(&key).and_then(|task| task.info.clone()) else { continue };
+            let gpus = self.assign_free(&info.resources, &mut free);
+            if let Some(task) = self.frameworks.change_task(&key).filter(|_| !gpus.is_empty()) {
+                task.gpus = gpus;
+                self.frameworks.with_gpus.insert(key);
+            }
+        }
+    }
+
+    /// The task with the variables that show it its own GPUs, and no others.
+    pub(crate) fn show_gpus(&self, info: Arc<TaskInfo>, gpus: &[GpuDevice]) -> Arc<TaskInfo> {
+        // An agent that does not know its GPUs has nothing to hide.
+        if self.config.gpus.is_none() {
+            return info;
+        }
+        let mut info = Arc::unwrap_or_clone(info);
+        let is_contained = matches!(info.container, Some(Container::Docker(_)));
+        self.set_gpu_variables(&mut info.command.environment, gpus, is_contained);
+        Arc::new(info)
+    }
+
+    /// Sets the variables by which programs find these GPUs. They win over what a user's own environment says, which may
+    /// come from another machine. The built-in executor renumbers the GPUs of a process that cannot open the others.
+    pub(crate) fn set_gpu_variables(
+        &self,
+        environment: &mut BTreeMap<String, String>,
+        gpus: &[GpuDevice],
+        is_contained: bool,
+    ) {
+        let mut set = |name: &str, value: String| drop(environment.insert(name.to_owned(), value));
+        let has_nvidia = !gpus.is_empty() && !self.config.has_amd_gpus;
+        set(GpuDevice::RUNTIME_VARIABLE, if has_nvidia { list(gpus.iter().cloned()) } else { "void".to_owned() });
+        // A container has no other GPUs, and numbers its own from 0.
+        if is_contained {
+            return;
+        }
+        if !gpus.is_empty() {
+            set(GpuDevice::INDEXES_VARIABLE, list(gpus.iter().map(|gpu| self.gpu_number(gpu))));
+        }
+        let visible = list(gpus.iter().map(|gpu| self.gpu_index(gpu).unwrap_or_else(|| gpu.clone())));
+        if self.config.has_amd_gpus {
+            set(GpuDevice::ROCM_VARIABLE, visible);
+            environment.retain(|name, _| !AFTER_ROCM.contains(&name.as_str()));
+            return;
+        }
+        if has_nvidia && visible.bytes().all(|byte| byte.is_ascii_digit() || byte == b',') {
+            set(GpuDevice::CUDA_ORDER.0, GpuDevice::CUDA_ORDER.1.to_owned());
+        }
+        set(GpuDevice::CUDA_VARIABLE, visible);
+    }
+
+    /// The index of a GPU, or else its position among those of the agent.
+    fn gpu_number(&self, gpu: &GpuDevice) -> GpuDevice {
+        let written = || gpu.to_string().parse().ok();
+        let position = || self.config.gpus.iter().flatten().position(|own| own == gpu);
+        let number = self.config.gpu_indexes.get(gpu).copied().or_else(written).or_else(position);
+        number.map_or_else(|| gpu.clone(), GpuDevice::from_index)
+    }
+}
+
+fn list(gpus: impl Iterator<Item = GpuDevice>) -> String {
+    gpus.map(|gpu| gpu.to_string()).collect::<Vec<_>>().join(",")
+}

@@ -1,0 +1,141 @@
+//! Kills tasks: queued ones at once, running ones through their executor as soon as it is connected.
+
+use crate::{
+    Agent, ConnectionId,
+    executors::{Executor, Phase},
+    sabotage::Switch,
+    tasks::{Delivery, Task},
+    timers::Timer,
+};
+use proto_types::{
+    FrameworkId, KillPolicy, TaskId, TaskKey, TaskState, executing::ToExecutor, link::ExecutorMessage, status::Reason,
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// The message of a task that no executor has seen.
+const KILLED_EARLY: &str = "killed before it was started";
+
+impl Agent {
+    pub(crate) fn on_kill(
+        &mut self,
+        framework: &FrameworkId,
+        tasks: Vec<TaskId>,
+        policy: KillPolicy,
+        max_grace: Option<Duration>,
+    ) {
+        let mut running: BTreeMap<(ConnectionId, KillPolicy), Vec<TaskId>> = BTreeMap::new();
+        for task in tasks {
+            let key = TaskKey { framework: framework.clone(), task };
+            let policy = max_grace.map_or(policy, |most| self.limited(&key, policy, most));
+            let connection = self.kill(&key, policy, Reason::TaskKilledDuringLaunch);
+            if let Some(most) = max_grace {
+                self.limit_kill(&key, most);
+            }
+            if let Some(connection) = connection {
+                running.entry((connection, policy)).or_default().push(key.task);
+            }
+        }
+        for ((connection, policy), tasks) in running {
+            self.tell_executor(None, connection, ToExecutor::Kill { tasks, policy });
+        }
+    }
+
+    /// How long a task gets, whoever says so, but no more than `most` in all: what is too much is taken from its drain, and
+    /// only then from its own time to end.
+    fn limited(&self, key: &TaskKey, given: KillPolicy, most: Duration) -> KillPolicy {
+        let own = self.frameworks.task(key).and_then(|task| task.info.as_ref()).map(|info| info.kill_policy);
+        let policy = given.or(own.unwrap_or_default());
+        let grace = policy.grace.unwrap_or(self.config.kill_grace).min(most);
+        let drain = policy.drain.unwrap_or_default().min(most - grace);
+        KillPolicy { drain: Some(drain), grace: Some(grace) }
+    }
+
+    /// A custom executor that hangs must not hold a task for longer than whoever has it killed allows. The built-in one
+    /// kills hard by itself. A limit that was set before is not put off.
+    fn limit_kill(&mut self, key: &TaskKey, most: Duration) {
+        let due = self.now.monotonic + most.saturating_add(self.config.shutdown_grace);
+        let own = |task: &&Task| !task.is_over() && !task.executor.is_built_in();
+        let Some(task) = self.frameworks.task(key).filter(own) else { return };
+        let old = task.kill_limit;
+        if old.is_some_and(|limit| limit.due() <= due) {
+            return;
+        }
+        let limit = self.timers.set(due, Timer::KillLimit(key.clone()));
+        self.timers.cancel(old);
+        if let Some(task) = self.frameworks.change_task(key) {
+            task.kill_limit = Some(limit);
+        }
+    }
+
+    /// The executor did not do what it was told: it is destroyed with all that it started.
+    pub(crate) fn on_kill_limit(&mut self, key: &TaskKey) {
+        let Some(task) = self.frameworks.task(key).filter(|task| !task.is_over()) else { return };
+        let id = task.executor.clone();
+        let Some(executor) = self.frameworks.executor(&key.framework, &id) else { return };
+        if executor.phase == Phase::Dying || executor.exited.is_some() {
+            return;
+        }
+        let message = format!("the executor was killed because it did not stop task {} in time", key.task);
+        self.put_down(&key.framework, &id, Some((Reason::ExecutorTerminated, message)));
+    }
+
+    /// Whether the task should have been ended by now.
+    pub(crate) fn is_overdue(&self, key: &TaskKey) -> bool {
+        let limit = self.frameworks.task(key).and_then(|task| task.kill_limit);
+        limit.is_some_and(|limit| limit.due() <= self.now.monotonic)
+    }
+
+    /// Notes the kill. Says on which connection the task's executor is to hear of it now.
+    pub(crate) fn kill(&mut self, key: &TaskKey, policy: KillPolicy, reason: Reason) -> Option<ConnectionId> {
+        let Some(task) = self.frameworks.task(key) else {
+            if !self.end_successor(key, TaskState::Killed, reason, KILLED_EARLY) {
+                self.report_missing(key);
+            }
+            return None;
+        };
+        if task.is_over() {
+            return None;
+        }
+        if task.delivery == Delivery::Queued {
+            self.kill_queued(key, reason);
+            return None;
+        }
+        let executor = self.frameworks.executor(&key.framework, &task.executor);
+        let connection = executor.and_then(Executor::any_connection);
+        if connection.is_none() && self.breaks(Switch::ForgetKill) {
+            return None;
+        }
+        let task = self.frameworks.change_task(key)?;
+        task.kill = Some(task.kill.unwrap_or_default().and(policy));
+        connection
+    }
+
+    /// Ends a task that its executor has never seen, and with it those of its group.
+    fn kill_queued(&mut self, key: &TaskKey, reason: Reason) {
+        let group = self.frameworks.task(key).and_then(|task| task.group);
+        let members = group.and_then(|group| self.frameworks.members.get(&group).cloned());
+        for key in members.unwrap_or_else(|| [key.clone()].into()) {
+            self.make_update(&key, TaskState::Killed, reason, KILLED_EARLY);
+        }
+    }
+
+    /// Tells an executor that has just connected of the kills that it could not hear.
+    pub(crate) fn send_kills(&mut self, connection: ConnectionId, keys: &[TaskKey]) {
+        let mut kills: BTreeMap<KillPolicy, Vec<TaskId>> = BTreeMap::new();
+        for key in keys {
+            if let Some(policy) = self.frameworks.task(key).and_then(|task| task.kill) {
+                kills.entry(policy).or_default().push(key.task.clone());
+            }
+        }
+        for (policy, tasks) in kills {
+            self.tell_executor(None, connection, ToExecutor::Kill { tasks, policy });
+        }
+    }
+
+    pub(crate) fn on_message_for_executor(&mut self, message: ExecutorMessage) {
+        let executor = self.frameworks.executor(&message.framework, &message.executor);
+        if let Some(connection) = executor.and_then(Executor::connection) {
+            self.tell_executor(None, connection, ToExecutor::Message(message.data));
+        }
+    }
+}

@@ -1,0 +1,281 @@
+//! Checks launches against the free resources, writes them to the journal, and hands them to their executor.
+
+use crate::{
+    Agent, ConnectionId,
+    executors::{Executor, Phase, built_in},
+    frameworks::Standing,
+    journal::fact::{Fact, LaunchRecord},
+    message_size,
+    sabotage::Switch,
+    tasks::{Delivery, Task},
+};
+use proto_types::{
+    ExecutorId, FrameworkId, Resources, Role, TaskId, TaskInfo, TaskKey, TaskState, TaskStatus,
+    executing::{TaskLaunch, ToExecutor},
+    link::{AgentLaunch, FromAgent},
+    status::{Reason, Source},
+    task::ExecutorInfo,
+    weight::{BATCH_MAX, batches_by},
+};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+
+/// Why tasks are not started.
+struct Refusal {
+    state: TaskState,
+    reason: Reason,
+    message: String,
+}
+
+impl Agent {
+    pub(crate) fn launch(&mut self, launch: AgentLaunch) {
+        let AgentLaunch { framework, user, role, launch } = launch;
+        let executor = launch.executor.unwrap_or_else(built_in);
+        let total = launch.tasks.len();
+        let new = self.unheard_of(&framework, &executor.id, &role, launch.tasks);
+        let verdict = self.admit_executor(&framework, &executor);
+        let mut accepted = match verdict {
+            Err(refusal) => self.refuse(&framework, &executor.id, &role, new, &refusal),
+            Ok(()) if launch.group && new.len() < total => {
+                let refusal = Refusal {
+                    state: TaskState::Dropped,
+                    reason: Reason::TaskGroupInvalid,
+                    message: "another task of the group has an id that was used before".to_owned(),
+                };
+                self.refuse(&framework, &executor.id, &role, new, &refusal)
+            }
+            Ok(()) => {
+                let whole = self.refuse_parts_of_gpus(&framework, &executor.id, &role, new, launch.group);
+                self.fit(&framework, &executor, &role, whole, launch.group)
+            }
+        };
+        if accepted.is_empty() {
+            self.refuse_executor(&framework, &executor.id);
+            self.frameworks.trim(&framework);
+            return;
+        }
+        let id = executor.id.clone();
+        self.ensure_executor(&framework, executor, &role, user.as_ref());
+        self.assign_cores(&mut accepted);
+        let gpus = self.assign_gpus_to_all(&accepted);
+        let record = LaunchRecord { framework, executor: id, tasks: accepted, group: launch.group, role, user, gpus };
+        self.record_launch(record);
+    }
+
+    /// The tasks whose ids were never used here. A launch that comes twice is passed over; an id that was used by a
+    /// task that is over and forgotten is refused.
+    fn unheard_of(
+        &mut self,
+        framework: &FrameworkId,
+        executor: &ExecutorId,
+        role: &Role,
+        tasks: Vec<Arc<TaskInfo>>,
+    ) -> Vec<Arc<TaskInfo>> {
+        let mut new: BTreeMap<TaskId, usize> = BTreeMap::new();
+        let mut kept: Vec<Arc<TaskInfo>> = Vec::new();
+        let mut used = Vec::new();
+        for task in tasks {
+            let key = TaskKey { framework: framework.clone(), task: task.id.clone() };
+            if self.frameworks.task(&key).is_some_and(|held| !(held.is_over() && self.breaks(Switch::StartTwice))) {
+                continue;
+            }
+            if self.forgotten.contains(&key) && !self.breaks(Switch::StartTwice) {
+                used.push(task);
+                continue;
+            }
+            if new.insert(task.id.clone(), kept.len()).is_none() {
+                kept.push(task);
+            }
+        }
+        let refusal = Refusal {
+            state: TaskState::Dropped,
+            reason: Reason::TaskInvalid,
+            message: "a task with this id ran here before; give every task a new id".to_owned(),
+        };
+        self.refuse(framework, executor, role, used, &refusal);
+        kept
+    }
+
+    fn admit_executor(&self, framework: &FrameworkId, executor: &ExecutorInfo) -> Result<(), Refusal> {
+        let dropped =
+            |reason, message: &str| Err(Refusal { state: TaskState::Dropped, reason, message: message.to_owned() });
+        if self.ending {
+            return dropped(Reason::AgentDisconnected, "the agent is stopping");
+        }
+        let Some(known) = self.frameworks.all.get(framework) else { return Ok(()) };
+        if known.standing != Standing::Active {
+            return dropped(Reason::FrameworkRemoved, "the framework is being shut down on this agent");
+        }
+        match known.executors.get(&executor.id) {
+            Some(present) if present.info != *executor => Err(Refusal {
+                state: TaskState::Error,
+                reason: Reason::TaskInvalid,
+                message: format!("executor {} already runs here with a different definition", executor.id),
+            }),
+            Some(present) if !present.is_built_in() && matches!(present.phase, Phase::Ending(_) | Phase::Dying) => {
+                dropped(Reason::ExecutorTerminated, "the executor is ending")
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The tasks for which there is room; the others are dropped. A group fits as a whole or not at all.
+    fn fit(
+        &mut self,
+        framework: &FrameworkId,
+        executor: &ExecutorInfo,
+        role: &Role,
+        tasks: Vec<Arc<TaskInfo>>,
+        group: bool,
+    ) -> Vec<Arc<TaskInfo>> {
+        if self.breaks(Switch::SkipResourceCheck) {
+            return tasks;
+        }
+        let mut free = self.info.resources.minus(&self.frameworks.used);
+        let present = self.frameworks.executor(framework, &executor.id).is_some();
+        let mut own = if present { Resources::default() } else { executor.resources.as_registered() };
+        let mut accepted = Vec::with_capacity(tasks.len());
+        let parts: Vec<Vec<Arc<TaskInfo>>> =
+            if group { vec![tasks] } else { tasks.into_iter().map(|task| vec![task]).collect() };
+        for part in parts {
+            let mut needed = own.clone();
+            for task in &part {
+                needed.add(&task.resources.as_registered());
+            }
+            let verdict = match part.iter().find_map(|task| self.volume_conflict(task)) {
+                Some(conflict) => Err(conflict),
+                None => free.subtract(&needed).map_err(|insufficient| {
+                    let used = &self.frameworks.used;
+                    let used = if used.is_empty() { "nothing".to_owned() } else { used.to_string() };
+                    format!(
+                        "the agent has too few free resources: {insufficient} (the launch needs {needed} in total; \
+                         the agent has {}; in use: {used})",
+                        self.info.resources
+                    )
+                }),
+            };
+            match verdict {
+                Ok(()) => {
+                    own = Resources::default();
+                    accepted.extend(part);
+                }
+                Err(message) => {
+                    let refusal = Refusal { state: TaskState::Dropped, reason: Reason::ResourcesUnknown, message };
+                    self.refuse(framework, &executor.id, role, part, &refusal);
+                }
+            }
+        }
+        accepted
+    }
+
+    /// The tasks that want whole GPUs or none. Masters of the first release let others pass.
+    fn refuse_parts_of_gpus(
+        &mut self,
+        framework: &FrameworkId,
+        executor: &ExecutorId,
+        role: &Role,
+        tasks: Vec<Arc<TaskInfo>>,
+        group: bool,
+    ) -> Vec<Arc<TaskInfo>> {
+        let Some(amount) = tasks.iter().find_map(|task| task.resources.gpus().err()) else { return tasks };
+        let is_whole = |task: &Arc<TaskInfo>| !group && task.resources.gpus().is_ok();
+        let (whole, others) = tasks.into_iter().partition(is_whole);
+        let refusal = Refusal {
+            state: TaskState::Error,
+            reason: Reason::TaskInvalid,
+            message: format!("gpus must be a whole number, not {amount}"),
+        };
+        self.refuse(framework, executor, role, others, &refusal);
+        whole
+    }
+
+    /// Reports the tasks as not started. Nothing is left for the caller to start.
+    fn refuse(
+        &mut self,
+        framework: &FrameworkId,
+        executor: &ExecutorId,
+        role: &Role,
+        tasks: Vec<Arc<TaskInfo>>,
+        refusal: &Refusal,
+    ) -> Vec<Arc<TaskInfo>> {
+        for task in tasks {
+            let key = TaskKey { framework: framework.clone(), task: task.id.clone() };
+            self.report_unheld(&key, executor, role, refusal.state, refusal.reason, &refusal.message);
+        }
+        Vec::new()
+    }
+
+    /// Says of a custom executor none of whose tasks was taken that it is not here: the master counts it as there since
+    /// it sent the launch.
+    fn refuse_executor(&mut self, framework: &FrameworkId, executor: &ExecutorId) {
+        if !executor.is_built_in() && self.frameworks.executor(framework, executor).is_none() {
+            let message = "none of its tasks was accepted".to_owned();
+            let (framework, executor) = (framework.clone(), executor.clone());
+            self.tell_master(None, FromAgent::ExecutorExited { framework, executor, message });
+        }
+    }
+
+    /// Reports on a task that is not held: the report itself is held until it is acknowledged.
+    pub(crate) fn report_unheld(
+        &mut self,
+        key: &TaskKey,
+        executor: &ExecutorId,
+        role: &Role,
+        state: TaskState,
+        reason: Reason,
+        message: &str,
+    ) {
+        let staging = TaskStatus::new(key.task.clone(), TaskState::Staging, Source::Agent, self.now.wall);
+        self.frameworks.insert_task(key, Task::new(executor.clone(), role.clone(), staging));
+        self.make_update(key, state, reason, message);
+    }
+
+    fn record_launch(&mut self, record: LaunchRecord) {
+        let LaunchRecord { framework, executor, tasks, group, role, user, mut gpus } = record.clone();
+        let written = self.append(Fact::TaskLaunched(Box::new(record)));
+        let group = group.then(|| self.frameworks.new_group());
+        let mut keys = Vec::with_capacity(tasks.len());
+        for info in tasks {
+            let key = TaskKey { framework: framework.clone(), task: info.id.clone() };
+            let staging = TaskStatus::new(info.id.clone(), TaskState::Staging, Source::Agent, self.now.wall);
+            let mut task = Task::new(executor.clone(), role.clone(), staging);
+            task.gpus = gpus.remove(&info.id).unwrap_or_default();
+            (task.info, task.group, task.user, task.written) = (Some(info), group, user.clone(), written);
+            self.frameworks.insert_task(&key, task);
+            keys.push(key);
+        }
+        if let Some(connection) = self.frameworks.executor(&framework, &executor).and_then(Executor::connection) {
+            self.stop_idling(&framework, &executor);
+            self.deliver(connection, keys);
+        }
+    }
+
+    /// Hands tasks to their executor, groups as groups.
+    pub(crate) fn deliver(&mut self, connection: ConnectionId, keys: Vec<TaskKey>) {
+        let mut parts: BTreeMap<Option<crate::tasks::GroupId>, (Option<crate::LogIndex>, Vec<TaskLaunch>)> =
+            BTreeMap::new();
+        let adopting = !self.breaks(Switch::RestartInsteadOfAdopt);
+        for key in keys {
+            let Some(task) = self.frameworks.change_task(&key) else { continue };
+            let Some(info) = task.info.clone() else { continue };
+            let adopt = task.delivery == Delivery::Orphaned && adopting;
+            if task.delivery == Delivery::Queued {
+                task.delivery = Delivery::Given;
+            }
+            let (group, written, user, gpus) = (task.group, task.written, task.user.clone(), task.gpus.clone());
+            let part = parts.entry(group).or_default();
+            part.0 = part.0.max(written);
+            let task = self.show_gpus(info, &gpus);
+            part.1.push(TaskLaunch { task, sandbox: PathBuf::new(), user, adopt, gpus });
+        }
+        for (group, (written, tasks)) in parts {
+            if group.is_some() {
+                // A group is one message: it was one when it came.
+                self.tell_executor(written, connection, ToExecutor::Launch { tasks, group: true });
+                continue;
+            }
+            for parcel in batches_by(tasks, BATCH_MAX, message_size::launch_weight) {
+                self.tell_executor(written, connection, ToExecutor::Launch { tasks: parcel, group: false });
+            }
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Runs the driver in terms. A term begins by reading the journal, and ends when the agent stops or a write fails. After
+//! a failed write, memory may differ from the disk, so the state is rebuilt from the journal. Tasks keep running.
+
+use crate::{
+    driver::{Clock, Driver, Event},
+    executors::supervisor::Machine,
+    gc::sandboxes::Retired,
+    journal::{Journal, JournalError},
+    link::gone::Gone,
+    model::Model,
+};
+use agent_core::{Agent, Config, Durability, Effect, Input, Recovered};
+use agent_executor::layout::Layout;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
+use tokio::{sync::mpsc, time::Instant};
+use tracing::{error, info, warn};
+
+/// The first and the longest wait before the journal is tried again.
+const BACKOFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
+
+/// What outlives a term.
+pub(crate) struct Terms {
+    pub(crate) config: Config,
+    pub(crate) layout: Layout,
+    pub(crate) model: Model,
+    pub(crate) machine: Machine,
+    pub(crate) retired: mpsc::Sender<Vec<Retired>>,
+    pub(crate) clock: Clock,
+    pub(crate) boot_id: String,
+    pub(crate) gone: Gone,
+}
+
+impl Terms {
+    /// Reads the journal; the driver and what it does first. After trouble with the file a new one is begun: what can be
+    /// read of the old one may still not be on the disk.
+    pub(crate) fn begin(&self, after_trouble: bool) -> Result<(Driver, Vec<Effect>), JournalError> {
+        let (mut journal, opened) = Journal::open(&self.layout.journal(), &self.boot_id)?;
+        for report in &opened.reports {
+            warn!("journal: {report}");
+        }
+        let rebooted = !opened.boot_id.is_empty() && opened.boot_id != self.boot_id;
+        let nonce = format!("{:016x}{:016x}", rand::random::<u64>(), rand::random::<u64>());
+        let config = Config { nonce, ..self.config.clone() };
+        let incomplete = opened.incomplete;
+        let recovered = Recovered { facts: opened.facts, rebooted, incomplete };
+        let (agent, first) = Agent::recover(config, recovered, self.clock.now());
+        if rebooted {
+            info!("the machine has restarted, so its earlier tasks have ended");
+        }
+        // The new file says that records are missing, and so do all that come after it.
+        if (rebooted || after_trouble || incomplete)
+            && let Err(error) = journal.rotate(&agent.image())
+        {
+            // On a full disk room can be made only by those who know what still runs.
+            self.model.foreshow(first);
+            return Err(error);
+        }
+        self.gone.look_back(&agent);
+        self.model.clear();
+        let driver = Driver {
+            agent,
+            journal,
+            clock: self.clock,
+            layout: self.layout.clone(),
+            model: self.model.clone(),
+            machine: self.machine.clone(),
+            retired: self.retired.clone(),
+            link: None,
+            executors: BTreeMap::new(),
+            durability: Durability::default(),
+            sync: None,
+            held: VecDeque::new(),
+            idle: Vec::new(),
+            gone: self.gone.clone(),
+        };
+        Ok((driver, first))
+    }
+
+    /// Runs one term after the other, until the agent is told to stop. The first may not have begun for want of space.
+    pub(crate) async fn run(
+        self,
+        first: Result<(Driver, Vec<Effect>), JournalError>,
+        mut events: mpsc::Receiver<Event>,
+    ) {
+        let mut next = first;
+        loop {
+            let ended = match next {
+                Ok((driver, effects)) => driver.run(effects, &mut events).await,
+                Err(error) => Err(error),
+            };
+            let Err(error) = ended else { return };
+            let way_out = if error.is_full() { " (free some space on that disk)" } else { "" };
+            error!(
+                "{}{way_out}; the agent pauses until it can write the journal again",
+                proffer_client::exit::chain(&error)
+            );
+            match self.begin_again(&mut events).await {
+                Some(begun) => next = Ok(begun),
+                None => return,
+            }
+            info!("the journal can be written again");
+        }
+    }
+
+    /// Tries to begin until it succeeds. What comes meanwhile is let go of: links and executors come again, and the end
+    /// of a process is found at the beginning. Only the wish to end everything is kept.
+    async fn begin_again(&self, events: &mut mpsc::Receiver<Event>) -> Option<(Driver, Vec<Effect>)> {
+        let mut wait = BACKOFF.0;
+        let mut ending = Vec::new();
+        loop {
+            let due = Instant::now() + wait;
+            while let Ok(event) = tokio::time::timeout_at(due, events.recv()).await {
+                match event {
+                    None => return None,
+                    Some(Event::Stop(done)) => {
+                        let _ = done.send(());
+                        return None;
+                    }
+                    Some(Event::EndAll(done)) => ending.push(done),
+                    Some(_) => {}
+                }
+            }
+            match self.begin(true) {
+                Ok((mut driver, mut first)) => {
+                    if !ending.is_empty() {
+                        driver.idle = ending;
+                        driver.agent.handle(self.clock.now(), Input::EndAll, &mut first);
+                    }
+                    return Some((driver, first));
+                }
+                Err(error) => warn!("{}", proffer_client::exit::chain(&error)),
+            }
+            wait = (wait * 2).min(BACKOFF.1);
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Serves exec and copy sessions in running tasks, for callers that the master has authorised.
+
+mod relay;
+mod session_limits;
+
+use crate::model::Model;
+use agent_executor::{
+    docker::Engine,
+    layout::Layout,
+    visit::{Visit, visit_container, visit_process},
+};
+use proffer_proto::v1::{AgentData, MasterData, exec_input::Input};
+use proto_types::TaskKey;
+use session_limits::Seats;
+use tokio::sync::mpsc;
+use tonic::Streaming;
+
+/// Serves sessions. Clones share their limits.
+#[derive(Debug, Clone)]
+pub(crate) struct Sessions {
+    layout: Layout,
+    model: Model,
+    engine: Engine,
+    seats: Seats,
+}
+
+impl Sessions {
+    pub(crate) fn new(layout: Layout, model: Model, engine: Engine) -> Self {
+        Self { layout, model, engine, seats: Seats::default() }
+    }
+
+    /// Serves one session until its command or the master's stream ends. Nothing of it is left afterwards.
+    ///
+    /// # Errors
+    /// Why it cannot begin or go on, for the caller.
+    pub(crate) async fn serve(
+        &self,
+        key: &TaskKey,
+        from: &mut Streaming<MasterData>,
+        to: &mpsc::Sender<AgentData>,
+    ) -> Result<(), String> {
+        let _seat = self.seats.take(key)?;
+        let Ok(Some(first)) = from.message().await else { return Ok(()) };
+        relay::relay(self.begin(key, first).await?, from, to).await
+    }
+
+    async fn begin(&self, key: &TaskKey, first: MasterData) -> Result<Visit, String> {
+        let Some(Input::Start(start)) = first.input.and_then(|input| input.input) else {
+            return Err("the first message must be start".to_owned());
+        };
+        let known = self.model.read().tasks.get(key).and_then(|task| Some((task.executor.clone(), task.info.clone()?)));
+        let (executor, task) = known.ok_or("the task is not running")?;
+        if task.container.is_some() {
+            Box::pin(visit_container(&self.engine, &self.layout.sandbox(&key.framework, &key.task), start)).await
+        } else {
+            Box::pin(visit_process(&self.layout, (key, &executor, task), start, first.only_user)).await
+        }
+    }
+}

@@ -1,0 +1,286 @@
+//! Starts, watches and kills the processes of executors. They leave the agent's session, so they outlive the agent.
+
+use super::{
+    cgroups::Escape,
+    command::{Place, command_and_user},
+    limits::ExecutorLimits,
+    outdated, output,
+    process::{PROCESS, Process, end_all_of, never_ran},
+};
+use crate::driver::Event;
+use agent_core::{Input, journal::fact::ExecutorStart};
+use agent_executor::{directories::wipe_volume, layout::Layout};
+use nix::sys::signal::Signal;
+use proffer_server::shutdown::CancellationToken;
+use proto_types::{ExecutorId, FrameworkId, VolumeId};
+use std::{
+    collections::HashMap,
+    io::ErrorKind,
+    os::unix::process::ExitStatusExt,
+    path::PathBuf,
+    process::ExitStatus,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+use tokio::{process::Child, sync::mpsc};
+use tracing::{info, warn};
+
+/// How often a process that is not our child is looked at.
+const WATCH_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Between the end of a process and the word of it: an executor that connected at the very last is heard first.
+const LAST_WORDS: Duration = Duration::from_millis(100);
+
+/// Orders that may wait. The driver waits when there are more: one comes for each start or end of an executor.
+const ORDERS_MAX: usize = 256;
+
+/// What is to be done with a process, or with what tasks left on the disk.
+#[derive(Debug)]
+pub(crate) enum Order {
+    Start(Box<ExecutorStart>),
+    Watch { framework: FrameworkId, executor: ExecutorId, token: String },
+    Kill { framework: FrameworkId, executor: ExecutorId, token: String },
+    Wipe(VolumeId),
+}
+
+/// How executors are started.
+#[derive(Debug, Clone)]
+pub(crate) struct Launcher {
+    pub(crate) layout: Layout,
+    pub(crate) socket: PathBuf,
+    /// The built-in executor and its arguments.
+    pub(crate) program: Vec<String>,
+    /// Further environment of built-in executors.
+    pub(crate) environment: Vec<(String, String)>,
+    pub(crate) boot_id: String,
+    pub(crate) escape: Escape,
+    pub(crate) limits: ExecutorLimits,
+}
+
+/// Takes orders.
+#[derive(Debug, Clone)]
+pub(crate) struct Machine {
+    orders: mpsc::Sender<Order>,
+    pub(crate) limits: ExecutorLimits,
+}
+
+/// How far the start of an executor is.
+#[derive(Debug)]
+enum Stage {
+    /// It is being prepared; once this is cancelled it does not run any more.
+    Preparing(CancellationToken),
+    /// Its process runs.
+    Runs(Process),
+}
+
+/// Executors whose starts or processes are known, by token.
+type Known = Arc<Mutex<HashMap<String, Stage>>>;
+
+impl Machine {
+    pub(crate) fn start(launcher: Launcher, events: mpsc::Sender<Event>) -> Self {
+        let (orders, mut incoming) = mpsc::channel(ORDERS_MAX);
+        let (known, limits) = (Known::default(), launcher.limits.clone());
+        tokio::spawn(async move {
+            // Orders are carried out side by side: a slow start must not keep a kill waiting. Those about one executor
+            // follow each other only after its end was reported.
+            while let Some(order) = incoming.recv().await {
+                if let Order::Start(start) = &order {
+                    // Known before the next order is looked at, which may be to kill it.
+                    lock(&known).insert(start.token.clone(), Stage::Preparing(CancellationToken::new()));
+                }
+                tokio::spawn(carry_out(order, launcher.clone(), Arc::clone(&known), events.clone()));
+            }
+        });
+        Self { orders, limits }
+    }
+
+    pub(crate) async fn give(&self, order: Order) {
+        let _ = self.orders.send(order).await;
+    }
+}
+
+async fn carry_out(order: Order, launcher: Launcher, known: Known, events: mpsc::Sender<Event>) {
+    let (framework, executor, token, message) = match order {
+        Order::Start(start) => {
+            let (framework, executor, token) = (start.framework.clone(), start.info.id.clone(), start.token.clone());
+            let message = run(*start, &launcher, &known, &events).await;
+            (framework, executor, token, message)
+        }
+        Order::Watch { framework, executor, token } => {
+            if let Some(Stage::Preparing(_)) = lock(&known).get(&token) {
+                // This process of the agent is starting it, and will say when it ends.
+                return;
+            }
+            let path = launcher.layout.run(&framework, &executor).join(PROCESS);
+            let noted = Process::load(&path, &launcher.boot_id).filter(|(_, of)| *of == token);
+            let process = noted.map(|(process, _)| process);
+            if process.is_none_or(|process| !process.ran())
+                && never_ran(&launcher.layout.run(&framework, &executor), &token, &launcher.boot_id)
+            {
+                info!(%framework, %executor, "an earlier run of the agent ended before it started an executor");
+                let _ = events.send(Event::Input(Input::ExecutorNeverRan { framework, executor, token })).await;
+                return;
+            }
+            if let Some(process) = process {
+                lock(&known).insert(token.clone(), Stage::Runs(process));
+                watch(process, || outdated::warn_of(&launcher.layout, &framework, &executor, &token)).await;
+            }
+            end_left(process, &executor, &token, &launcher.escape).await;
+            (framework, executor, token, "its process is gone".to_owned())
+        }
+        Order::Kill { framework, executor, token } => {
+            // Whoever prepares or watches it says when it is dead.
+            match lock(&known).get(&token) {
+                Some(Stage::Preparing(stop)) => return stop.cancel(),
+                Some(Stage::Runs(process)) => return process.signal(Signal::SIGKILL, !executor.is_built_in()),
+                None => {}
+            }
+            end_left(None, &executor, &token, &launcher.escape).await;
+            (framework, executor, token, "the agent does not know its process".to_owned())
+        }
+        Order::Wipe(volume) => {
+            let gone = wipe(launcher.layout, volume.clone()).await;
+            let _ = events.send(Event::Input(Input::VolumeWiped { volume, gone })).await;
+            return;
+        }
+    };
+    if !executor.is_built_in() {
+        let (limits, start) = (launcher.limits.clone(), token.clone());
+        let removal = tokio::task::spawn_blocking(move || {
+            let cause = limits.oom_cause(&start);
+            limits.remove(&start);
+            cause
+        });
+        if let Ok(Some(why)) = removal.await {
+            let (framework, executor, token) = (framework.clone(), executor.clone(), token.clone());
+            let message = format!("{message}; the kernel killed one of its processes because {why}");
+            let _ = events.send(Event::Input(Input::ExecutorOomKilled { framework, executor, token, message })).await;
+        }
+        output::copied(&launcher.layout.executor_sandbox(&framework, &executor)).await;
+    }
+    lock(&known).remove(&token);
+    let input = Input::ExecutorExited { framework, executor, token, message };
+    let _ = events.send(Event::Input(input)).await;
+}
+
+/// Removes the data of a volume; says whether it is gone.
+async fn wipe(layout: Layout, volume: VolumeId) -> bool {
+    let id = volume.clone();
+    match tokio::task::spawn_blocking(move || wipe_volume(&layout, &id)).await {
+        Ok(Ok(())) => info!(%volume, "removed the data of a volume"),
+        Ok(Err(error)) => {
+            warn!(%volume, %error, "cannot remove the data of a volume");
+            return false;
+        }
+        Err(_) => return false,
+    }
+    true
+}
+
+/// Starts an executor and waits for its end; says how that was.
+async fn run(start: ExecutorStart, launcher: &Launcher, known: &Known, events: &mpsc::Sender<Event>) -> String {
+    let (framework, executor, token) = (start.framework.clone(), start.info.id.clone(), start.token.clone());
+    let stop = match lock(known).get(&token) {
+        Some(Stage::Preparing(stop)) => stop.clone(),
+        _ => CancellationToken::new(),
+    };
+    let what = command_and_user(&start).filter(|_| start.info.command.shell);
+    let spawned = spawn(launcher, start, &stop).await;
+    let mut child = match spawned {
+        Ok(child) => child,
+        Err(error) => {
+            let kind = error.downcast_ref::<std::io::Error>().map(std::io::Error::kind);
+            let error = proffer_client::exit::chain(&*error);
+            warn!(%framework, %executor, %error, "cannot start an executor");
+            if matches!(kind, Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded)) {
+                let input = Input::ExecutorLacksSpace { framework, executor, token, message: error.clone() };
+                let _ = events.send(Event::Input(input)).await;
+            }
+            return format!("it cannot be started: {error}");
+        }
+    };
+    let process = child.id().and_then(|pid| Process::of(i32::try_from(pid).ok()?));
+    if let Some(process) = process {
+        lock(known).insert(token.clone(), Stage::Runs(process));
+        if stop.is_cancelled() {
+            process.signal(Signal::SIGKILL, !executor.is_built_in());
+        }
+        info!(%framework, %executor, pid = process.pid, "started an executor");
+    }
+    let end = match child.wait().await {
+        Ok(status) => match (status.code(), what) {
+            (Some(126), Some(what)) => format!("exited with 126: the shell may not run {what}; see its stderr"),
+            _ => describe(status),
+        },
+        Err(error) => format!("cannot wait for its process: {error}"),
+    };
+    end_left(process, &executor, &token, &launcher.escape).await;
+    tokio::time::sleep(LAST_WORDS).await;
+    end
+}
+
+/// What a custom executor leaves behind ends with it: its tasks are reported as over. Those of the built-in one live on.
+async fn end_left(process: Option<Process>, executor: &ExecutorId, token: &str, escape: &Escape) {
+    let (built_in, token, escape) = (executor.is_built_in(), token.to_owned(), escape.clone());
+    // Looking through all processes takes a while where there are many.
+    let ended = tokio::task::spawn_blocking(move || {
+        if !built_in {
+            end_all_of(process, &token, &escape);
+        }
+        escape.remove(&token);
+    });
+    let _ = ended.await;
+}
+
+type Fault = Box<dyn std::error::Error + Send + Sync>;
+
+/// Fetches what an executor needs, and starts it unless it is told to stop before.
+async fn spawn(launcher: &Launcher, start: ExecutorStart, stop: &CancellationToken) -> Result<Child, Fault> {
+    const STOPPED: &str = "it was stopped before it started";
+    let start = Arc::new(start);
+    let place = {
+        let (launcher, start) = (launcher.clone(), Arc::clone(&start));
+        tokio::task::spawn_blocking(move || Place::prepare(&launcher, &start)).await??
+    };
+    let uris = &start.info.command.uris;
+    if !uris.is_empty() {
+        let cache = launcher.layout.cache();
+        let fetching = agent_executor::fetch::fetch(uris, place.directory(), place.owner(), &cache);
+        stop.run_until_cancelled(fetching).await.ok_or(STOPPED)??;
+    }
+    let (launcher, what) = (launcher.clone(), command_and_user(&start));
+    let mut command = tokio::task::spawn_blocking(move || place.command(&launcher, &start)).await??;
+    if stop.is_cancelled() {
+        return Err(STOPPED.into());
+    }
+    let named = |error: std::io::Error| match what {
+        Some(what) => std::io::Error::new(error.kind(), format!("cannot run {what}: {error}")),
+        None => error,
+    };
+    Ok(command.spawn().map_err(named)?)
+}
+
+/// Waits until a process that is not our child is gone. The cluster may be secured meanwhile, so `warn` is called until
+/// it has warned.
+async fn watch(process: Process, warn: impl Fn() -> bool) {
+    let mut has_warned = false;
+    while process.lives() {
+        has_warned = has_warned || warn();
+        tokio::time::sleep(WATCH_INTERVAL).await;
+    }
+}
+
+fn describe(status: ExitStatus) -> String {
+    match (status.code(), status.signal()) {
+        (Some(code), _) => format!("exited with {code}"),
+        (None, Some(signal)) => {
+            let name = Signal::try_from(signal).map_or("an unknown signal", Signal::as_str);
+            format!("ended by {name}")
+        }
+        (None, None) => "ended".to_owned(),
+    }
+}
+
+fn lock(known: &Known) -> std::sync::MutexGuard<'_, HashMap<String, Stage>> {
+    known.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,4 @@
+//! Garbage collection of sandboxes and containers.
+
+pub(crate) mod containers;
+pub(crate) mod sandboxes;

@@ -1,0 +1,436 @@
+//! Removes the sandboxes of ended tasks after a delay. The fuller the disk is, the shorter the delay.
+
+mod ages;
+mod secrets;
+
+use crate::{completed_tasks::Past, model::Model, sandbox::executor_files};
+use agent_executor::{
+    directories::{MEMBERS, leads_to},
+    layout::Layout,
+};
+use ages::Ages;
+use proto_types::{ExecutorId, FrameworkId, link::PastTask};
+use std::{
+    collections::BTreeSet,
+    fs, io,
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+use tokio::sync::mpsc;
+use tracing::{info, warn};
+
+/// Groups of marks that may wait; a sandbox that is not marked counts from when it was last written.
+const MARKS_MAX: usize = 1024;
+
+/// What was made so recently is still being made.
+const NEW: Duration = Duration::from_secs(600);
+/// Between two times that sandboxes are marked, so that short tasks are marked many at once.
+const MARKS_PAUSE: Duration = Duration::from_millis(100);
+
+/// In the work directory: what is just being removed.
+const ASIDE: &str = "removed";
+
+/// A sandbox whose task is over.
+#[derive(Debug)]
+pub(crate) struct Retired(pub(crate) Box<PastTask>);
+
+/// When sandboxes go.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Policy {
+    /// How long they are kept on an empty disk.
+    pub(crate) delay: Duration,
+    /// The part of the disk that is to stay free.
+    pub(crate) headroom: f64,
+    /// How often it is looked.
+    pub(crate) interval: Duration,
+}
+
+impl Policy {
+    /// How long sandboxes are kept when this part of the disk is in use.
+    fn keep(self, used: f64) -> Duration {
+        self.delay.mul_f64((1.0 - self.headroom - used).clamp(0.0, 1.0))
+    }
+}
+
+/// By which the collector hears of sandboxes whose tasks are over.
+pub(crate) fn marks() -> (mpsc::Sender<Vec<Retired>>, mpsc::Receiver<Vec<Retired>>) {
+    mpsc::channel(MARKS_MAX)
+}
+
+/// Collects until nobody can tell of sandboxes any more.
+pub(crate) async fn run(
+    mut retired: mpsc::Receiver<Vec<Retired>>,
+    layout: Layout,
+    model: Model,
+    past: Past,
+    policy: Policy,
+) {
+    let (mut marks, mut ages) = (Vec::new(), Ages::default());
+    let mut look = tokio::time::interval(policy.interval);
+    loop {
+        let (layout, past) = (layout.clone(), past.clone());
+        tokio::select! {
+            count = retired.recv_many(&mut marks, MARKS_MAX) => {
+                if count == 0 {
+                    return;
+                }
+                let marks: Vec<Retired> = std::mem::take(&mut marks).into_iter().flatten().collect();
+                let model = model.clone();
+                let work = move || {
+                    secrets::collect(&layout, &model);
+                    mark(&layout, &marks, &mut ages);
+                    past.add(marks.into_iter().map(|Retired(task)| *task));
+                    ages
+                };
+                ages = tokio::task::spawn_blocking(work).await.unwrap_or_default();
+                tokio::time::sleep(MARKS_PAUSE).await;
+            }
+            _ = look.tick() => {
+                let model = model.clone();
+                let work = move || {
+                    collect(&layout, &model, policy, &past, &mut ages);
+                    ages
+                };
+                ages = tokio::task::spawn_blocking(work).await.unwrap_or_default();
+            }
+        }
+    }
+}
+
+/// From now on the sandboxes' time runs.
+fn mark(layout: &Layout, retired: &[Retired], ages: &mut Ages) {
+    for Retired(task) in retired {
+        let path = layout.sandbox(&task.key.framework, &task.key.task);
+        let now = SystemTime::now();
+        let marked = fs::File::open(path).and_then(|directory| directory.set_modified(now));
+        // A task that never started has no sandbox. The next collection finds that out, and forgets the task.
+        ages.insert(if marked.is_ok() { now } else { SystemTime::UNIX_EPOCH }, task.key.clone());
+    }
+}
+
+fn collect(layout: &Layout, model: &Model, policy: Policy, past: &Past, ages: &mut Ages) {
+    secrets::collect(layout, model);
+    let keep = policy.keep(used(layout.root()));
+    let scanned = ages.scan_if_due(layout);
+    let (mut removed, gone) = ages.collect(layout, model, keep);
+    if scanned {
+        past.retain(|key| {
+            layout.sandbox(&key.framework, &key.task).exists() || executor_files::are_kept(layout, past, key)
+        });
+    } else if !gone.is_empty() {
+        past.retain(|key| !gone.contains(key) || executor_files::are_kept(layout, past, key));
+    }
+    // A shared directory becomes due with its last sandbox, or later if it was still new then.
+    if scanned || removed > 0 || keep < NEW {
+        removed += collect_shared(layout) + sweep_shared(layout);
+    }
+    if ages.are_executors_due(keep) {
+        for root in [layout.runs(), layout.executor_sandboxes()] {
+            removed += collect_executors(&root, &layout.root().join(ASIDE), model, keep);
+        }
+    }
+    if removed > 0 {
+        info!(removed, "removed sandboxes of ended tasks");
+    }
+}
+
+/// Directories that tasks had in common go with the last of their sandboxes. A new one may have no members yet.
+fn collect_shared(layout: &Layout) -> u32 {
+    let mut removed = 0;
+    for (path, framework) in directories(&layout.shared()) {
+        let sandboxes = layout.sandboxes().join(framework);
+        for (path, _) in directories(&path) {
+            if is_old(&path, NEW) && !has_members(&path, &sandboxes) {
+                removed += remove_shared(&path, layout, &sandboxes);
+            }
+        }
+        let _ = fs::remove_dir(&path);
+    }
+    removed
+}
+
+/// Whether any task that has the directory in common with others still has its sandbox; also if nobody can tell.
+fn has_members(common: &Path, sandboxes: &Path) -> bool {
+    let is_there = |member: io::Result<fs::DirEntry>| sandboxes.join(member?.file_name()).try_exists();
+    match fs::read_dir(common.join(MEMBERS)) {
+        Ok(mut members) => members.any(|member| is_there(member).unwrap_or(true)),
+        Err(error) => error.kind() != io::ErrorKind::NotFound,
+    }
+}
+
+/// Removes a directory that tasks had in common, unless another one has just joined.
+fn remove_shared(common: &Path, layout: &Layout, sandboxes: &Path) -> u32 {
+    let (files, aside) = (leads_to(common, &layout.shared_files()), &layout.root().join(ASIDE));
+    if aside.exists() && remove(aside) == 0 || fs::rename(common, aside).is_err() {
+        return 0;
+    }
+    if has_members(aside, sandboxes) {
+        if fs::rename(aside, common).is_err() {
+            // Others have made it anew already. Whoever joined this one keeps its files, under a name that is free.
+            let free = files.ok().and_then(|files| Some(common.with_extension(files.file_name()?)));
+            free.map(|free| fs::rename(aside, free));
+        }
+        return 0;
+    }
+    let removed = files.map_or(0, |files| remove(&files));
+    remove(aside);
+    removed
+}
+
+/// All files that tasks have in common.
+fn shared_files(layout: &Layout) -> io::Result<BTreeSet<PathBuf>> {
+    let mut files = BTreeSet::new();
+    for framework in fs::read_dir(layout.shared())? {
+        for common in fs::read_dir(framework?.path())? {
+            match leads_to(&common?.path(), &layout.shared_files()) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                link => files.extend(link),
+            }
+        }
+    }
+    Ok(files)
+}
+
+/// Files that nothing leads to any more, because their removal was cut short.
+fn sweep_shared(layout: &Layout) -> u32 {
+    // Whoever cannot see what is in use removes nothing.
+    let Ok(known) = shared_files(layout) else { return 0 };
+    let lost = directories(&layout.shared_files()).into_iter().filter(|(path, _)| !known.contains(path));
+    lost.filter(|(path, _)| is_old(path, NEW)).map(|(path, _)| remove(&path)).sum()
+}
+
+/// The directories of executors that ended; their time runs from when they were last written.
+fn collect_executors(root: &Path, aside: &Path, model: &Model, keep: Duration) -> u32 {
+    let mut removed = 0;
+    for (path, framework) in directories(root) {
+        let Ok(framework) = framework.parse::<FrameworkId>() else { continue };
+        for (path, executor) in directories(&path) {
+            let Ok(executor) = executor.parse::<ExecutorId>() else { continue };
+            let may_live = || model.may_live(&framework, &executor);
+            if is_old(&path, keep) && !may_live() {
+                removed += remove_unless(&path, aside, may_live);
+            }
+        }
+        let _ = fs::remove_dir(&path);
+    }
+    removed
+}
+
+/// Removes a directory that may be wanted again at any moment: set aside first, and put back if it is.
+fn remove_unless(path: &Path, aside: &Path, wanted: impl Fn() -> bool) -> u32 {
+    if aside.exists() && remove(aside) == 0 {
+        return 0;
+    }
+    if let Err(error) = fs::rename(path, aside) {
+        warn!(path = %path.display(), %error, "cannot remove a directory");
+        return 0;
+    }
+    // Whoever wants it only now makes a new one, and then this one does not go back.
+    if wanted() && fs::rename(aside, path).is_ok() {
+        return 0;
+    }
+    remove(aside)
+}
+
+fn is_old(path: &Path, keep: Duration) -> bool {
+    modified(path).and_then(|modified| modified.elapsed().ok()).is_some_and(|age| age >= keep)
+}
+
+fn modified(path: &Path) -> Option<SystemTime> {
+    fs::metadata(path).and_then(|metadata| metadata.modified()).ok()
+}
+
+fn remove(path: &Path) -> u32 {
+    match fs::remove_dir_all(path) {
+        Ok(()) => 1,
+        Err(error) => {
+            warn!(path = %path.display(), %error, "cannot remove a sandbox");
+            0
+        }
+    }
+}
+
+fn directories(path: &Path) -> Vec<(std::path::PathBuf, String)> {
+    let read = || -> io::Result<Vec<_>> {
+        let entries = fs::read_dir(path)?.filter_map(Result::ok);
+        let named = entries.filter_map(|entry| Some((entry.path(), entry.file_name().into_string().ok()?)));
+        Ok(named.collect())
+    };
+    read().unwrap_or_default()
+}
+
+/// The part of the disk in use.
+fn used(path: &Path) -> f64 {
+    let Ok(stat) = nix::sys::statvfs::statvfs(path) else { return 0.0 };
+    let (total, free) = (stat.blocks() as f64, stat.blocks_available() as f64);
+    if total > 0.0 { 1.0 - free / total } else { 0.0 }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use agent_core::{Change, ExecutorView, TaskView};
+    use agent_executor::directories::FILES;
+    use proto_types::{Role, TaskId, TaskKey, TaskState, TaskStatus, status::Source, time::Wall};
+
+    const DAY: Duration = Duration::from_secs(24 * 3600);
+
+    /// The first collection after a start.
+    fn collect(layout: &Layout, model: &Model, policy: Policy) {
+        super::collect(layout, model, policy, &Past::open(layout.root().join("past")), &mut Ages::default());
+    }
+
+    fn key(task: &str) -> TaskKey {
+        TaskKey { framework: FrameworkId::new("f").unwrap(), task: TaskId::new(task).unwrap() }
+    }
+
+    fn sandbox(layout: &Layout, task: &str, age: Duration) -> std::path::PathBuf {
+        let path = layout.sandbox(&key(task).framework, &key(task).task);
+        fs::create_dir_all(&path).unwrap();
+        fs::write(path.join("stdout"), "text").unwrap();
+        fs::File::open(&path).unwrap().set_modified(SystemTime::now() - age).unwrap();
+        path
+    }
+
+    fn model(task: &str, state: TaskState) -> Model {
+        let model = Model::holding_nothing();
+        let view = TaskView {
+            info: None,
+            executor: ExecutorId::built_in(),
+            role: Role::any(),
+            latest: TaskStatus::new(key(task).task, state, Source::Executor, Wall(1)),
+            unacknowledged: 0,
+        };
+        model.apply(vec![Change::Task(key(task), Box::new(view))]);
+        model
+    }
+
+    #[test]
+    fn old_sandboxes_go_and_those_of_tasks_that_run_stay() {
+        let directory = tempfile::tempdir().unwrap();
+        let layout = Layout::new(directory.path());
+        let paths =
+            [("old", 8 * DAY), ("new", DAY / 2), ("running", 8 * DAY)].map(|(task, age)| sandbox(&layout, task, age));
+        // However full the disk is that the test runs on, an eighth of this is more than half a day.
+        let policy = Policy { delay: 7 * DAY, headroom: 0.0, interval: DAY };
+        let keep = policy.keep(used(directory.path()));
+        collect(&layout, &model("running", TaskState::Running), policy);
+        let there = paths.map(|path| path.exists());
+        assert_eq!(there, [false, keep > DAY / 2, true]);
+    }
+
+    #[test]
+    fn what_tasks_had_in_common_goes_with_the_last_of_their_sandboxes() {
+        let directory = tempfile::tempdir().unwrap();
+        let layout = Layout::new(directory.path());
+        let (common, files) = (layout.shared().join("f/both"), layout.shared_files().join("secret"));
+        fs::create_dir_all(&files).unwrap();
+        fs::create_dir_all(common.join(MEMBERS).join("a")).unwrap();
+        std::os::unix::fs::symlink(&files, common.join(FILES)).unwrap();
+        let sandbox = sandbox(&layout, "a", Duration::ZERO);
+        let age = |age| fs::File::open(&common).unwrap().set_modified(SystemTime::now() - age).unwrap();
+        age(DAY);
+        assert_eq!((collect_shared(&layout), files.exists()), (0, true));
+        fs::remove_dir_all(sandbox).unwrap();
+        age(Duration::ZERO);
+        assert_eq!((collect_shared(&layout), files.exists()), (0, true), "others may be about to join");
+        age(DAY);
+        assert_eq!((sweep_shared(&layout), collect_shared(&layout)), (0, 1));
+        assert!(!files.exists() && !common.exists());
+        fs::create_dir_all(&files).unwrap();
+        fs::File::open(&files).unwrap().set_modified(SystemTime::now() - DAY).unwrap();
+        assert_eq!((sweep_shared(&layout), files.exists()), (1, false), "nothing leads there");
+    }
+
+    #[test]
+    fn what_ended_executors_left_goes_and_what_others_need_stays() {
+        let directory = tempfile::tempdir().unwrap();
+        let layout = Layout::new(directory.path());
+        let model = Model::holding_nothing();
+        let view = ExecutorView { resources: "".parse().unwrap(), connected: false, pid: 0, tasks: 0, restarts: 0 };
+        let lives = ExecutorId::new("lives").unwrap();
+        model.apply(vec![Change::Executor(key("a").framework, lives.clone(), view)]);
+        let make = |id: &ExecutorId| {
+            let path = layout.run(&key("a").framework, id);
+            fs::create_dir_all(&path).unwrap();
+            fs::File::open(&path).unwrap().set_modified(SystemTime::now() - 8 * DAY).unwrap();
+            path
+        };
+        let (ended, lives) = (make(&ExecutorId::built_in()), make(&lives));
+        collect(&layout, &model, Policy { delay: 7 * DAY, headroom: 0.0, interval: DAY });
+        assert_eq!((ended.exists(), lives.exists()), (false, true));
+    }
+
+    #[test]
+    fn what_is_wanted_again_while_it_is_removed_is_there() {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, aside) = (directory.path().join("run"), directory.path().join(ASIDE));
+        let make = |name: &str| {
+            fs::create_dir_all(&path).unwrap();
+            fs::write(path.join(name), "").unwrap();
+        };
+        let names = || fs::read_dir(&path).map_or(0, |entries| entries.count());
+        make("old");
+        assert_eq!((remove_unless(&path, &aside, || true), names()), (0, 1), "it is put back");
+        let made_anew = || {
+            make("one");
+            make("two");
+            true
+        };
+        assert_eq!((remove_unless(&path, &aside, made_anew), names()), (1, 2), "the new one stays");
+        assert_eq!((remove_unless(&path, &aside, || false), names()), (1, 0));
+        assert!(!aside.exists());
+    }
+
+    #[test]
+    fn nothing_goes_before_it_is_known_what_runs() {
+        let directory = tempfile::tempdir().unwrap();
+        let layout = Layout::new(directory.path());
+        let path = sandbox(&layout, "a", 8 * DAY);
+        let policy = Policy { delay: 7 * DAY, headroom: 0.0, interval: DAY };
+        collect(&layout, &Model::default(), policy);
+        assert!(path.exists());
+        collect(&layout, &Model::holding_nothing(), policy);
+        assert!(!path.exists());
+    }
+
+    #[test]
+    fn the_fuller_the_disk_the_shorter_they_are_kept() {
+        let policy = Policy { delay: 10 * DAY, headroom: 0.1, interval: DAY };
+        assert_eq!(policy.keep(0.0), 9 * DAY);
+        assert!(policy.keep(0.5) > 3 * DAY && policy.keep(0.5) < 5 * DAY);
+        assert_eq!(policy.keep(0.95), Duration::ZERO);
+    }
+
+    #[test]
+    fn the_time_of_a_sandbox_runs_from_the_end_of_its_task() {
+        let directory = tempfile::tempdir().unwrap();
+        let layout = Layout::new(directory.path());
+        let path = sandbox(&layout, "silent", 8 * DAY);
+        let retired = |task: &str| {
+            let latest = TaskStatus::new(key(task).task, TaskState::Failed, Source::Executor, Wall(1));
+            Retired(Box::new(PastTask::new(key(task), ExecutorId::built_in(), Role::any(), None, latest)))
+        };
+        mark(&layout, &[retired("silent"), retired("never started")], &mut Ages::default());
+        collect(&layout, &Model::holding_nothing(), Policy { delay: 1000 * DAY, headroom: 0.0, interval: DAY });
+        assert!(path.exists());
+    }
+
+    #[test]
+    fn between_scans_only_sandboxes_that_are_due_are_looked_at() {
+        let directory = tempfile::tempdir().unwrap();
+        let (layout, mut ages) = (Layout::new(directory.path()), Ages::default());
+        for (task, days) in [("young", 1), ("written", 8), ("running", 8)] {
+            sandbox(&layout, task, days * DAY);
+        }
+        assert!(ages.scan_if_due(&layout) && !ages.scan_if_due(&layout));
+        // Only a look at the disk shows these ages.
+        for (task, days) in [("young", 8), ("written", 1)] {
+            sandbox(&layout, task, days * DAY);
+        }
+        assert_eq!(ages.collect(&layout, &model("running", TaskState::Running), 7 * DAY).0, 0);
+        let idle = Model::holding_nothing();
+        assert_eq!(ages.collect(&layout, &idle, 7 * DAY), (1, [key("running")].into()));
+        assert_eq!(ages.collect(&layout, &idle, DAY / 2), (2, [key("written"), key("young")].into()));
+    }
+}

@@ -1,0 +1,85 @@
+//! Encrypts journal records with a key in a separate file. Task descriptions contain secrets, and copies of a journal end
+//! up in backups and bug reports.
+
+use super::{JournalError, reserved_space::Room};
+use proffer_proto::storage::v1::{JournalRecord, journal_record::Record};
+use prost::Message;
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use std::{
+    fs::{self, File, OpenOptions},
+    io::{self, Write},
+    os::unix::fs::OpenOptionsExt,
+    path::{Path, PathBuf},
+};
+
+/// The key's file, in the journal's directory.
+const KEY: &str = "key";
+
+/// The length of a key in bytes.
+const KEY_LENGTH: usize = 32;
+
+/// Only the agent's user may read what is in the journal's directory.
+pub(super) const PRIVATE: u32 = 0o600;
+
+/// Seals records, and opens those that were sealed with the same key.
+#[derive(Debug)]
+pub(super) struct Seal(LessSafeKey);
+
+impl Seal {
+    /// With the key of this directory, which is made if there is none.
+    pub(super) fn of(directory: &Path) -> Result<Self, JournalError> {
+        let path = path(directory);
+        let key = match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let key: [u8; KEY_LENGTH] = rand::random();
+                let mut written = write(&path, &key);
+                if written.as_ref().is_err_and(|error| Room::keep(directory).give_for(error)) {
+                    written = write(&path, &key);
+                }
+                written.map_err(|error| JournalError::Write(path.clone(), error))?;
+                key.to_vec()
+            }
+            read => read.map_err(|error| JournalError::Read(path.clone(), error))?,
+        };
+        let key = UnboundKey::new(&AES_256_GCM, &key).map_err(|_| JournalError::Key(path))?;
+        Ok(Self(LessSafeKey::new(key)))
+    }
+
+    /// The record with its content encrypted.
+    pub(super) fn close(&self, record: &JournalRecord) -> JournalRecord {
+        let nonce: [u8; NONCE_LEN] = rand::random();
+        let mut content = record.encode_to_vec();
+        let closed = self.0.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut content);
+        // Only what is larger than any memory cannot be encrypted.
+        debug_assert!(closed.is_ok());
+        let sealed = [&nonce[..], &content[..]].concat();
+        JournalRecord { record: Some(Record::Sealed(sealed)) }
+    }
+
+    /// The record that was sealed; none if it was not with this key.
+    pub(super) fn open(&self, sealed: &[u8]) -> Option<JournalRecord> {
+        let (nonce, content) = sealed.split_first_chunk::<NONCE_LEN>()?;
+        let mut content = content.to_vec();
+        let content = self.0.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), &mut content).ok()?;
+        JournalRecord::decode(&*content).ok()
+    }
+}
+
+/// Where the key of a journal is.
+pub(super) fn path(directory: &Path) -> PathBuf {
+    directory.join(KEY)
+}
+
+/// Writes a key. It is on the disk before anything is encrypted with it.
+fn write(path: &Path, key: &[u8]) -> io::Result<()> {
+    let draft = path.with_extension("draft");
+    let mut file = create(&draft)?;
+    let written = file.write_all(key).and_then(|()| file.sync_all()).and_then(|()| fs::rename(&draft, path));
+    written.inspect_err(|_| drop(fs::remove_file(&draft)))?;
+    path.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
+}
+
+/// Makes a file that nobody else may read.
+pub(super) fn create(path: &Path) -> io::Result<File> {
+    OpenOptions::new().write(true).create(true).truncate(true).mode(PRIVATE).open(path)
+}

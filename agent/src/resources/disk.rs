@@ -1,0 +1,133 @@
+//! Watches the disk with the work directory, and reports it as full before the agent itself cannot write any more.
+
+use crate::driver::Event;
+use agent_core::Input;
+use nix::sys::statvfs::statvfs;
+use proto_types::time::Wall;
+use std::{path::PathBuf, time::Duration};
+use tokio::{
+    sync::{mpsc, watch},
+    time::MissedTickBehavior,
+};
+use tracing::{info, warn};
+
+/// How often the disk is looked at.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// With less free than this, tasks soon fail for want of space. A small disk is full when only one part in
+/// [`FULL_PARTS`] is left.
+const FREE_MIN: u64 = 100 << 20;
+
+const FULL_PARTS: u64 = 50;
+
+/// The disk with the work directory, for pages, metrics and usage reports.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Disk {
+    pub(crate) size_bytes: u64,
+    pub(crate) used_bytes: u64,
+    /// For users other than root.
+    pub(crate) free_bytes: u64,
+    /// None: the file system does not limit the number of files.
+    pub(crate) free_files: Option<u64>,
+    /// None: it is not full.
+    pub(crate) full_since: Option<Wall>,
+}
+
+/// The free space of a disk.
+#[derive(Debug, Clone, Copy)]
+struct Room {
+    /// In bytes.
+    size: u64,
+    /// In bytes.
+    used: u64,
+    /// In bytes, for users other than root.
+    free: u64,
+    /// How many files it can have. 0: the file system does not limit them.
+    files: u64,
+    free_files: u64,
+}
+
+impl Room {
+    /// Whether the disk is full. One that was full before needs twice as much room, so that the answer does not change
+    /// with every file.
+    fn is_full(self, before: bool) -> bool {
+        let parts = if before { FULL_PARTS / 2 } else { FULL_PARTS };
+        let least = if before { 2 * FREE_MIN } else { FREE_MIN };
+        self.free < least.min(self.size / parts) || self.files > 0 && self.free_files < self.files / parts / 10
+    }
+}
+
+/// Tells the driver and the readers of `shown` how the disk is, until there is no driver.
+pub(crate) async fn run(directory: PathBuf, events: mpsc::Sender<Event>, shown: watch::Sender<Option<Disk>>) {
+    let mut interval = tokio::time::interval(INTERVAL);
+    interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut full = false;
+    loop {
+        interval.tick().await;
+        let path = directory.clone();
+        let Ok(Some(room)) = tokio::task::spawn_blocking(move || look(&path)).await else { continue };
+        let before = full;
+        full = room.is_full(before);
+        match (before, full) {
+            (false, true) => warn!(
+                directory = %directory.display(), free_mib = room.free >> 20, free_files = room.free_files,
+                "the disk is full, so the agent offers no disk until there is room"
+            ),
+            (true, false) => {
+                info!(directory = %directory.display(), free_mib = room.free >> 20, "the disk has room again")
+            }
+            _ => {}
+        }
+        let since =
+            shown.borrow().and_then(|disk| disk.full_since).unwrap_or_else(|| Wall(proffer_client::datetime::now()));
+        shown.send_replace(Some(Disk {
+            size_bytes: room.size,
+            used_bytes: room.used,
+            free_bytes: room.free,
+            free_files: (room.files > 0).then_some(room.free_files),
+            full_since: full.then_some(since),
+        }));
+        // A driver that began anew has not heard of it.
+        if events.send(Event::Input(Input::Disk { full })).await.is_err() {
+            return;
+        }
+    }
+}
+
+fn look(directory: &std::path::Path) -> Option<Room> {
+    let stat = statvfs(directory).ok()?;
+    #[expect(clippy::useless_conversion, reason = "the width of these numbers differs between machines")]
+    let room = Room {
+        size: u64::from(stat.blocks()).saturating_mul(u64::from(stat.fragment_size())),
+        used: u64::from(stat.blocks().saturating_sub(stat.blocks_free()))
+            .saturating_mul(u64::from(stat.fragment_size())),
+        free: u64::from(stat.blocks_available()).saturating_mul(u64::from(stat.fragment_size())),
+        files: u64::from(stat.files()),
+        free_files: u64::from(stat.files_available()),
+    };
+    Some(room)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_disk_is_full_before_nothing_is_left() {
+        let room = |size: u64, free: u64| Room { size: size << 20, used: 0, free: free << 20, files: 0, free_files: 0 };
+        assert!(room(1_000_000, 99).is_full(false));
+        assert!(!room(1_000_000, 101).is_full(false));
+        assert!(room(1_000_000, 101).is_full(true), "it was full, and has hardly more room now");
+        assert!(!room(1_000_000, 201).is_full(true));
+        assert!(!room(100, 3).is_full(false), "a small disk");
+        assert!(room(100, 1).is_full(false));
+    }
+
+    #[test]
+    fn a_disk_without_room_for_files_is_full() {
+        let room = |files, free_files| Room { size: 1 << 40, used: 0, free: 1 << 39, files, free_files };
+        assert!(room(1_000_000, 0).is_full(false));
+        assert!(!room(1_000_000, 10_000).is_full(false));
+        assert!(!room(0, 0).is_full(false), "files are not limited");
+    }
+}

@@ -1,0 +1,162 @@
+//! Detects the machine's GPUs, and parses the list of GPUs that an operator gives.
+
+mod amd;
+mod cdi;
+mod nvidia;
+mod scan;
+
+use crate::{options::Options, start::AgentError};
+use agent_executor::{isolation::Isolation, layout::Layout};
+use proffer_proto::v1::AgentProblem;
+use proto_types::{GpuDevice, Resources};
+use scan::Machine;
+use std::path::Path;
+
+/// More GPUs than a machine has.
+const RANGE_MAX: usize = 1024;
+
+/// The GPUs of this machine that have their device files, in the order of `nvidia-smi`: by UUID, or by index if the driver
+/// doesn't tell the UUID.
+#[must_use]
+pub fn detected() -> Vec<GpuDevice> {
+    Machine::scan(Path::new("/")).usable()
+}
+
+/// The GPUs at the start of an agent.
+#[derive(Debug)]
+pub(crate) struct Gpus {
+    pub(crate) machine: Machine,
+    /// Those of `--gpu-devices`.
+    pub(crate) named: Option<Vec<GpuDevice>>,
+}
+
+impl Gpus {
+    /// Finds the GPUs, and tells the executors.
+    pub(crate) fn find(options: &Options, isolation: &Isolation, layout: &Layout) -> Result<Self, AgentError> {
+        let named = options.gpu_devices.as_deref().map(named).transpose();
+        let named = named.map_err(|problem| AgentError::Option { option: "--gpu-devices", problem })?;
+        let machine = Machine::scan(&std::path::absolute(&options.gpu_root).unwrap_or_default());
+        let may_restrict = isolation.hierarchy().is_some() && nix::unistd::geteuid().is_root();
+        let inventory = machine.inventory(options.unrestricted_gpus || !may_restrict);
+        if !inventory.gpus.is_empty() && !options.unrestricted_gpus && !may_restrict {
+            tracing::warn!("every process task can open every GPU, because restricting them needs root and cgroups");
+        }
+        // An agent must also start on a full disk.
+        if let Err(error) = agent_executor::gpus::publish(layout, &inventory) {
+            tracing::warn!(%error, "cannot tell the executors about the GPUs; restart the agent when the disk has room");
+        }
+        Ok(Self { machine, named })
+    }
+
+    /// What `proffer status` lists.
+    pub(crate) fn problems(&self) -> Vec<AgentProblem> {
+        let missing: Vec<&str> = self.machine.missing_files(self.named.as_deref()).into_iter().collect();
+        let Some(first) = missing.first() else { return Vec::new() };
+        let others = if missing.len() > 1 { format!(" and {} more", missing.len() - 1) } else { String::new() };
+        let reason = format!(
+            "The driver lists GPUs that tasks cannot use without {first}{others}. Create the files and restart the \
+             agent, or name the GPUs to use with --gpu-devices."
+        );
+        tracing::warn!("{reason}");
+        let command = if self.machine.is_amd { "ls -l /dev/kfd /dev/dri" } else { "nvidia-smi -L" };
+        vec![AgentProblem { state: "has GPUs without device files".to_owned(), reason, command: command.to_owned() }]
+    }
+}
+
+/// The GPUs that `--gpu-devices` names: indexes, ranges of them, and UUIDs, with commas or spaces between them. `none` stands for
+/// none.
+///
+/// # Errors
+/// What is wrong with the text.
+pub(crate) fn named(text: &str) -> Result<Vec<GpuDevice>, String> {
+    let mut gpus: Vec<GpuDevice> = Vec::new();
+    let words = text.split(|character: char| character == ',' || character.is_whitespace());
+    for word in words.filter(|word| !word.is_empty() && !word.eq_ignore_ascii_case("none")) {
+        let more: Vec<GpuDevice> = match range(word) {
+            Some((first, last)) if first <= last && last < RANGE_MAX => {
+                (first..=last).map(GpuDevice::from_index).collect()
+            }
+            Some(_) => return Err(format!("{word:?} is not a range of indexes such as 0-3")),
+            None => vec![GpuDevice::new(word).map_err(|error| error.to_string())?],
+        };
+        for gpu in more {
+            if gpus.contains(&gpu) {
+                return Err(format!("GPU {gpu} is named twice"));
+            }
+            gpus.push(gpu);
+        }
+    }
+    Ok(gpus)
+}
+
+fn range(word: &str) -> Option<(usize, usize)> {
+    let (first, last) = word.split_once('-')?;
+    Some((first.parse().ok()?, last.parse().ok()?))
+}
+
+/// The GPUs of an agent with these resources: the first of those that were named or detected. None if the machine has none.
+///
+/// # Errors
+/// The resources have parts of GPUs, or more than were named.
+pub(crate) fn of_agent(
+    resources: &Resources,
+    named: Option<&[GpuDevice]>,
+    detected: &[GpuDevice],
+) -> Result<Option<Vec<GpuDevice>>, String> {
+    let whole = resources.gpus();
+    let count = whole.map_err(|amount| format!("gpus must be a whole number, not {amount}"))?;
+    let mut gpus = named.unwrap_or(detected).to_vec();
+    if gpus.is_empty() && count == 0 && detected.is_empty() {
+        return Ok(None);
+    }
+    if named.is_some() && gpus.len() < count {
+        return Err(format!("--resources says gpus:{count}, but --gpu-devices lists only {}", gpus.len()));
+    }
+    if !gpus.is_empty() && gpus.len() < count {
+        tracing::warn!(
+            "--resources says gpus:{count}, but the agent found only {}: {gpus:?}. Name all GPUs with --gpu-devices, or offer fewer",
+            gpus.len()
+        );
+    }
+    let first_missing = gpus.len();
+    gpus.extend((first_missing..count).map(GpuDevice::from_index));
+    gpus.truncate(count);
+    Ok(Some(gpus))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn texts(gpus: &[GpuDevice]) -> Vec<String> {
+        gpus.iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn operators_name_gpus_as_they_write_lists() {
+        assert_eq!(texts(&named("0, 2-3\tGPU-a,,\n").unwrap()), ["0", "2", "3", "GPU-a"]);
+        assert_eq!(named(" none ").unwrap(), []);
+        for (wrong, why) in [("1,0-1", "GPU 1 is named twice"), ("3-1", "not a range"), ("0;1", "is not a valid GPU")] {
+            assert!(named(wrong).unwrap_err().contains(why), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn resources_say_how_many_gpus_are_offered() {
+        let of = |resources: &str, named: Option<&str>, detected: &[&str]| {
+            let gpus = |names: &[&str]| names.iter().map(|name| GpuDevice::new(name).unwrap()).collect::<Vec<_>>();
+            let named = named.map(|text| super::named(text).unwrap());
+            of_agent(&resources.parse().unwrap(), named.as_deref(), &gpus(detected))
+                .map(|gpus| gpus.map(|gpus| texts(&gpus)))
+        };
+        let list = |names: &[&str]| Ok(Some(names.iter().map(|name| (*name).to_owned()).collect()));
+        assert_eq!(of("cpus:1", None, &[]), Ok(None));
+        assert_eq!(of("gpus:2", None, &[]), list(&["0", "1"]));
+        assert_eq!(of("gpus:1;gpus(ml):1", None, &["GPU-a", "GPU-b", "GPU-c"]), list(&["GPU-a", "GPU-b"]));
+        assert_eq!(of("gpus:0", None, &["GPU-a"]), list(&[]), "tasks must not see it");
+        assert_eq!(of("gpus:2", None, &["GPU-a"]), list(&["GPU-a", "1"]));
+        assert_eq!(of("gpus:1", Some("1"), &["GPU-a", "GPU-b"]), list(&["1"]));
+        assert!(of("gpus:2", Some("1"), &["GPU-a", "GPU-b"]).unwrap_err().contains("lists only 1"));
+        assert!(of("gpus:0.5", None, &[]).unwrap_err().contains("whole number"));
+    }
+}

@@ -1,0 +1,103 @@
+//! NVIDIA's GPUs, and the instances of those that are divided with MIG.
+
+use super::scan::{Found, device, entries, field, numbered};
+use proffer_proto::storage::v1::{DeviceNumber, GpuFile};
+use proto_types::GpuDevice;
+use std::{
+    fs,
+    path::Path,
+    process::{Command, Stdio},
+    thread,
+    time::{Duration, Instant},
+};
+
+/// The major number of `/dev/nvidiaN`.
+const MAJOR: u32 = 195;
+
+/// How long `nvidia-smi` may take. It initialises each GPU.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// The GPUs, in the order of their addresses on the bus, as NVIDIA numbers them.
+pub(super) fn find(root: &Path) -> Vec<Found> {
+    let gpus = described(root);
+    let lacks_driver = gpus.is_empty() && has_card_without_driver(root);
+    if !lacks_driver && gpus.iter().all(|gpu| gpu.missing_files().next().is_none()) {
+        return gpus;
+    }
+    create_device_files();
+    let gpus = described(root);
+    if gpus.is_empty() {
+        tracing::warn!("this machine has a GPU of NVIDIA, but its driver is not loaded, so the GPU is not offered");
+    }
+    gpus
+}
+
+/// Whether the bus has a GPU of NVIDIA that no driver has taken, also none for virtual machines.
+fn has_card_without_driver(root: &Path) -> bool {
+    let bus = root.join("sys/bus/pci/devices");
+    entries(&bus).iter().map(|address| bus.join(address)).any(|card| {
+        let has =
+            |file: &str, start: &str| fs::read_to_string(card.join(file)).is_ok_and(|text| text.starts_with(start));
+        has("vendor", "0x10de") && has("class", "0x03") && !card.join("driver").exists()
+    })
+}
+
+fn described(root: &Path) -> Vec<Found> {
+    let driver = root.join("proc/driver/nvidia/gpus");
+    let read = |address: &String| {
+        let information = driver.join(address).join("information");
+        // Until a GPU was used, some drivers write question marks.
+        Some((field(&information, "Device Minor")?, field::<GpuDevice>(&information, "GPU UUID")))
+    };
+    let mut gpus: Vec<(u32, Option<GpuDevice>)> = entries(&driver).iter().filter_map(read).collect();
+    let minors = numbered(&root.join("dev"), "nvidia");
+    if minors.iter().any(|minor| gpus.iter().all(|(known, _)| known != minor)) {
+        gpus = minors.into_iter().map(|minor| (minor, None)).collect();
+    }
+    gpus.into_iter().flat_map(|(minor, uuid)| whole_or_instances(root, minor, uuid.as_ref())).collect()
+}
+
+fn whole_or_instances(root: &Path, minor: u32, uuid: Option<&GpuDevice>) -> Vec<Found> {
+    let file = device(&root.join(format!("dev/nvidia{minor}")), Some(DeviceNumber { major: MAJOR, minor }));
+    let instances = uuid.map(|uuid| instances(root, minor, uuid, &file)).unwrap_or_default();
+    if !instances.is_empty() {
+        return instances;
+    }
+    vec![Found { names: uuid.iter().map(ToString::to_string).collect(), files: vec![file], is_instance: false }]
+}
+
+/// Each compute instance of each GPU instance. A program needs a capability file for both.
+fn instances(root: &Path, minor: u32, uuid: &GpuDevice, of_gpu: &GpuFile) -> Vec<Found> {
+    let capability = |place: &Path| {
+        let minor: u32 = field(&place.join("access"), "DeviceFileMinor")?;
+        Some(device(&root.join(format!("dev/nvidia-caps/nvidia-cap{minor}")), None))
+    };
+    let all = root.join(format!("proc/driver/nvidia/capabilities/gpu{minor}/mig"));
+    let mut instances = Vec::new();
+    for gpu_instance in numbered(&all, "gi") {
+        let place = all.join(format!("gi{gpu_instance}"));
+        for compute_instance in numbered(&place, "ci") {
+            let files =
+                [Some(of_gpu.clone()), capability(&place), capability(&place.join(format!("ci{compute_instance}")))];
+            let names = vec![format!("MIG-{uuid}/{gpu_instance}/{compute_instance}")];
+            instances.push(Found { names, files: files.into_iter().flatten().collect(), is_instance: true });
+        }
+    }
+    instances
+}
+
+/// After a boot, the first program that uses a GPU loads the driver and creates its device files.
+fn create_device_files() {
+    let mut command = Command::new("nvidia-smi");
+    let started = command.arg("-L").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+    let Ok(mut program) = started else { return };
+    let deadline = Instant::now() + PATIENCE;
+    while matches!(program.try_wait(), Ok(None)) {
+        if Instant::now() > deadline {
+            // It is not waited for: with a broken GPU it may hang in the kernel.
+            let _ = program.kill();
+            return;
+        }
+        thread::sleep(Duration::from_millis(50));
+    }
+}

@@ -1,0 +1,171 @@
+//! Reads a task's output across all rotated files, from the oldest byte that is retained.
+
+use super::files::{CHUNK_BYTES, FOLLOW_INTERVAL, FileFailure, blocking, give};
+use crate::model::Model;
+use agent_executor::{
+    beneath,
+    parts::{self, Piece},
+};
+use proffer_proto::v1::{AgentData, FileChunk};
+use proto_types::files::{FileAction, FileRequest};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    thread,
+    time::{Duration, Instant},
+};
+use tokio::sync::mpsc;
+
+/// Bytes read at once. They are sent in several chunks.
+const PIECE_BYTES: usize = 16 * CHUNK_BYTES;
+
+/// Between looks while parts are moved, which takes some milliseconds.
+const MOVE_PAUSE: Duration = Duration::from_millis(2);
+
+/// How long parts may be moved. Afterwards the executor that did so is gone.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Sends an output; a followed one until its task is over and all is sent.
+pub(crate) async fn send(
+    root: &Path,
+    request: &FileRequest,
+    model: &Model,
+    to: &mpsc::Sender<AgentData>,
+) -> Result<(), FileFailure> {
+    let (follow, path) = (request.action == FileAction::Follow, root.join(&request.path));
+    let (mut position, mut left) = (None, request.length.unwrap_or(u64::MAX));
+    loop {
+        // This is checked first, so that output written before the task's end is still read.
+        let may_grow = follow && model.may_be_active(&request.key);
+        let most = usize::try_from(left).unwrap_or(PIECE_BYTES).min(PIECE_BYTES);
+        let (place, offset) = (path.clone(), request.offset);
+        let read = blocking(move || {
+            let begin = match position {
+                Some(position) => position,
+                None => begin(&place, offset)?,
+            };
+            settled(&place, || parts::read(&place, begin, most))
+        });
+        match read.await {
+            Ok(Piece { from, bytes }) if !bytes.is_empty() => {
+                position = Some(from + bytes.len() as u64);
+                left -= bytes.len() as u64;
+                send_piece(from, &bytes, to).await?;
+            }
+            Ok(Piece { from, .. }) => {
+                position = Some(from);
+                if !may_grow || left == 0 {
+                    return Ok(());
+                }
+                wait(to).await?;
+            }
+            // It may not be there yet while the task is being started.
+            Err(failure) if failure.is_not_found() && may_grow => wait(to).await?,
+            Err(failure) => return Err(failure),
+        }
+    }
+}
+
+async fn send_piece(from: u64, bytes: &[u8], to: &mpsc::Sender<AgentData>) -> Result<(), FileFailure> {
+    let mut offset = from;
+    for bytes in bytes.chunks(CHUNK_BYTES) {
+        offset += bytes.len() as u64;
+        give(to, FileChunk { bytes: bytes.to_vec().into(), offset, ..FileChunk::default() }).await?;
+    }
+    Ok(())
+}
+
+async fn wait(to: &mpsc::Sender<AgentData>) -> Result<(), FileFailure> {
+    tokio::select! {
+        () = tokio::time::sleep(FOLLOW_INTERVAL) => Ok(()),
+        () = to.closed() => Err(FileFailure::Closed),
+    }
+}
+
+/// Where reading begins: a negative offset counts from the present end.
+fn begin(path: &Path, offset: i64) -> Result<u64, FileFailure> {
+    if let Ok(offset) = u64::try_from(offset) {
+        return Ok(offset);
+    }
+    let (begin, end) = settled(path, || parts::extent(path))?;
+    Ok(end.saturating_sub(offset.unsigned_abs()).max(begin))
+}
+
+/// Tries until no parts are being moved.
+fn settled<T>(path: &Path, mut read: impl FnMut() -> io::Result<Option<T>>) -> Result<T, FileFailure> {
+    let since = Instant::now();
+    let name = || path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    loop {
+        match read() {
+            Ok(Some(read)) => return Ok(read),
+            Ok(None) if since.elapsed() < MOVE_TIMEOUT => thread::sleep(MOVE_PAUSE),
+            Ok(None) => return Err(FileFailure::Read(name(), io::ErrorKind::TimedOut.into())),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(missing(path, name())),
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
+                return Err(FileFailure::Kind { path: name(), what: "not a regular file" });
+            }
+            Err(error) => return Err(FileFailure::Read(name(), error)),
+        }
+    }
+}
+
+fn missing(path: &Path, name: String) -> FileFailure {
+    let sandbox = path.parent().map(PathBuf::from).unwrap_or_default();
+    if beneath::root(&sandbox).is_ok() { FileFailure::NotFound(name) } else { FileFailure::NoSandbox }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proffer_proto::v1::agent_data::Data;
+    use proto_types::{FrameworkId, TaskId, TaskKey};
+    use std::fs;
+
+    /// All that is sent, and where each chunk begins.
+    async fn ask(root: &Path, offset: i64, length: Option<u64>) -> Result<(Vec<u8>, Vec<u64>), FileFailure> {
+        let key = TaskKey { framework: FrameworkId::new("f").unwrap(), task: TaskId::new("t").unwrap() };
+        let path = "stdout".to_owned();
+        let request = FileRequest { key, path, action: FileAction::Follow, offset, length, whole: true };
+        let (sender, mut receiver) = mpsc::channel(1);
+        let gathering = tokio::spawn(async move {
+            let (mut all, mut begins) = (Vec::new(), Vec::new());
+            while let Some(AgentData { data: Some(Data::Chunk(chunk)) }) = receiver.recv().await {
+                begins.push(chunk.offset - chunk.bytes.len() as u64);
+                all.extend_from_slice(&chunk.bytes);
+            }
+            (all, begins)
+        });
+        send(root, &request, &Model::holding_nothing(), &sender).await?;
+        drop(sender);
+        Ok(gathering.await.unwrap())
+    }
+
+    #[tokio::test]
+    async fn all_parts_are_read_the_oldest_first() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = |name: &str, bytes: &[u8]| fs::write(directory.path().join(name), bytes).unwrap();
+        file("stdout.2", b"one ");
+        file("stdout.1", b"two ");
+        file("stdout", b"three");
+        // 100 bytes were written before, and removed.
+        file(".stdout.parts", b"108 0\n");
+        let text = async |offset, length| ask(directory.path(), offset, length).await.unwrap();
+        assert_eq!(text(0, None).await, (b"one two three".to_vec(), vec![100, 104, 108]));
+        assert_eq!(text(102, Some(4)).await.0, b"e tw");
+        assert_eq!(text(-7, None).await, (b"o three".to_vec(), vec![106, 108]));
+        assert_eq!(text(-1000, None).await.0, b"one two three");
+        assert_eq!(text(113, None).await.0, b"");
+    }
+
+    #[tokio::test]
+    async fn it_says_what_is_missing() {
+        let directory = tempfile::tempdir().unwrap();
+        let failure = ask(directory.path(), 0, None).await.unwrap_err();
+        assert!(matches!(failure, FileFailure::NotFound(_)), "{failure}");
+        let failure = ask(&directory.path().join("none"), 0, None).await.unwrap_err();
+        assert!(matches!(failure, FileFailure::NoSandbox), "{failure}");
+        std::os::unix::fs::symlink("/etc/hostname", directory.path().join("stdout")).unwrap();
+        let failure = ask(directory.path(), 0, None).await.unwrap_err();
+        assert!(matches!(failure, FileFailure::Kind { .. }), "{failure}");
+    }
+}
