@@ -28,7 +28,7 @@ pub(crate) fn run(Action::Link { directory }: Action) -> Result<ExitCode> {
 /// Creates the links, and returns the shell's command that puts them into `PATH`.
 pub(crate) fn link(directory: &Path) -> Result<String> {
     let (directory, program) = (std::path::absolute(directory)?, std::env::current_exe()?);
-    batch_steps::links::create(&directory, &program)
+    batch_steps::symlinks::create(&directory, &program)
         .with_context(|| format!("cannot create links in {}", directory.display()))?;
     Ok(format!("export PATH={}:\"$PATH\"", shlex::try_quote(&directory.to_string_lossy())?))
 }

@@ -10,11 +10,11 @@ mod agents;
 mod api;
 mod driver;
 mod keys;
+mod leader_factory;
 mod metrics;
-mod office;
 mod options;
+mod problem_detector;
 mod restore;
-mod survey;
 mod term;
 
 pub use api::routes;
@@ -24,11 +24,11 @@ pub use options::Options;
 
 use api::{Api, Console};
 use framework_durable::{Instance, Service};
+use leader_factory::BatchOffice;
 use metrics::Metrics;
-use office::BatchOffice;
+use problem_detector::Survey;
 use proffer_server::shutdown::CancellationToken;
 use std::{net::SocketAddr, sync::Arc};
-use survey::Survey;
 
 /// Runs the framework until it is asked to stop. `ready` hears the address once it leads, or at once if others may lead.
 ///

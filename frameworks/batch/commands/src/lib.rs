@@ -10,17 +10,17 @@ mod control;
 mod failure;
 mod launch;
 mod options;
+mod pending_reasons;
 mod report;
 mod submission;
-mod waiting;
 
 pub use client::{BatchClient, BatchOption, Refusal};
 pub use failure::Failure;
 pub use options::JobOptions;
+pub use pending_reasons::with_reasons;
 pub use submission::Submission;
-pub use waiting::with_reasons;
 
-use batch_steps::links::{COMMANDS, REMOTE_SHELL};
+use batch_steps::symlinks::{COMMANDS, REMOTE_SHELL};
 use std::{ffi::OsString, path::Path, process::ExitCode};
 
 /// The version of Slurm whose commands these follow. Tools choose their options by it.

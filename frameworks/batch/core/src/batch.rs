@@ -2,14 +2,10 @@
 
 use crate::{
     Body, ElementId, Input, Job, JobId,
-    attempts::Attempt,
-    maintenance::Maintenance,
-    nodes::Nodes,
-    queue::Queue,
-    releases::Releases,
-    restore::{Check, Restore},
-    shares::Shares,
-    waiting::Waiting,
+    dependencies::Waiting,
+    scheduler::{end_times::Releases, fair_share::Shares, maintenance::Maintenance, nodes::Nodes, queue::Queue},
+    store::restore::{Check, Restore},
+    tasks::attempts::Attempt,
 };
 use durable_core::{Effect, Machine, Outbox};
 use imbl::{OrdMap, OrdSet};
@@ -81,7 +77,7 @@ pub struct View {
     pub(crate) shares: Shares,
     pub(crate) maintenance: Maintenance,
     /// The jobs with tasks whose state has been unknown for too long.
-    pub(crate) silent: OrdMap<JobId, crate::problems::Silence>,
+    pub(crate) silent: OrdMap<JobId, crate::status::problems::Silence>,
 }
 
 /// Everything that the framework knows and does, as one value: what happens goes in with the time, what is to be done

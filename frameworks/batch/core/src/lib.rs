@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   command ──► jobs ──► queue ──┐
-//!   updates ──► attempts ────────┼──► round ──► placing, reservation ──► launches
+//!   updates ──► attempts ────────┼──► round ──► placement, backfill ──► launches
 //!   offers ───► nodes ───────────┘
 //!                        outbox ──► commit, then what waits for it
 //! ```
@@ -14,70 +14,38 @@
 //! **Architecture invariant:** persist before act. A launch, a kill, an acknowledgement and an answer name the commit that
 //! they rest on; the last word on a task is acknowledged only once what it means for the job is stored.
 
-mod attempts;
+mod auth;
 mod batch;
-mod caller;
-mod change;
 mod commands;
-mod consumed;
+mod dependencies;
 mod effect;
-mod element;
-mod events;
-mod explain;
-mod forecast;
-mod forget;
-mod holds;
-mod hostnames;
-mod ids;
 mod input;
 mod job;
-mod launching;
 pub mod listing;
-mod maintenance;
-mod nodes;
-mod numbers;
-mod permissions;
-mod placing;
-mod problems;
-mod progress;
-mod queue;
-mod recognition;
-mod recover;
-mod rehearsal;
-mod releases;
-mod reports;
-mod reservation;
-mod restore;
-mod round;
-mod shares;
-mod shown;
+mod scheduler;
 pub mod slurm;
 pub mod spec;
-mod stored;
-mod succession;
-mod summary;
+mod status;
+mod store;
 mod tasks;
-mod times;
-mod update;
-mod waiting;
 
+pub use auth::caller::{ANONYMOUS, Caller, UnixUser};
+pub use auth::identity::Recognition;
+pub use auth::permissions::owner;
 pub use batch::{Batch, Config, DeriveKey, View};
-pub use caller::{ANONYMOUS, Caller, UnixUser};
-pub use consumed::Consumed;
+pub use commands::update::Update;
 pub use effect::{Answer, Body, Refused};
-pub use element::{Element, End, Ending, Outcome, Phase, Rank};
-pub use events::Event;
-pub use forecast::{Forecast, FreeAgent};
-pub use ids::{ElementId, JobId, RankId};
 pub use input::{Command, Input, RequestId};
+pub use job::element::{Element, End, Ending, Outcome, Phase, Rank};
+pub use job::ids::{ElementId, JobId, RankId};
+pub use job::usage::Consumed;
 pub use job::{Cancelled, Job, Requested, Tally};
-pub use permissions::owner;
-pub use problems::{Cluster, Examiner, Findings};
-pub use progress::{Progress, Submitted};
-pub use recognition::Recognition;
-pub use recover::Unreadable;
-pub use restore::{Evidence, Restore, RestoreCheck, SeenTask};
-pub use shares::Share;
-pub use shown::{JobDetail, ShownJob, ShownRun, ShownTask};
+pub use scheduler::fair_share::Share;
+pub use scheduler::start_estimate::{Forecast, FreeAgent};
 pub use spec::{Spec, Starts};
-pub use update::Update;
+pub use status::events::Event;
+pub use status::jobs::{JobDetail, ShownJob, ShownRun, ShownTask};
+pub use status::problems::{Cluster, Examiner, Findings};
+pub use status::progress::{Progress, Submitted};
+pub use store::recover::Unreadable;
+pub use store::restore::{Evidence, Restore, RestoreCheck, SeenTask};

@@ -6,13 +6,13 @@
 mod audit;
 mod caller;
 mod console;
+mod dry_run;
 mod failure;
-mod forecast;
 mod jobs;
 mod listing;
 mod progress;
-mod rehearsal;
 mod routes;
+mod start_estimate;
 mod steps;
 
 pub(crate) use console::Console;
@@ -53,7 +53,7 @@ pub(crate) fn router(api: Api) -> Router {
     let led = Router::new()
         .route("/v1/jobs", get(jobs::list).post(jobs::submit).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
         .route("/v1/jobs/listing", post(listing::jobs))
-        .route("/v1/jobs/test", post(forecast::answer).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
+        .route("/v1/jobs/test", post(start_estimate::answer).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
         .route("/v1/jobs/{id}", get(jobs::show).delete(jobs::cancel))
         .route("/v1/jobs/{id}/progress", get(progress::wait))
         .route("/v1/jobs/{id}/hold", post(jobs::hold))
@@ -63,7 +63,7 @@ pub(crate) fn router(api: Api) -> Router {
         .route("/v1/jobs/{id}/steps", post(steps::record))
         .route("/v1/jobs/{id}/update", post(jobs::update))
         .route("/v1/nodes", get(listing::nodes))
-        .route(framework_durable::rehearsal::PATH, post(rehearsal::answer))
+        .route(framework_durable::rehearsal::PATH, post(dry_run::answer))
         .merge(console::router())
         .route_layer(middleware::from_fn_with_state(api.clone(), lead))
         .route_layer(middleware::from_fn(caller::identify))

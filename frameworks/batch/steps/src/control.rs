@@ -2,9 +2,11 @@
 
 use crate::{
     Allocation, Error,
-    link::{self, Link},
-    orders::{Order, Reach, Usage},
-    wire::{self, Kind},
+    protocol::{
+        connection::{self, Link},
+        messages::{Order, Reach, Usage},
+        wire::{self, Kind},
+    },
 };
 use batch_core::slurm::Variables;
 
@@ -15,7 +17,7 @@ pub struct Hold(Link);
 impl Hold {
     /// Waits until the job ends for another reason, such as its time limit.
     pub async fn revoked(&mut self) {
-        link::closed(&mut self.0).await;
+        connection::closed(&mut self.0).await;
     }
 
     /// Ends the job with this exit code.
@@ -39,7 +41,7 @@ impl Allocation {
     /// # Errors
     /// Its first agent cannot be reached.
     pub async fn keep(&self) -> Result<(), Error> {
-        link::closed(&mut self.order(0, Order::Keep, Variables::new()).await?).await;
+        connection::closed(&mut self.order(0, Order::Keep, Variables::new()).await?).await;
         Ok(())
     }
 
@@ -50,7 +52,7 @@ impl Allocation {
     pub async fn signal(&self, signal: i32, reach: Reach) -> Result<(), Error> {
         let nodes = if matches!(reach, Reach::Script | Reach::All) { 1 } else { self.hosts.len() };
         for node in 0..nodes {
-            link::closed(&mut self.order(node, Order::Signal(signal, reach), Variables::new()).await?).await;
+            connection::closed(&mut self.order(node, Order::Signal(signal, reach), Variables::new()).await?).await;
         }
         Ok(())
     }

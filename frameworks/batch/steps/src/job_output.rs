@@ -1,6 +1,6 @@
 //! Runs the command of a job that names its output files, and copies the output there.
 
-use crate::{Error, oom, supervisor::end_like};
+use crate::{Error, process::oom, supervisor::end_like};
 use proffer_os::{relay::Relay, signals::UsualSignals};
 use std::{fs::File, io, os::fd::AsFd, process::ExitStatus, time::Duration};
 use tokio::{

@@ -1,35 +1,30 @@
 //! Runs the processes of a job on its agents.
 //!
 //! ```text
-//!   srun (step/) ──────────┐                      ┌─ the script, on the first agent
-//!   mpirun ─► shell ───────┼─ link, wire ─► supervisor/ ─ the tasks of steps
-//!   scancel, sstat, salloc ┘                      └─ slots: which step has which cpus and GPUs
+//!   srun (step/) ──────────┐                    ┌─ the script, on the first agent
+//!   mpirun ─► remote_shell ┼─ protocol/ ─► supervisor/ ─ the tasks of steps
+//!   scancel, sstat, salloc ┘                    └─ slots: which step has which cpus and GPUs
 //! ```
 //!
 //! A job has one supervisor on each agent. Whoever has the job's key can ask it to start a task. Each task has its own
 //! connection, and is killed when that connection breaks. Steps need neither the batch framework nor a master.
 
+mod allocation;
 pub mod control;
-mod download;
-mod gpus;
-mod hosts;
-pub mod inherited;
 mod job_output;
-mod link;
-pub mod links;
 pub mod mpi;
-mod oom;
-pub mod orders;
-mod shell;
+pub mod process;
+pub mod protocol;
+mod remote_shell;
+mod script_download;
 pub mod step;
 mod supervisor;
-mod tls;
-mod wire;
+pub mod symlinks;
 
-pub use download::print_script;
-pub use hosts::{Allocation, Host};
+pub use allocation::{Allocation, Host};
 pub use job_output::run_with_output;
-pub use shell::{run_all, shell};
+pub use remote_shell::{run_all, shell};
+pub use script_download::print_script;
 pub use supervisor::{serve, supervise};
 
 /// Why a step cannot be run.

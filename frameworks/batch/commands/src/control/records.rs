@@ -4,8 +4,8 @@ use crate::{
     SLURM_VERSION,
     report::{
         entry::Entry,
+        format::notation::{Units, clock, limit, moment, or_null},
         nodes,
-        notation::{Units, clock, limit, moment, or_null},
     },
 };
 use batch_core::{

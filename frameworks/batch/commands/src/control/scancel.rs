@@ -2,7 +2,7 @@
 
 use crate::{
     BatchClient, Failure, Refusal,
-    options::texts::SignalNumber,
+    options::values::SignalNumber,
     report::{
         arguments::{self, Id, Step, plain_failure},
         entry::{self, Entry, INVALID_JOB},
@@ -14,7 +14,7 @@ use batch_core::{
     listing::{Part, Selection, State, ranges},
     spec::Array,
 };
-use batch_steps::orders::Reach;
+use batch_steps::protocol::messages::Reach;
 use clap::Parser;
 use nix::sys::signal::Signal;
 use reqwest::Method;

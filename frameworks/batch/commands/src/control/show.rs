@@ -7,7 +7,8 @@ use crate::{
     report::{
         arguments::{self, plain_failure, variable},
         entry::{self, INVALID_JOB},
-        json, nodes, notation, step_records,
+        format::{json, notation},
+        nodes, step_records,
     },
 };
 use batch_core::{

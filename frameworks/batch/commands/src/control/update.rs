@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     BatchClient, Failure,
-    options::{begin::Begin, texts::TimeLimit},
+    options::{begin::Begin, values::TimeLimit},
 };
 use batch_core::Update;
 use std::str::FromStr;

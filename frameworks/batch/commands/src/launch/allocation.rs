@@ -2,7 +2,7 @@
 
 use crate::{BatchClient, Failure, JobOptions, Submission, options::Tool, with_reasons};
 use batch_core::{JobId, Progress, slurm::Variables};
-use batch_steps::{Allocation, control::Hold, inherited};
+use batch_steps::{Allocation, control::Hold, process::inherited};
 use reqwest::Method;
 use serde_json::Value;
 use std::{pin::pin, time::Duration};

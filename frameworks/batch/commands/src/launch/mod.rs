@@ -6,7 +6,7 @@ mod salloc;
 mod sbatch;
 mod sbcast;
 mod srun;
-mod wish;
+mod step_request;
 
 pub(crate) use salloc::salloc;
 pub(crate) use sbatch::sbatch;

@@ -2,7 +2,7 @@
 
 use super::allocation::{Held, allocate, termination};
 use crate::{Failure, options::Tool, submission};
-use batch_steps::{Allocation, inherited, links, mpi::Launchers};
+use batch_steps::{Allocation, mpi::Launchers, process::inherited, symlinks};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
@@ -29,7 +29,7 @@ pub(crate) async fn salloc(arguments: &[String]) -> Result<i32, Failure> {
     let mut variables = inherited::variables();
     submission::enter_job(&mut variables, of_job);
     let temporary = tempfile::tempdir()?;
-    let tools = links::create_for_job(temporary.path(), &std::env::current_exe()?)?;
+    let tools = symlinks::create_for_job(temporary.path(), &std::env::current_exe()?)?;
     Launchers::write(&tools, &Allocation::of(&variables)?.hosts)?.apply(&mut variables);
     words.extend(words.is_empty().then(|| variables.get("SHELL").map_or("/bin/sh", String::as_str).to_owned()));
     let terminated = termination()?;

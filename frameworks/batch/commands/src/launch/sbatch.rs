@@ -2,7 +2,7 @@
 
 use crate::{BatchClient, Failure, Submission, failure::print, options::Tool, with_reasons};
 use batch_core::{Progress, spec::SCRIPT_BYTES_MAX};
-use batch_steps::inherited;
+use batch_steps::process::inherited;
 use std::{
     fs::File,
     io::{self, Read},

@@ -2,8 +2,9 @@
 
 use crate::{Failure, report::arguments};
 use batch_steps::{
-    Allocation, inherited,
-    orders::{Mpi, Wish},
+    Allocation,
+    process::inherited,
+    protocol::messages::{Mpi, Wish},
     step::Step,
 };
 use clap::Parser;

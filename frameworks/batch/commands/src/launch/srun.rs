@@ -1,10 +1,10 @@
 //! `srun`.
 
-use super::{allocation::allocate, multi_prog, wish};
+use super::{allocation::allocate, multi_prog, step_request};
 use crate::{
     BatchClient, Failure, JobOptions, Submission,
     failure::print,
-    options::{Tool, texts::OpenMode},
+    options::{Tool, values::OpenMode},
     submission::{self, GpuRequest, Order},
 };
 use batch_core::{
@@ -12,8 +12,9 @@ use batch_core::{
     slurm::{STEP_KEY, Variables},
 };
 use batch_steps::{
-    Allocation, inherited,
-    orders::Mpi,
+    Allocation,
+    process::inherited,
+    protocol::messages::Mpi,
     step::{Distribution, GpuBinding, Step},
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -42,7 +43,7 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
     let current = variables.get("SLURM_JOB_ID").and_then(|id| id.parse::<JobId>().ok());
     let id = options.get("jobid")?.or(current);
     if !options.has("quiet") {
-        submission::notes::of_step(&line, &options, id.is_some()).iter().for_each(|note| eprintln!("srun: {note}"));
+        submission::warnings::of_step(&line, &options, id.is_some()).iter().for_each(|note| eprintln!("srun: {note}"));
     }
     let Some(id) = id else {
         let held = allocate(Tool::Srun, options.clone(), &step.command).await?;
@@ -72,8 +73,11 @@ async fn run(mut step: Step, options: &JobOptions, variables: Variables, is_own_
     let job = job.ok_or_else(|| {
         Failure::Other("steps need a job started by sbatch or salloc; in other jobs, use `proffer job step`".to_owned())
     })?;
-    step.wish =
-        if is_own_job { wish::of_whole_job(options, &variables, &job)? } else { wish::of(options, &variables, &job)? };
+    step.wish = if is_own_job {
+        step_request::of_whole_job(options, &variables, &job)?
+    } else {
+        step_request::of(options, &variables, &job)?
+    };
     distribute(&mut step, options, &variables, &job)?;
     let program = step.command[0].rsplit('/').next().unwrap_or_default();
     step.wish.name = options.text("job-name").unwrap_or(program).to_owned();
@@ -93,7 +97,7 @@ async fn run(mut step: Step, options: &JobOptions, variables: Variables, is_own_
         step.variables.insert("SLURM_CPUS_PER_TASK".to_owned(), step.wish.cpus_per_task.max(1).to_string());
     }
     if !step.wish.overlap {
-        step.variables.insert(wish::IN_RESERVING_STEP.to_owned(), "1".to_owned());
+        step.variables.insert(step_request::IN_RESERVING_STEP.to_owned(), "1".to_owned());
     }
     Ok(step.run(job).await?)
 }

@@ -4,7 +4,7 @@ pub(crate) mod begin;
 pub(crate) mod directives;
 mod parser;
 mod table;
-pub(crate) mod texts;
+pub(crate) mod values;
 
 pub(crate) use parser::Tool;
 

@@ -92,7 +92,7 @@ pub(crate) enum Step {
 
 impl Step {
     /// The step of a measured task.
-    pub(crate) fn of(usage: &batch_steps::orders::Usage) -> Self {
+    pub(crate) fn of(usage: &batch_steps::protocol::messages::Usage) -> Self {
         usage.step.map_or(Self::Batch, Self::Numbered)
     }
 }

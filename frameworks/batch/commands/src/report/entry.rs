@@ -1,7 +1,7 @@
 //! Fetches rows, and derives the values that several commands show.
 
 use super::{
-    notation::Units,
+    format::notation::Units,
     users::{self, Identity},
 };
 use crate::{BatchClient, Failure, Refusal};

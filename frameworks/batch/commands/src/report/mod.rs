@@ -4,21 +4,15 @@
 
 pub(crate) mod arguments;
 pub(crate) mod entry;
-pub(crate) mod json;
-mod layout;
+pub(crate) mod format;
 pub(crate) mod nodes;
-pub(crate) mod notation;
 mod sacct;
-mod sacct_fields;
 mod seff;
 mod sinfo;
-mod sinfo_columns;
 mod squeue;
-mod squeue_columns;
 mod sstat;
 pub(crate) mod step_records;
 mod steps;
-mod table;
 pub(crate) mod users;
 
 pub(crate) use sacct::sacct;

@@ -1,6 +1,6 @@
 //! Fetches the agents, and derives the values that `sinfo` and `scontrol` both show.
 
-use super::{entry::outdated, layout::natural};
+use super::{entry::outdated, format::layout::natural};
 use crate::{BatchClient, Failure};
 use batch_core::{
     listing::{Node, NodeState},

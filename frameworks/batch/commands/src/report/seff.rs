@@ -3,7 +3,7 @@
 use super::{
     arguments,
     entry::{self, Entry},
-    notation::{UNITS, clock},
+    format::notation::{UNITS, clock},
 };
 use crate::{BatchClient, Failure, failure::print};
 use batch_core::{

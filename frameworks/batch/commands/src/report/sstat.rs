@@ -3,12 +3,14 @@
 use super::{
     arguments::{self, Step},
     entry,
-    notation::{Units, clock},
-    table::{self, Field, MEASURES, Style},
+    format::{
+        notation::{Units, clock},
+        table::{self, Field, MEASURES, Style},
+    },
 };
 use crate::{BatchClient, Failure, failure::print};
 use batch_core::slurm::hostlist;
-use batch_steps::orders::Usage;
+use batch_steps::protocol::messages::Usage;
 use clap::Parser;
 use std::collections::BTreeMap;
 

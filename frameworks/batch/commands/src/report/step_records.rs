@@ -3,7 +3,7 @@
 use super::{
     arguments::{self, Step, plain_failure},
     entry::{self, INVALID_JOB},
-    notation::{Units, clock, limit, moment},
+    format::notation::{Units, clock, limit, moment},
     steps::{Named, StepEntry},
 };
 use crate::{BatchClient, Failure};

@@ -3,8 +3,10 @@
 use super::{
     arguments::{Id, Step},
     entry::{self, Entry},
-    layout::{Column, Layout, NO_LETTER},
-    notation::{limit, moment, short_clock},
+    format::{
+        layout::{Column, Layout, NO_LETTER},
+        notation::{limit, moment, short_clock},
+    },
 };
 use crate::{BatchClient, Failure};
 use batch_core::{

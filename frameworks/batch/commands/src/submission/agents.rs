@@ -3,7 +3,7 @@
 use super::{GpuRequest, Order};
 use crate::{
     Failure, JobOptions,
-    options::{Given, Origin, texts::NodeCount},
+    options::{Given, Origin, values::NodeCount},
 };
 use batch_core::{slurm::hostlist, spec::NodeConstraint};
 use std::collections::BTreeSet;

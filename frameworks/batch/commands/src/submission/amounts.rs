@@ -9,7 +9,7 @@ use crate::{
     Failure, JobOptions,
     options::{
         Origin,
-        texts::{Gpus, Gres, Mebibytes, NodeCount},
+        values::{Gpus, Gres, Mebibytes, NodeCount},
     },
 };
 use batch_core::{

@@ -1,7 +1,7 @@
 //! The variables that a job takes along.
 
 use super::{Order, whoami};
-use crate::{Failure, JobOptions, options::texts::Mebibytes};
+use crate::{Failure, JobOptions, options::values::Mebibytes};
 use batch_core::{Spec, slurm::Variables};
 
 /// Proffer's variables that describe the cluster, not a task.

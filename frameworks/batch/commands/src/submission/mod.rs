@@ -5,10 +5,10 @@ mod amounts;
 pub(crate) mod distribution;
 mod environment;
 mod files;
+mod labels;
 mod names;
-pub(crate) mod notes;
 mod settings;
-mod shown;
+pub(crate) mod warnings;
 
 pub(crate) use agents::hosts;
 pub(crate) use amounts::GpuRequest;
@@ -19,13 +19,13 @@ pub(crate) use settings::{directory, time_limit};
 use crate::{
     BatchClient, Failure, JobOptions, Refusal,
     options::{Tool, directives},
-    report::{arguments::plain_failure, notation::moment},
+    report::{arguments::plain_failure, format::notation::moment},
 };
 use batch_core::{
     ANONYMOUS, Forecast, JobId, Recognition, Spec, Starts, Submitted,
     slurm::{PARTITION, Variables, hostlist, is_credential},
 };
-use batch_steps::inherited;
+use batch_steps::process::inherited;
 use nix::unistd::{Uid, User};
 use reqwest::Method;
 use serde_json::Value;
@@ -92,7 +92,7 @@ impl Submission {
             (spec.tasks, spec.tasks_per_node) = (None, None);
         }
         add_command(&mut spec, words);
-        let mut notes = notes::of_job(&spec, &options, is_wrapped)?;
+        let mut notes = warnings::of_job(&spec, &options, is_wrapped)?;
         let tokens = spec.environment.extract_if(.., |name, _| is_credential(name));
         notes.extend(
             tokens.map(|(name, _)| format!("{name} is not passed to the job, because credentials must not be stored")),

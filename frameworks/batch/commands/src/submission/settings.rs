@@ -1,16 +1,16 @@
 //! The options that describe a job, apart from its resources and environment.
 
-use super::{agents, shown, whoami};
+use super::{agents, labels, whoami};
 use crate::{
     Failure, JobOptions,
     options::{
         Origin,
         begin::Begin,
-        texts::{EarlySignal, Mebibytes, OpenMode, TimeLimit},
+        values::{EarlySignal, Mebibytes, OpenMode, TimeLimit},
     },
 };
 use batch_core::{Spec, slurm::Slurm, spec::Schedule};
-use batch_steps::inherited;
+use batch_steps::process::inherited;
 
 /// Seconds between SIGTERM and SIGKILL in Slurm.
 const KILL_WAIT_SECONDS: u64 = 30;
@@ -53,7 +53,7 @@ pub(super) fn add_slurm(spec: &mut Spec, options: &JobOptions, program: Option<&
         ["partition", "account", "qos", "comment", "wckey"].map(|name| (name, options.text(name).map(str::to_owned)));
     let path = program.and_then(|program| std::path::absolute(program).ok()).filter(|path| path.is_file());
     let command = path.map(|path| path.display().to_string()).or(program.filter(|_| spec.script.is_none()).cloned());
-    let labels = labels.into_iter().chain([("command", command)]).chain(shown::labels(options));
+    let labels = labels.into_iter().chain([("command", command)]).chain(labels::labels(options));
     let labels = labels.filter_map(|(name, text)| Some((name.to_owned(), text?)));
     let file = |name| {
         options.text(name).map(|path| if path.eq_ignore_ascii_case("none") { "/dev/null" } else { path }.to_owned())

@@ -196,7 +196,7 @@ fn no_option_is_dropped_silently() {
 fn a_step_names_the_options_that_only_a_job_can_honour() {
     let notes = |line, is_in_job| {
         let (options, _) = Tool::Srun.parse(&shlex::split(line).unwrap()).unwrap();
-        notes::of_step(&options, &options, is_in_job).concat()
+        warnings::of_step(&options, &options, is_in_job).concat()
     };
     assert!(notes("--mem=1 --hint=x -n 2 a", true).ends_with("in this step: --hint, --mem"));
     assert!(notes("--mem=1 --cpu-bind=map_cpu:0 a", false).ends_with("in this step: --cpu-bind"));

@@ -3,8 +3,8 @@
 use super::{Amounts, Details, Request, Run};
 use crate::{
     Element, Job, Outcome, Phase, Rank, Spec,
+    dependencies::Standing,
     slurm::{Memory, StepRecord, hostlist},
-    waiting::Standing,
 };
 use proto_types::{AgentInfo, ResourceName};
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Finds the rows of a selection.
 
 use super::{Listing, Part, Reason, Row, Selection, State, describe, ranges, selection::times, state::retry_ms};
-use crate::{Caller, Element, Job, JobId, View, placing::Shape};
+use crate::{Caller, Element, Job, JobId, View, scheduler::placement::Shape};
 use proto_types::{AgentInfo, Now};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
 //! States of jobs and the reasons for them, in Slurm's words.
 
-use crate::{Element, End, Job, Outcome, Phase, waiting::Standing};
+use crate::{Element, End, Job, Outcome, Phase, dependencies::Standing};
 use serde::{Deserialize, Serialize};
 
 /// The state of a row.

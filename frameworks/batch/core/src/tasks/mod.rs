@@ -1,11 +1,16 @@
-//! The tasks of an attempt, as the master is told them.
+//! Builds the tasks of an attempt, launches them and follows their status.
 
+pub(crate) mod attempts;
+mod command_line;
 mod environment;
-mod line;
+mod hostnames;
+pub(crate) mod launch;
 mod size;
+mod status_updates;
+pub(crate) mod successors;
 mod supervised;
 
-pub(crate) use line::explain_exit;
+pub(crate) use command_line::explain_exit;
 pub(crate) use size::check_size;
 
 use crate::{
@@ -68,7 +73,7 @@ impl Attempt<'_> {
         let id = RankId { element: self.id, attempt: self.element.attempt, rank };
         let mut command = match &spec.slurm {
             Some(slurm) => supervised::command(self, slurm, rank),
-            None => Command { environment: environment::environment(self, rank), ..line::command(self, rank) },
+            None => Command { environment: environment::environment(self, rank), ..command_line::command(self, rank) },
         };
         for wish in [metering::EXCLUSIVE_CORES, metering::REPORT_USAGE] {
             command

@@ -3,13 +3,13 @@
 mod actions;
 mod cells;
 mod elements;
+mod fair_share;
 mod job;
 mod output;
 mod queue;
-mod shares;
 
 use super::{Api, Failure, caller::Identified, jobs::Leading};
-use crate::{survey::Description, term::Term};
+use crate::{problem_detector::Description, term::Term};
 use axum::{
     Extension, Router,
     extract::{FromRequestParts, State},
@@ -77,7 +77,7 @@ pub(super) fn router() -> Router<Api> {
         .route("/ui/arrays", get(queue::arrays))
         .route("/ui/jobs", get(queue::ended))
         .route("/ui/jobs/{id}", get(job::show))
-        .route("/ui/shares", get(shares::list))
+        .route("/ui/shares", get(fair_share::list))
         .route("/ui/output", get(output::follow))
         .route("/ui/changes", get(changes))
         .route(actions::CANCEL, post(actions::cancel))

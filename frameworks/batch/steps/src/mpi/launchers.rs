@@ -2,7 +2,7 @@
 
 use crate::{
     Host,
-    links::{JOB_DIRECTORY, REMOTE_SHELL},
+    symlinks::{JOB_DIRECTORY, REMOTE_SHELL},
 };
 use batch_core::slurm::Variables;
 use nix::{
@@ -50,7 +50,7 @@ pub struct Launchers {
 }
 
 impl Launchers {
-    /// Writes the host files into a directory of [`crate::links::create_for_job`].
+    /// Writes the host files into a directory of [`crate::symlinks::create_for_job`].
     ///
     /// # Errors
     /// They cannot be written.

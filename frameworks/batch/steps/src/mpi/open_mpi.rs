@@ -5,11 +5,15 @@
 //! themselves start like all others, with their own streams, cores, GPUs and exit codes.
 
 use crate::{
-    Allocation, Error, inherited, link,
-    links::find_program,
-    orders::{Grant, Order, Stream, Task, Wish},
-    shell,
+    Allocation, Error,
+    process::inherited,
+    protocol::{
+        connection,
+        messages::{Grant, Order, Stream, Task, Wish},
+    },
+    remote_shell,
     step::Step,
+    symlinks::find_program,
 };
 use batch_core::slurm::Variables;
 use std::{
@@ -124,7 +128,7 @@ pub(crate) async fn serve(
     }
     let task = Task { input: Stream::Null, ..Task::new(command.into_iter().map(str::to_owned).collect()) };
     let link = job.order(nodes[0], Order::Run(Box::new(task)), variables).await?;
-    shell::relay(link).await.map_err(job.broken(nodes[0]))
+    remote_shell::relay(link).await.map_err(job.broken(nodes[0]))
 }
 
 /// Lets the daemon that Open MPI 5 starts with this line call its node by the agent's name. Returns the line and its variables.
@@ -171,7 +175,7 @@ pub async fn lend(step: u32, nodes: &[usize]) -> Result<i32, Error> {
     let rank: u32 = variables.get(RANK).and_then(|rank| rank.parse().ok()).ok_or(Error::Outside(RANK))?;
     let node = nodes.get(rank as usize).filter(|node| **node < job.hosts.len()).ok_or(Error::Outside(RANK))?;
     variables.retain(|name, _| LENT.iter().any(|prefix| name.starts_with(prefix)));
-    link::closed(&mut job.order(*node, Order::Lend(step, rank), variables).await?).await;
+    connection::closed(&mut job.order(*node, Order::Lend(step, rank), variables).await?).await;
     Ok(0)
 }
 

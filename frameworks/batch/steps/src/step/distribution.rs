@@ -1,6 +1,6 @@
 //! Which rank of a step goes to which agent.
 
-use crate::orders::Share;
+use crate::protocol::messages::Share;
 
 /// The order of a step's ranks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

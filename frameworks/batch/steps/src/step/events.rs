@@ -2,8 +2,10 @@
 
 use crate::{
     Allocation, Error,
-    orders::{Order, Task},
-    wire::{self, Piece},
+    protocol::{
+        messages::{Order, Task},
+        wire::{self, Piece},
+    },
 };
 use batch_core::slurm::Variables;
 use nix::libc;

@@ -3,7 +3,7 @@
 use super::{GpuBinding, Step};
 use crate::{
     Allocation,
-    orders::{Grant, Mpi, Share, Stream, Task},
+    protocol::messages::{Grant, Mpi, Share, Stream, Task},
 };
 use batch_core::slurm::{Particulars, Variables, repeated};
 use std::{

@@ -16,8 +16,10 @@ pub use gpu_binding::GpuBinding;
 use crate::{
     Allocation, Error,
     mpi::open_mpi::{self, Search},
-    orders::{Grant, Mpi, Order, Wish},
-    wire::{self, Kind},
+    protocol::{
+        messages::{Grant, Mpi, Order, Wish},
+        wire::{self, Kind},
+    },
 };
 use batch_core::slurm::Variables;
 use layout::Layout;

@@ -4,7 +4,7 @@ use super::{
     layout::{Layout, Route},
     writer::Writer,
 };
-use crate::{orders::Stream, supervisor::open_output};
+use crate::{protocol::messages::Stream, supervisor::open_output};
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     fs::File,

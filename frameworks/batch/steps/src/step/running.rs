@@ -11,8 +11,10 @@ use super::{
 use crate::{
     Error,
     mpi::pmi::{Abort, Pmi},
-    orders::Stream,
-    wire::{Kind, Piece},
+    protocol::{
+        messages::Stream,
+        wire::{Kind, Piece},
+    },
 };
 use batch_core::{
     Consumed,
@@ -187,7 +189,7 @@ impl<'a> Running<'a> {
                 (Kind::Error, Some(task)) => task.errors.write(&bytes, &mut self.writer),
                 (Kind::Input, _) => self.feed(rank),
                 (Kind::Pmi, _) => self.on_pmi(rank, &bytes),
-                (Kind::Answer, _) if bytes == crate::wire::OOM_KILLED => {
+                (Kind::Answer, _) if bytes == crate::protocol::wire::OOM_KILLED => {
                     self.out_of_memory = true;
                     self.writer.complain(&format!("{}: task {rank}: Out Of Memory", self.layout.host(rank)));
                 }

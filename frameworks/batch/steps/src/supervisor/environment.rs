@@ -1,6 +1,6 @@
 //! The environment of scripts and tasks: that of their submitter, corrected for this agent.
 
-use crate::{Allocation, Error, gpus, links, mpi::Launchers};
+use crate::{Allocation, Error, mpi::Launchers, process::gpus, symlinks};
 use batch_core::slurm::{BRIEFING, EXPORTED, SCRIPT, SCRIPT_JOB, Variables};
 use nix::unistd::{Gid, Uid, User};
 use std::{
@@ -61,7 +61,7 @@ impl Site {
     pub(super) fn with_tools(own: Variables, node: u32) -> Result<Self, Error> {
         proffer_os::rlimits::raise_open_files();
         let mut site = Self::bare(own);
-        let tools = links::create_for_job(site.sandbox(), Path::new(site.variable("PROFFER_PROGRAM")));
+        let tools = symlinks::create_for_job(site.sandbox(), Path::new(site.variable("PROFFER_PROGRAM")));
         site.tools = tools.map_err(Error::here("cannot link Slurm's commands into the sandbox"))?;
         let copied = |name: &&'static str| Some((*name, site.own.get(*name)?.clone()));
         let mut overrides: Vec<(&str, String)> = LOCAL.iter().filter_map(copied).collect();

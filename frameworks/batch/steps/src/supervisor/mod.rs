@@ -13,7 +13,14 @@ mod usage;
 
 pub(crate) use process::open_output;
 
-use crate::{Error, hosts, inherited, link, link::Link, orders::Reach};
+use crate::{
+    Error, allocation,
+    process::inherited,
+    protocol::{
+        connection::{self, Link},
+        messages::Reach,
+    },
+};
 use batch_core::slurm::{BRIEFING, Briefing, Variables};
 use environment::Site;
 use nix::{
@@ -136,7 +143,7 @@ pub async fn serve() -> Result<(), Error> {
 impl Supervisor {
     fn start(site: Site) -> Result<Arc<Self>, Error> {
         let mut terminate = signal(SignalKind::terminate()).map_err(Error::here("cannot listen for signals"))?;
-        let (key, ending) = (hosts::key(&site.own)?, CancellationToken::new());
+        let (key, ending) = (allocation::key(&site.own)?, CancellationToken::new());
         let cancel = ending.clone();
         tokio::spawn(async move { terminate.recv().await.map(|()| cancel.cancel()) });
         Ok(Arc::new(Self {
@@ -179,7 +186,7 @@ impl Supervisor {
     /// Serves steps until the job ends. A job that is stopped ends by the signal, whichever of its agents reports first.
     async fn stand_by(&self, needs_holder: bool) -> ExitStatus {
         let abandoned = async {
-            sleep(link::CONNECT_PATIENCE).await;
+            sleep(connection::CONNECT_PATIENCE).await;
             if !needs_holder || self.state().is_held {
                 pending::<()>().await;
             }

@@ -1,6 +1,6 @@
 //! Prepares the processes of scripts and tasks.
 
-use crate::{inherited, links, orders::Task};
+use crate::{process::inherited, protocol::messages::Task, symlinks};
 use batch_core::slurm::Variables;
 use nix::{
     libc,
@@ -20,13 +20,13 @@ use tokio::process::Command;
 pub(super) fn command(task: &Task, variables: &Variables, job_cpus: usize, kept: Option<RawFd>) -> Command {
     let (name, arguments) = task.command.split_first().map_or(("", &[][..]), |(name, rest)| (name.as_str(), rest));
     let directory = Path::new(task.directory.as_deref().unwrap_or("."));
-    let found = links::find_program(name, variables.get("PATH").map_or("", String::as_str), directory);
+    let found = symlinks::find_program(name, variables.get("PATH").map_or("", String::as_str), directory);
     let mut command =
         Command::new(found.map_or_else(|| name.into(), |path| path.components().collect::<std::path::PathBuf>()));
     command.args(arguments).env_clear().envs(variables).current_dir(directory);
     let (inherited, cores, has_terminal) =
         (task.inherited.clone(), cores(&task.cpus, job_cpus), task.terminal.is_some());
-    let score = crate::oom::ChildScore::new();
+    let score = crate::process::oom::ChildScore::new();
     // SAFETY: between fork and exec, this only makes system calls.
     unsafe {
         command.pre_exec(move || {

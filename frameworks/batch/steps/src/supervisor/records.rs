@@ -1,9 +1,9 @@
 //! Records the job's steps, and reports them to the batch framework. No step waits for that.
 
 use super::{Supervisor, environment::Site};
-use crate::{
-    link,
-    orders::{Grant, Wish},
+use crate::protocol::{
+    connection,
+    messages::{Grant, Wish},
 };
 use batch_core::{
     listing::ranges,
@@ -127,7 +127,7 @@ async fn send(site: &Site, report: &StepReport) -> Option<()> {
     let path = format!("/v1/jobs/{}/steps", site.variable("SLURM_JOB_ID"));
     let url = |server: &ApiAddress| server.at(&path).unwrap_or_else(|_| server.url().clone());
     // The framework that started a job without a secured key had not joined, and may still have no TLS.
-    let credential = if link::is_secured(&report.key) {
+    let credential = if connection::is_secured(&report.key) {
         // The report has the key in it, so it must never be sent without TLS.
         let mut token = credentials::of_task()?.token()?.clone();
         token.fingerprints.retain(|fingerprint| fingerprint != access::token::UNSECURED);

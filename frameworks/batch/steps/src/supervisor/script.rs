@@ -5,7 +5,7 @@ use super::{
     process::{self, about, open_output},
     records::now_ms,
 };
-use crate::{Error, download, orders::Task};
+use crate::{Error, protocol::messages::Task, script_download};
 use batch_core::slurm::{SCRIPT, SCRIPT_JOB, Script};
 use nix::sys::stat::{Mode, umask};
 use proffer_os::relay::Relay;
@@ -79,7 +79,7 @@ async fn attend(
     let status = child.wait().await.map_err(Error::here("cannot wait for the script"));
     supervisor.state().script = None;
     let step = format!("{}.batch", supervisor.site.variable("SLURM_JOB_ID"));
-    if let Some(line) = crate::oom::line(&step, crate::oom::kills()) {
+    if let Some(line) = crate::process::oom::line(&step, crate::process::oom::kills()) {
         let _ = errors.write_all(line.as_bytes());
     }
     if supervisor.site.own.contains_key(SCRIPT_JOB) {
@@ -101,7 +101,7 @@ async fn text(supervisor: &Supervisor) -> io::Result<String> {
     if !supervisor.site.own.contains_key(SCRIPT_JOB) {
         return Ok(supervisor.site.variable(SCRIPT).to_owned());
     }
-    let download = supervisor.ending.run_until_cancelled(Box::pin(download::script(&supervisor.site.own))).await;
+    let download = supervisor.ending.run_until_cancelled(Box::pin(script_download::script(&supervisor.site.own))).await;
     download.ok_or(io::ErrorKind::Interrupted)?.map_err(|error| io::Error::other(proffer_client::exit::chain(&error)))
 }
 

@@ -1,9 +1,9 @@
 //! Accepts connections, checks the job's key, and carries out orders.
 
 use super::{Supervisor, task, usage};
-use crate::{
-    link::{self, Link, Plain},
-    orders::{Order, Stream, Task, Wish},
+use crate::protocol::{
+    connection::{self, Link, Plain},
+    messages::{Order, Stream, Task, Wish},
     tls,
     wire::{self, Kind, Request},
 };
@@ -28,7 +28,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Serves the processes of the job's user on this machine.
 pub(super) fn listen_locally(supervisor: &Arc<Supervisor>, node: usize) -> io::Result<()> {
     let (listener, supervisor) =
-        (UnixListener::bind(link::socket_name(&supervisor.key, node))?, Arc::clone(supervisor));
+        (UnixListener::bind(connection::socket_name(&supervisor.key, node))?, Arc::clone(supervisor));
     tokio::spawn(async move {
         loop {
             admit(&supervisor, listener.accept().await.map(|(stream, _)| Plain::Left(stream))).await;
@@ -46,7 +46,7 @@ pub(super) async fn listen_on_port(supervisor: Arc<Supervisor>, is_alone: bool) 
     }
     loop {
         if let Ok(listener) = &bound {
-            admit(&supervisor, listener.accept().await.and_then(|(stream, _)| link::over_tcp(stream))).await;
+            admit(&supervisor, listener.accept().await.and_then(|(stream, _)| connection::over_tcp(stream))).await;
         } else {
             sleep(PAUSE).await;
             bound = bind(supervisor.site.host(), port, is_alone).await;
@@ -73,9 +73,9 @@ async fn admit(supervisor: &Arc<Supervisor>, accepted: io::Result<Plain>) {
     let own = Arc::clone(supervisor);
     match accepted {
         // Clients of other users see that too, and go through the port.
-        Ok(Plain::Left(stream)) if !link::is_own_user(&stream) => {}
+        Ok(Plain::Left(stream)) if !connection::is_own_user(&stream) => {}
         // Until the handshake is done, a client can neither delay the job's end nor write to its log.
-        Ok(Plain::Right(stream)) if link::is_secured(&supervisor.key) => drop(tokio::spawn(async move {
+        Ok(Plain::Right(stream)) if connection::is_secured(&supervisor.key) => drop(tokio::spawn(async move {
             if let Ok(Ok(encrypted)) = timeout(REQUEST_TIMEOUT, tls::accept(stream, &own.key)).await {
                 attend(&own, Either::Right(encrypted));
             }
@@ -141,7 +141,7 @@ async fn reserve(supervisor: &Supervisor, mut link: Link, wish: &Wish) -> io::Re
     let answer = tokio::select! {
         biased;
         () = supervisor.ending.cancelled() => Err("Job/step already completing or completed".to_owned()),
-        () = link::closed(&mut link) => return Ok(()),
+        () = connection::closed(&mut link) => return Ok(()),
         answer = supervisor.until(|state| state.slots.take(wish).transpose()) => answer,
     };
     let written = wire::write_json(&mut link, Kind::Answer, &answer).await;

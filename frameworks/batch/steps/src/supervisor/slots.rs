@@ -1,6 +1,6 @@
 //! Places steps on a job's cpus and GPUs. No two steps share one, unless they ask to overlap.
 
-use crate::orders::{Grant, Share, Wish};
+use crate::protocol::messages::{Grant, Share, Wish};
 use batch_core::{slurm::Capacity, spec::TASKS_MAX};
 use std::{cmp::Reverse, collections::BTreeSet};
 

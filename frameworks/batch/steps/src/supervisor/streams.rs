@@ -5,9 +5,11 @@ use super::{
     process::{self, about, open_output},
 };
 use crate::{
-    orders::{Mpi, Stream, Task},
+    protocol::{
+        messages::{Mpi, Stream, Task},
+        wire::Kind,
+    },
     step::terminal,
-    wire::Kind,
 };
 use batch_core::slurm::Variables;
 use nix::{

@@ -6,11 +6,13 @@ use super::{
     usage,
 };
 use crate::{
-    link::{self, Link},
-    oom,
-    orders::{Mpi, Task},
+    process::oom,
+    protocol::{
+        connection::{self, Link},
+        messages::{Mpi, Task},
+        wire::{self, Kind, OOM_KILLED, Piece},
+    },
     step::terminal,
-    wire::{self, Kind, OOM_KILLED, Piece},
 };
 use batch_core::{Consumed, slurm::Variables};
 use nix::{libc, sys::signal::killpg, unistd::Pid};
@@ -168,7 +170,7 @@ async fn wait(supervisor: &Supervisor, group: i32, lender: Option<Link>) -> Opti
     if let Some(mut lender) = lender {
         tokio::select! {
             consumed = usage::at_exit(group) => return consumed,
-            () = link::closed(&mut lender) => {
+            () = connection::closed(&mut lender) => {
                 if !supervisor.is_ending().await {
                     process::signal(-group, libc::SIGTERM);
                 }

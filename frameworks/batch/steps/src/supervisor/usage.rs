@@ -1,7 +1,7 @@
 //! Measures tasks for `sstat` and `sacct`. The job's cgroup cannot tell its steps apart, so this asks about processes.
 
 use super::State;
-use crate::orders::Usage;
+use crate::protocol::messages::Usage;
 use batch_core::Consumed;
 use nix::libc;
 use std::{collections::BTreeMap, fs};

@@ -1,0 +1,178 @@
+//! The caller of a request, and the authorisation of its commands.
+
+use super::permissions::Checked;
+use crate::{Batch, Command, Job, Refused, Spec, View};
+use access::{Identity, Permission};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The owner of jobs whose submitter names no user.
+pub const ANONYMOUS: &str = "anonymous";
+
+/// Who asks.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Caller {
+    /// A client that needs no credential, and that nobody has identified. It may do everything.
+    Unknown,
+    /// A client that needs no credential, and calls through the Unix socket.
+    Local(UnixUser),
+    /// A client of a secured cluster.
+    Checked(Arc<Identity>),
+}
+
+/// A user whom the operating system has identified.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnixUser {
+    /// The user's name.
+    pub name: String,
+    /// The user's id.
+    pub uid: u32,
+    /// Whether the user may act for all others.
+    pub is_operator: bool,
+}
+
+impl UnixUser {
+    /// Whether the user may change a job, start steps in it, and read its environment. Only jobs that run as their owner
+    /// are closed to others: the owner of any other job is just a name for fair shares, which a team may have in common.
+    fn controls(&self, job: &Job) -> bool {
+        self.is_operator || job.user == self.name || job.spec.run_as.as_ref() != Some(&job.user)
+    }
+
+    /// Fills in the users that a submission leaves open. It may name others, such as the user of the agents, but not root.
+    fn sign(&self, user: &mut String, spec: &mut Spec) -> Result<(), Refused> {
+        if user == ANONYMOUS {
+            user.clone_from(&self.name);
+        }
+        if self.is_operator {
+            return Ok(());
+        }
+        if spec.slurm.is_some() {
+            spec.run_as.get_or_insert_with(|| self.name.clone());
+        }
+        // The user of a container is one of its image.
+        if spec.docker.is_none() && spec.run_as.as_deref() == Some("root") {
+            return Err(Refused::Forbidden(format!("{} cannot run a job as root", self.name)));
+        }
+        Ok(())
+    }
+}
+
+impl Caller {
+    /// Checks that the caller may list jobs and agents at all.
+    ///
+    /// # Errors
+    /// The permission that is missing.
+    pub fn require_lists(&self, view: &View) -> Result<(), Refused> {
+        self.checked(view).map_or(Ok(()), Checked::require_lists)
+    }
+
+    /// Whether lists show a job to the caller.
+    #[must_use]
+    pub fn sees(&self, view: &View, job: &Job) -> bool {
+        self.checked(view).is_none_or(|checked| checked.sees(job))
+    }
+
+    /// Whether the caller sees everybody's jobs.
+    #[must_use]
+    pub fn sees_all(&self) -> bool {
+        let Self::Checked(identity) = self else { return true };
+        identity.may(&Permission::View) || identity.may(&Permission::AllJobs)
+    }
+
+    /// Whether the caller sees what this user has used.
+    #[must_use]
+    pub fn sees_user(&self, user: &str) -> bool {
+        self.sees_all() || matches!(self, Self::Checked(identity) if crate::owner(identity) == user)
+    }
+
+    /// Whether the caller may give this command for a job.
+    #[must_use]
+    pub fn may_change(&self, view: &View, job: &Job, command: &Command) -> bool {
+        let checked = self.checked(view);
+        checked.map_or_else(|| self.controls(view, job), |checked| checked.require_change(job, command).is_ok())
+    }
+
+    /// Checks that the caller may see a job.
+    ///
+    /// # Errors
+    /// The permission that is missing.
+    pub fn require_sight(&self, view: &View, job: &Job) -> Result<(), Refused> {
+        self.checked(view).map_or(Ok(()), |checked| checked.require_sight(job))
+    }
+
+    /// Checks that the caller may see a job on which they are about to act.
+    ///
+    /// # Errors
+    /// The permission for acting on it, because that for seeing it would only lead to the next refusal.
+    pub fn require_sight_to_act(&self, view: &View, job: &Job) -> Result<(), Refused> {
+        let hidden = self.checked(view).filter(|checked| !checked.sees(job));
+        hidden.map_or(Ok(()), |checked| Err(checked.not_own(job, &Permission::AllJobs)))
+    }
+
+    /// Whether the caller may read a job's environment.
+    #[must_use]
+    pub fn controls(&self, view: &View, job: &Job) -> bool {
+        match self {
+            Self::Unknown => true,
+            Self::Local(user) => user.controls(job),
+            Self::Checked(identity) => Checked { identity, view }.controls(job),
+        }
+    }
+
+    /// Whether the job's script and the values of its options are hidden from the caller, besides its environment.
+    #[must_use]
+    pub fn only_views(&self, view: &View, job: &Job) -> bool {
+        self.checked(view).is_some_and(|checked| !checked.controls(job))
+    }
+
+    /// Whether the caller gets the key with which to start steps in a job.
+    #[must_use]
+    pub fn may_start_steps(&self, view: &View, job: &Job) -> bool {
+        self.controls(view, job) && self.checked(view).is_none_or(|checked| checked.require_user_of(job).is_ok())
+    }
+
+    /// The caller's Unix id, if it counts.
+    pub(crate) const fn uid(&self) -> Option<u32> {
+        if let Self::Local(user) = self { Some(user.uid) } else { None }
+    }
+
+    fn checked<'a>(&'a self, view: &'a View) -> Option<Checked<'a>> {
+        if let Self::Checked(identity) = self { Some(Checked { identity, view }) } else { None }
+    }
+}
+
+impl Batch {
+    /// Checks that the caller may give a command, and completes it with the caller's name and Unix user.
+    pub(crate) fn authorise(&self, caller: &Caller, command: &mut Command) -> Result<(), Refused> {
+        let view = &self.view;
+        let number = match command {
+            Command::Submit { user, spec } | Command::Test { user, spec } => {
+                return match caller {
+                    Caller::Unknown => Ok(()),
+                    Caller::Local(local) => local.sign(user, spec),
+                    Caller::Checked(identity) => Checked { identity, view }.sign(user, spec),
+                };
+            }
+            Command::As { command, .. } | Command::Once { command, .. } => return self.authorise(caller, command),
+            // The report has the job's key.
+            Command::RecordSteps { .. } => return Ok(()),
+            Command::ReleaseQueue => {
+                return caller
+                    .checked(view)
+                    .map_or(Ok(()), |checked| Ok(checked.identity.require(&Permission::Operate)?));
+            }
+            Command::Cancel { job, .. }
+            | Command::Hold(job)
+            | Command::Release(job)
+            | Command::Requeue { job, .. }
+            | Command::Update { job, .. }
+            | Command::Prioritise { job, .. } => *job,
+        };
+        let Some((job, _)) = view.resolve(number) else { return caller.require_lists(view) };
+        match caller.checked(view) {
+            Some(checked) => checked.require_change(job, command),
+            None if caller.controls(view, job) => Ok(()),
+            None => Err(Refused::Forbidden(format!("job {number} belongs to {}", job.user))),
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! The answer of `/v1/caller`: how the framework has identified a client.
+
+use crate::owner;
+use access::{Identity, Kind};
+use serde::{Deserialize, Serialize};
+
+/// Whom the framework takes a client for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", tag = "caller")]
+pub enum Recognition {
+    /// It needs no credential.
+    Unchecked,
+    /// It needs a credential, and has shown no valid one.
+    Stranger,
+    /// It has shown the credential of a task.
+    Task,
+    /// It has shown another credential.
+    Known {
+        /// The owner of the jobs that it submits.
+        owner: String,
+        /// The Unix user of its jobs that name none.
+        unix_user: Option<String>,
+    },
+}
+
+impl From<&Identity> for Recognition {
+    fn from(identity: &Identity) -> Self {
+        match identity.kind {
+            Kind::Anonymous if identity.is_unchecked() => Self::Unchecked,
+            Kind::Anonymous => Self::Stranger,
+            Kind::Task => Self::Task,
+            _ => Self::Known { owner: owner(identity).to_owned(), unix_user: identity.unix_user.clone() },
+        }
+    }
+}

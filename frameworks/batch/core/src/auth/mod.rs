@@ -1,0 +1,5 @@
+//! Identifies callers, and decides which jobs they may see and change.
+
+pub(crate) mod caller;
+pub(crate) mod identity;
+pub(crate) mod permissions;

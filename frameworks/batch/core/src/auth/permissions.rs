@@ -1,0 +1,126 @@
+//! Checks the permissions for jobs in a secured cluster.
+
+use crate::{ANONYMOUS, Command, Job, JobId, RankId, Refused, Spec, View, spec::Dependencies};
+use access::{Forbidden, Identity, Kind, NOBODY, Permission};
+
+/// A job that names no Unix user was submitted without a credential, and may run as the user of the agents.
+const AGENTS_USER: &str = "root";
+
+/// A caller with a credential, and the jobs that they ask about.
+#[derive(Clone, Copy)]
+pub(crate) struct Checked<'a> {
+    pub(crate) identity: &'a Identity,
+    pub(crate) view: &'a View,
+}
+
+impl From<Forbidden> for Refused {
+    fn from(Forbidden(why): Forbidden) -> Self {
+        Self::Forbidden(why)
+    }
+}
+
+/// The owner of the jobs that a principal submits. Only users go without their kind, so no service has a user's jobs.
+#[must_use]
+pub fn owner(identity: &Identity) -> &str {
+    if identity.kind == Kind::User { identity.name() } else { identity.principal.as_str() }
+}
+
+impl Checked<'_> {
+    pub(crate) fn require_lists(self) -> Result<(), Refused> {
+        if self.own_job().is_some() || self.identity.may(&Permission::View) {
+            return Ok(());
+        }
+        Ok(self.identity.require(&Permission::Jobs)?)
+    }
+
+    pub(crate) fn sees(self, job: &Job) -> bool {
+        self.identity.may(&Permission::View) || self.controls(job)
+    }
+
+    pub(crate) fn require_sight(self, job: &Job) -> Result<(), Refused> {
+        if self.sees(job) { Ok(()) } else { Err(self.not_own(job, &Permission::View)) }
+    }
+
+    pub(crate) fn controls(self, job: &Job) -> bool {
+        let needed = if self.owns(job) { Permission::Jobs } else { Permission::AllJobs };
+        self.own_job() == Some(job.id) || self.identity.may(&needed)
+    }
+
+    /// Checks that the caller may act as the Unix user of a job.
+    pub(crate) fn require_user_of(self, job: &Job) -> Result<(), Refused> {
+        if self.own_job() == Some(job.id) {
+            return Ok(());
+        }
+        let user = job.spec.run_as.as_deref().unwrap_or(AGENTS_USER);
+        self.require_for(&format!("job {} runs as {user}", job.id), &Permission::RunAs(user.to_owned()))
+    }
+
+    /// Checks a submission, and fills in the users that it leaves open.
+    pub(crate) fn sign(self, user: &mut String, spec: &mut Spec) -> Result<(), Refused> {
+        self.identity.require(&Permission::Jobs)?;
+        if user == ANONYMOUS {
+            owner(self.identity).clone_into(user);
+        } else if user != owner(self.identity) {
+            self.require_for(&format!("the job is for {user:.128}"), &Permission::AllJobs)?;
+        }
+        let own = || self.identity.unix_user.as_deref().unwrap_or(NOBODY).to_owned();
+        self.identity.require(&Permission::RunAs(spec.run_as.get_or_insert_with(own).clone()))?;
+        self.require_priority(0, spec.priority)?;
+        self.require_dependencies(&spec.dependency)
+    }
+
+    /// Checks a command that changes this job.
+    pub(crate) fn require_change(self, job: &Job, command: &Command) -> Result<(), Refused> {
+        if !self.controls(job) {
+            return Err(self.not_own(job, &Permission::AllJobs));
+        }
+        match command {
+            Command::Prioritise { priority, .. } => self.require_priority(job.spec.priority, *priority),
+            // Owners would run their own code as a user whom they have lost. Others only repeat the owner's code.
+            Command::Requeue { .. } if self.owns(job) => self.require_user_of(job),
+            Command::Update { update, .. } => {
+                // The name can be a part of the paths of output files, and both end up in the job's variables.
+                if update.name.is_some() || update.labels.contains_key("partition") {
+                    self.require_user_of(job)?;
+                }
+                update.dependency.iter().try_for_each(|dependencies| self.require_dependencies(dependencies))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn require_priority(self, before: i32, wanted: i32) -> Result<(), Refused> {
+        if wanted <= before {
+            return Ok(());
+        }
+        self.require_for(&format!("the priority would be above {before}"), &Permission::AllJobs)
+    }
+
+    /// A dependency tells when and how the other job ends, and keeps it from being forgotten.
+    fn require_dependencies(self, dependencies: &Dependencies) -> Result<(), Refused> {
+        let mut others = dependencies.jobs.iter().filter_map(|dependency| self.view.resolve(dependency.job));
+        others.try_for_each(|(other, _)| self.require_sight(other))
+    }
+
+    fn require_for(self, reason: &str, permission: &Permission) -> Result<(), Refused> {
+        self.identity.require(permission).map_err(|lack| Refused::Forbidden(format!("{reason}, and {lack}")))
+    }
+
+    /// The refusal of a job, for which others than its owner need this permission. It does not name the owner.
+    pub(crate) fn not_own(self, job: &Job, permission: &Permission) -> Refused {
+        if self.owns(job) {
+            return self.identity.lacks(&Permission::Jobs).into();
+        }
+        Refused::Forbidden(format!("job {} is not yours, and {}", job.id, self.identity.lacks(permission)))
+    }
+
+    fn owns(self, job: &Job) -> bool {
+        job.user == owner(self.identity)
+    }
+
+    /// The job of a task's credential. Other frameworks choose the ids of their tasks freely.
+    fn own_job(self) -> Option<JobId> {
+        let key = self.identity.task.as_ref().filter(|key| self.view.framework.as_ref() == Some(&key.framework))?;
+        RankId::of(&key.task).map(|rank| rank.element.job)
+    }
+}

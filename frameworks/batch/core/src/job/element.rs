@@ -1,0 +1,274 @@
+//! An element: one run of a job, from pending to its end.
+
+use crate::{
+    Consumed,
+    slurm::{Capacity, StepRecord},
+};
+use serde::{Deserialize, Serialize};
+
+/// One run of a job that was begun at least once, or is over.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Element {
+    /// How often it was begun.
+    pub attempt: u32,
+    /// How often it failed.
+    pub failures: u32,
+    /// Where it stands.
+    #[serde(flatten)]
+    pub phase: Phase,
+    /// Where each task of the last attempt is or was.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ranks: Vec<Rank>,
+    /// When the last attempt was begun, in milliseconds since 1970.
+    pub begun_ms: u64,
+    /// When all its tasks ran, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub running_ms: Option<u64>,
+    /// How the last attempt ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub end: Option<End>,
+    /// How the attempt before this one failed; none: it did not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous_failure: Option<End>,
+    /// How many attempts never reached an agent.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub unstarted: u32,
+    /// The key that admits a process to the agents of the last attempt, or what that key is derived from. Empty if no
+    /// task starts others.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub key: String,
+    /// What the last attempt has used. None until it has ended, and on agents without cgroups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consumed: Option<Consumed>,
+    /// Whether the last attempt waits, or waited, on its agent for the resources of another element.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_successor: bool,
+    /// The steps of the last attempt.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub steps: Vec<StepRecord>,
+}
+
+/// Where an element stands.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", tag = "phase")]
+pub enum Phase {
+    /// It is to be tried again.
+    Waiting {
+        /// Not before this time, in milliseconds since 1970.
+        not_before_ms: u64,
+    },
+    /// Its tasks are launched or run.
+    Active {
+        /// Why it is being ended; none: it is not.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        ending: Option<Ending>,
+    },
+    /// It is over for good.
+    Over,
+}
+
+/// Why an element is ended before its time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Ending {
+    /// Somebody cancelled it.
+    Cancelled,
+    /// It is to be run again.
+    Requeued,
+    /// Its agent has not answered for too long.
+    Lost,
+}
+
+/// Where a task is.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rank {
+    /// The agent's id.
+    pub agent: String,
+    /// The agent's hostname.
+    pub host: String,
+    /// The hostname at the launch, if it has changed since. The names of output files contain this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub launch_host: Option<String>,
+    /// How many tasks of the job it stands for: more than one if the first starts the others.
+    #[serde(default = "one", skip_serializing_if = "is_one")]
+    pub slots: u32,
+    /// The port on which it accepts steps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub port: Option<u16>,
+    /// Its whole cpus. 0 in records of earlier releases.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub cpus: u32,
+    /// Its memory in MiB. 0 in records of earlier releases.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub mem: u32,
+    /// Its GPUs. 0 in records of earlier releases.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub gpus: u32,
+}
+
+impl Rank {
+    /// What steps can use there.
+    #[must_use]
+    pub fn capacity(&self) -> Capacity {
+        Capacity { tasks: self.slots, cpus: self.cpus.max(self.slots), gpus: self.gpus }
+    }
+}
+
+/// How an attempt ended.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct End {
+    /// With what.
+    pub outcome: Outcome,
+    /// When, in milliseconds since 1970.
+    pub at_ms: u64,
+    /// The exit code of the first task that failed, or 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exit_code: Option<i32>,
+    /// The signal that ended it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signal: Option<i32>,
+    /// For people.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub message: String,
+}
+
+/// With what an attempt ended. The names are Slurm's.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub enum Outcome {
+    /// Every task ended with 0.
+    Completed,
+    /// Somebody cancelled it, or what it waited for cannot be any more.
+    Cancelled,
+    /// Its agent was lost.
+    NodeFail,
+    /// It ran longer than it may.
+    Timeout,
+    /// A task needed more memory than it had asked for.
+    OutOfMemory,
+    /// A task ended otherwise than with 0, or could not be started.
+    Failed,
+}
+
+impl End {
+    /// In a few words: its message, or else its signal or exit code.
+    #[must_use]
+    pub fn describe(&self) -> String {
+        match (self.signal, self.exit_code) {
+            _ if !self.message.is_empty() => self.message.clone(),
+            (Some(signal), _) => format!("signal {signal}"),
+            (None, Some(code)) if code != 0 => format!("exit code {code}"),
+            (None, _) => self.outcome.name().to_owned(),
+        }
+    }
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
+pub(crate) const fn is_zero(count: &u32) -> bool {
+    *count == 0
+}
+
+const fn one() -> u32 {
+    1
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
+const fn is_one(slots: &u32) -> bool {
+    *slots == 1
+}
+
+impl Outcome {
+    /// All of them, the best first.
+    pub const ALL: [Self; 6] =
+        [Self::Completed, Self::Cancelled, Self::NodeFail, Self::Timeout, Self::OutOfMemory, Self::Failed];
+
+    /// Its name.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Completed => "COMPLETED",
+            Self::Cancelled => "CANCELLED",
+            Self::NodeFail => "NODE_FAIL",
+            Self::Timeout => "TIMEOUT",
+            Self::OutOfMemory => "OUT_OF_MEMORY",
+            Self::Failed => "FAILED",
+        }
+    }
+}
+
+impl Element {
+    /// An element without any attempt, at this time in milliseconds since 1970.
+    pub(crate) const fn new(now_ms: u64) -> Self {
+        Self {
+            attempt: 0,
+            failures: 0,
+            phase: Phase::Waiting { not_before_ms: now_ms },
+            ranks: Vec::new(),
+            begun_ms: now_ms,
+            running_ms: None,
+            end: None,
+            previous_failure: None,
+            unstarted: 0,
+            key: String::new(),
+            consumed: None,
+            is_successor: false,
+            steps: Vec::new(),
+        }
+    }
+
+    /// What an attempt with this number inherits. Skipped numbers do not count as restarts.
+    pub(crate) fn next_attempt(&self, attempt: u32, now_ms: u64) -> Self {
+        Self {
+            attempt,
+            failures: self.failures,
+            previous_failure: self.end.clone().filter(|_| self.failures > 0),
+            unstarted: self.unstarted + attempt.saturating_sub(self.attempt + 1),
+            ..Self::new(now_ms)
+        }
+    }
+
+    /// `PENDING`, `STARTING`, `RUNNING`, `COMPLETING` or its outcome.
+    #[must_use]
+    pub fn state(&self) -> &'static str {
+        match self.phase {
+            Phase::Waiting { .. } => "PENDING",
+            Phase::Active { ending: Some(_) } => "COMPLETING",
+            Phase::Active { .. } if self.running_ms.is_some() => "RUNNING",
+            Phase::Active { .. } => "STARTING",
+            Phase::Over => self.outcome().map_or("COMPLETED", Outcome::name),
+        }
+    }
+
+    /// How often it ran before its last attempt.
+    #[must_use]
+    pub const fn restarts(&self) -> u32 {
+        self.attempt.saturating_sub(self.unstarted + 1)
+    }
+
+    /// With what it is over; none: it is not.
+    #[must_use]
+    pub fn outcome(&self) -> Option<Outcome> {
+        let end = self.end.as_ref().filter(|_| self.phase == Phase::Over);
+        end.map(|end| end.outcome)
+    }
+
+    /// Whether it is a successor that is not known to have started.
+    pub(crate) const fn waits_on_agent(&self) -> bool {
+        self.is_active() && self.is_successor && self.running_ms.is_none()
+    }
+
+    /// Whether it has only ever been a successor that waited.
+    pub(crate) const fn has_only_waited(&self) -> bool {
+        match self.phase {
+            Phase::Active { .. } => self.waits_on_agent() && self.restarts() == 0,
+            Phase::Waiting { .. } => self.is_successor && self.attempt == self.unstarted,
+            Phase::Over => false,
+        }
+    }
+
+    /// Whether its tasks are launched or run.
+    #[must_use]
+    pub const fn is_active(&self) -> bool {
+        matches!(self.phase, Phase::Active { .. })
+    }
+}

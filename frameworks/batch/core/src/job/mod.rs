@@ -1,0 +1,304 @@
+//! A job with all its elements. Cloning one costs nothing: readers have the same as the core.
+
+mod change;
+pub(crate) mod element;
+pub(crate) mod ids;
+mod numbers;
+pub(crate) mod usage;
+
+use crate::{
+    Element, End, JobId, Outcome, Phase, Rank, Spec,
+    dependencies::Standing,
+    scheduler::placement::Shape,
+    spec::{Array, Dependency},
+    tasks::successors::LineLength,
+};
+use imbl::{OrdMap, OrdSet};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// A job.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Job {
+    /// Its number.
+    pub id: JobId,
+    /// Who submitted it.
+    pub user: String,
+    /// When, in milliseconds since 1970.
+    pub submitted_ms: u64,
+    /// What it is.
+    pub spec: Arc<Spec>,
+    /// Whether it was cancelled: all elements that were never begun are over by that.
+    pub cancelled: Option<Cancelled>,
+    /// The id of the last identified user who cancelled it or some of its elements.
+    pub cancelled_by: Option<u32>,
+    /// Of one that is run again and again: when the next time is, in milliseconds since 1970.
+    pub next_ms: Option<u64>,
+    /// The last job that it submitted.
+    pub last_run: Option<JobId>,
+    /// The elements that may be begun as soon as the job may.
+    pub ready: OrdSet<u32>,
+    /// The elements that are held by themselves.
+    pub(crate) held_elements: OrdSet<u32>,
+    /// Those of them that would be in `ready`.
+    pub(crate) ready_when_released: OrdSet<u32>,
+    /// Those that were begun at least once, or are over.
+    pub elements: OrdMap<u32, Arc<Element>>,
+    /// How many elements stand where.
+    pub tally: Tally,
+    /// What its running elements have requested.
+    pub requested: Requested,
+    /// When it was begun first, in milliseconds since 1970; what it waited for counts no more then.
+    pub begun_ms: Option<u64>,
+    /// How many attempts failed of elements that are tried again.
+    pub failures: u32,
+    /// How the last one of them failed.
+    pub last_failure: Option<End>,
+    /// The id by which a repeated submission is recognised.
+    pub(crate) submission: Option<String>,
+    /// The number of recorded steps in all elements.
+    pub(crate) steps: usize,
+    /// When its last element ended, in milliseconds since 1970.
+    last_end_ms: u64,
+    /// How many of its elements have only waited as successors.
+    only_waited: u32,
+    /// How many successors its elements get.
+    pub(crate) line_length: LineLength,
+    /// What its elements need.
+    pub(crate) shape: Arc<Shape>,
+    /// Its dependencies with their states, the worst first.
+    pub(crate) dependencies: OrdSet<(Standing, Dependency)>,
+    /// For a singleton: the latest earlier job of the same user and name that has not ended.
+    pub(crate) predecessor: Option<JobId>,
+}
+
+/// That a job was cancelled as a whole.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cancelled {
+    /// Why.
+    pub why: String,
+    /// When, in milliseconds since 1970.
+    pub at_ms: u64,
+}
+
+/// What tasks have requested.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Requested {
+    /// Thousandths of processors.
+    pub cpus_milli: u64,
+    /// Bytes of memory.
+    pub memory_bytes: u64,
+}
+
+/// How many elements stand where.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tally {
+    /// All.
+    pub total: u32,
+    /// Being launched, or running.
+    pub active: u32,
+    /// Over, and well.
+    pub completed: u32,
+    /// Over by being cancelled.
+    pub cancelled: u32,
+    /// Over by the loss of their agents.
+    pub lost: u32,
+    /// Over because they ran too long.
+    pub timed_out: u32,
+    /// Over for want of memory.
+    pub out_of_memory: u32,
+    /// Over otherwise.
+    pub failed: u32,
+}
+
+impl Tally {
+    /// How many wait.
+    #[must_use]
+    pub const fn waiting(&self) -> u32 {
+        self.total.saturating_sub(self.active + self.over())
+    }
+
+    /// How many are over.
+    #[must_use]
+    pub const fn over(&self) -> u32 {
+        self.completed + self.cancelled + self.lost + self.timed_out + self.out_of_memory + self.failed
+    }
+
+    /// How many have ended without being completed or cancelled.
+    #[must_use]
+    pub const fn unsuccessful(&self) -> u32 {
+        self.lost + self.timed_out + self.out_of_memory + self.failed
+    }
+
+    /// The worst with which any is over.
+    fn worst(&self) -> Option<Outcome> {
+        Outcome::ALL.into_iter().rev().find(|outcome| self.clone().of(*outcome) > &mut 0)
+    }
+
+    const fn of(&mut self, outcome: Outcome) -> &mut u32 {
+        match outcome {
+            Outcome::Completed => &mut self.completed,
+            Outcome::Cancelled => &mut self.cancelled,
+            Outcome::NodeFail => &mut self.lost,
+            Outcome::Timeout => &mut self.timed_out,
+            Outcome::OutOfMemory => &mut self.out_of_memory,
+            Outcome::Failed => &mut self.failed,
+        }
+    }
+
+    /// Where an element is counted; none: it waits.
+    fn place(&mut self, element: &Element) -> Option<&mut u32> {
+        match element.phase {
+            Phase::Waiting { .. } => None,
+            Phase::Active { .. } => Some(&mut self.active),
+            Phase::Over => Some(self.of(element.outcome().unwrap_or(Outcome::Failed))),
+        }
+    }
+}
+
+impl Job {
+    /// A job that was never begun.
+    #[must_use]
+    pub fn new(id: JobId, user: String, submitted_ms: u64, spec: Spec) -> Self {
+        let shape = Arc::new(Shape::of(&spec));
+        let mut job = Self {
+            id,
+            user,
+            submitted_ms,
+            spec: Arc::new(spec),
+            cancelled: None,
+            cancelled_by: None,
+            next_ms: None,
+            last_run: None,
+            ready: OrdSet::new(),
+            held_elements: OrdSet::new(),
+            ready_when_released: OrdSet::new(),
+            elements: OrdMap::new(),
+            tally: Tally::default(),
+            requested: Requested::default(),
+            begun_ms: None,
+            failures: 0,
+            last_failure: None,
+            submission: None,
+            steps: 0,
+            last_end_ms: submitted_ms,
+            only_waited: 0,
+            line_length: LineLength::default(),
+            shape,
+            dependencies: OrdSet::new(),
+            predecessor: None,
+        };
+        job.ready = job.indices().collect();
+        job.tally.total = u32::try_from(job.ready.len()).unwrap_or(u32::MAX);
+        job
+    }
+
+    /// The indices of its elements.
+    pub(crate) fn indices(&self) -> impl Iterator<Item = u32> {
+        self.spec.array.iter().flat_map(Array::indices).chain(self.spec.array.is_none().then_some(0))
+    }
+
+    /// Whether it has an element of this index.
+    pub(crate) fn has(&self, index: u32) -> bool {
+        self.spec.array.as_ref().map_or(index == 0, |array| array.has(index))
+    }
+
+    /// An element is this from now on. One that waits is made ready by whoever knows the time.
+    pub(crate) fn put(&mut self, index: u32, element: Element) {
+        if let Some(before) = self.elements.get(&index)
+            && let Some(count) = self.tally.place(before)
+        {
+            *count -= 1;
+        }
+        if let Some(count) = self.tally.place(&element) {
+            *count += 1;
+        }
+        if element.attempt > 0 {
+            self.begun_ms = Some(self.begun_ms.map_or(element.begun_ms, |begun| begun.min(element.begun_ms)));
+        }
+        let failures = |element: &Element| if element.phase == Phase::Over { 0 } else { element.failures };
+        let before = self.elements.get(&index).map_or(0, |before| failures(before));
+        self.failures = self.failures.saturating_sub(before).saturating_add(failures(&element));
+        let ended_ms = |end: &Option<End>| end.as_ref().map(|end| end.at_ms);
+        if ended_ms(&element.previous_failure) > ended_ms(&self.last_failure) {
+            self.last_failure.clone_from(&element.previous_failure);
+        }
+        self.last_end_ms = self.last_end_ms.max(element.end.as_ref().map_or(0, |end| end.at_ms));
+        self.only_waited += u32::from(element.has_only_waited());
+        self.only_waited -= u32::from(self.elements.get(&index).is_some_and(|before| before.has_only_waited()));
+        self.steps += element.steps.len();
+        self.steps -= self.elements.get(&index).map_or(0, |before| before.steps.len());
+        self.count_requests(index, &element);
+        self.set_ready(index, false);
+        self.elements.insert(index, Arc::new(element));
+    }
+
+    /// Replaces an element's part of `requested`. A successor requests nothing until it starts.
+    fn count_requests(&mut self, index: u32, element: &Element) {
+        let sum = |element: &Element| {
+            let ranks = element.ranks.iter().filter(|_| element.is_active() && !element.waits_on_agent());
+            ranks.map(|rank| self.requested_by(rank)).fold([0_u64; 2], |[cpus, memory], one| {
+                [cpus.wrapping_add(one.cpus_milli), memory.wrapping_add(one.memory_bytes)]
+            })
+        };
+        let (before, after) = (self.elements.get(&index).map_or([0; 2], |before| sum(before)), sum(element));
+        let Requested { cpus_milli, memory_bytes } = &mut self.requested;
+        *cpus_milli = cpus_milli.wrapping_sub(before[0]).wrapping_add(after[0]);
+        *memory_bytes = memory_bytes.wrapping_sub(before[1]).wrapping_add(after[1]);
+    }
+
+    /// What one task has requested. Its record only has whole numbers, and the description lacks what depends on the agent.
+    #[must_use]
+    pub fn requested_by(&self, rank: &Rank) -> Requested {
+        let slots = if self.spec.gpu_spread().is_some() { 0.0 } else { f64::from(rank.slots) };
+        Requested {
+            cpus_milli: ((self.spec.cpus * slots).max(rank.cpus.into()) * 1000.0).round() as u64,
+            memory_bytes: ((self.spec.mem * slots).max(rank.mem.into()) * 1_048_576.0) as u64,
+        }
+    }
+
+    /// Everything that was never begun is over. Those that were begun and wait have to be ended one by one.
+    pub(crate) fn cancel(&mut self, cancelled: Cancelled) {
+        if self.cancelled.is_some() {
+            return;
+        }
+        let known = u32::try_from(self.elements.len()).unwrap_or(u32::MAX);
+        self.tally.cancelled += self.tally.total.saturating_sub(known);
+        for ready in [&mut self.ready, &mut self.ready_when_released] {
+            *ready = ready.iter().copied().filter(|index| self.elements.contains_key(index)).collect();
+        }
+        self.last_end_ms = self.last_end_ms.max(cancelled.at_ms);
+        self.cancelled = Some(cancelled);
+    }
+
+    /// Whether all of it was begun, or never will be.
+    #[must_use]
+    pub fn is_begun(&self) -> bool {
+        self.cancelled.is_some() || (self.elements.len() >= self.tally.total as usize && self.only_waited == 0)
+    }
+
+    /// Whether all of it is over.
+    #[must_use]
+    pub const fn is_over(&self) -> bool {
+        self.tally.over() >= self.tally.total
+    }
+
+    /// How many more of it may be begun now.
+    #[must_use]
+    pub fn room(&self) -> u32 {
+        let at_once = self.spec.array.as_ref().and_then(|array| array.at_once);
+        at_once.map_or(u32::MAX, |at_once| at_once.get().saturating_sub(self.tally.active))
+    }
+
+    /// With what it is over: the worst of its elements; none: it is not.
+    #[must_use]
+    pub fn outcome(&self) -> Option<Outcome> {
+        if self.is_over() { self.tally.worst() } else { None }
+    }
+
+    /// When its last element ended, in milliseconds since 1970.
+    #[must_use]
+    pub fn ended_ms(&self) -> Option<u64> {
+        self.is_over().then_some(self.last_end_ms)
+    }
+}

@@ -1,0 +1,41 @@
+//! The cpu time and memory that an attempt has used, as the cgroups of its tasks report them.
+
+use proto_types::{Labels, metering};
+use serde::{Deserialize, Serialize};
+
+/// Cpu time and memory.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Consumed {
+    /// Cpu time in the programs, in milliseconds, summed over all tasks.
+    pub user_ms: u64,
+    /// Cpu time in the kernel, likewise.
+    pub system_ms: u64,
+    /// The highest peak memory of any task, in bytes. A job with Slurm's conventions has one task per agent.
+    pub peak_bytes: u64,
+}
+
+impl Consumed {
+    /// Adds up the labels of the tasks' last updates. None if no task was measured.
+    pub(crate) fn of<'a>(tasks: impl Iterator<Item = &'a Labels>) -> Option<Self> {
+        let read = |labels: &Labels| {
+            let number = |name: &str| labels.get(name)?.parse::<u64>().ok();
+            let peak_bytes = number(metering::MEMORY_PEAK_BYTES).unwrap_or(0);
+            Some(Self {
+                user_ms: number(metering::CPU_USER_MS)?,
+                system_ms: number(metering::CPU_SYSTEM_MS)?,
+                peak_bytes,
+            })
+        };
+        tasks.filter_map(read).reduce(Self::plus)
+    }
+
+    /// The usage of two tasks together.
+    #[must_use]
+    pub fn plus(self, other: Self) -> Self {
+        Self {
+            user_ms: self.user_ms.saturating_add(other.user_ms),
+            system_ms: self.system_ms.saturating_add(other.system_ms),
+            peak_bytes: self.peak_bytes.max(other.peak_bytes),
+        }
+    }
+}

@@ -1,0 +1,226 @@
+//! EASY backfill: reserves agents and a start time for the first blocked job. Other jobs may start earlier only if they
+//! do not delay it.
+
+use super::{
+    nodes::Node,
+    placement::{Demand, Room, is_whole},
+};
+use proto_types::{AgentId, AgentInfo, resources::Quantities};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// What runs without a time limit may never end.
+pub(crate) const NEVER: u64 = u64::MAX;
+
+/// Something that runs will be over.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Release {
+    /// When at the latest, in milliseconds since 1970.
+    pub(crate) at_ms: u64,
+    pub(crate) agent: AgentId,
+    /// What is free then.
+    pub(crate) amounts: Quantities,
+}
+
+/// What is kept for a job.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Reservation {
+    /// When it can begin at the latest, in milliseconds since 1970, or [`NEVER`].
+    pub(crate) at_ms: u64,
+    /// The agents that it will need, with what is left of them for others then.
+    spare: BTreeMap<AgentId, Quantities>,
+}
+
+/// What an agent will have.
+#[derive(Clone)]
+struct Outlook {
+    info: Arc<AgentInfo>,
+    free: Quantities,
+}
+
+impl Reservation {
+    /// What is kept for a demand, given what will be over when, the soonest first: agents on which it can be met at the earliest, by what is offered and by what runs now.
+    /// None: not even when all of that is over.
+    pub(crate) fn find(
+        demand: &Demand<'_>,
+        nodes: &[Node],
+        known: &BTreeMap<AgentId, Arc<AgentInfo>>,
+        mut coming: impl Iterator<Item = Release>,
+    ) -> Option<Self> {
+        if !could_fit(demand, known) {
+            return None;
+        }
+        let mut now: BTreeMap<AgentId, Outlook> = nodes
+            .iter()
+            .map(|node| {
+                let outlook = Outlook { info: Arc::clone(&node.info), free: node.packing.left().quantities() };
+                (node.agent.clone(), outlook)
+            })
+            .collect();
+        // More ends give more room. So their number is doubled until it is enough, and then narrowed down by halves.
+        let (mut releases, mut few) = (Vec::new(), 0);
+        let mut place = loop {
+            if let Some(found) = place(demand, &after(&now, &releases)) {
+                break found;
+            }
+            few = releases.len() + 1;
+            for release in coming.by_ref().take(few) {
+                if let Some(info) = known.get(&release.agent) {
+                    let nothing = || Outlook { info: Arc::clone(info), free: Quantities::default() };
+                    now.entry(release.agent.clone()).or_insert_with(nothing);
+                }
+                releases.push(release);
+            }
+            if releases.len() < few {
+                return Self::gather(demand, nodes, known);
+            }
+        };
+        let mut enough = releases.len();
+        while few < enough {
+            let half = few.midpoint(enough);
+            match self::place(demand, &after(&now, &releases[..half])) {
+                Some(found) => (enough, place) = (half, found),
+                None => few = half + 1,
+            }
+        }
+        let at_ms = enough.checked_sub(1).map_or(0, |last| releases[last].at_ms);
+        Some(Self { at_ms, spare: place })
+    }
+
+    /// Tasks that start together may have to wait for what others have. All agents are held that would do for some of them,
+    /// so that one day there are enough at once; nobody else is kept from using them. None if there would not be enough even if
+    /// nobody had anything.
+    fn gather(demand: &Demand<'_>, nodes: &[Node], known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> Option<Self> {
+        let empty = |info: &Arc<AgentInfo>| Outlook { info: Arc::clone(info), free: info.resources.quantities() };
+        let all = known.iter().map(|(agent, info)| (agent.clone(), empty(info))).collect();
+        if demand.tasks == 1 || place(demand, &all).is_none() {
+            return None;
+        }
+        let spare = nodes.iter().filter_map(|node| {
+            let free = node.packing.left().quantities();
+            let fits = demand.fits(&Room { info: &node.info, free: &free, is_whole: node.is_whole });
+            (fits > 0).then(|| (node.agent.clone(), free))
+        });
+        let spare: BTreeMap<AgentId, Quantities> = spare.collect();
+        (!spare.is_empty()).then_some(Self { at_ms: NEVER, spare })
+    }
+
+    /// Whether something that ends then would still run when the job could begin. Of two ends that nobody knows, neither is
+    /// the first.
+    fn is_outlasted_by(&self, ends_ms: u64) -> bool {
+        ends_ms > self.at_ms || ends_ms == NEVER
+    }
+
+    /// What others may use of an agent for something that ends then; none: whatever is free.
+    pub(crate) fn spare(&self, agent: &AgentId, ends_ms: u64) -> Option<&Quantities> {
+        self.spare.get(agent).filter(|_| self.is_outlasted_by(ends_ms))
+    }
+
+    /// Whether the job needs this agent.
+    pub(crate) fn needs(&self, agent: &AgentId) -> bool {
+        self.spare.contains_key(agent)
+    }
+
+    /// Something that ends then was put there.
+    pub(crate) fn use_up(&mut self, agent: &AgentId, amounts: &Quantities, ends_ms: u64) {
+        if self.is_outlasted_by(ends_ms)
+            && let Some(spare) = self.spare.get_mut(agent)
+        {
+            *spare = spare.minus(amounts);
+        }
+    }
+}
+
+/// Whether the agents would have enough room if they were empty. This spares a job that never fits the walk over all releases.
+fn could_fit(demand: &Demand<'_>, known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> bool {
+    let mut missing = demand.tasks;
+    known.values().any(|info| {
+        let free = info.resources.quantities();
+        // Masters of earlier releases don't tell an agent's total resources.
+        let fits = if free.is_empty() { missing } else { demand.fits(&Room { info, free: &free, is_whole: true }) };
+        missing = missing.saturating_sub(fits);
+        missing == 0
+    })
+}
+
+/// The agents when these are over.
+fn after(now: &BTreeMap<AgentId, Outlook>, releases: &[Release]) -> BTreeMap<AgentId, Outlook> {
+    let mut then = now.clone();
+    for Release { agent, amounts, .. } in releases {
+        if let Some(outlook) = then.get_mut(agent) {
+            amounts.iter().for_each(|(name, amount)| outlook.free.set(name, outlook.free.get(name) + *amount));
+        }
+    }
+    then
+}
+
+/// The agents on which a demand has its place, with what is left of them; none: there is none.
+fn place(demand: &Demand<'_>, agents: &BTreeMap<AgentId, Outlook>) -> Option<BTreeMap<AgentId, Quantities>> {
+    let fits: Vec<(usize, u32)> = agents
+        .values()
+        .map(|one| demand.fits(&Room { info: &one.info, free: &one.free, is_whole: is_whole(&one.info, &one.free) }))
+        .enumerate()
+        .collect();
+    let spread: BTreeMap<usize, u32> =
+        demand.place(&fits, agents.values().map(|one| &*one.info))?.into_iter().collect();
+    let left = agents.iter().enumerate().filter_map(|(index, (agent, one))| {
+        let count = *spread.get(&index)?;
+        let left =
+            if demand.exclusive { Quantities::default() } else { one.free.minus(&demand.amounts_on(&one.info, count)) };
+        Some((agent.clone(), left))
+    });
+    Some(left.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        Spec,
+        scheduler::nodes::{Nodes, tests::offer},
+    };
+    use proto_types::{Resources, time::Monotonic};
+
+    fn amounts(text: &str) -> Quantities {
+        text.parse::<Resources>().unwrap().quantities()
+    }
+
+    fn release(at_ms: u64, agent: &str, text: &str) -> Release {
+        Release { at_ms, agent: AgentId::new(agent).unwrap(), amounts: amounts(text) }
+    }
+
+    /// Two agents of four processors, of which the first has one free and the second three.
+    fn find(spec: &str, mut releases: Vec<Release>) -> Option<Reservation> {
+        releases.sort_by_key(|release| release.at_ms);
+        let mut nodes = Nodes::default();
+        nodes.add(&offer("1", "a", "cpus:4", "cpus:1"), Monotonic::default());
+        nodes.add(&offer("2", "b", "cpus:4", "cpus:3"), Monotonic::default());
+        let nodes = nodes.take();
+        let known = nodes.iter().map(|node| (node.agent.clone(), Arc::clone(&node.info))).collect();
+        let spec: Spec = serde_json::from_str(spec).unwrap();
+        Reservation::find(&Demand::of(&spec), &nodes, &known, releases.into_iter())
+    }
+
+    #[test]
+    fn a_job_waits_for_the_first_agent_that_will_do() {
+        let releases = vec![release(50, "a", "cpus:3"), release(20, "b", "cpus:1"), release(10, "a", "cpus:1")];
+        let found = find(r#"{"cpus": 4, "mem": 0}"#, releases.clone()).unwrap();
+        assert_eq!((found.at_ms, found.needs(&AgentId::new("b").unwrap())), (20, true));
+        assert!(!found.needs(&AgentId::new("a").unwrap()));
+        let gang = find(r#"{"cpus": 1, "mem": 0, "tasks": 6}"#, releases).unwrap();
+        assert_eq!(gang.at_ms, 20);
+        assert_eq!(find(r#"{"cpus": 5, "mem": 0}"#, vec![release(1, "a", "cpus:3")]), None);
+    }
+
+    #[test]
+    fn others_may_use_what_is_spare_or_free_again_in_time() {
+        let mut found = find(r#"{"cpus": 3, "mem": 0}"#, vec![release(10, "a", "cpus:3")]).unwrap();
+        let b = AgentId::new("b").unwrap();
+        assert_eq!(found.at_ms, 0, "it could begin at once");
+        found.at_ms = 10;
+        assert_eq!(found.spare(&b, 10), None);
+        assert_eq!(found.spare(&b, 11), Some(&Quantities::default()));
+        assert_eq!(found.spare(&AgentId::new("a").unwrap(), NEVER), None);
+        found.at_ms = NEVER;
+        assert!(found.spare(&b, NEVER).is_some(), "what has no end is in the way of what nobody knows the time of");
+    }
+}

@@ -1,0 +1,146 @@
+//! Dry runs: where running jobs would start again if some agents were taken away.
+
+use super::{
+    maintenance::Maintenance,
+    placement::{Demand, Room, Shape, is_whole},
+};
+use crate::{Element, ElementId, Ending, Job, Phase, RankId, View, tasks::launch::plain};
+use durable_core::rehearsal::{Fate, Fates, Scenario};
+use framework_core::Packing;
+use proto_types::{AgentId, AgentInfo, Offer, Resources, Role, resources::Quantities, time::Wall, wording::count};
+use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
+
+/// An agent that stays.
+struct Place {
+    agent: AgentId,
+    info: Arc<AgentInfo>,
+    packing: Packing,
+    free: Quantities,
+}
+
+/// The agents that stay, and the shapes for which they have no more room.
+struct Stage<'a> {
+    places: Vec<Place>,
+    unplaceable: BTreeSet<&'a Shape>,
+    maintenance: Maintenance,
+    now_ms: u64,
+}
+
+impl View {
+    /// What would become of every task of the elements that have a task on the missing agents. Higher priorities choose
+    /// first. Waiting jobs, which might take the room before them, are left out.
+    #[must_use]
+    pub fn rehearse(&self, mut scenario: Scenario, role: &Role, now: Wall) -> Fates {
+        let Some(framework) = &self.framework else { return Fates::new() };
+        let mut hit = self.elements_on(&scenario.without);
+        hit.sort_by_key(|(job, ..)| Reverse(job.spec.priority));
+        for (job, _, element) in hit.iter().filter(|(_, _, element)| !element.waits_on_agent()) {
+            release(&mut scenario, job, element);
+        }
+        let (offers, mut maintenance) = (scenario.offers(framework, role), Maintenance::default());
+        offers.iter().for_each(|offer| maintenance.offered(offer));
+        let places = offers.iter().map(Place::of).collect();
+        let mut stage = Stage { places, unplaceable: BTreeSet::new(), maintenance, now_ms: now.0 };
+        let mut fates = Fates::new();
+        for (job, index, element) in hit {
+            let ranks = (0_u32..).take(element.ranks.len());
+            let id = |rank| RankId { element: ElementId { job: job.id, index }, attempt: element.attempt, rank };
+            fates.extend(
+                ranks.map(|rank| id(rank).task(job.spec.array.is_some())).zip(stage.fates(job, index, element)),
+            );
+        }
+        fates
+    }
+
+    /// The active elements with a task on one of these agents, with their jobs and indices.
+    fn elements_on(&self, agents: &BTreeSet<AgentId>) -> Vec<(&Job, u32, &Element)> {
+        let agents: BTreeSet<&str> = agents.iter().map(AgentId::as_str).collect();
+        let running = self.unended().filter(|job| job.tally.active > 0);
+        let elements = running.flat_map(|job| job.elements.iter().map(move |(index, one)| (job, *index, &**one)));
+        let is_hit = |element: &Element| element.ranks.iter().any(|rank| agents.contains(rank.agent.as_str()));
+        elements.filter(|(_, _, element)| element.is_active() && is_hit(element)).collect()
+    }
+}
+
+/// Frees what an element has on the agents that stay, because all its tasks end together.
+fn release(scenario: &mut Scenario, job: &Job, element: &Element) {
+    let demand = Demand::of(&job.spec);
+    for rank in &element.ranks {
+        let Some(vacancy) = scenario.vacancies.get_mut(rank.agent.as_str()) else { continue };
+        match job.spec.exclusive {
+            true => vacancy.free = vacancy.info.resources.clone(),
+            false => vacancy.free.add(&plain(&demand.amounts_on(&vacancy.info, job.spec.pieces_at(rank)))),
+        }
+    }
+}
+
+impl Place {
+    fn of(offer: &Offer) -> Self {
+        let packing = Packing::new(offer);
+        let free = packing.left().quantities();
+        Self { agent: offer.agent.clone(), info: Arc::clone(&offer.agent_info), packing, free }
+    }
+
+    /// Takes the resources of so many pieces.
+    fn take(&mut self, demand: &Demand<'_>, pieces: u32) -> Resources {
+        let needed = if demand.exclusive { self.free.clone() } else { demand.amounts_on(&self.info, pieces) };
+        let taken = self.packing.take(&plain(&needed)).unwrap_or_default();
+        self.free = self.packing.left().quantities();
+        taken
+    }
+}
+
+impl<'a> Stage<'a> {
+    /// The fate of each task of an element.
+    fn fates(&mut self, job: &'a Job, index: u32, element: &Element) -> Vec<Fate> {
+        let same = |fate: Fate| vec![fate; element.ranks.len()];
+        let stranded = |why: &str| same(Fate::Stranded(format!("job {} {why}", job.id)));
+        match element.phase {
+            Phase::Active { ending: Some(Ending::Cancelled) } => return same(Fate::Unneeded),
+            _ if element.waits_on_agent() => return same(Fate::Unneeded),
+            Phase::Active { ending: None } if !job.spec.requeue => {
+                return stranded("may not be requeued, so it would end as NODE_FAIL");
+            }
+            _ if job.is_held(index) => return stranded("is held, so it would wait until it is released"),
+            _ => {}
+        }
+        let demand = Demand::of(&job.spec);
+        let Some(spread) = self.place(job, &demand) else {
+            let agents = count(self.places.len() as u64, "remaining agent");
+            let constrained = if job.spec.constraints.is_empty() { "" } else { " within its constraints" };
+            let maintenance = self.maintenance.explain(job, self.now_ms).map(|why| format!("; {why}"));
+            let (needs, maintenance) = (job.needs(), maintenance.unwrap_or_default());
+            return stranded(&format!("needs {needs}, and has no room on the {agents}{constrained}{maintenance}"));
+        };
+        let mut fates = Vec::new();
+        for (at, pieces) in spread {
+            let place = &mut self.places[at];
+            let (tasks, each) = if demand.needs_port { (1, pieces) } else { (pieces, 1) };
+            fates.extend((0..tasks).map(|_| Fate::Moves(place.agent.clone(), place.take(&demand, each))));
+        }
+        // One task stands for all pieces on its agent, so the element may now have fewer tasks.
+        fates.resize(element.ranks.len(), Fate::Unneeded);
+        fates
+    }
+
+    /// How many pieces go to which place.
+    fn place(&mut self, job: &'a Job, demand: &Demand<'_>) -> Option<Vec<(usize, u32)>> {
+        if self.unplaceable.contains(&*job.shape) {
+            return None;
+        }
+        let mut fits = Vec::new();
+        for (at, Place { agent, info, free, .. }) in self.places.iter().enumerate() {
+            let is_open = self.maintenance.admits(agent, &job.spec, self.now_ms);
+            let fit = if is_open { demand.fits(&Room { info, free, is_whole: is_whole(info, free) }) } else { 0 };
+            fits.push((at, fit));
+            if demand.nodes.is_none() && fit >= demand.tasks {
+                break;
+            }
+        }
+        let spread = demand.place(&fits, self.places.iter().take(fits.len()).map(|place| &*place.info));
+        if spread.is_none() {
+            self.unplaceable.insert(&job.shape);
+        }
+        spread
+    }
+}

@@ -1,0 +1,85 @@
+//! When the resources of running jobs will be free again. The order is kept up to date, so that a reservation only reads
+//! as far as it needs to.
+
+use super::{
+    backfill::{NEVER, Release},
+    placement::Demand,
+};
+use crate::{Batch, Element, ElementId, Rank, Spec};
+use proto_types::{AgentId, time::Monotonic};
+use std::{collections::BTreeMap, time::Duration};
+
+/// The master offers free resources within this time, unless another framework has them.
+const OFFERED_WITHIN: Duration = Duration::from_secs(5);
+
+/// The ends of running tasks.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Releases {
+    /// The number of an element's tasks on an agent, by their latest end in milliseconds since 1970.
+    running: BTreeMap<(u64, AgentId, ElementId), u32>,
+    /// Resources of ended tasks that have not been offered yet, with the time of the last end.
+    freed: BTreeMap<AgentId, (Monotonic, Release)>,
+}
+
+/// The keys of an element's tasks, with their numbers of slots. Nothing unless it is active.
+///
+/// Successors count too, although they share their resources: for a moment, a reservation may then expect too much. If they
+/// did not count, it would find nothing between two of them, and its job could wait for the whole array.
+fn entries(id: ElementId, spec: &Spec, element: &Element) -> impl Iterator<Item = ((u64, AgentId, ElementId), u32)> {
+    let begun = element.running_ms.unwrap_or(element.begun_ms);
+    let at_ms = spec.time_limit_seconds.map_or(NEVER, |seconds| begun.saturating_add(seconds.saturating_mul(1000)));
+    let ranks: &[Rank] = if element.is_active() { &element.ranks } else { &[] };
+    ranks.iter().filter_map(move |rank| Some(((at_ms, AgentId::new(&rank.agent).ok()?, id), spec.pieces_at(rank))))
+}
+
+impl Releases {
+    /// Follows the change of an element.
+    pub(crate) fn replace(&mut self, id: ElementId, spec: &Spec, before: Option<&Element>, after: &Element) {
+        for (key, _) in before.into_iter().flat_map(|before| entries(id, spec, before)) {
+            self.running.remove(&key);
+        }
+        for (key, slots) in entries(id, spec, after) {
+            *self.running.entry(key).or_default() += slots;
+        }
+    }
+
+    /// The agent's free resources have been offered.
+    pub(crate) fn offered(&mut self, agent: &AgentId) {
+        self.freed.remove(agent);
+    }
+
+    /// Stops expecting offers that are overdue.
+    pub(crate) fn expire(&mut self, now: Monotonic) {
+        self.freed.retain(|_, (since, _)| now < *since + OFFERED_WITHIN);
+    }
+}
+
+impl Batch {
+    /// All resources that will be free again, the earliest first.
+    pub(crate) fn releases(&self) -> impl Iterator<Item = Release> {
+        let running = self.releases.running.iter().filter_map(|((at_ms, agent, id), slots)| {
+            Some(self.release(*at_ms, agent.clone(), &self.job(id.job)?.spec, *slots))
+        });
+        self.releases.freed.values().map(|(_, release)| release.clone()).chain(running)
+    }
+
+    /// Expects offers of the resources of an element that is ending.
+    pub(crate) fn free(&mut self, id: ElementId, spec: &Spec, element: &Element) {
+        for ((_, agent, _), slots) in entries(id, spec, element) {
+            let mut release = self.release(self.now.wall.0, agent.clone(), spec, slots);
+            if let Some((_, earlier)) = self.releases.freed.get(&agent).filter(|_| !spec.exclusive) {
+                release.amounts.join(&earlier.amounts);
+            }
+            self.releases.freed.insert(agent, (self.now.monotonic, release));
+        }
+    }
+
+    fn release(&self, at_ms: u64, agent: AgentId, spec: &Spec, slots: u32) -> Release {
+        let info = self.known.get(&agent).cloned().unwrap_or_default();
+        let mut amounts = Demand::of(spec).amounts_on(&info, slots);
+        if spec.exclusive {
+            info.resources.quantities().iter().for_each(|(name, total)| amounts.set(name, *total));
+        }
+        Release { at_ms, agent, amounts }
+    }
+}

@@ -1,0 +1,128 @@
+//! The agents whose resources are offered now.
+
+use super::placement::is_whole;
+use framework_core::Packing;
+use proto_types::{AgentId, AgentInfo, Offer, OfferId, TaskInfo, scheduling::ACCEPT_TASKS_MAX, time::Monotonic};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+/// No task is added to the launches for an agent beyond this size, in bytes, because one message must hold them.
+const WEIGHT_MAX: usize = 2 << 20;
+
+/// An agent with what is offered of it.
+#[derive(Debug, Clone)]
+pub(crate) struct Node {
+    pub(crate) agent: AgentId,
+    pub(crate) info: Arc<AgentInfo>,
+    pub(crate) offers: Vec<OfferId>,
+    /// Since when the oldest of the offers is here.
+    pub(crate) since: Monotonic,
+    /// What is left of them.
+    pub(crate) packing: Packing,
+    /// Whether nobody uses anything of the agent.
+    pub(crate) is_whole: bool,
+    /// What is launched there by this round.
+    pub(crate) launched: Vec<Arc<TaskInfo>>,
+    /// The bytes of that.
+    pub(crate) weight: usize,
+    /// Whether a gang has it; then nobody else is launched with it.
+    pub(crate) is_taken: bool,
+}
+
+impl Node {
+    /// Whether this round may launch another single task here.
+    pub(crate) const fn is_open(&self) -> bool {
+        !self.is_taken && self.launched.len() < ACCEPT_TASKS_MAX && self.weight < WEIGHT_MAX
+    }
+}
+
+/// All of them.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Nodes(BTreeMap<AgentId, Node>);
+
+impl Nodes {
+    /// An offer came.
+    pub(crate) fn add(&mut self, offer: &Offer, now: Monotonic) {
+        let fresh = || Node {
+            agent: offer.agent.clone(),
+            info: Arc::clone(&offer.agent_info),
+            offers: Vec::new(),
+            since: now,
+            packing: Packing::default(),
+            is_whole: false,
+            launched: Vec::new(),
+            weight: 0,
+            is_taken: false,
+        };
+        let node = self.0.entry(offer.agent.clone()).or_insert_with(fresh);
+        node.packing.add(offer);
+        node.offers.push(offer.id.clone());
+        node.is_whole = is_whole(&node.info, &node.packing.left().quantities());
+    }
+
+    /// Offers that are no more. What else is offered of their agents comes again.
+    pub(crate) fn rescind(&mut self, offers: &[OfferId]) -> Vec<OfferId> {
+        let offers: BTreeSet<&OfferId> = offers.iter().collect();
+        let gone = |node: &Node| node.offers.iter().any(|offer| offers.contains(offer));
+        let hit: Vec<AgentId> = self.0.values().filter(|node| gone(node)).map(|node| node.agent.clone()).collect();
+        let nodes = hit.iter().filter_map(|agent| self.0.remove(agent));
+        nodes.flat_map(|node| node.offers).filter(|offer| !offers.contains(offer)).collect()
+    }
+
+    /// Takes all of them out.
+    pub(crate) fn take(&mut self) -> Vec<Node> {
+        std::mem::take(&mut self.0).into_values().collect()
+    }
+
+    /// Keeps one for the next round.
+    pub(crate) fn keep(&mut self, node: Node) {
+        self.0.insert(node.agent.clone(), node);
+    }
+
+    /// Whether offers of this agent are held.
+    pub(crate) fn has(&self, agent: &AgentId) -> bool {
+        self.0.contains_key(agent)
+    }
+
+    /// Whether there is none.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use proto_types::{FrameworkId, Role};
+
+    /// An offer of an agent of this name, which has `all`.
+    pub(crate) fn offer(id: &str, agent: &str, all: &str, free: &str) -> Offer {
+        let resources = all.parse().unwrap();
+        let info = AgentInfo { hostname: agent.to_owned(), resources, ..AgentInfo::default() };
+        Offer {
+            id: OfferId::new(id).unwrap(),
+            framework: FrameworkId::new("f").unwrap(),
+            role: Role::any(),
+            agent: AgentId::new(agent).unwrap(),
+            agent_info: Arc::new(info),
+            resources: free.parse().unwrap(),
+            unavailability: None,
+        }
+    }
+
+    #[test]
+    fn offers_of_an_agent_count_together() {
+        let mut nodes = Nodes::default();
+        nodes.add(&offer("1", "a", "cpus:4;mem:8", "cpus:1;mem:8"), Monotonic::default());
+        assert!(!nodes.0.values().next().unwrap().is_whole);
+        nodes.add(&offer("2", "a", "cpus:4;mem:8", "cpus:3"), Monotonic::default());
+        nodes.add(&offer("3", "b", "cpus:4;mem:8", "cpus:3"), Monotonic::default());
+        assert!(nodes.0.values().next().unwrap().is_whole);
+        let others = nodes.rescind(&[OfferId::new("1").unwrap()]);
+        assert_eq!(others, [OfferId::new("2").unwrap()]);
+        assert_eq!(nodes.take().len(), 1);
+        assert!(nodes.is_empty());
+    }
+}

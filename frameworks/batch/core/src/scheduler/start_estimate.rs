@@ -1,0 +1,121 @@
+//! Estimates when and where a job would start, for `--test-only`. Pending jobs are left out.
+
+use super::{
+    backfill::NEVER,
+    placement::{Demand, Room, is_whole},
+};
+use crate::{Cluster, Job, JobId, Spec, View};
+use proto_types::{AgentId, AgentInfo, ResourceName, resources::Quantities, time::Wall};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What would become of a job.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", tag = "forecast")]
+pub enum Forecast {
+    /// It can start.
+    Starts {
+        /// The number that it would get.
+        id: JobId,
+        /// Its start in milliseconds since 1970, by the time limits of running jobs. None if that is not known.
+        start_ms: Option<u64>,
+        /// The hostnames of its agents.
+        hosts: Vec<String>,
+        /// Its cpus on all of them.
+        cpus: u64,
+    },
+    /// It can never start on the present agents.
+    Never {
+        /// The reason, with numbers.
+        why: String,
+    },
+}
+
+/// An agent that takes jobs.
+#[derive(Debug, Clone)]
+pub struct FreeAgent<'a> {
+    /// Its id.
+    pub id: AgentId,
+    /// Its description.
+    pub info: &'a AgentInfo,
+    /// The resources that no task uses.
+    pub free: Quantities,
+}
+
+/// The resources that running jobs will free on each agent, with the latest times.
+type Ends<'a> = BTreeMap<&'a str, Vec<(u64, Quantities)>>;
+
+impl View {
+    /// What would become of a job with this number and description.
+    #[must_use]
+    pub fn forecast(
+        &self,
+        id: JobId,
+        mut spec: Spec,
+        cluster: &Cluster,
+        agents: &[FreeAgent<'_>],
+        now: Wall,
+    ) -> Forecast {
+        spec.admit_further_hosts();
+        let job = Job::new(id, String::new(), now.0, spec);
+        let is_empty = cluster.agents.is_empty();
+        if let Some(why) = cluster.why_never(&job).or_else(|| is_empty.then(|| "The cluster has no agents.".to_owned()))
+        {
+            return Forecast::Never { why };
+        }
+        let (demand, ends) = (Demand::of(&job.spec), self.ends(agents));
+        let place_at = |at_ms: u64| {
+            let open = agents.iter().filter(|agent| self.maintenance.admits(&agent.id, &job.spec, at_ms));
+            place(&demand, open.map(|agent| (agent.info, free_at(agent, &ends, at_ms))).collect())
+        };
+        let scheduled = job.spec.schedule.as_ref().and_then(|schedule| schedule.next(now.0));
+        let earliest = job.spec.begin_ms.max(scheduled).unwrap_or(0).max(now.0);
+        let times = ends.values().flatten().map(|(at_ms, _)| *at_ms).chain(self.maintenance.ends());
+        let mut times: Vec<u64> = times.filter(|at_ms| (earliest..NEVER).contains(at_ms)).collect();
+        times.sort_unstable();
+        let starting = |at_ms: u64| Some((Some(at_ms), place_at(at_ms)?));
+        let later = || starting(*times.get(times.partition_point(|at_ms| place_at(*at_ms).is_none()))?);
+        let (start_ms, (hosts, cpus)) = starting(earliest).or_else(later).unwrap_or_else(|| {
+            let empty = cluster.agents.iter().map(|info| (info, info.resources.quantities()));
+            (None, place(&demand, empty.collect()).unwrap_or_default())
+        });
+        Forecast::Starts { id, start_ms, hosts, cpus }
+    }
+
+    fn ends(&self, agents: &[FreeAgent<'_>]) -> Ends<'_> {
+        let infos: BTreeMap<&str, &AgentInfo> = agents.iter().map(|agent| (agent.id.as_str(), agent.info)).collect();
+        let mut ends = Ends::new();
+        for job in self.unended().filter(|job| job.tally.active > 0) {
+            let (Some(limit), demand) = (job.spec.time_limit_seconds, Demand::of(&job.spec)) else { continue };
+            for element in job.elements.values().filter(|element| element.is_active() && !element.waits_on_agent()) {
+                let at_ms = element.running_ms.unwrap_or(element.begun_ms).saturating_add(limit.saturating_mul(1000));
+                for rank in &element.ranks {
+                    let Some(info) = infos.get(rank.agent.as_str()) else { continue };
+                    let amounts = taken(&demand, info, job.spec.pieces_at(rank));
+                    ends.entry(rank.agent.as_str()).or_default().push((at_ms, amounts));
+                }
+            }
+        }
+        ends
+    }
+}
+
+/// The resources that so many pieces take on an agent.
+fn taken(demand: &Demand<'_>, info: &AgentInfo, pieces: u32) -> Quantities {
+    if demand.exclusive { info.resources.quantities() } else { demand.amounts_on(info, pieces) }
+}
+
+fn free_at(agent: &FreeAgent<'_>, ends: &Ends<'_>, at_ms: u64) -> Quantities {
+    let mut free = agent.free.clone();
+    let ended = ends.get(agent.id.as_str()).into_iter().flatten().filter(|(end_ms, _)| *end_ms <= at_ms);
+    ended.for_each(|(_, amounts)| free.join(amounts));
+    free
+}
+
+/// The hostnames and the cpus of a placement on these agents.
+fn place(demand: &Demand<'_>, agents: Vec<(&AgentInfo, Quantities)>) -> Option<(Vec<String>, u64)> {
+    let fits = agents.iter().map(|(info, free)| demand.fits(&Room { info, free, is_whole: is_whole(info, free) }));
+    let places = demand.place(&fits.enumerate().collect::<Vec<_>>(), agents.iter().map(|(info, _)| *info))?;
+    let cpus = places.iter().map(|(at, pieces)| taken(demand, agents[*at].0, *pieces).get(&ResourceName::Cpus).milli());
+    Some((places.iter().map(|(at, _)| agents[*at].0.hostname.clone()).collect(), cpus.sum::<u64>().div_ceil(1000)))
+}

@@ -1,0 +1,230 @@
+//! Jobs as the REST API shows them. The server writes these types, and the command line reads them.
+
+use crate::{
+    Caller, Element, ElementId, End, Job, JobId, Outcome, RankId, Refused, Spec, Tally, View,
+    job::element::is_zero,
+    slurm::{Particulars, Slurm},
+};
+use proto_types::Now;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// A job in a list.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ShownJob {
+    /// Its number.
+    pub id: JobId,
+    /// What people call it.
+    pub name: String,
+    /// Whose it is.
+    pub user: String,
+    /// `PENDING`, `RUNNING`, `SCHEDULED` if it is run again and again, or with what it is over, such as `COMPLETED`, `FAILED` or `TIMEOUT`.
+    pub state: String,
+    /// Higher ones go first.
+    pub priority: i32,
+    /// When it was submitted, in milliseconds since 1970.
+    pub submitted_ms: u64,
+    /// When it was begun first, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub begun_ms: Option<u64>,
+    /// When all of it was over, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended_ms: Option<u64>,
+    /// How many of its elements stand where.
+    pub elements: Tally,
+    /// Why it, or what is left of it, waits; or why it was cancelled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub why: Option<String>,
+    /// How many attempts failed of elements that are tried again.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub failures: u32,
+    /// How the last one of them failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_failure: Option<End>,
+}
+
+/// A job with everything that is known of it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct JobDetail {
+    /// As in a list.
+    #[serde(flatten)]
+    pub job: ShownJob,
+    /// The framework's id, by which the master knows its tasks.
+    pub framework: String,
+    /// What it is.
+    pub spec: Spec,
+    /// The `slurm` part of its description. It stands apart because earlier clients reject unknown fields in `spec`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slurm: Option<Box<Slurm>>,
+    /// The `gres` of its description, which stands apart for the same reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub gres: BTreeMap<String, u64>,
+    /// Those of its elements that were begun.
+    pub runs: Vec<ShownRun>,
+}
+
+/// An element that was begun.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ShownRun {
+    /// Its index in the array; 0 without one.
+    pub index: u32,
+    /// `PENDING`, `STARTING`, `RUNNING`, `COMPLETING`, or with what it is over.
+    pub state: String,
+    /// How often it was begun.
+    pub attempt: u32,
+    /// The tasks of the last attempt.
+    pub tasks: Vec<ShownTask>,
+    /// When the last attempt was begun, in milliseconds since 1970.
+    pub begun_ms: u64,
+    /// How the last attempt ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub end: Option<End>,
+    /// The file of its standard output, if it follows Slurm's conventions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub output: Option<String>,
+    /// The file of its standard error, if that is another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// A task of an attempt.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShownTask {
+    /// Its id.
+    pub id: String,
+    /// Its agent's id.
+    pub agent: String,
+    /// Its agent's hostname.
+    pub host: String,
+}
+
+impl ShownJob {
+    /// Every state that a job can have.
+    pub fn states() -> impl Iterator<Item = &'static str> {
+        ["PENDING", "RUNNING", "SCHEDULED"].into_iter().chain(Outcome::ALL.map(Outcome::name))
+    }
+
+    /// How often it failed and was tried again, and why last: `3 times, last failure: exit code 1`. None: never.
+    #[must_use]
+    pub fn restarts(&self) -> Option<String> {
+        let times = match self.failures {
+            0 => return None,
+            1 => "once".to_owned(),
+            count => format!("{count} times"),
+        };
+        let last = self.last_failure.as_ref().map(|end| format!(", last failure: {}", end.describe()));
+        Some(format!("{times}{}", last.unwrap_or_default()))
+    }
+}
+
+impl JobDetail {
+    /// The file to which a task of a run writes its standard output or error. A relative path is below the task's sandbox.
+    /// None if the stream is the task's own.
+    #[must_use]
+    pub fn file(&self, run: &ShownRun, rank: usize, is_error: bool) -> Option<String> {
+        let spec = &self.spec;
+        if self.slurm.is_some() {
+            return run.error.clone().filter(|_| is_error).or_else(|| run.output.clone()).filter(|_| rank == 0);
+        }
+        let pattern = spec.error.as_ref().filter(|_| is_error).or(spec.output.as_ref());
+        let particulars = Particulars {
+            job: self.job.id.0,
+            array: spec.array.as_ref().map(|_| (self.job.id.0, run.index)),
+            name: &self.job.name,
+            user: &self.job.user,
+            host: &run.tasks.get(rank)?.host,
+            rank: rank as u32,
+            ..Particulars::default()
+        };
+        let name = particulars.expand_plain(pattern.filter(|_| rank == 0 || !spec.is_led())?);
+        Some(match spec.directory.as_ref().filter(|_| !name.starts_with('/')) {
+            Some(directory) => format!("{}/{name}", directory.trim_end_matches('/')),
+            None => name,
+        })
+    }
+}
+
+impl View {
+    /// A job, as lists show it.
+    #[must_use]
+    pub fn show(&self, job: &Job, now: Now) -> ShownJob {
+        ShownJob {
+            id: job.id,
+            name: job.spec.title().to_owned(),
+            user: job.user.clone(),
+            state: job.state().to_owned(),
+            priority: job.spec.priority,
+            submitted_ms: job.submitted_ms,
+            begun_ms: job.begun_ms,
+            ended_ms: job.ended_ms(),
+            elements: job.tally,
+            why: self.why(job.id, now),
+            failures: job.failures,
+            last_failure: job.last_failure.clone(),
+        }
+    }
+
+    /// Everything that the caller may know of a job.
+    ///
+    /// # Errors
+    /// There is no job of this number, or the caller may not see it.
+    pub fn detail(&self, caller: &Caller, id: JobId, now: Now) -> Result<JobDetail, Refused> {
+        let brief = self.brief(caller, id, now)?;
+        let job = &self.jobs[&id];
+        let runs = job.elements.iter().map(|(index, element)| run(job, *index, element)).collect();
+        Ok(JobDetail { runs, ..brief })
+    }
+
+    /// The same without its runs.
+    ///
+    /// # Errors
+    /// As for [`View::detail`].
+    pub fn brief(&self, caller: &Caller, id: JobId, now: Now) -> Result<JobDetail, Refused> {
+        caller.require_lists(self)?;
+        let job = self.jobs.get(&id).ok_or(Refused::NotFound(id))?;
+        caller.require_sight(self, job)?;
+        let mut spec = Spec { slurm: None, gres: BTreeMap::new(), ..(*job.spec).clone() };
+        if !caller.controls(self, job) {
+            spec.environment.clear();
+        }
+        spec.script.take_if(|_| caller.only_views(self, job));
+        Ok(JobDetail {
+            job: self.show(job, now),
+            framework: self.framework.as_ref().map(ToString::to_string).unwrap_or_default(),
+            spec,
+            slurm: job.spec.slurm.clone(),
+            gres: job.spec.gres.clone(),
+            runs: Vec::new(),
+        })
+    }
+}
+
+impl Job {
+    /// One element as clients see it. None: it has never started.
+    #[must_use]
+    pub fn run(&self, index: u32) -> Option<ShownRun> {
+        self.elements.get(&index).map(|element| run(self, index, element))
+    }
+}
+
+fn run(job: &Job, index: u32, element: &Element) -> ShownRun {
+    let id = ElementId { job: job.id, index };
+    let tasks = (0_u32..).zip(&element.ranks).map(|(rank, place)| ShownTask {
+        id: RankId { element: id, attempt: element.attempt, rank }.task(job.spec.array.is_some()).to_string(),
+        agent: place.agent.clone(),
+        host: place.host.clone(),
+    });
+    let file = |pattern: &Option<String>| {
+        job.spec.slurm.as_ref().and(pattern.as_ref()).map(|pattern| job.file(pattern, index, Some(element)))
+    };
+    ShownRun {
+        index,
+        state: element.state().to_owned(),
+        attempt: element.attempt,
+        tasks: tasks.collect(),
+        begun_ms: element.begun_ms,
+        end: element.end.clone(),
+        output: file(&job.spec.output),
+        error: file(&job.spec.error),
+    }
+}

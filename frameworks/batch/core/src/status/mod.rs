@@ -1,0 +1,8 @@
+//! Describes jobs to users: their details, reasons for waiting, events and problems.
+
+pub(crate) mod events;
+pub(crate) mod jobs;
+pub(crate) mod pending_reason;
+pub(crate) mod problems;
+pub(crate) mod progress;
+mod summary;

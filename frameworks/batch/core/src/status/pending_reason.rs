@@ -1,0 +1,167 @@
+//! Explains in plain words why a job is pending.
+
+use super::problems::amounts;
+use crate::{
+    Job, JobId, Outcome, View,
+    dependencies::Standing,
+    scheduler::placement::{Demand, Room},
+    spec::{Condition, Dependency},
+};
+use proto_types::{AgentInfo, Now, ResourceName, Resources, wording};
+
+impl View {
+    /// Why a job, or what is left of it, is not running, or was cancelled; none: there is nothing to say, or no such job.
+    #[must_use]
+    pub fn why(&self, id: JobId, now: Now) -> Option<String> {
+        let job = self.jobs.get(&id)?;
+        if job.tally.waiting() == 0 {
+            return cancelled(job);
+        }
+        if job.spec.held || (job.ready.is_empty() && !job.ready_when_released.is_empty()) {
+            return Some(format!("it is held; release it with `proffer job release {id}`"));
+        }
+        if let Some(next) = job.next_ms {
+            let last = job.last_run.map(|last| format!("; the last run was job {last}")).unwrap_or_default();
+            let at = job.spec.schedule.as_ref().map(|schedule| format!(", at {}", schedule.write(next)));
+            let wait = span(next.saturating_sub(now.wall.0));
+            return Some(format!("it runs again in {wait}{}{last}", at.unwrap_or_default()));
+        }
+        if let Some((standing, dependency)) = job.obstacle() {
+            if standing == Standing::Never {
+                return Some(format!(
+                    "{dependency} can never be met; change it with `scontrol update`, or cancel the job"
+                ));
+            }
+            return Some(self.describe(dependency));
+        }
+        if let Some(begin) = job.spec.begin_ms.filter(|begin| *begin > now.wall.0) {
+            return Some(format!("its earliest start is in {}", span(begin - now.wall.0)));
+        }
+        if job.room() == 0 {
+            let at_once = job.spec.array.as_ref().and_then(|array| array.at_once).map_or(0, std::num::NonZeroU32::get);
+            return Some(format!("its array is limited to {at_once} at a time"));
+        }
+        if job.ready.is_empty() {
+            return Some(retried(job, now));
+        }
+        if !self.subscribed {
+            return Some("no leading master can be reached".to_owned());
+        }
+        if let Some(why) = self.restore.why() {
+            return Some(why.to_owned());
+        }
+        let room = match self.expected {
+            Some((first, at)) if first == id && at > now.wall.0 => format!(
+                "{}; it will start in {} at the latest, based on the time limits of running jobs",
+                needs(job),
+                span(at - now.wall.0)
+            ),
+            _ => needs(job),
+        };
+        let maintenance = self.maintenance.explain(job, now.wall.0);
+        Some(maintenance.into_iter().chain([room]).collect::<Vec<_>>().join("; "))
+    }
+
+    /// The other job for which room is reserved, if this one only waits for room.
+    #[must_use]
+    pub fn first_in_line(&self, job: &Job, now: Now) -> Option<JobId> {
+        self.reserved_for.filter(|first| *first != job.id && self.subscribed && job.may_start(now.wall.0))
+    }
+
+    fn describe(&self, dependency: Dependency) -> String {
+        let other = self.jobs.get(&dependency.job).filter(|_| dependency.index.is_none()).map(|other| other.tally);
+        let progress = other
+            .filter(|tally| tally.total > 1)
+            .map(|tally| format!("; {} of {} elements ended", tally.over(), tally.total))
+            .unwrap_or_default();
+        let what = match dependency.condition {
+            Condition::Begun if dependency.delay_minutes > 0 => {
+                &format!("has run for {} min", dependency.delay_minutes)
+            }
+            Condition::Begun => "has started",
+            Condition::Over => "has ended",
+            Condition::Succeeded | Condition::Corresponding => "has succeeded",
+            Condition::Failed => "has failed",
+        };
+        format!("waiting until job {} {what}{progress}", dependency.target())
+    }
+}
+
+/// Why a job was cancelled; none: it was not.
+fn cancelled(job: &Job) -> Option<String> {
+    job.outcome().filter(|outcome| *outcome == Outcome::Cancelled)?;
+    let ends = || job.elements.values().filter_map(|element| element.end.as_ref());
+    let of_element = || ends().find(|end| end.outcome == Outcome::Cancelled).map(|end| end.message.clone());
+    let why = job.cancelled.as_ref().map(|cancelled| cancelled.why.clone()).or_else(of_element);
+    why.filter(|why| !why.is_empty())
+}
+
+impl Job {
+    /// Why the job would not fit on these agents even if they were empty, with numbers. None if it would.
+    #[must_use]
+    pub fn misfit<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
+        let demand = Demand::of(&self.spec);
+        let fit = |info: &AgentInfo| demand.fits(&Room { info, free: &info.resources.quantities(), is_whole: true });
+        let fits: Vec<(usize, u32)> = agents.clone().map(fit).enumerate().collect();
+        if fits.is_empty() || demand.place(&fits, agents.clone()).is_some() {
+            return None;
+        }
+        let most = |name| agents.clone().map(|info| info.resources.scalar(&name)).max().unwrap_or_default();
+        let [cpus, mem, gpus] = [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus].map(most);
+        let cpu = if cpus.milli() == 1000 { "cpu" } else { "cpus" };
+        let gpu = if gpus.milli() == 1000 { "GPU" } else { "GPUs" };
+        let suitable = fits.iter().filter(|(_, count)| *count > 0).count();
+        let old = agents.clone().filter(|info| demand.needs_upgrade(info)).count();
+        let upgrade = if old > 0 { format!("{old} must be upgraded to run this job, ") } else { String::new() };
+        Some(format!(
+            "{}: {suitable} of {} can run one of its tasks, {upgrade}and none has more than {cpus} {cpu}, {mem} MiB or \
+             {gpus} {gpu}, so it will never start",
+            needs(self),
+            wording::count(fits.len() as u64, "agent")
+        ))
+    }
+}
+
+/// What a job needs that is not free.
+fn needs(job: &Job) -> String {
+    let (tasks, (each, per_node)) = (job.spec.pieces(), job.spec.needs());
+    let exclusive = if job.spec.exclusive { ", for exclusive use" } else { "" };
+    let required = job.spec.slurm.iter().flat_map(|slurm| &slurm.required_hosts).map(|host| format!("one is {host}"));
+    let constraints: Vec<String> = job.spec.constraints.iter().map(ToString::to_string).chain(required).collect();
+    let like = if constraints.is_empty() { String::new() } else { format!(", where {}", constraints.join(" and ")) };
+    let words = |resources: &Resources| amounts(&resources.quantities());
+    let more = if per_node.is_empty() { String::new() } else { format!(", plus {} per agent", words(&per_node)) };
+    let each = words(&each);
+    match (tasks, job.spec.nodes) {
+        (1, _) => format!("waiting for an agent with {} free{like}{exclusive}", words(&job.spec.least_resources())),
+        (_, None) => format!("waiting for {tasks} sets of {each}, all at once{more}{like}{exclusive}"),
+        (_, Some(nodes)) => {
+            let agents = wording::count(nodes.into(), "agent");
+            format!("waiting for {tasks} sets of {each}, all at once on {agents}{more}{like}{exclusive}")
+        }
+    }
+}
+
+fn retried(job: &Job, now: Now) -> String {
+    let waiting = job.elements.values().filter_map(|element| match element.phase {
+        crate::Phase::Waiting { not_before_ms } => Some((not_before_ms, element)),
+        _ => None,
+    });
+    let Some((at, element)) = waiting.min_by_key(|(at, _)| *at) else {
+        return "waiting until the corresponding elements of another array have succeeded".to_owned();
+    };
+    let end = element.end.as_ref();
+    let how = end.map(|end| end.message.as_str()).filter(|message| !message.is_empty()).unwrap_or("it failed");
+    format!("retrying in {}: {how}", span(at.saturating_sub(now.wall.0)))
+}
+
+/// A time for people, in the two largest units.
+pub(crate) fn span(milliseconds: u64) -> String {
+    let seconds = milliseconds.div_ceil(1000);
+    match seconds {
+        0..=119 => format!("{seconds} s"),
+        120..=7199 => format!("{} min {} s", seconds / 60, seconds % 60),
+        7200..=172_799 => format!("{} h {} min", seconds / 3600, seconds / 60 % 60),
+        _ => format!("{} days {} h", seconds / 86_400, seconds / 3600 % 24),
+    }
+}

@@ -1,0 +1,140 @@
+//! Rebuilds a new leader's state from the stored objects.
+
+use super::{Key, StoredJob};
+use crate::{
+    Batch, Config, Element, ElementId, Job, JobId, Phase,
+    scheduler::placement::Shape,
+    spec::Array,
+    tasks::attempts::{Attempt, RankState},
+};
+use proto_types::{FrameworkId, Now};
+use std::sync::Arc;
+
+/// A stored object that this program cannot read. Going on without it could lose work.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the stored object {key:?} cannot be read: {why}; a newer version may have written it")]
+pub struct Unreadable {
+    /// Which.
+    pub key: String,
+    /// What is wrong with it.
+    pub why: String,
+}
+
+/// Objects that belong to a job, which may be read after them.
+#[derive(Default)]
+struct Parts {
+    scripts: Vec<(JobId, String)>,
+    elements: Vec<(ElementId, Element)>,
+}
+
+impl Batch {
+    /// Goes on where the leader before was, from everything that is stored.
+    ///
+    /// # Errors
+    /// An object that cannot be read.
+    pub fn recover<K: AsRef<str>, V: AsRef<[u8]>>(
+        config: Config,
+        objects: impl IntoIterator<Item = (K, V)>,
+        now: Now,
+    ) -> Result<Self, Unreadable> {
+        let mut batch = Self::new(config, now);
+        let (mut parts, mut is_restored) = (Parts::default(), false);
+        for (key, bytes) in objects {
+            let (key, bytes) = (key.as_ref(), bytes.as_ref());
+            let Some(name) = Key::parse(key) else { continue };
+            is_restored |= name == Key::Restored;
+            batch.take(name, bytes, &mut parts).map_err(|why| Unreadable { key: key.to_owned(), why })?;
+        }
+        for (id, script) in parts.scripts {
+            batch.take_up_script(id, script);
+        }
+        for (id, element) in parts.elements {
+            batch.take_up(id, element);
+        }
+        let jobs: Vec<JobId> = batch.view.jobs.keys().copied().collect();
+        for id in jobs {
+            batch.take_up_job(id);
+            batch.waiting.touch(id);
+        }
+        batch.follow();
+        batch.check.last_recovered = Some(batch.last);
+        if is_restored {
+            batch.outbox.remove(&Key::Restored);
+            batch.hold_queue();
+            batch.follow();
+        }
+        Ok(batch)
+    }
+
+    fn take_up_script(&mut self, id: JobId, script: String) {
+        // An earlier release forgets a job without its script.
+        let Some(job) = self.view.job_mut(id) else { return self.outbox.remove(&Key::Script(id)) };
+        Arc::make_mut(&mut job.spec).script = Some(script);
+        job.shape = Arc::new(Shape::of(&job.spec));
+    }
+
+    fn take_up_job(&mut self, id: JobId) {
+        let Some(job) = self.view.job_mut(id) else { return };
+        // Only now it is known what was begun.
+        if let Some(cancelled) = job.cancelled.take() {
+            job.cancel(cancelled);
+        }
+        if !job.is_over() {
+            let times = [job.spec.begin_ms, job.next_ms];
+            times.into_iter().flatten().for_each(|at| self.queue.wake_at(at, ElementId { job: id, index: 0 }));
+        }
+    }
+
+    fn take(&mut self, key: Key, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
+        let text = || std::str::from_utf8(bytes).map_err(|error| error.to_string());
+        match key {
+            Key::Framework => {
+                self.view.framework = Some(FrameworkId::new(text()?).map_err(|error| error.to_string())?);
+            }
+            Key::Last => self.last = text()?.parse().map_err(|_| "not a number".to_owned())?,
+            Key::Restored => {}
+            Key::Restore => self.recover_restore(read(bytes)?),
+            Key::Job(id) => {
+                let stored: StoredJob<'_> = read(bytes)?;
+                let mut job = Job::new(id, stored.user.into_owned(), stored.submitted_ms, stored.spec.into_owned());
+                (job.cancelled, job.cancelled_by) = (stored.cancelled, stored.cancelled_by);
+                (job.next_ms, job.last_run) = (stored.next_ms, stored.last_run);
+                self.submissions.extend(stored.submission.clone().map(|submission| (submission, id)));
+                job.submission = stored.submission;
+                if !stored.held_elements.is_empty() {
+                    let held = stored.held_elements.parse::<Array>().map_err(|error| error.to_string())?;
+                    held.indices().for_each(|index| job.set_held(index, true));
+                }
+                self.view.jobs.insert(id, Arc::new(job));
+            }
+            Key::Script(id) => parts.scripts.push((id, text()?.to_owned())),
+            Key::Element(id) => parts.elements.push((id, read(bytes)?)),
+            Key::Usage(user) => self.view.shares.recover(user, read(bytes)?),
+        }
+        Ok(())
+    }
+
+    /// An element is where it was; what its tasks do is heard soon.
+    fn take_up(&mut self, id: ElementId, element: Element) {
+        let Some(job) = self.job(id.job).cloned() else { return };
+        match element.phase {
+            Phase::Waiting { not_before_ms } => self.queue.wake_at(not_before_ms, id),
+            Phase::Active { ending } => {
+                let mut attempt = Attempt::of(&element, &job.spec);
+                attempt.ranks.fill(RankState::Unknown(self.now.monotonic));
+                // Whoever was asked to end may not have heard it.
+                attempt.killed = ending.map(|_| self.now.monotonic);
+                if !element.waits_on_agent() {
+                    self.view.shares.begin(&job.user, attempt.cost);
+                }
+                self.attempts.insert(id, attempt);
+            }
+            Phase::Over => {}
+        }
+        self.show_element(id, element);
+    }
+}
+
+fn read<'a, T: serde::Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String> {
+    serde_json::from_slice(bytes).map_err(|error| error.to_string())
+}

@@ -1,0 +1,61 @@
+//! Deletes the records of jobs that ended long ago.
+
+use super::Key;
+use crate::{Batch, ElementId, Job, JobId};
+use std::{collections::BTreeSet, sync::Arc};
+
+/// So many bytes of a job's script and environment count as much as one element.
+const RECORD_BYTES: usize = 8 << 10;
+
+/// So many steps count as much as one element.
+const RECORD_STEPS: usize = 10;
+
+impl Batch {
+    /// Forgets jobs that were over long ago, and the oldest of those whose elements are too many; none for which another
+    /// waits.
+    pub(crate) fn forget_old(&mut self) {
+        let keep = u64::try_from(self.config.keep.as_millis()).unwrap_or(u64::MAX);
+        let ended = |job: &Arc<Job>| {
+            Some((
+                job.ended_ms()?,
+                job.id,
+                job.elements.len() + 1 + job.steps / RECORD_STEPS + job.spec.weight() / RECORD_BYTES,
+            ))
+        };
+        let mut over: Vec<(u64, JobId, usize)> = self.view.jobs.values().filter_map(ended).collect();
+        over.sort_unstable();
+        let mut kept: usize = over.iter().map(|(_, _, size)| size).sum();
+        for (ended_ms, id, size) in over {
+            let is_old = kept > self.config.keep_max || ended_ms.saturating_add(keep) <= self.now.wall.0;
+            if is_old && !self.waiting.is_awaited(id) {
+                self.forget(id);
+                kept -= size;
+            }
+        }
+        let runs: BTreeSet<&str> = self
+            .attempts
+            .keys()
+            .filter_map(|id| self.view.jobs.get(&id.job)?.elements.get(&id.index))
+            .flat_map(|element| element.ranks.iter().map(|rank| rank.agent.as_str()))
+            .collect();
+        self.known.retain(|agent, _| runs.contains(agent.as_str()) || self.nodes.has(agent));
+        for user in self.view.shares.forget_faded(self.now.wall.0) {
+            self.outbox.remove(&Key::Usage(user));
+        }
+    }
+
+    fn forget(&mut self, id: JobId) {
+        let Some(job) = self.view.jobs.remove(&id) else { return };
+        self.queue.remove(id);
+        if let Some(submission) = &job.submission {
+            self.submissions.remove(submission);
+        }
+        self.outbox.remove(&Key::Job(id));
+        if job.spec.long_script().is_some() {
+            self.outbox.remove(&Key::Script(id));
+        }
+        for index in job.elements.keys() {
+            self.outbox.remove(&Key::Element(ElementId { job: id, index: *index }));
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! The state of an attempt's tasks. It is not stored, because the master reports it again.
+
+use crate::Outcome;
+use proto_types::{
+    TaskState, TaskStatus,
+    status::{Reason, Source},
+    time::{Monotonic, Wall},
+};
+
+/// The tasks of an element that is being launched or runs.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Attempt {
+    pub(crate) ranks: Vec<RankState>,
+    /// The last words on tasks: acknowledged when what follows from them is stored.
+    pub(crate) last_words: Vec<TaskStatus>,
+    /// Why it ends, if not well.
+    pub(crate) cause: Option<Last>,
+    /// Whether the first task did all the work and is done: what becomes of the others, which served it, says nothing.
+    pub(crate) is_done: bool,
+    /// When its tasks were asked to end last.
+    pub(crate) killed: Option<Monotonic>,
+    /// What it costs while it runs, in processors.
+    pub(crate) cost: f64,
+    /// When its first task started, by the clock of that task's agent.
+    pub(crate) started: Option<Wall>,
+    /// The number of tasks in the line of successors whose last one it is. None: it is not, or an earlier leader launched it.
+    pub(crate) ends_line: Option<u32>,
+    /// Whether a successor gets its resources.
+    pub(crate) is_followed: bool,
+    /// Why its supervisor could not start the script.
+    pub(crate) start_failure: Option<String>,
+}
+
+/// How a task does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RankState {
+    /// It is on its way.
+    Launched,
+    /// An earlier leader launched it, and nothing has been heard of it since this one took over.
+    Unknown(Monotonic),
+    /// It runs.
+    Running,
+    /// Its agent has not answered since then.
+    Unreachable(Monotonic),
+    /// It is over.
+    Over,
+}
+
+/// How a task ended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Last {
+    pub(crate) verdict: Verdict,
+    pub(crate) exit_code: Option<i32>,
+    pub(crate) signal: Option<i32>,
+    pub(crate) message: String,
+}
+
+/// What the end of a task means for its job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// All is well.
+    Succeeded,
+    /// It certainly never ran: it is simply begun again.
+    NeverRan,
+    /// It ran, and was lost by no fault of its own.
+    Lost,
+    /// It is over with this; a failure may be tried again.
+    Ended(Outcome),
+    /// It can never run as it is described.
+    Impossible,
+}
+
+impl Attempt {
+    /// An attempt with so many tasks.
+    pub(crate) fn new(ranks: usize, cost: f64) -> Self {
+        Self {
+            ranks: vec![RankState::Launched; ranks],
+            last_words: Vec::new(),
+            cause: None,
+            is_done: false,
+            killed: None,
+            cost,
+            started: None,
+            ends_line: None,
+            is_followed: false,
+            start_failure: None,
+        }
+    }
+
+    /// A task is over. The first that did not end well says why the attempt ends; but that it never ran says least.
+    pub(crate) fn end(&mut self, rank: usize, last: Last) {
+        self.ranks[rank] = RankState::Over;
+        let says_more = self.cause.as_ref().is_none_or(|cause| cause.verdict == Verdict::NeverRan);
+        if last.verdict != Verdict::Succeeded && says_more && !self.is_done {
+            self.cause = Some(last);
+        }
+    }
+
+    /// A kill for lack of memory on any agent decides the outcome, also if the script went on or failed because of it.
+    pub(crate) fn note_oom_kills(&mut self) {
+        let killed = self.last_words.iter().find(|status| status.reason == Some(Reason::ContainerLimitationMemory));
+        let says_more = self.cause.as_ref().is_none_or(|cause| cause.verdict == Verdict::Ended(Outcome::Failed));
+        if let Some(status) = killed.filter(|_| says_more) {
+            let (exit_code, signal) =
+                self.cause.as_ref().map_or((Some(0), None), |cause| (cause.exit_code, cause.signal));
+            let (verdict, message) = (Verdict::Ended(Outcome::OutOfMemory), status.message.clone());
+            self.cause = Some(Last { verdict, exit_code, signal, message });
+        }
+    }
+
+    /// How long an attempt with one task ran, in milliseconds. Its updates may have arrived together, so this uses the
+    /// agent's clock. None: it did not run, or an earlier leader saw it start.
+    pub(crate) fn ran_ms(&self) -> Option<u64> {
+        Some(self.last_words.last()?.timestamp.0.saturating_sub(self.started?.0))
+    }
+
+    /// Whether its last task was killed by its agent, which only does that before an executor has the task.
+    pub(crate) fn was_killed_unstarted(&self) -> bool {
+        self.last_words.last().is_some_and(|status| status.state == TaskState::Killed && status.source == Source::Agent)
+    }
+
+    /// Whether all tasks are over.
+    pub(crate) fn is_over(&self) -> bool {
+        self.ranks.iter().all(|rank| *rank == RankState::Over)
+    }
+
+    /// Whether all tasks run.
+    pub(crate) fn runs(&self) -> bool {
+        self.ranks.iter().all(|rank| *rank == RankState::Running)
+    }
+}
+
+impl Last {
+    /// What the last report on a task means.
+    pub(crate) fn of(status: &TaskStatus) -> Self {
+        let verdict = match (status.state, status.reason) {
+            // A script may exit with 0 although a part of it was killed.
+            (TaskState::Finished, Some(Reason::ContainerLimitationMemory)) => Verdict::Ended(Outcome::OutOfMemory),
+            (TaskState::Finished, _) => Verdict::Succeeded,
+            // What the master and the task's agent know nothing of was stored, and never launched.
+            (TaskState::Dropped, _) | (TaskState::Unknown | TaskState::Gone, Some(Reason::Reconciliation)) => {
+                Verdict::NeverRan
+            }
+            (TaskState::Error, _) => Verdict::Impossible,
+            // Killed by others than this framework, such as with its agent.
+            (TaskState::Killed | TaskState::Unknown | TaskState::Gone | TaskState::GoneByOperator, _) => Verdict::Lost,
+            (_, Some(reason)) if is_loss(reason) => Verdict::Lost,
+            (_, Some(Reason::MaxCompletionTimeReached)) => Verdict::Ended(Outcome::Timeout),
+            (_, Some(Reason::ContainerLimitationMemory)) => Verdict::Ended(Outcome::OutOfMemory),
+            _ => Verdict::Ended(Outcome::Failed),
+        };
+        let message = status.message.clone();
+        Self { verdict, exit_code: status.exit_code, signal: status.signal, message }
+    }
+
+    /// One of which nothing more will be heard.
+    pub(crate) fn lost(message: String) -> Self {
+        Self { verdict: Verdict::Lost, exit_code: None, signal: None, message }
+    }
+}
+
+/// Whether a task ended by what became of its agent.
+const fn is_loss(reason: Reason) -> bool {
+    matches!(
+        reason,
+        Reason::AgentDraining
+            | Reason::AgentRemoved
+            | Reason::AgentRemovedByOperator
+            | Reason::AgentRestarted
+            | Reason::AgentUnknown
+            | Reason::AgentDisconnected
+            | Reason::ContainerPreempted
+            | Reason::ExecutorTerminated
+    )
+}

@@ -1,0 +1,179 @@
+//! Builds a task's shell command line, which prepares the task and then executes the job's own command.
+
+use super::{Attempt, program};
+use crate::Spec;
+use crate::slurm::Particulars;
+use proto_types::task::Command;
+use std::fmt::Write;
+
+/// Where the script lies in the sandbox.
+const SCRIPT: &str = "\"$PROFFER_SANDBOX/job-script\"";
+
+/// The line's exit code if it cannot enter the working directory: `EX_OSFILE`.
+const NO_DIRECTORY: i32 = 72;
+
+/// The line's exit code if it cannot open an output file: `EX_CANTCREAT`.
+const NO_OUTPUT: i32 = 73;
+
+/// Has `mpirun`, of MPICH's family or of Open MPI, start processes on the other agents through the tasks that serve there.
+const REMOTE_SHELL: &str = r#"shell="$PROFFER_SANDBOX/remote-shell"
+printf '#!/bin/sh\nexec "%s" step-shell "$@"\n' "$PROFFER_PROGRAM" >"$shell" && chmod 700 "$shell" || exit
+export HYDRA_HOST_FILE="$PROFFER_SANDBOX/hostfile" HYDRA_LAUNCHER=ssh HYDRA_LAUNCHER_EXEC="$shell"
+export OMPI_MCA_orte_default_hostfile="$PROFFER_SANDBOX/hosts.open-mpi" OMPI_MCA_plm_rsh_agent="$shell"
+export PRTE_MCA_prte_default_hostfile="$PROFFER_SANDBOX/hosts.open-mpi" PRTE_MCA_plm_ssh_agent="$shell"
+export PRTE_MCA_plm='^slurm' PRTE_MCA_ras='^slurm' PRTE_MCA_plm_ssh_no_tree_spawn=1
+export OMPI_MCA_hwloc_base_binding_policy="${OMPI_MCA_hwloc_base_binding_policy-none}"
+export PRTE_MCA_hwloc_default_binding_policy="${PRTE_MCA_hwloc_default_binding_policy-none}"
+"#;
+
+/// Open MPI's shared memory fails if agents with different names share a machine, and TCP ignores loopback unless told.
+const ONE_MACHINE: &str = r#"export OMPI_MCA_btl="${OMPI_MCA_btl-tcp,self}"
+[ -n "$OMPI_MCA_btl_tcp_if_exclude" ] || export OMPI_MCA_btl_tcp_if_include="${OMPI_MCA_btl_tcp_if_include-lo}"
+"#;
+
+/// MPICH gives the variables of the first agent to all processes, but each agent has other GPUs. Without these variables, the
+/// processes get those of their own agents; the first agent is then asked like the others.
+const MPICH_WITH_GPUS: &str = r#"export PROFFER_GPU_DEVICES="$CUDA_VISIBLE_DEVICES"
+export PROFFER_NVIDIA_DEVICES="$NVIDIA_VISIBLE_DEVICES" PROFFER_ROCR_DEVICES="$ROCR_VISIBLE_DEVICES"
+programs="$PROFFER_SANDBOX/mpi-programs"
+mkdir -p "$programs" || exit
+for name in mpirun mpiexec mpirun.mpich mpiexec.mpich mpiexec.hydra; do
+  program=$(command -v "$name") && "$program" --version 2>/dev/null | grep -q HYDRA || continue
+  printf '#!/bin/sh\nunset CUDA_VISIBLE_DEVICES NVIDIA_VISIBLE_DEVICES ROCR_VISIBLE_DEVICES\nexport HYDRA_LAUNCHER_AUTOFORK=0\nexec "%s" "$@"\n' \
+    "$program" >"$programs/$name" && chmod 700 "$programs/$name" || exit
+done
+export PATH="$programs:$PATH"
+"#;
+
+/// Gives the command pipes that lead to its files, which it would empty by opening /dev/stdout. Containers and agents of
+/// version 0.2 lack the program for that.
+const THROUGH_PIPES: &str = r#"set --
+"$PROFFER_PROGRAM" job-output 2>/dev/null && set -- "$PROFFER_PROGRAM" job-output --
+"#;
+
+/// The job's agents, each with its number, its host and its count of tasks.
+fn agents<'a>(attempt: &'a Attempt<'_>) -> Vec<(u32, &'a str, u32)> {
+    let mut agents: Vec<(u32, &str, u32)> = Vec::new();
+    for seat in attempt.seats {
+        match agents.last_mut() {
+            Some((node, _, count)) if *node == seat.node => *count += seat.slots,
+            _ => agents.push((seat.node, &seat.host, seat.slots)),
+        }
+    }
+    agents
+}
+
+/// Writes Open MPI's host file. Without `slots=`, Open MPI would start a rank on every core of a host with one task.
+fn open_mpi(attempt: &Attempt<'_>) -> String {
+    let agents = agents(attempt);
+    let words: Vec<String> = agents.iter().map(|(_, host, count)| quoted(&format!("{host} slots={count}"))).collect();
+    let mut line = format!("printf '%s\\n' {} >\"$PROFFER_SANDBOX/hosts.open-mpi\" || exit\n", words.join(" "));
+    if agents.len() > 1 && agents.iter().all(|(_, host, _)| host.starts_with("127.")) {
+        line.push_str(ONE_MACHINE);
+    }
+    line
+}
+
+/// Lists the hosts in the sandbox, one line for each task, as MPICH reads them.
+fn hostfile(attempt: &Attempt<'_>) -> String {
+    let agents = agents(attempt);
+    let words: Vec<String> = agents.iter().map(|(_, host, count)| quoted(&format!("{host}:{count}"))).collect();
+    format!(
+        "export SLURM_JOB_NODELIST=\"$PROFFER_NODELIST\" SLURM_NODELIST=\"$PROFFER_NODELIST\"\n\
+         for agent in {}; do\n  count=${{agent##*:}}\n  while [ \"$count\" -gt 0 ]; do\n    echo \"${{agent%:*}}\"\n    \
+         count=$((count - 1))\n  done\ndone >\"$PROFFER_SANDBOX/hostfile\" || exit\n",
+        words.join(" ")
+    )
+}
+
+/// What one task runs. A mere program needs no shell, which its image may not have.
+pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
+    let spec = &attempt.job.spec;
+    let serves = attempt.is_led() && rank > 0;
+    let mut line = String::new();
+    let is_gang = attempt.seats.iter().map(|seat| seat.slots).sum::<u32>() > 1;
+    if is_gang {
+        line.push_str(&hostfile(attempt));
+    }
+    if let Some(directory) = &spec.directory {
+        let _ = writeln!(line, "cd {} || exit {NO_DIRECTORY}", quoted(directory));
+    }
+    if serves {
+        // It is asked to start processes, whose output goes to whoever asks.
+        line.push_str("exec \"$PROFFER_PROGRAM\" step-server");
+        return shell(line);
+    }
+    if attempt.is_led() {
+        line.push_str(REMOTE_SHELL);
+        line.push_str(&open_mpi(attempt));
+        if spec.gpus > 0.0 && attempt.seats.iter().any(|seat| seat.node > 0) {
+            line.push_str(MPICH_WITH_GPUS);
+        }
+    }
+    if spec.script.is_some() {
+        let print = match spec.long_script() {
+            Some(_) => "\"$PROFFER_PROGRAM\" job-script",
+            None => "printf %s \"$PROFFER_SCRIPT\"",
+        };
+        let _ = writeln!(line, "{print} >{SCRIPT} && chmod 700 {SCRIPT} || exit");
+        line.push_str("unset PROFFER_SCRIPT PROFFER_SCRIPT_JOB\n");
+    }
+    let particulars = Particulars {
+        job: attempt.job.id.0,
+        array: spec.array.as_ref().map(|_| (attempt.job.id.0, attempt.id.index)),
+        name: spec.title(),
+        user: &attempt.job.user,
+        host: &attempt.seats[rank as usize].host,
+        rank,
+        ..Particulars::default()
+    };
+    let file = |pattern: &String| quoted(&particulars.expand_plain(pattern));
+    // Tasks that start together may write to one file, and must not empty it for each other.
+    let to = if is_gang && !attempt.is_led() { ">>" } else { ">" };
+    if let Some(output) = spec.output.as_ref().map(file) {
+        let _ = writeln!(
+            line,
+            "mkdir -p \"$(dirname {output})\" && command exec {to}{output} >>{output} || exit {NO_OUTPUT}"
+        );
+        if spec.error.is_none() {
+            line.push_str("exec 2>&1\n");
+        }
+    }
+    if let Some(error) = spec.error.as_ref().map(file) {
+        let _ = writeln!(
+            line,
+            "mkdir -p \"$(dirname {error})\" && command exec 2{to}{error} 2>>{error} || exit {NO_OUTPUT}"
+        );
+    }
+    if line.is_empty() {
+        return program(&spec.command);
+    }
+    let script = spec.script.as_ref().map(|_| SCRIPT.to_owned());
+    let words: Vec<String> = script.into_iter().chain(spec.command.iter().map(|word| quoted(word))).collect();
+    if spec.output.is_some() || spec.error.is_some() {
+        let _ = write!(line, "{THROUGH_PIPES}exec \"$@\" {}", words.join(" "));
+    } else {
+        let _ = write!(line, "exec {}", words.join(" "));
+    }
+    shell(line)
+}
+
+/// What an exit code means if the line itself has returned it. The job's own program may use the same code.
+pub(crate) fn explain_exit(spec: &Spec, code: i32) -> Option<String> {
+    let (what, paths): (_, Vec<&str>) = match code {
+        NO_DIRECTORY => ("enter the directory", spec.directory.iter().map(String::as_str).collect()),
+        NO_OUTPUT => ("open the output file", spec.output.iter().chain(&spec.error).map(String::as_str).collect()),
+        _ => return None,
+    };
+    let applies = spec.slurm.is_none() && !paths.is_empty();
+    applies.then(|| format!("a job ends with this code if it cannot {what} {:.1000}", paths.join(" or ")))
+}
+
+fn shell(line: String) -> Command {
+    Command { value: line, shell: true, ..Command::default() }
+}
+
+/// A text as the shell reads it as one word.
+fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "'\\''"))
+}

@@ -1,0 +1,286 @@
+//! Handles the status updates of tasks: reconciles, kills, retries and ends elements.
+
+use super::attempts::{Attempt, Last, RankState, Verdict};
+use crate::{
+    Batch, Body, Element, ElementId, End, Ending, Outcome, Phase, RankId,
+    scheduler::fair_share,
+    store::{self, Key},
+};
+use proto_types::{
+    AgentId, FrameworkId, KillPolicy, Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query,
+};
+use std::time::Duration;
+
+/// How often tasks are killed that should have ended: a kill may be lost with a master.
+const KILL_EVERY: Duration = Duration::from_secs(10);
+
+impl Batch {
+    /// All known tasks are asked about: what ended unheard is told, and what was stored and never launched is begun again.
+    pub(crate) fn on_subscribed(&mut self, framework: FrameworkId, resumed: bool) {
+        if self.view.framework.as_ref() != Some(&framework) {
+            self.outbox.put(&Key::Framework, framework.as_str().as_bytes().to_vec());
+            self.view.framework = Some(framework);
+        }
+        self.view.subscribed = true;
+        if !resumed {
+            // Those offers are no more; and a new subscription asks for offers.
+            self.nodes.take();
+            self.view.restore.note_subscription();
+            self.asking = Some(true);
+            self.reconcile();
+            // About everything that runs too: what was given up and came back meanwhile is killed.
+            self.outbox.push(Body::Reconcile(Vec::new()));
+        }
+    }
+
+    /// Asks about all known tasks.
+    pub(crate) fn reconcile(&mut self) {
+        self.reconciled = self.now.monotonic;
+        let queries: Vec<Query> = self.attempts.keys().flat_map(|id| self.queries(*id)).collect();
+        if !queries.is_empty() {
+            self.outbox.push(Body::Reconcile(queries));
+        }
+    }
+
+    fn queries(&self, id: ElementId) -> Vec<Query> {
+        let ranks = self.element(id).into_iter().flat_map(|element| &element.ranks);
+        let agents = ranks.map(|rank| AgentId::new(&rank.agent).ok());
+        self.tasks_of(id).into_iter().zip(agents).map(|(task, agent)| Query { task, agent }).collect()
+    }
+
+    /// The tasks of the last attempt at an element.
+    pub(crate) fn tasks_of(&self, id: ElementId) -> Vec<TaskId> {
+        let (Some(job), Some(element)) = (self.job(id.job), self.element(id)) else { return Vec::new() };
+        let task = |(rank, _)| RankId { element: id, attempt: element.attempt, rank }.task(job.spec.array.is_some());
+        (0_u32..).zip(&element.ranks).map(task).collect()
+    }
+
+    pub(crate) fn on_update(&mut self, status: TaskStatus) {
+        if self.awaits_evidence(&status) { self.acknowledge(status) } else { self.take_update(status) }
+    }
+
+    pub(crate) fn take_update(&mut self, status: TaskStatus) {
+        let is_over = status.state.is_terminal() || status.state == TaskState::Unknown;
+        let Some(id) = RankId::of(&status.task).filter(|id| self.is_current(*id)) else {
+            if !is_over && status.state != TaskState::Killing {
+                // Nobody wants it any more: its job has gone on without it.
+                self.outbox.push(Body::Kill(vec![status.task.clone()], KillPolicy::default()));
+            }
+            return self.acknowledge_late(status);
+        };
+        if is_over {
+            let last = Last::of(&status);
+            if let Some(attempt) = self.attempts.get_mut(&id.element) {
+                attempt.last_words.push(status);
+            }
+            return self.end_rank(id, last);
+        }
+        let state = match status.state {
+            TaskState::Running | TaskState::Killing => RankState::Running,
+            TaskState::Unreachable => RankState::Unreachable(self.now.monotonic),
+            _ => RankState::Launched,
+        };
+        // An answer to a reconciliation has no number, and may have the time of a later update.
+        let has_started = status.state == TaskState::Running && status.sequence != 0;
+        if let Some(attempt) = self.attempts.get_mut(&id.element).filter(|_| has_started) {
+            attempt.started.get_or_insert(status.timestamp);
+        }
+        self.note(id, state);
+        self.acknowledge(status);
+    }
+
+    /// Acknowledges an update of a task that already counts as over. While other tasks of its attempt run, that end is
+    /// not stored, so the acknowledgement waits for the end of the attempt.
+    fn acknowledge_late(&mut self, status: TaskStatus) {
+        let is_last = |id: &RankId| self.element(id.element).is_some_and(|element| element.attempt == id.attempt);
+        let id =
+            RankId::of(&status.task).filter(is_last).filter(|_| status.state.is_terminal() && status.sequence != 0);
+        let Some(attempt) = id.and_then(|id| self.attempts.get_mut(&id.element)) else {
+            return self.acknowledge(status);
+        };
+        attempt.last_words.retain(|known| known.task != status.task || known.sequence != 0);
+        attempt.last_words.push(status);
+    }
+
+    /// Whether this is a task of the present attempt at an element, and not over.
+    pub(crate) fn is_current(&self, id: RankId) -> bool {
+        let is_last = self.element(id.element).is_some_and(|element| element.attempt == id.attempt);
+        let attempt = self.attempts.get(&id.element).filter(|_| is_last);
+        attempt.and_then(|attempt| attempt.ranks.get(id.rank as usize)).is_some_and(|rank| *rank != RankState::Over)
+    }
+
+    /// A task is in this state now. That all of them run is worth showing.
+    fn note(&mut self, id: RankId, state: RankState) {
+        let Some(attempt) = self.attempts.get_mut(&id.element) else { return };
+        let rank = &mut attempt.ranks[id.rank as usize];
+        // Since when it is unreachable is known from the first time.
+        if !matches!((*rank, state), (RankState::Unreachable(_), RankState::Unreachable(_))) {
+            *rank = state;
+        }
+        let runs = attempt.runs();
+        if let Some(element) = self.element(id.element).filter(|element| runs && element.running_ms.is_none()).cloned()
+        {
+            if element.is_successor {
+                self.on_turn(id.element);
+            }
+            self.record_start(id.element, &element);
+            self.show_element(id.element, Element { running_ms: Some(self.now.wall.0), ..element });
+        }
+    }
+
+    pub(crate) fn on_rejected(&mut self, task: &TaskId, rejection: &Rejection) {
+        let Some(id) = RankId::of(task).filter(|id| self.is_current(*id)) else { return };
+        let is_successor = self.element(id.element).is_some_and(|element| element.is_successor);
+        let verdict = match rejection.kind {
+            RejectionKind::OutcomeUnknown => {
+                let queries = self.queries(id.element);
+                return self.outbox.push(Body::Reconcile(queries));
+            }
+            // Its master or its agent is too old for successors. A mistake in the job shows at the first task of the line.
+            RejectionKind::Invalid | RejectionKind::Conflict if is_successor => {
+                self.view.job_mut(id.element.job).into_iter().for_each(|job| job.line_length.refuse());
+                Verdict::NeverRan
+            }
+            RejectionKind::Invalid | RejectionKind::Unauthorized => Verdict::Impossible,
+            RejectionKind::OfferGone
+            | RejectionKind::Conflict
+            | RejectionKind::AgentGone
+            | RejectionKind::GangAborted => Verdict::NeverRan,
+        };
+        let field = if rejection.field.is_empty() { String::new() } else { format!("{}: ", rejection.field) };
+        let message = format!("{field}{}", rejection.message);
+        self.end_rank(id, Last { verdict, exit_code: None, signal: None, message });
+    }
+
+    /// A task is over. If it did not end well, or was the one that the others served, they end too.
+    pub(crate) fn end_rank(&mut self, id: RankId, last: Last) {
+        let is_led = self.job(id.element.job).is_some_and(|job| job.spec.is_led());
+        let Some(attempt) = self.attempts.get_mut(&id.element) else { return };
+        attempt.is_done |= is_led && id.rank == 0 && last.verdict == Verdict::Succeeded && attempt.cause.is_none();
+        attempt.end(id.rank as usize, last);
+        let ends = attempt.is_done || attempt.cause.is_some();
+        if attempt.is_over() {
+            attempt.note_oom_kills();
+            self.conclude(id.element);
+        } else if ends && attempt.killed.is_none() {
+            self.kill(id.element);
+        }
+    }
+
+    /// Asks the tasks of an element to end that are not over.
+    pub(crate) fn kill(&mut self, id: ElementId) {
+        let tasks = self.tasks_of(id);
+        let Some(attempt) = self.attempts.get_mut(&id) else { return };
+        attempt.killed = Some(self.now.monotonic);
+        let left = tasks.into_iter().zip(&attempt.ranks).filter(|(_, rank)| **rank != RankState::Over);
+        let left: Vec<TaskId> = left.map(|(task, _)| task).collect();
+        self.outbox.push(Body::Kill(left, KillPolicy::default()));
+    }
+
+    /// Kills again what should have ended by now.
+    pub(crate) fn kill_again(&mut self) {
+        let before = self.now.monotonic;
+        let is_due = |attempt: &Attempt| attempt.killed.is_some_and(|killed| before >= killed + KILL_EVERY);
+        let due: Vec<ElementId> = self.attempts.iter().filter(|(_, one)| is_due(one)).map(|(id, _)| *id).collect();
+        for id in due {
+            self.kill(id);
+        }
+    }
+
+    /// Tasks whose agents have not answered for too long count as lost.
+    pub(crate) fn give_up_lost(&mut self) {
+        let (now, patience) = (self.now.monotonic, self.config.lost_after);
+        let is_lost = |rank: &RankState| matches!(rank, RankState::Unreachable(since) if now >= *since + patience);
+        let lost: Vec<RankId> = self
+            .attempts
+            .iter()
+            .flat_map(|(id, attempt)| {
+                let number = self.element(*id).map_or(0, |element| element.attempt);
+                let ranks = (0_u32..).zip(&attempt.ranks).filter(|(_, rank)| is_lost(rank));
+                ranks.map(move |(rank, _)| RankId { element: *id, attempt: number, rank })
+            })
+            .collect();
+        for id in lost {
+            let host = self.element(id.element).and_then(|one| one.ranks.get(id.rank as usize)).map(|rank| &rank.host);
+            let message = format!("agent {} did not answer for too long", host.map_or("", |host| host));
+            self.end_rank(id, Last::lost(message));
+        }
+    }
+
+    /// All tasks of an attempt are over: the element is, or it is tried again.
+    fn conclude(&mut self, id: ElementId) {
+        if self.element(id).is_some_and(Element::waits_on_agent) {
+            self.on_turn(id);
+        }
+        let (Some(attempt), Some(mut element)) = (self.attempts.remove(&id), self.element(id).cloned()) else { return };
+        let now = self.now.wall.0;
+        self.note_length(id, &mut element, &attempt);
+        let Some(job) = self.job(id.job).cloned() else { return };
+        let ending = match element.phase {
+            Phase::Active { ending } => ending,
+            Phase::Waiting { .. } | Phase::Over => None,
+        };
+        let verdict = attempt.cause.as_ref().map_or(Verdict::Succeeded, |cause| cause.verdict);
+        let is_unstarted = verdict == Verdict::NeverRan || (element.is_successor && attempt.was_killed_unstarted());
+        let is_unstarted = is_unstarted && element.running_ms.is_none();
+        element.unstarted += u32::from(is_unstarted);
+        let (outcome, wait) = match (ending, verdict) {
+            (Some(Ending::Cancelled), _) => (Outcome::Cancelled, None),
+            (Some(Ending::Requeued), _) => (Outcome::Cancelled, Some(Duration::ZERO)),
+            (_, Verdict::Succeeded) => (Outcome::Completed, None),
+            (_, Verdict::NeverRan) => (Outcome::NodeFail, Some(Duration::ZERO)),
+            (_, Verdict::Lost) => (Outcome::NodeFail, job.spec.requeue.then_some(Duration::ZERO)),
+            (_, Verdict::Impossible) => (Outcome::Failed, None),
+            (_, Verdict::Ended(Outcome::Timeout)) => (Outcome::Timeout, None),
+            (_, Verdict::Ended(outcome)) => {
+                element.failures += 1;
+                let again = element.failures <= job.spec.retries;
+                (outcome, again.then(|| job.spec.retry_delay(element.failures)))
+            }
+        };
+        let cause = attempt.cause.unwrap_or(Last { verdict, exit_code: Some(0), signal: None, message: String::new() });
+        let (exit_code, signal, message) = (cause.exit_code, cause.signal, cause.message);
+        let hint = exit_code.and_then(|code| crate::tasks::explain_exit(&job.spec, code));
+        let message = attempt.start_failure.or_else(|| Some(format!("{message}; {}", hint?))).unwrap_or(message);
+        element.end = Some(End { outcome, at_ms: now, exit_code, signal, message });
+        element.consumed = crate::Consumed::of(attempt.last_words.iter().map(|status| &status.labels));
+        if !attempt.is_followed {
+            self.free(id, &job.spec, &element);
+        }
+        if is_unstarted && element.is_successor {
+            element.ranks.clear();
+        }
+        let usage = self.view.shares.end(&job.user, attempt.cost, element.begun_ms, now);
+        self.outbox.put(&Key::Usage(job.user.clone()), store::usage(usage));
+        // While it is shared, changing the job would copy it.
+        drop(job);
+        match wait {
+            Some(wait) => {
+                if ending.is_none() && !is_unstarted {
+                    self.record_retry(id, &element, wait);
+                }
+                let wait = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
+                self.make_wait(id, element, now.saturating_add(wait));
+            }
+            None => self.put_element(id, Element { phase: Phase::Over, ..element }),
+        }
+        attempt.last_words.into_iter().for_each(|status| self.acknowledge(status));
+    }
+
+    /// What reconciliation answers has no number, and nobody waits for its acknowledgement.
+    fn acknowledge(&mut self, status: TaskStatus) {
+        if status.sequence != 0 {
+            self.outbox.push(Body::Acknowledge(status));
+        }
+    }
+}
+
+impl Attempt {
+    /// The last attempt of an element, before any of its tasks has reported.
+    pub(crate) fn of(element: &Element, spec: &crate::Spec) -> Self {
+        let (each, per_node) = spec.needs();
+        let (each, per_node) = (fair_share::cost(&each), fair_share::cost(&per_node));
+        let cost = |rank: &crate::Rank| (each * f64::from(spec.pieces_at(rank))).max(per_node).max(rank.cpus.into());
+        Self::new(element.ranks.len(), element.ranks.iter().map(cost).sum())
+    }
+}

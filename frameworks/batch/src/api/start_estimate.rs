@@ -1,0 +1,62 @@
+//! Answers `--test-only`: checks a submission, and estimates when and where the job would start.
+
+use super::{
+    Failure,
+    caller::Identified,
+    jobs::{Leading, Submitter, read_spec},
+};
+use crate::{agents::Agent, problem_detector};
+use axum::{
+    Extension, Json,
+    body::Bytes,
+    extract::{Query, rejection::BytesRejection},
+    http::StatusCode,
+};
+use batch_core::{Answer, Command, Forecast, FreeAgent};
+use framework_durable::now;
+use proffer_proto::{
+    convert::resources_from_wire,
+    v1::{AgentDuty, AgentState},
+};
+use proto_types::AgentId;
+use std::time::Duration;
+use tokio::{task::spawn_blocking, time::timeout};
+
+/// The longest wait for the master.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+pub(super) async fn answer(
+    Extension(term): Leading,
+    caller: Identified,
+    Query(Submitter { user, .. }): Query<Submitter>,
+    body: Result<Bytes, BytesRejection>,
+) -> Result<Json<Forecast>, Failure> {
+    let spec = read_spec(body)?;
+    let internal = |why: String| Failure::new(StatusCode::INTERNAL_SERVER_ERROR, why);
+    let Answer::Submitted(id) = term.ask(caller.gives(Command::Test { user, spec: Box::new(spec.clone()) })).await?
+    else {
+        return Err(internal("internal error: the answer does not match the request".to_owned()));
+    };
+    let failed = |why: String| Failure::unavailable(format!("cannot get the agents from a master: {why}"));
+    let asked = Box::pin(async {
+        tokio::try_join!(
+            problem_detector::describe(term.operator.clone(), &term.role),
+            term.agents.list(Duration::ZERO)
+        )
+    });
+    let answer = timeout(PATIENCE, asked).await.map_err(|late| failed(late.to_string()))?;
+    let ((cluster, agents), view) = (answer.map_err(|error| failed(error.to_string()))?, term.view());
+    let forecast = spawn_blocking(move || {
+        let agents: Vec<FreeAgent<'_>> = agents.iter().filter_map(free).collect();
+        view.forecast(id, spec, &cluster, &agents, now().wall)
+    });
+    forecast.await.map(Json).map_err(|error| internal(error.to_string()))
+}
+
+/// None unless the agent takes jobs.
+fn free(Agent { info, record }: &Agent) -> Option<FreeAgent<'_>> {
+    let is_in_service = matches!(record.duty(), AgentDuty::Active | AgentDuty::Unspecified);
+    let id = AgentId::new(&record.id).ok().filter(|_| is_in_service && record.state() == AgentState::Connected)?;
+    let used = resources_from_wire(record.used.clone(), "used").ok()?;
+    Some(FreeAgent { id, info, free: info.resources.quantities().minus(&used.quantities()) })
+}

@@ -1,0 +1,138 @@
+//! Runs commands on the job's other agents, in place of `ssh` for `mpirun`.
+
+use crate::{
+    Allocation, Error,
+    mpi::{hydra::Proxies, open_mpi},
+    process::{gpus, inherited},
+    protocol::{
+        connection::{self, Link},
+        messages::{Order, Stream, Task},
+        wire::{self, Kind, Request},
+    },
+};
+use std::{collections::BTreeMap, io, process::Stdio, sync::Arc};
+use tokio::{io::AsyncWriteExt, process::Command, task::JoinSet};
+
+/// Options of `ssh` that have a value behind them.
+const WITH_VALUE: [&str; 6] = ["-l", "-p", "-o", "-i", "-F", "-E"];
+
+/// Runs a command at one of the job's agents, called as `ssh` is: options, the host, and the words of a line for its shell.
+/// The exit code is the command's.
+///
+/// # Errors
+/// It is called wrongly, or outside of a job, or the other side cannot be reached.
+pub async fn shell(arguments: &[String]) -> Result<i32, Error> {
+    let job = Allocation::of(&inherited::variables());
+    if let Ok(job) = &job
+        && let Some(Proxies { nodes, line }) = Proxies::of(arguments, job)?
+    {
+        let numbered = |number: usize| BTreeMap::from([("SLURM_NODEID".to_owned(), number.to_string())]);
+        let places = nodes.into_iter().enumerate().map(|(number, node)| (node, numbered(number))).collect();
+        return run_each(job.clone(), &line, places).await;
+    }
+    let mut rest = arguments.iter();
+    let host = loop {
+        let usage = || Error::Usage("specify a host of the job and a command to run there".to_owned());
+        match rest.next().ok_or_else(usage)? {
+            option if WITH_VALUE.contains(&option.as_str()) => drop(rest.next()),
+            option if option.starts_with('-') => {}
+            host => break host,
+        }
+    };
+    let job = job?;
+    let line = rest.map(String::as_str).collect::<Vec<_>>().join(" ");
+    let position = job.position(host)?;
+    let (line, environment) = open_mpi::with_own_name(line, &job.hosts[position].name);
+    run(&job, position, line, environment).await
+}
+
+/// Runs a command once for each task of the job, with its rank in the environment. The exit code is the first that is not 0.
+///
+/// # Errors
+/// As for [`shell`].
+pub async fn run_all(line: &str) -> Result<i32, Error> {
+    let job = Allocation::of(&inherited::variables())?;
+    let mut places = Vec::new();
+    let mut rank = 0;
+    for (node, host) in job.hosts.iter().enumerate() {
+        for local in 0..host.slots {
+            let facts = [("PROCID", rank), ("LOCALID", local), ("NODEID", u32::try_from(node).unwrap_or(u32::MAX))];
+            let named = facts.iter().flat_map(|(name, value)| {
+                ["PROFFER_", "SLURM_"].map(|prefix| (format!("{prefix}{name}"), value.to_string()))
+            });
+            let mut environment: BTreeMap<String, String> = named.collect();
+            environment.insert(gpus::LOCAL_TASKS.to_owned(), host.slots.to_string());
+            places.push((node, environment));
+            rank += 1;
+        }
+    }
+    run_each(job, line, places).await
+}
+
+/// Runs a line on all these agents at once, each time with its own variables.
+async fn run_each(job: Allocation, line: &str, places: Vec<(usize, BTreeMap<String, String>)>) -> Result<i32, Error> {
+    let (job, mut running) = (Arc::new(job), JoinSet::new());
+    for (node, environment) in places {
+        let (job, line) = (Arc::clone(&job), line.to_owned());
+        running.spawn(async move { run(&job, node, line, environment).await });
+    }
+    let mut worst = 0;
+    while let Some(ended) = running.join_next().await {
+        let code = ended.map_err(|error| Error::Here { what: "a step failed", source: io::Error::other(error) })??;
+        if worst == 0 {
+            worst = code;
+        }
+    }
+    Ok(worst)
+}
+
+async fn run(
+    job: &Allocation,
+    position: usize,
+    line: String,
+    environment: BTreeMap<String, String>,
+) -> Result<i32, Error> {
+    if job.is_supervised {
+        let task = Task { input: Stream::Null, ..Task::new(vec!["/bin/sh".to_owned(), "-c".to_owned(), line]) };
+        let variables = inherited::variables().into_iter().chain(environment).collect();
+        let link = job.order(position, Order::Run(Box::new(task)), variables).await?;
+        return relay(link).await.map_err(job.broken(position));
+    }
+    if position == 0 {
+        return run_here(&line, &environment)
+            .await
+            .map_err(|source| Error::Here { what: "cannot run /bin/sh", source });
+    }
+    let request = Request { key: job.key.clone(), line, environment, order: None };
+    let link = connection::open(&job.hosts[position], position, &request).await.map_err(job.broken(position))?;
+    relay(link).await.map_err(job.broken(position))
+}
+
+/// The first task is on the first agent itself.
+async fn run_here(line: &str, environment: &BTreeMap<String, String>) -> io::Result<i32> {
+    let variable = |name: &str| std::env::var(name).ok();
+    let gpus = gpus::kept(variable).into_iter().chain(gpus::own(environment, variable));
+    let mut command = Command::new("/bin/sh");
+    let status = command.args(["-c", line]).envs(environment).envs(gpus).stdin(Stdio::null()).status().await?;
+    Ok(status.code().unwrap_or(1))
+}
+
+/// Shows the output of a task, and returns its exit code.
+pub(crate) async fn relay(mut stream: Link) -> io::Result<i32> {
+    let (mut output, mut errors) = (tokio::io::stdout(), tokio::io::stderr());
+    loop {
+        let (kind, bytes) = wire::read(&mut stream).await?;
+        match kind {
+            Kind::Output => {
+                output.write_all(&bytes).await?;
+                output.flush().await?;
+            }
+            Kind::Error => {
+                errors.write_all(&bytes).await?;
+                errors.flush().await?;
+            }
+            Kind::End => return Ok(String::from_utf8_lossy(&bytes).parse().unwrap_or(1)),
+            _ => return Err(io::Error::other("the peer sent an unexpected message")),
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! Downloads a script that is too long for a variable from the batch framework.
+
+use crate::{Error, process::inherited};
+use batch_core::slurm::{SCRIPT_JOB, Variables};
+use proffer_client::{
+    api_address::ApiAddress,
+    discovery::{Discovery, Instances, Store, Wanted},
+    framework_api::Servers,
+};
+use reqwest::Method;
+use std::{
+    io::{self, Write},
+    time::{Duration, Instant},
+};
+
+/// A job waits this long for a framework that is down.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// The pause between two attempts.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Prints the script of the job that this process belongs to.
+///
+/// # Errors
+/// The process is no task of a job with a long script, or the framework does not send the script.
+pub async fn print_script() -> Result<(), Error> {
+    let script = Box::pin(script(&inherited::variables())).await?;
+    let mut output = io::stdout().lock();
+    output.write_all(script.as_bytes()).and_then(|()| output.flush()).map_err(Error::here("cannot write the script"))
+}
+
+/// The script of the task with these variables. The task's credential gives access to its job.
+pub(crate) async fn script(own: &Variables) -> Result<String, Error> {
+    let job = own.get(SCRIPT_JOB).ok_or(Error::Outside(SCRIPT_JOB))?;
+    let failed = |why: String| Error::Here { what: "cannot download the script", source: io::Error::other(why) };
+    let address: ApiAddress = own.get("PROFFER_BATCH").map_or("", String::as_str).parse().map_err(failed)?;
+    let wanted = Wanted { role: "batch", given: vec![address], ..Wanted::default() };
+    let servers = Servers::of(Instances::new(wanted, Some(Discovery::new(Vec::new(), Store::of_job()))));
+    let url = |server: &ApiAddress| {
+        let mut url = server.at(&format!("/v1/jobs/{job}")).unwrap_or_else(|_| server.url().clone());
+        url.set_query(Some("brief=true"));
+        url
+    };
+    let started = Instant::now();
+    let answer = loop {
+        match servers.ask(&Method::GET, url, None).await {
+            Ok(answer) if !matches!(answer.status.as_u16(), 429 | 502..=504) => break answer,
+            last if started.elapsed() >= PATIENCE => break last.map_err(|why| failed(why.to_string()))?,
+            _ => tokio::time::sleep(PAUSE).await,
+        }
+    };
+    let body = answer.json();
+    let why = body["message"].as_str().unwrap_or("the batch framework does not show it to this task");
+    body["spec"]["script"].as_str().map(str::to_owned).ok_or_else(|| failed(why.to_owned()))
+}
