@@ -14,36 +14,28 @@
 //! or done before what it follows from is stored.
 
 mod api;
-mod app_metrics;
-mod backup;
 mod balancers;
-mod callbacks;
 mod clock;
 mod console;
-mod driver;
 mod events;
-mod history;
-mod homes;
+mod leader;
+mod master;
 mod metrics;
-mod office;
 mod options;
 mod probes;
 mod secrets;
-mod term;
-mod vacancies;
 
 pub use api::routes;
 pub use options::{EventSubscriber, Options};
 
+use crate::leader::{factory::MarathonOffice, term::Term};
 use api::Api;
 use console::Console;
 use framework_durable::{Instance, Service};
 use marathon_lite_core::app::Timestamp;
 use metrics::Metrics;
-use office::MarathonOffice;
 use proffer_server::shutdown::CancellationToken;
 use std::{net::SocketAddr, sync::Arc};
-use term::Term;
 use web_console::Cluster;
 
 /// Why marathon-lite cannot run.

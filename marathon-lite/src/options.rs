@@ -4,10 +4,10 @@ use crate::api::Shown;
 use clap::{Args, ValueEnum, builder::NonEmptyStringValueParser};
 use framework_durable::Defaults;
 use marathon_lite_core::{
+    capabilities::Support,
     events::LogLimits,
     launch::Settings,
     scheduler::{Config, SecretStore, VERSIONS_KEPT},
-    support::Support,
 };
 use proffer_framework::MasterAddress;
 use serde_json::{Value, json};

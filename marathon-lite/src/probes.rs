@@ -1,6 +1,6 @@
 //! Asking instances whether they are healthy and ready.
 
-use crate::driver::Message;
+use crate::leader::driver::Message;
 use framework_durable::Inbox;
 use marathon_lite_core::{
     health::{Probe, ProbeResult, ProbeTarget},

@@ -14,21 +14,21 @@
 //! path of the field. Nothing that a user asked for is left out in silence.
 
 pub mod app;
+pub mod capabilities;
 pub mod constraints;
 pub mod deployment;
 pub mod events;
 pub mod group;
 pub mod health;
-pub mod homes;
 pub mod instances;
 pub mod json;
 pub mod kill;
 pub mod launch;
 pub mod pods;
 mod problems;
+pub mod reservations;
 pub mod run_spec;
 pub mod scheduler;
 pub mod scope;
 mod stored;
-pub mod support;
 pub mod validate;

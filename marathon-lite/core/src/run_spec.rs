@@ -5,8 +5,8 @@ use crate::{
         AppDefinition, AppResources, Backoff, Constraint, KillSelection, PathId, RunOnce, Timestamp, UpgradeStrategy,
     },
     group::Root,
-    homes::persistent,
     pods::PodDefinition,
+    reservations::persistent,
 };
 use proto_types::{Labels, Scalar};
 use std::{

@@ -1,12 +1,14 @@
 //! `/v2/apply`, which Marathon does not have: apps, groups and pods become what documents say, all at once.
 
 use super::{
-    Api, Term,
-    call::{Answered, Call, deployment_result, ok},
-    errors::Failure,
-    rehearsal, unexpected,
+    Api, Term, dry_run,
+    request::{
+        call::{Answered, Call, deployment_result, ok},
+        errors::Failure,
+    },
+    unexpected,
 };
-use crate::driver::Notice;
+use crate::leader::driver::Notice;
 use axum::http::StatusCode;
 use marathon_lite_core::{
     deployment::{Deployment, render_steps},
@@ -27,7 +29,7 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
         Answer::Planned(plan) => {
             let body = json!({"steps": render_steps(&plan.steps), "changes": changes(&plan)});
             match call.query.flag("placements", false) {
-                true => rehearsal::with_placements(api, term, plan, body).await,
+                true => dry_run::with_placements(api, term, plan, body).await,
                 false => ok(&body),
             }
         }

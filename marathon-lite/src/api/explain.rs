@@ -2,9 +2,11 @@
 
 use super::{
     Term,
-    call::{Answered, Call, ok},
-    errors::Failure,
-    path::path_id,
+    request::{
+        call::{Answered, Call, ok},
+        errors::Failure,
+        path::path_id,
+    },
 };
 use crate::clock;
 use marathon_lite_core::{app::PathId, instances::Restarts, run_spec::RunSpec, scheduler::Explanation};

@@ -2,13 +2,17 @@
 
 use super::{
     Api, Term,
-    app_info::AppInfo,
-    call::{Answered, Call, deployment_result, ok, timestamp, with_header},
-    embeds::{self, AppEmbed},
-    errors::Failure,
-    path::path_id,
-    pod_status,
-    sight::Seen,
+    apps::{
+        embeds::{self, AppEmbed},
+        info::AppInfo,
+    },
+    permissions::visibility::Seen,
+    pods::status,
+    request::{
+        call::{Answered, Call, deployment_result, ok, timestamp, with_header},
+        errors::Failure,
+        path::path_id,
+    },
     unexpected,
 };
 use axum::{
@@ -80,7 +84,7 @@ impl Extras for Shown<'_> {
     }
 
     fn pod(&mut self, pod: &PodDefinition) -> Option<Value> {
-        Some(pod_status::status(pod, self.view))
+        Some(status::status(pod, self.view))
     }
 }
 

@@ -3,47 +3,31 @@
 //! Reads are answered from the view that the driver published last, and never wait for anybody. Everything else is put
 //! to the driver and answered once it is stored. A standby passes requests on to the leader.
 
-mod accept;
-mod app_info;
 mod apply;
 mod apps;
-mod audit;
-mod call;
 mod deployments;
-mod drained;
-mod embeds;
-mod errors;
+mod dry_run;
 mod events;
 mod explain;
 mod groups;
-mod kill;
-mod measured;
-mod path;
-mod pod_status;
+mod permissions;
 mod pods;
-mod progress;
-mod query;
 mod queue;
-mod redact;
-mod rehearsal;
-mod routes;
-mod seen_events;
-mod sight;
-mod subscriptions;
+mod request;
 mod system;
 mod tasks;
 
 #[cfg(test)]
 mod tests;
 
-pub(crate) use call::Call;
-pub(crate) use errors::Failure;
-pub(crate) use progress::Advance;
-pub(crate) use rehearsal::Rehearsals;
-pub use routes::routes;
-pub(crate) use sight::Seen;
+pub(crate) use deployments::progress::Advance;
+pub(crate) use dry_run::Rehearsals;
+pub use permissions::routes::routes;
+pub(crate) use permissions::visibility::Seen;
+pub(crate) use request::call::Call;
+pub(crate) use request::errors::Failure;
 
-use crate::{metrics::Metrics, term::Term};
+use crate::{leader::term::Term, metrics::Metrics};
 use axum::{
     Router,
     body::Body,
@@ -52,7 +36,6 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::{Bytes, BytesMut};
-use call::Answered;
 use framework_durable::{
     Seat,
     proxy::{FORWARDED_FOR, Leader, Proxy, who},
@@ -60,7 +43,7 @@ use framework_durable::{
 use futures::StreamExt;
 use proffer_server::{gate::Caller, serve::Peer};
 use prometheus_client::registry::Registry;
-use query::Query;
+use request::{call::Answered, query::Query};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -129,7 +112,7 @@ pub(crate) fn router(api: Api) -> Router {
 async fn serve(State(api): State<Api>, request: Request) -> Response {
     let origin = request.headers().get(header::ORIGIN).cloned();
     let (parts, body) = request.into_parts();
-    let scheme = call::scheme(&Caller::of(&parts.extensions));
+    let scheme = request::call::scheme(&Caller::of(&parts.extensions));
     // Marathon's clients print an error's body unchanged. Only `proffer` uses this route and this flag.
     let lists_allowed = parts.uri.path() == "/v2/apply"
         || Query::parse(parts.uri.query().unwrap_or_default()).flag("allowedValues", false);
@@ -205,14 +188,14 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
     match call.segments.get(1).map(String::as_str) {
         Some("apps") => apps::answer(api, &term, &call).await,
         Some("apply") => apply::answer(api, &term, &call).await,
-        Some("rehearsal") => rehearsal::answer(api, &term, &call).await,
+        Some("rehearsal") => dry_run::answer(api, &term, &call).await,
         Some("explain") => explain::answer(&term, &call),
         Some("groups") => groups::answer(api, &term, &call).await,
         Some("deployments") => deployments::answer(&term, &call).await,
         Some("tasks") => tasks::answer(api, &term, &call).await,
         Some("queue") => queue::answer(&term, &call).await,
         Some("events") => events::answer(&term, &call, version),
-        Some("eventSubscriptions") => subscriptions::answer(api, &term, &call).await,
+        Some("eventSubscriptions") => events::subscriptions::answer(api, &term, &call).await,
         Some("plugins") => system::plugins(&call),
         Some("info") if call.segments.len() == 2 => system::info(api, &term, &call),
         Some("leader") if call.segments.len() == 2 => system::leader(api, &term, &call).await,
@@ -229,7 +212,7 @@ impl Call {
         let uri = parts.uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string);
         Self {
             method,
-            segments: path::of_request(parts.uri.path()),
+            segments: request::path::of_request(parts.uri.path()),
             query: Query::parse(parts.uri.query().unwrap_or_default()),
             uri,
             headers: parts.headers.clone(),

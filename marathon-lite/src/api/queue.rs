@@ -2,10 +2,12 @@
 
 use super::{
     Term,
-    call::{Answered, Call, ok},
-    errors::Failure,
-    path::path_id,
-    sight::Sight,
+    permissions::visibility::Sight,
+    request::{
+        call::{Answered, Call, ok},
+        errors::Failure,
+        path::path_id,
+    },
 };
 use crate::clock;
 use axum::{http::StatusCode, response::IntoResponse};

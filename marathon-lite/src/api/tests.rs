@@ -8,7 +8,11 @@ mod standby;
 mod writes;
 
 use super::{Api, Shown, router};
-use crate::{callbacks::Callbacks, driver::Message, events::Events, metrics::Metrics, term::Term};
+use crate::{
+    events::{Events, callbacks::Callbacks},
+    leader::{driver::Message, term::Term},
+    metrics::Metrics,
+};
 use axum::{
     body::Body,
     http::{HeaderMap, Method, Request, StatusCode},
@@ -16,13 +20,13 @@ use axum::{
 use framework_durable::{Seat, proxy::Proxy};
 use marathon_lite_core::{
     app::{AppDefinition, HealthCheck, HealthProtocol, PathId, PortDefinition, ReadinessCheck, Timestamp, VersionInfo},
+    capabilities::Support,
     deployment::{Action, ActionKind, Deployment, DeploymentId, Ended, Progress, Step, Successor},
     events::LogLimits,
     group::Root,
     instances::{CheckHealth, Condition, Instance, Restarts, TaskFailure, container_task_id, instance_id},
     pods,
     scheduler::{Answer, Command, Refused, View},
-    support::Support,
 };
 use proffer_server::gate::Caller;
 use proto_types::{AgentId, FrameworkId, TaskId, TaskState};

@@ -6,8 +6,7 @@
 use super::{Scene, page_path, path_id};
 use crate::{
     api::{self, Call},
-    driver::Notice,
-    term::Term,
+    leader::{driver::Notice, term::Term},
 };
 use axum::{http::StatusCode, response::Response};
 use marathon_lite_core::{

@@ -1,6 +1,6 @@
 //! The page of one app or pod.
 
-use super::{Scene, actions, definition, group_path, instances, output, page_path, standing::Standing};
+use super::{Scene, actions, definition, group_path, instances, output, page_path, state::Standing};
 use axum::response::Response;
 use marathon_lite_core::{app::PathId, run_spec::RunSpec};
 use proto_types::{problem::Problem, subject::SubjectKind};

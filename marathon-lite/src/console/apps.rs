@@ -2,7 +2,7 @@
 
 use super::{
     Scene, TABS, app_link,
-    standing::{Standing, bytes},
+    state::{Standing, bytes},
 };
 use axum::response::Response;
 use marathon_lite_core::run_spec::RunSpec;

@@ -1,6 +1,6 @@
 //! What an app or pod is, and what it was. The values of its environment never appear.
 
-use super::{Scene, standing::bytes};
+use super::{Scene, state::bytes};
 use marathon_lite_core::{
     deployment::{changed_fields, listed},
     run_spec::RunSpec,

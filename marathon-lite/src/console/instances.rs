@@ -1,6 +1,6 @@
 //! The list of an app's instances. A pod's instance has one row per container.
 
-use super::{Scene, standing::bytes};
+use super::{Scene, state::bytes};
 use marathon_lite_core::{
     app::{AppResources, Timestamp},
     instances::{Condition, Instance},

@@ -11,12 +11,12 @@ mod deployment;
 mod deployments;
 mod instances;
 mod output;
-mod standing;
+mod state;
 
 use crate::{
     api::{Call, Seen},
     clock,
-    term::Term,
+    leader::term::Term,
 };
 use axum::{
     Router,

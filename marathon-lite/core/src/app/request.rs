@@ -2,8 +2,8 @@
 
 use super::{AppDefinition, AppUpdate, PathId, Purpose, Timestamp, read::read};
 use crate::{
+    capabilities::Support,
     json::{Fields, Item, Refusal, Report},
-    support::Support,
     validate,
 };
 use serde_json::Value;

@@ -16,16 +16,16 @@
 //!
 //! An agent without the attribute satisfies `UNLIKE` alone.
 
+mod agent;
+mod agent_index;
 mod pattern;
-mod place;
 mod placed;
-mod places;
 mod rules;
 mod surplus;
 
+pub use agent::Place;
+pub(crate) use agent_index::Places;
 pub use pattern::check;
-pub use place::Place;
 pub use placed::Placed;
-pub(crate) use places::Places;
 pub use rules::{Broken, Penalty, Rules, Verdict};
 pub use surplus::surplus;

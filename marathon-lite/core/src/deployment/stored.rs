@@ -2,7 +2,7 @@
 //! and is there after; how far the deployment is stands by itself, so that a step costs a few bytes.
 
 use super::{
-    Action, ActionKind, Canary, Deployment, DeploymentId, Progress, Step, progress::OpenAction, revert::is_empty,
+    Action, ActionKind, Canary, Deployment, DeploymentId, Progress, Step, plan::revert::is_empty, progress::OpenAction,
 };
 use crate::{
     app::{AppDefinition, PathId, Timestamp},

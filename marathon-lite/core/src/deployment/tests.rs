@@ -1,7 +1,7 @@
 //! Whole deployments in a small world: instances start, die and end by chance, and leaders change.
 
 use super::{
-    small_world::{at, deployment, instances, trees},
+    fixtures::{at, deployment, instances, trees},
     *,
 };
 use crate::{

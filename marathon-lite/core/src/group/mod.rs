@@ -1,7 +1,8 @@
 //! The tree of groups, with the apps and pods in it.
 
 mod changed;
-mod moment;
+mod dependency_order;
+mod finalize;
 mod node;
 mod port_uses;
 mod render;
@@ -9,17 +10,16 @@ mod request;
 mod role_uses;
 mod root;
 mod service_ports;
-mod settle;
 mod update;
 mod users;
 mod versions;
 
 pub use changed::Changed;
-pub(crate) use moment::Moment;
+pub(crate) use dependency_order::Moment;
+pub use finalize::settle;
 pub use node::Group;
 pub use render::{Embed, Extras};
 pub use request::{GroupChange, change};
 pub use root::Root;
-pub use settle::settle;
 pub use update::{GroupUpdate, read};
 pub use versions::restarted;

@@ -3,8 +3,8 @@
 use super::{Root, read, settle};
 use crate::{
     app::{PathId, Timestamp},
+    capabilities::Support,
     json::{Item, Refusal, Report},
-    support::Support,
 };
 use serde_json::Value;
 

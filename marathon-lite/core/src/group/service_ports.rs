@@ -3,8 +3,8 @@
 use super::Root;
 use crate::{
     app::{AppDefinition, PathId, Protocol, Timestamp},
+    capabilities::Support,
     json::{Refusal, Report},
-    support::Support,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -3,8 +3,8 @@
 use super::{Group, Root};
 use crate::{
     app::{self, AppUpdate, PathId, Purpose, Timestamp, scaled_by},
+    capabilities::Support,
     json::{Fields, Item, Report},
-    support::Support,
     validate,
 };
 use std::{collections::BTreeSet, sync::Arc};

@@ -4,11 +4,11 @@
 //! means is a function of the check, of what was known before and of the time.
 
 mod address;
-mod judge;
+mod evaluate;
 mod probe;
 mod readiness;
 
 pub use address::{NoAddress, host_ports};
-pub use judge::{Judged, Outcome, Subject, judge, judge_reported};
+pub use evaluate::{Judged, Outcome, Subject, judge, judge_reported};
 pub use probe::{Probe, ProbeResult, ProbeTarget, first_after, probe};
 pub use readiness::{judge_readiness, readiness_probe, readiness_result};

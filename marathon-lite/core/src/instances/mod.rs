@@ -4,51 +4,37 @@
 //! killed and to be told. Everything in it is stored before anything else of it is done, so a new leader that reads what
 //! was stored ([`Instances::recover`]) and asks for the states of tasks goes on where the old one was.
 
-mod agent;
-mod audit;
-mod checks;
 mod condition;
-mod containers;
-mod counts;
-mod deadlines;
-mod ended;
 mod failure;
 mod instance;
 mod recovery;
 mod render;
-mod restarts;
 mod rules;
 mod run_once;
-mod seen;
-mod statistics;
-mod step;
+mod status;
 mod stop;
 mod stored;
-mod streak;
 mod table;
 mod task_id;
-mod task_info;
 mod transition;
-mod unreachable;
-mod update;
 
 #[cfg(test)]
 mod tests;
 
-pub use checks::ReadinessResponse;
 pub use condition::{Condition, task_state};
-pub use counts::Counts;
-pub(crate) use deadlines::Deadlines;
+pub use failure::restarts::Restarts;
+pub(crate) use failure::streak::HOSTS_MAX;
+pub use failure::streak::Streak;
 pub use instance::{CheckHealth, ContainerTask, Instance, Readiness, TaskFailure};
 pub use render::ip_addresses;
-pub use restarts::Restarts;
+pub use render::statistics::statistics;
+pub use render::task_info::{TaskInfo, Volumes};
 pub use rules::Rules;
 pub use run_once::RunProgress;
-pub use statistics::statistics;
+pub use status::checks::ReadinessResponse;
 pub(crate) use stored::{read_instance, write_instance};
-pub(crate) use streak::HOSTS_MAX;
-pub use streak::Streak;
+pub use table::counts::Counts;
+pub(crate) use table::deadlines::Deadlines;
 pub use table::{ByApp, Instances};
 pub use task_id::{app_of, container_task_id, instance_id};
-pub use task_info::{TaskInfo, Volumes};
 pub use transition::{Transition, TransitionKind, Write};

@@ -6,8 +6,8 @@ use crate::{
         Backoff, Constraint, KillSelection, LinuxInfo, Network, PathId, Timestamp, UnreachableStrategy,
         UpgradeStrategy, VersionInfo, read as parts,
     },
+    capabilities::Support,
     json::{Fields, Item, Refusal, Report},
-    support::Support,
 };
 use serde_json::Value;
 use std::{collections::BTreeSet, time::Duration};

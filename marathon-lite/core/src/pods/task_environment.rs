@@ -45,7 +45,7 @@ impl PodDefinition {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{pods::define, support::Support};
+    use crate::{capabilities::Support, pods::define};
     use serde_json::json;
 
     #[test]

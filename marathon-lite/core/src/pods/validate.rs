@@ -6,8 +6,8 @@ use super::{
 };
 use crate::{
     app::{Network, UnreachableStrategy},
+    capabilities::Support,
     json::Report,
-    support::Support,
     validate::{
         accepted_roles, disk, drain, host_path, identifier, mount_path, named_networks, patterns, repeated,
         resident_role, role, secret_reference, secret_references, unreachable, volumes_available,

@@ -1,8 +1,8 @@
 //! What an operator can set.
 
 use crate::{
+    capabilities::Support,
     launch::{Settings, Unavailable},
-    support::Support,
 };
 use std::{fmt, sync::Arc, time::Duration};
 

@@ -5,7 +5,7 @@ use proto_types::TaskId;
 
 /// Makes UUIDs, no two alike: of version 4 by their form, though not drawn but counted and scrambled.
 #[derive(Debug, Clone)]
-pub(super) struct Ids {
+pub(crate) struct Ids {
     seed: u128,
     count: u64,
 }

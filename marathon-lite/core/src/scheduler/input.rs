@@ -4,7 +4,7 @@ use crate::{
     app::{PathId, Timestamp},
     deployment::DeploymentId,
     health::ProbeResult,
-    homes::Word,
+    reservations::Word,
 };
 use access::Identity;
 use durable_core::rehearsal::Scenario;

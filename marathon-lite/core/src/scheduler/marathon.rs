@@ -2,19 +2,21 @@
 
 use super::{
     Body, Config, Input, View,
-    drain::Drains,
+    failover::{
+        restore::Handover,
+        unconfirmed::{Unheard, Word},
+    },
     ids::Ids,
-    restore::Handover,
-    unheard::{Unheard, Word},
-    vacancies::Question,
+    instances::agent_drain::Drains,
+    master::free_resources::Question,
 };
 use crate::{
     app::{PathId, Timestamp},
     deployment::DeploymentId,
     events::Event,
-    homes::Homes,
     instances::{Instance, Instances},
     launch::LaunchQueue,
+    reservations::Homes,
 };
 use durable_core::{Effect, Machine, Outbox};
 use proto_types::{Now, time::Monotonic};
@@ -174,7 +176,7 @@ impl Marathon {
         if self.subscribed && self.now.monotonic >= self.reconciled + self.config.reconcile_every {
             self.reconcile();
         }
-        if self.subscribed && self.now.monotonic >= self.homes_kept + super::homes::ASKED_EVERY {
+        if self.subscribed && self.now.monotonic >= self.homes_kept + super::instances::reservations::ASKED_EVERY {
             self.keep_homes();
         }
     }

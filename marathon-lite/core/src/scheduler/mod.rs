@@ -1,53 +1,36 @@
 //! The whole of marathon-lite as one function of state, time and input: [`Marathon`].
 //!
 //! ```text
-//!   Input ──► command ──► edit ──► deploy ─┐
-//!         ──► reports ──► follow ──────────┼──► dirty apps ──► tend ──► kills, launch queue
-//!         ──► offers ◄── launch queue      │                    │
-//!         ──► tick ────────────────────────┘◄── advance ◄───────┘
+//!   Input ──► command ──► edit ──► deploy ─────┐
+//!         ──► status_updates ──► transitions ──┼──► dirty apps ──► converge ──► kills, launch queue
+//!         ──► offers ◄── launch queue          │                    │
+//!         ──► tick ────────────────────────────┘◄── advance ◄───────┘
 //!                                 outbox ──► Commit, then what waits for it
 //! ```
 
-mod apply;
-mod authorise;
-mod command;
 mod config;
-mod dependencies;
-mod deploy;
-mod doubles;
-mod drain;
-mod edit;
+mod deployments;
+mod dry_run;
 mod effect;
-mod ended;
 mod explain;
-mod follow;
-mod homes;
+mod failover;
 mod ids;
 mod input;
+mod instances;
 mod marathon;
-mod named;
-mod offers;
-mod recover;
-mod rehearsal;
-mod reports;
-mod restore;
-mod root;
-mod runs;
+mod master;
+mod requests;
 mod stored;
-mod subscription;
-mod tend;
-mod unheard;
-mod vacancies;
 mod view;
 
 pub use crate::{launch::Unavailable, problems::Restore};
-pub use authorise::deploys;
 pub use config::{Config, SecretStore, VERSIONS_KEPT};
+pub use dry_run::{Placement, Rehearsal};
 pub use effect::{Answer, Body, Refused};
 pub use explain::Explanation;
+pub use failover::recover::Unreadable;
 pub use input::{Command, Edit, Input, RequestId};
 pub use marathon::Marathon;
-pub use named::Named;
-pub use recover::Unreadable;
-pub use rehearsal::{Placement, Rehearsal};
+pub use requests::authorise::deploys;
+pub use requests::targets::Named;
 pub use view::View;

@@ -4,11 +4,11 @@ use crate::{
     app::{AppDefinition, PathId, Timestamp},
     deployment::{Deployment, DeploymentId, Ended, Lock, Step},
     group::Root,
-    homes::Homes,
     instances::{Instance, Restarts, RunProgress, TaskFailure},
     launch::QueueItem,
     pods::PodDefinition,
     problems::Restore,
+    reservations::Homes,
     run_spec::RunSpec,
     scope::Scope,
 };

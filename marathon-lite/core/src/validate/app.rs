@@ -3,9 +3,9 @@
 use super::{health, networking, storage, strategy};
 use crate::{
     app::{AppDefinition, Constraint, PathId, Volume},
+    capabilities::Support,
     constraints,
     json::Report,
-    support::Support,
 };
 use std::collections::BTreeSet;
 

@@ -43,7 +43,7 @@ pub(crate) fn disk(volume: &PersistentDisk, path: &str, report: &Report) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{app, support::Support};
+    use crate::{app, capabilities::Support};
     use serde_json::{Value, json};
 
     fn app_with(persistent: &Value) -> AppDefinition {

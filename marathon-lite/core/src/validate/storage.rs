@@ -3,8 +3,8 @@
 use super::repeated;
 use crate::{
     app::{AppDefinition, EnvironmentValue, ReadMode, SecretVolume, Volume},
+    capabilities::Support,
     json::Report,
-    support::Support,
 };
 use std::collections::BTreeMap;
 

@@ -5,10 +5,10 @@
 use crate::published::{Kind, examples, kind};
 use marathon_lite_core::{
     app::{self, AppDefinition, PathId, Purpose, Timestamp},
+    capabilities::Support,
     group::{self, GroupChange, Root},
     json::{self, Item, Refusal, Report},
     pods,
-    support::Support,
 };
 use serde_json::Value;
 use std::{fs, path::Path};

@@ -3,9 +3,9 @@
 use crate::documents::{app, legacy_app, pod};
 use marathon_lite_core::{
     app::{self, AppDefinition, Change},
+    capabilities::Support,
     json::{Refusal, parse},
     pods,
-    support::Support,
 };
 use proptest::prelude::*;
 use serde_json::{Value, json};

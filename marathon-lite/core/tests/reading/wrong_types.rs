@@ -3,10 +3,10 @@
 use crate::documents::{app, documents, group, legacy_app, pod, pointers};
 use marathon_lite_core::{
     app::{self, PathId, Timestamp},
+    capabilities::Support,
     group::{self as groups, Root},
     json::Refusal,
     pods,
-    support::Support,
 };
 use proptest::prelude::*;
 use serde_json::{Value, json};

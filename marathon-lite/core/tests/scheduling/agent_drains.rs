@@ -1,6 +1,6 @@
 //! Instances move off draining agents.
 
-use crate::{homes, rehearsing, world::World};
+use crate::{reservations, dry_runs, world::World};
 use marathon_lite_core::{
     health::ProbeResult,
     scheduler::{Edit, Input},
@@ -150,7 +150,7 @@ fn a_drain_during_a_deployment_keeps_the_capacity() {
 fn without_over_capacity_instances_stop_first_down_to_the_minimum() {
     let strategy = json!({"upgradeStrategy": {"minimumHealthCapacity": 0.75, "maximumOverCapacity": 0}});
     let mut world = world(app(4, strategy), &["a1"], &["b1"]);
-    assert_eq!(rehearsing::drain(&world, "a1"), ["web stops, then -> b1"; 4]);
+    assert_eq!(dry_runs::drain(&world, "a1"), ["web stops, then -> b1"; 4]);
     world.watch = Some(|world| if hosts(world).len() > 4 { Err("too many".to_owned()) } else { serving::<3>(world) });
     drain(&mut world, "a1");
     serve(&mut world, 10);
@@ -160,7 +160,7 @@ fn without_over_capacity_instances_stop_first_down_to_the_minimum() {
 #[test]
 fn without_room_instances_stop_as_the_dry_run_says() {
     let mut world = world(app(3, json!({})), &["a1"], &[]);
-    assert_eq!(rehearsing::drain(&world, "a1"), ["web: no other agent is active"; 3]);
+    assert_eq!(dry_runs::drain(&world, "a1"), ["web: no other agent is active"; 3]);
     drain(&mut world, "a1");
     serve(&mut world, 4);
     assert_eq!(hosts(&world).len(), 3);
@@ -184,7 +184,7 @@ fn offers_that_another_framework_holds_for_a_while_are_waited_for() {
 #[test]
 fn instances_that_are_in_the_way_of_their_replacements_stop_one_at_a_time() {
     let mut world = world(app(3, json!({"constraints": [["rack", "MAX_PER", "3"]]})), &["a1"], &["b1"]);
-    assert_eq!(rehearsing::drain(&world, "a1"), ["web stops, then -> b1"; 3]);
+    assert_eq!(dry_runs::drain(&world, "a1"), ["web stops, then -> b1"; 3]);
     world.watch = Some(serving::<2>);
     drain(&mut world, "a1");
     serve(&mut world, 30);
@@ -206,7 +206,7 @@ fn an_instance_whose_replacement_is_broken_serves_until_the_deadline_is_near() {
 
 #[test]
 fn an_instance_with_data_stops_and_returns_to_it() {
-    let mut world = homes::world(&homes::AGENTS[..2]);
+    let mut world = reservations::world(&reservations::AGENTS[..2]);
     let volume = json!({"containerPath": "data", "mode": "RW", "persistent": {"size": 40}});
     world.create(
         json!({"id": "/db", "cmd": "x", "cpus": 0.5, "mem": 1, "container": {"type": "MESOS", "volumes": [volume]}}),

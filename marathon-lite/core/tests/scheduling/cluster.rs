@@ -1,7 +1,7 @@
 //! A master with agents that do at once what they are told, and evidence of everything that ever ran.
 
 use durable_core::rehearsal::{Scenario, Vacancy};
-use marathon_lite_core::homes::Word;
+use marathon_lite_core::reservations::Word;
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, KillPolicy, Now, Offer, OfferId, Rejection, RejectionKind, ReservationId,
     ReservationInfo, Resource, Resources, Role, TaskId, TaskInfo, TaskState, TaskStatus,

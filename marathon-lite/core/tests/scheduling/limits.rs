@@ -1,7 +1,7 @@
 //! Requests that can never work are refused, and the answer names the limit.
 
 use crate::{
-    homes::world,
+    reservations::world,
     world::{World, path},
 };
 use marathon_lite_core::scheduler::{Edit, Refused};

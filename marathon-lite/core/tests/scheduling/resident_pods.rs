@@ -1,7 +1,7 @@
 //! Pods with persistent volumes.
 
 use crate::{
-    homes::{AGENTS, housed, world},
+    reservations::{AGENTS, housed, world},
     world::{World, path},
 };
 use marathon_lite_core::scheduler::{Command, Edit, Refused};

@@ -1,7 +1,7 @@
 //! What callers with few permissions see. What they may change is tested with the core.
 
 use super::*;
-use crate::api::{seen_events, sight::Sight};
+use crate::api::{events::visibility, permissions::visibility::Sight};
 use access::{Forbidden, Identity, Kind};
 use marathon_lite_core::{
     events::{self, EventLog},
@@ -151,7 +151,7 @@ fn events_are_seen_like_lists() {
     let seen = |permissions| {
         let (sight, told) = (Sight::of(&user(permissions), &view), log.after(start, 9).unwrap());
         let frames: Vec<String> =
-            told.iter().filter_map(|told| Some(seen_events::frame(told, &sight)?.into())).collect();
+            told.iter().filter_map(|told| Some(visibility::frame(told, &sight)?.into())).collect();
         (frames.len(), frames.concat().contains("/bank"), frames.concat().contains(SECRET))
     };
     assert_eq!(seen("operate"), (4, true, true));

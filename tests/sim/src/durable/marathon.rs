@@ -8,9 +8,9 @@ use durable_core::{
 };
 use framework_core::{Notice, UserCall};
 use marathon_lite_core::{
+    capabilities::Support,
     launch,
     scheduler::{self, Body, Command, Config, Input, Marathon, RequestId},
-    support::Support,
 };
 use master_core::dry_run::{Cluster, Imagined};
 use proto_types::{AgentId, Filters, Resources, Role};

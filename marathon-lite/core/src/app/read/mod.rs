@@ -2,16 +2,16 @@
 
 mod checks;
 mod container;
+mod environment;
 mod networking;
-mod parts;
 mod placement;
 mod strategy;
 mod volume;
 
 pub(crate) use checks::{SCHEMES, pod_seconds, refuse_generic_check};
 pub(crate) use container::pull_secret;
+pub(crate) use environment::{artifact, environment, secrets};
 pub(crate) use networking::{is_port_name, network};
-pub(crate) use parts::{artifact, environment, secrets};
 pub(crate) use placement::constraint_of;
 pub(crate) use strategy::{
     canary_steps, executor_resources, kill_selection, refuse_resource_limits, unreachable_strategy,
@@ -20,8 +20,8 @@ pub(crate) use volume::persistent_disk;
 
 use super::{AppUpdate, PathId, RunOnce, extensions};
 use crate::{
+    capabilities::Support,
     json::{Fields, Item},
-    support::Support,
 };
 
 /// Whether a body describes an app, or what is to change of one.
@@ -47,7 +47,7 @@ pub fn read(item: &Item<'_>, base: &PathId, known: Option<&PathId>, purpose: Pur
     networking::read(&fields, &mut update, support);
     checks::read(&fields, &mut update);
     strategy::read(&fields, &mut update);
-    parts::read(&fields, &mut update);
+    environment::read(&fields, &mut update);
     update.dependencies =
         fields.read("dependencies", |item| item.each(|one| one.path_id(base))).map(|ids| ids.into_iter().collect());
     run_once(&fields, &mut update);

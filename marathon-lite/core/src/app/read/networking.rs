@@ -4,8 +4,8 @@
 use super::container;
 use crate::{
     app::{AppUpdate, Container, Engine, Network, PortDefinition, PortMapping, Protocol},
+    capabilities::Support,
     json::{Fields, Item},
-    support::Support,
 };
 use proto_types::Labels;
 

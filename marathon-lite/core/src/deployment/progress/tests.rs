@@ -3,7 +3,7 @@ use crate::{
     app::{AppDefinition, CanarySize, CanaryStep, UpgradeStrategy},
     deployment::{
         Kill, Outcome,
-        small_world::{app, at, deployment, instances, path, tree},
+        fixtures::{app, at, deployment, instances, path, tree},
     },
     group::Root,
     instances::Instance,

@@ -1,7 +1,8 @@
 use super::*;
 use crate::deployment::{
-    ActionKind, Decision, Kill, Outcome, Room, revert,
-    small_world::{at, contents, deployment, path, put, tree, words},
+    ActionKind, Decision, Kill, Outcome, Room,
+    fixtures::{at, contents, deployment, path, put, tree, words},
+    revert,
 };
 
 /// Versions of apps and pods, as a root has them.

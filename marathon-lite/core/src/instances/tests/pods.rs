@@ -85,7 +85,7 @@ fn the_checks_of_containers_make_the_health_of_a_pod() {
              "healthCheck": {"exec": {"command": {"shell": "true"}}}},
         ],
     });
-    let definition = crate::pods::define(&body, None, &crate::support::Support::default()).unwrap();
+    let definition = crate::pods::define(&body, None, &crate::capabilities::Support::default()).unwrap();
     let rules = Rules::from(&definition);
     let mut table = Instances::default();
     let _ = table.launched(pod(), &rules, at(1));

@@ -3,8 +3,8 @@
 use super::{Secrets, port, secrets};
 use crate::{
     app::{self, AppDefinition, Container, Docker, Parameter, ReadMode, TaskPort, Volume},
-    homes::{persistent, volume_of},
     instances::Instance,
+    reservations::{persistent, volume_of},
 };
 use proto_types::{
     Labels,

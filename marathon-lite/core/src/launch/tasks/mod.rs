@@ -10,11 +10,15 @@ mod sample;
 mod secrets;
 mod sharing;
 
-use super::{NewInstance, Settings, lot::Lot, needs::Needs, portion, ports};
+use super::{
+    NewInstance, Settings,
+    matching::{needs::Needs, ports},
+    offers::{offered_resources::Lot, take},
+};
 use crate::{
     app::{AppResources, PathId, Timestamp},
-    homes::Home,
     instances::Instance,
+    reservations::Home,
     run_spec::RunSpec,
 };
 use access::tasks::{OWNER_LABEL, PATH_LABEL};
@@ -29,7 +33,7 @@ pub(super) use secrets::blocked;
 pub type Secrets<'a> = &'a dyn Fn(&str) -> Result<Arc<[u8]>, Unavailable>;
 
 /// What is the same for all launches of a batch.
-pub(super) struct Circumstances<'a> {
+pub(crate) struct Circumstances<'a> {
     pub(super) now: Timestamp,
     pub(super) settings: &'a Settings,
     pub(super) secrets: Secrets<'a>,
@@ -61,7 +65,7 @@ pub(super) fn launch(
     };
     instance.home = Some(home.id.clone());
     let mut left = lot.take_home(&home.id).ok_or("the resources are taken")?;
-    with_tasks(spec, instance, &ports, circumstances, |amounts, ports| portion::take_of_home(&mut left, amounts, ports))
+    with_tasks(spec, instance, &ports, circumstances, |amounts, ports| take::take_of_home(&mut left, amounts, ports))
 }
 
 /// Makes the tasks of an instance. `take` gives each task its resources.

@@ -9,9 +9,9 @@ use super::{
 };
 use crate::{
     app::TaskPort,
-    homes::volume_of,
     instances::{Condition, ContainerTask, Instance, container_task_id},
     pods::{PodCommand, PodContainer, PodDefinition, PodVolume, PodVolumeSource, VolumeMount},
+    reservations::volume_of,
 };
 use proto_types::{
     DirectoryId, KillPolicy, Labels, Resources, TaskId, TaskInfo,

@@ -3,7 +3,7 @@
 use super::{Circumstances, secrets::SOME_UUID, with_tasks};
 use crate::{
     instances::{Instance, instance_id},
-    launch::{Settings, ports},
+    launch::{Settings, matching::ports},
     run_spec::RunSpec,
 };
 use proto_types::{AgentId, ReservationId, Resources, TaskInfo};

@@ -7,14 +7,13 @@ use super::{
 use crate::{
     launch::{
         QueueItem,
-        batch::Batch,
-        demand::Demand,
-        lot::Lot,
-        matching::Placing,
-        queue_item::Funnel,
-        ranking::{Rank, Ranking},
-        record::{record, shortages},
-        tally::Tally,
+        explain::unused_offers::{record, shortages},
+        matching::{
+            Placing,
+            ranking::{Rank, Ranking},
+        },
+        offers::{batch::Batch, offered_resources::Lot},
+        queue::{demand::Demand, instance_counts::Tally, item::Funnel},
         tasks::{self, Circumstances},
     },
     run_spec::RunSpec,

@@ -2,12 +2,12 @@
 
 use crate::{
     app::{self, PathId, Timestamp},
-    homes::Homes,
+    capabilities::Support,
     instances::{Condition, Instance},
     launch::{LaunchQueue, NewInstance, OfferUse, QueueItem, Settings, Situation},
     pods,
+    reservations::Homes,
     run_spec::RunSpec,
-    support::Support,
 };
 use imbl::OrdMap;
 use proto_types::{

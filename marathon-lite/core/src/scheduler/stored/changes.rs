@@ -3,25 +3,25 @@
 use super::definition::{app_of, app_value, group_of, group_value, pod_of, pod_value};
 use crate::{
     app::{AppDefinition, PathId},
+    capabilities::Support,
     group::{Changed, Group, Root},
     pods::PodDefinition,
     stored::{Read, Stored, bytes, parse, path},
-    support::Support,
 };
 use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// What differs between two roots.
 #[derive(Debug, Clone, PartialEq)]
-pub(in crate::scheduler) struct Changes {
-    pub(in crate::scheduler) apps: Vec<Changed<AppDefinition>>,
-    pub(in crate::scheduler) pods: Vec<Changed<PodDefinition>>,
-    pub(in crate::scheduler) groups: Vec<Changed<Group>>,
+pub(crate) struct Changes {
+    pub(crate) apps: Vec<Changed<AppDefinition>>,
+    pub(crate) pods: Vec<Changed<PodDefinition>>,
+    pub(crate) groups: Vec<Changed<Group>>,
 }
 
 impl Changes {
     /// What `after` has otherwise than `before`.
-    pub(in crate::scheduler) fn between(before: &Root, after: &Root) -> Self {
+    pub(crate) fn between(before: &Root, after: &Root) -> Self {
         Self {
             apps: after.changed_apps(before),
             pods: after.changed_pods(before),
@@ -32,7 +32,7 @@ impl Changes {
 
 /// How everything was that a root changed: what it takes to go back from it to the one before.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub(in crate::scheduler) struct Undo {
+pub(crate) struct Undo {
     apps: Vec<Before<AppDefinition>>,
     pods: Vec<Before<PodDefinition>>,
     groups: Vec<Before<Group>>,
@@ -43,7 +43,7 @@ type Before<T> = (PathId, Option<Arc<T>>);
 
 impl Undo {
     /// The root before this one.
-    pub(in crate::scheduler) fn undone(&self, root: &Root) -> Root {
+    pub(crate) fn undone(&self, root: &Root) -> Root {
         let mut root = root.clone();
         let version = root.version();
         for (id, before) in &self.apps {
@@ -70,7 +70,7 @@ impl Undo {
 }
 
 /// How everything was before these changes.
-pub(in crate::scheduler) fn undo(changes: &Changes) -> Vec<u8> {
+pub(crate) fn undo(changes: &Changes) -> Vec<u8> {
     bytes(&json!({
         "apps": changes.apps.iter().map(|change| before(change, app_value)).collect::<Vec<_>>(),
         "pods": changes.pods.iter().map(|change| before(change, pod_value)).collect::<Vec<_>>(),
@@ -78,7 +78,7 @@ pub(in crate::scheduler) fn undo(changes: &Changes) -> Vec<u8> {
     }))
 }
 
-pub(in crate::scheduler) fn read_undo(bytes: &[u8], support: &Support) -> Read<Undo> {
+pub(crate) fn read_undo(bytes: &[u8], support: &Support) -> Read<Undo> {
     let value = parse(bytes)?;
     let stored = Stored::of(&value)?;
     Ok(Undo {

@@ -2,34 +2,34 @@
 
 use crate::{
     app::{self, AppDefinition, PathId, VersionInfo},
+    capabilities::Support,
     group::Group,
     pods::{self, PodDefinition},
     stored::{Read, Stored, Wrong, bytes, moment, parse, path, sound},
-    support::Support,
 };
 use serde_json::{Value, json};
 
-pub(in crate::scheduler) fn app(app: &AppDefinition) -> Vec<u8> {
+pub(crate) fn app(app: &AppDefinition) -> Vec<u8> {
     bytes(&app_value(app))
 }
 
-pub(in crate::scheduler) fn read_app(bytes: &[u8], support: &Support) -> Read<AppDefinition> {
+pub(crate) fn read_app(bytes: &[u8], support: &Support) -> Read<AppDefinition> {
     app_of(&parse(bytes)?, support)
 }
 
-pub(in crate::scheduler) fn pod(pod: &PodDefinition) -> Vec<u8> {
+pub(crate) fn pod(pod: &PodDefinition) -> Vec<u8> {
     bytes(&pod_value(pod))
 }
 
-pub(in crate::scheduler) fn read_pod(bytes: &[u8], support: &Support) -> Read<PodDefinition> {
+pub(crate) fn read_pod(bytes: &[u8], support: &Support) -> Read<PodDefinition> {
     pod_of(&parse(bytes)?, support)
 }
 
-pub(in crate::scheduler) fn group(group: &Group) -> Vec<u8> {
+pub(crate) fn group(group: &Group) -> Vec<u8> {
     bytes(&group_value(group))
 }
 
-pub(in crate::scheduler) fn read_group(bytes: &[u8]) -> Read<Group> {
+pub(crate) fn read_group(bytes: &[u8]) -> Read<Group> {
     group_of(&parse(bytes)?)
 }
 

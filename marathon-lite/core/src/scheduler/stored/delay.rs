@@ -7,14 +7,14 @@ use crate::{
 use serde_json::{Value, json};
 use std::time::Duration;
 
-pub(in crate::scheduler) fn delay(delay: &Delay) -> Vec<u8> {
+pub(crate) fn delay(delay: &Delay) -> Vec<u8> {
     let Delay { config_version, length, until, max } = delay;
     bytes(&json!({
         "configVersion": config_version.millis(), "length": millis(*length), "until": until.millis(), "max": millis(*max),
     }))
 }
 
-pub(in crate::scheduler) fn read_delay(bytes: &[u8]) -> Read<Delay> {
+pub(crate) fn read_delay(bytes: &[u8]) -> Read<Delay> {
     let value = parse(bytes)?;
     let stored = Stored::of(&value)?;
     let duration = |value: &Value| value.as_u64().map(Duration::from_millis);

@@ -7,7 +7,7 @@ use crate::{
 };
 use serde_json::{Value, json};
 
-pub(in crate::scheduler) fn ended(ended: &Ended) -> Vec<u8> {
+pub(crate) fn ended(ended: &Ended) -> Vec<u8> {
     let Ended { id, version, group, at, failure, successor, outline } = ended;
     let successor = successor.as_ref().map(|next| json!({"id": next.id.0, "isRollback": next.is_rollback}));
     bytes(&json!({
@@ -16,7 +16,7 @@ pub(in crate::scheduler) fn ended(ended: &Ended) -> Vec<u8> {
     }))
 }
 
-pub(in crate::scheduler) fn read_ended(bytes: &[u8]) -> Read<Ended> {
+pub(crate) fn read_ended(bytes: &[u8]) -> Read<Ended> {
     let value = parse(bytes)?;
     let stored = Stored::of(&value)?;
     let successor = stored.get("successor").map(|value| {

@@ -7,11 +7,11 @@ use crate::{
 use proto_types::{AgentId, TaskId, TaskState};
 use serde_json::{Value, json};
 
-pub(in crate::scheduler) fn failure(failure: &TaskFailure) -> Vec<u8> {
+pub(crate) fn failure(failure: &TaskFailure) -> Vec<u8> {
     bytes(&failure_value(failure))
 }
 
-pub(in crate::scheduler) fn read_failure(bytes: &[u8]) -> Read<TaskFailure> {
+pub(crate) fn read_failure(bytes: &[u8]) -> Read<TaskFailure> {
     failure_of(&parse(bytes)?)
 }
 

@@ -10,7 +10,7 @@ use std::fmt;
 
 /// Names a stored object. Its text is the key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::scheduler) enum Key {
+pub(crate) enum Key {
     Framework,
     Restored,
     /// Exists while tasks that a backup lacks may still serve, also after the operator has confirmed the restore.
@@ -61,7 +61,7 @@ impl fmt::Display for Key {
 
 impl Key {
     /// The object that a key names; none: no object of this program.
-    pub(in crate::scheduler) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         if text == "framework" {
             return Some(Self::Framework);
         }

@@ -8,7 +8,7 @@ use crate::{
 use serde_json::{Value, json};
 use std::time::Duration;
 
-pub(in crate::scheduler) fn restarts(restarts: &Restarts) -> Vec<u8> {
+pub(crate) fn restarts(restarts: &Restarts) -> Vec<u8> {
     let Restarts { config_version, count, streak, last } = restarts;
     // Earlier releases need `inARow`.
     let in_a_row = streak.as_ref().map_or(1, |streak| streak.count);
@@ -18,7 +18,7 @@ pub(in crate::scheduler) fn restarts(restarts: &Restarts) -> Vec<u8> {
     }))
 }
 
-pub(in crate::scheduler) fn read_restarts(bytes: &[u8]) -> Read<Restarts> {
+pub(crate) fn read_restarts(bytes: &[u8]) -> Read<Restarts> {
     let value = parse(bytes)?;
     let stored = Stored::of(&value)?;
     Ok(Restarts {

@@ -3,10 +3,10 @@
 use anyhow::{Result, bail};
 use durable_core::{Effect, Machine};
 use marathon_lite_core::{
-    homes::Word,
+    capabilities::Support,
     launch::Settings,
+    reservations::Word,
     scheduler::{Body, Command, Config, Edit, Input, Marathon, RequestId, View},
-    support::Support,
 };
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Resources, Role, TaskId, TaskState, TaskStatus,

@@ -1,0 +1,61 @@
+//! The features that apps can use on this server. They depend on its configuration and on the master.
+
+use crate::{app::PathId, group::Root};
+use imbl::OrdSet;
+use std::time::Duration;
+
+/// What this server can do for apps.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Support {
+    /// The framework's role.
+    pub role: String,
+    /// The network of apps that name none (`--default_network_name`).
+    pub default_network_name: Option<String>,
+    /// Whether persistent volumes can be made, which needs a role of the framework's own.
+    pub persistent_volumes: bool,
+    /// Whether graphics processors are given out.
+    pub gpus: bool,
+    /// Whether secrets can be looked up.
+    pub secrets: bool,
+    /// How long instances of apps are drained that a load balancer serves, which labels say, and that do not say it themselves.
+    pub drain: Option<Duration>,
+    /// Service ports are given out from here on (`--local_port_min`).
+    pub local_port_min: u16,
+    /// And up to here (`--local_port_max`).
+    pub local_port_max: u16,
+    /// The top-level groups in which everything has the role that is called like the group. This comes from the groups.
+    pub enforcing: OrdSet<String>,
+    /// The user of changed apps and pods that name none. This comes from the caller; none: they stay without one.
+    pub user: Option<String>,
+}
+
+impl Support {
+    /// The same for apps of this tree.
+    #[must_use]
+    pub fn within(&self, root: &Root) -> Self {
+        Self { enforcing: root.enforcing().clone(), ..self.clone() }
+    }
+
+    /// The role that an app or pod has to have because of its group, if it names none.
+    #[must_use]
+    pub fn enforced_role<'a>(&self, id: &'a PathId) -> Option<&'a str> {
+        id.top_level_group().filter(|group| self.enforcing.contains(*group))
+    }
+}
+
+impl Default for Support {
+    fn default() -> Self {
+        Self {
+            role: "*".into(),
+            default_network_name: None,
+            persistent_volumes: false,
+            gpus: true,
+            secrets: true,
+            drain: None,
+            local_port_min: 10_000,
+            local_port_max: 20_000,
+            enforcing: OrdSet::new(),
+            user: None,
+        }
+    }
+}

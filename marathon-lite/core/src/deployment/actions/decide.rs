@@ -1,0 +1,84 @@
+//! Collects the instances of one app or pod in a deployment, and decides on its next kills and launches.
+
+use super::{
+    replace::{first_to_go, replace},
+    scale::scale,
+    stop::stop,
+};
+use crate::{
+    app::{PathId, Timestamp},
+    deployment::{ActionKind, Decision, Deployment, InstanceView, Replace, Scale, progress::OpenAction},
+    instances::Instance,
+    run_spec::RunSpec,
+};
+use proto_types::TaskId;
+use std::sync::Arc;
+
+impl Deployment {
+    /// The version of an app or pod that this deployment looks at: the one that it leads to; of what it ends, the last.
+    #[must_use]
+    pub fn run_spec(&self, id: &PathId) -> Option<RunSpec> {
+        RunSpec::find(&self.target, id).or_else(|| RunSpec::find(&self.original, id))
+    }
+
+    /// What is to be done now for an app or pod whose action in the current step is not finished; none: it has none. `ended`
+    /// of its instances have ended for good and are not replaced, which only happens where it runs to its end.
+    #[must_use]
+    pub fn decide<'a>(
+        &self,
+        id: &PathId,
+        instances: impl IntoIterator<Item = &'a Arc<Instance>>,
+        ended: u32,
+        now: Timestamp,
+    ) -> Option<Decision> {
+        let open = self.progress.open(id)?;
+        let Some(wanted) = self.spec_of(id, open) else { return Some(Decision::finished()) };
+        let mut views = views(instances, &wanted);
+        if open.kind == ActionKind::ScaleApplication {
+            // The drain stops them when their replacements serve.
+            views.retain(|view| !view.leaving);
+        }
+        Some(match open.kind {
+            ActionKind::StartApplication => Decision::finished(),
+            ActionKind::StopApplication => stop(&views),
+            ActionKind::ScaleApplication => scale(&Scale {
+                instances: wanted.instances(),
+                ended,
+                replaces_drained: wanted.replaces_drained(),
+                views: &views,
+            }),
+            ActionKind::RestartApplication => replace(&Replace {
+                strategy: wanted.upgrade_strategy(),
+                instances: wanted.instances(),
+                instances_before: RunSpec::find(&self.original, id).map_or(0, |before| before.instances()),
+                resident: wanted.is_resident(),
+                kill_selection: wanted.kill_selection(),
+                ended,
+                views: &views,
+                canary: open.canary,
+                room_made: open.room_made,
+                now,
+            }),
+        })
+    }
+
+    /// The old instances of an app or pod that is being replaced, in the order in which they go.
+    #[must_use]
+    pub fn old_instances<'a>(
+        &self,
+        id: &PathId,
+        instances: impl IntoIterator<Item = &'a Arc<Instance>>,
+    ) -> Vec<TaskId> {
+        let Some(wanted) = RunSpec::find(&self.target, id) else { return Vec::new() };
+        first_to_go(&views(instances, &wanted), wanted.kill_selection(), false, usize::MAX)
+    }
+
+    fn spec_of(&self, id: &PathId, open: &OpenAction) -> Option<RunSpec> {
+        let root = if open.kind == ActionKind::StopApplication { &self.original } else { &self.target };
+        RunSpec::find(root, id)
+    }
+}
+
+fn views<'a>(instances: impl IntoIterator<Item = &'a Arc<Instance>>, wanted: &RunSpec) -> Vec<InstanceView> {
+    instances.into_iter().map(|instance| InstanceView::of(instance, wanted)).collect()
+}

@@ -1,0 +1,24 @@
+//! The locks that deployments hold on apps and pods.
+
+use crate::{
+    app::PathId,
+    deployment::{Deployment, DeploymentId},
+};
+
+/// The hold of a deployment on an app or pod. Each has at most one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Lock {
+    /// The deployment.
+    pub deployment: DeploymentId,
+    /// The last step with an action for the app or pod, from 0.
+    pub last_step: usize,
+}
+
+impl Deployment {
+    /// The locks of this deployment in the order of its steps, so that a map keeps the last one of each id.
+    pub fn locks(&self) -> impl Iterator<Item = (PathId, Lock)> {
+        self.steps.iter().enumerate().flat_map(move |(last_step, step)| {
+            step.actions.iter().map(move |action| (action.id.clone(), Lock { deployment: self.id.clone(), last_step }))
+        })
+    }
+}

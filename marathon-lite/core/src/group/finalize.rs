@@ -1,0 +1,174 @@
+//! Completes and validates a changed root group before it is deployed.
+
+use super::{Root, service_ports, users, versions};
+use crate::{
+    app::Timestamp,
+    capabilities::Support,
+    json::{Refusal, Report},
+    pods,
+    run_spec::RunSpec,
+    validate,
+};
+
+/// Gives changed apps their service ports, users and versions, and checks the tree.
+///
+/// # Errors
+/// What is against the rules.
+pub fn settle(before: &Root, mut after: Root, version: Timestamp, support: &Support) -> Result<Root, Refusal> {
+    service_ports::assign(before, &mut after, version, support)?;
+    if let Some(user) = &support.user {
+        users::assign(before, &mut after, version, user);
+    }
+    versions::bump(before, &mut after, version);
+    let report = Report::default();
+    validate::root(before, &after, &report);
+    service_ports::check(before, &after, &report);
+    for change in after.changed_apps(before) {
+        let Some(new) = change.after else { continue };
+        validate::disks(change.before.as_deref(), &new, "", &report);
+        if let Some(old) = &change.before {
+            validate::app_change(old, &new, "", &report);
+        }
+        validate::limits(change.before.map(RunSpec::App).as_ref(), &RunSpec::App(new), &report);
+    }
+    for change in after.changed_pods(before) {
+        let Some(new) = change.after else { continue };
+        if let Some(old) = &change.before {
+            pods::check_change(old, &new, &report);
+        }
+        validate::limits(change.before.map(RunSpec::Pod).as_ref(), &RunSpec::Pod(new), &report);
+    }
+    report.finish()?;
+    Ok(after)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        app::{AppDefinition, PathId, PortDefinition, Protocol},
+        group::restarted,
+    };
+    use std::sync::Arc;
+
+    fn at(millis: u64) -> Timestamp {
+        Timestamp::from_millis(millis)
+    }
+
+    fn app(id: &str, ports: &[u16]) -> AppDefinition {
+        let definition = |port: &u16| PortDefinition { port: *port, ..PortDefinition::default() };
+        let port_definitions = ports.iter().map(definition).collect();
+        AppDefinition { port_definitions, ..AppDefinition::new(PathId::parse(id).unwrap()) }
+    }
+
+    /// The tree after an app was put into it.
+    fn put(before: &Root, app: AppDefinition, version: u64) -> Root {
+        let mut after = before.clone();
+        after.put_app(Arc::new(app), at(version));
+        settle(before, after, at(version), &Support { local_port_max: 10_003, ..Support::default() }).unwrap()
+    }
+
+    fn get<'a>(root: &'a Root, id: &str) -> &'a AppDefinition {
+        root.app(&PathId::parse(id).unwrap()).unwrap()
+    }
+
+    #[test]
+    fn service_ports_are_the_lowest_free_and_kept() {
+        let root = put(&Root::new(at(0)), app("/a", &[0, 10_001]), 1);
+        assert_eq!(get(&root, "/a").service_ports(), [10_000, 10_001]);
+        let root = put(&root, app("/b", &[0]), 2);
+        assert_eq!(get(&root, "/b").service_ports(), [10_002]);
+        let root = put(&root, app("/a", &[0, 0, 80]), 3);
+        assert_eq!(get(&root, "/a").service_ports(), [10_000, 10_001, 80]);
+        let root = put(&root, app("/a", &[10_001, 0]), 4);
+        assert_eq!(get(&root, "/a").service_ports(), [10_001, 10_000]);
+    }
+
+    #[test]
+    fn a_new_app_does_not_take_the_port_of_one_that_is_put_with_it() {
+        let root = put(&Root::new(at(0)), app("/old", &[0]), 1);
+        let mut after = root.clone();
+        for id in ["/new", "/old"] {
+            after.put_app(Arc::new(app(id, &[0])), at(2));
+        }
+        let root = settle(&root, after, at(2), &Support::default()).unwrap();
+        assert_eq!(["/old", "/new"].map(|id| get(&root, id).service_ports()), [[10_000], [10_001]]);
+        assert_eq!(get(&root, "/old").version_info.last_config_change_at, at(1));
+    }
+
+    /// Why these apps are refused; empty if they are accepted.
+    fn refusal(before: &Root, apps: impl IntoIterator<Item = AppDefinition>) -> String {
+        let mut after = before.clone();
+        for app in apps {
+            after.put_app(Arc::new(app), at(9));
+        }
+        settle(before, after, at(9), &Support::default()).err().map(|why| why.to_string()).unwrap_or_default()
+    }
+
+    #[test]
+    fn a_service_port_in_use_is_refused_with_its_owner() {
+        let root = put(&put(&Root::new(at(0)), app("/web", &[0]), 1), app("/db", &[7]), 2);
+        assert_eq!(
+            refusal(&root, [app("/blog", &[10_000])]),
+            "/portDefinitions: service port 10000 of /blog already belongs to /web; choose another port, or 0 for a \
+             free one"
+        );
+        assert!(refusal(&root, [app("/db", &[7, 10_000])]).contains("of /db already belongs to /web"));
+        assert!(refusal(&root, [app("/web", &[0]), app("/blog", &[10_000])]).contains("belongs to /web"));
+        assert!(refusal(&root, [app("/a", &[8]), app("/b", &[8])]).contains("of /b already belongs to /a"));
+        assert_eq!(refusal(&root, [app("/web", &[7]), app("/db", &[10_000])]), "", "apps may swap their ports");
+        for (protocol, is_free) in [(Protocol::Udp, true), (Protocol::UdpTcp, false)] {
+            let mut other = app("/other", &[7]);
+            other.port_definitions[0].protocol = protocol;
+            assert_eq!(refusal(&root, [other]).is_empty(), is_free);
+        }
+    }
+
+    #[test]
+    fn apps_that_were_stored_with_the_same_port_can_be_changed() {
+        let mut root = put(&Root::new(at(0)), app("/a", &[10_000]), 1);
+        root.put_app(Arc::new(app("/b", &[10_000])), at(2));
+        for ports in [&[10_000][..], &[0], &[10_000, 8], &[9]] {
+            assert_eq!(refusal(&root, [AppDefinition { instances: 3, ..app("/b", ports) }]), "");
+        }
+        assert!(refusal(&root, [app("/c", &[10_000])]).contains("already belongs to"));
+    }
+
+    #[test]
+    fn an_app_may_have_all_ports_that_there_are() {
+        let mut after = Root::new(at(0));
+        after.put_app(Arc::new(app("/a", &[0; 2_001])), at(1));
+        let root =
+            settle(&Root::new(at(0)), after, at(1), &Support { local_port_max: 12_000, ..Support::default() }).unwrap();
+        assert_eq!(get(&root, "/a").service_ports(), (10_000..=12_000).collect::<Vec<u16>>());
+    }
+
+    #[test]
+    fn when_no_port_is_left_the_app_is_refused() {
+        let root = put(&Root::new(at(0)), app("/a", &[0, 0, 0]), 1);
+        let mut after = root.clone();
+        after.put_app(Arc::new(app("/b", &[0, 0])), at(2));
+        let support = Support { local_port_max: 10_003, ..Support::default() };
+        let refusal = settle(&root, after, at(2), &support).unwrap_err();
+        assert!(refusal.to_string().starts_with("/portDefinitions: no service port from 10000 to 10003"), "{refusal}");
+    }
+
+    #[test]
+    fn scaling_keeps_the_configuration_version() {
+        let root = put(&Root::new(at(0)), app("/a", &[7]), 1);
+        let info = |root: &Root| {
+            let app = get(root, "/a");
+            let info = app.version_info;
+            (app.version.millis(), info.last_scaling_at.millis(), info.last_config_change_at.millis())
+        };
+        assert_eq!(info(&root), (1, 1, 1));
+        let same = put(&root, AppDefinition { version: at(0), ..app("/a", &[7]) }, 2);
+        assert_eq!(info(&same), (1, 1, 1));
+        let scaled = put(&root, AppDefinition { instances: 5, ..app("/a", &[7]) }, 3);
+        assert_eq!(info(&scaled), (3, 3, 1));
+        let changed = put(&scaled, AppDefinition { cmd: Some("x".into()), ..app("/a", &[7]) }, 4);
+        assert_eq!(info(&changed), (4, 4, 4));
+        let again = put(&changed, restarted(get(&changed, "/a"), at(5)), 5);
+        assert_eq!(info(&again), (5, 5, 5));
+    }
+}

@@ -1,0 +1,82 @@
+//! Decides whether the end of a task is a failure, and whether it delays the next launch.
+
+pub(crate) mod restarts;
+pub(crate) mod streak;
+
+use super::{Condition, Instance, TaskFailure};
+use crate::app::Timestamp;
+use proto_types::{TaskState, TaskStatus};
+
+/// Whether an app shows this as its last failure.
+pub(super) const fn is_failure(state: TaskState) -> bool {
+    match state {
+        TaskState::Failed
+        | TaskState::Error
+        | TaskState::Dropped
+        | TaskState::Gone
+        | TaskState::GoneByOperator
+        | TaskState::Unreachable
+        | TaskState::Unknown => true,
+        TaskState::Staging
+        | TaskState::Starting
+        | TaskState::Running
+        | TaskState::Killing
+        | TaskState::Finished
+        | TaskState::Killed => false,
+    }
+}
+
+/// Whether the app's next launch waits longer after this end: after failures, and after a service that ended as if it
+/// had nothing more to do, which would be started over and over.
+pub(super) const fn delays_launch(state: TaskState, run_once: bool) -> bool {
+    match state {
+        TaskState::Failed | TaskState::Error | TaskState::Dropped | TaskState::Gone => true,
+        TaskState::Finished => !run_once,
+        TaskState::Staging
+        | TaskState::Starting
+        | TaskState::Running
+        | TaskState::Killing
+        | TaskState::Killed
+        | TaskState::Unreachable
+        | TaskState::GoneByOperator
+        | TaskState::Unknown => false,
+    }
+}
+
+/// Whether its executor killed an instance because a health check failed too often.
+pub(super) fn is_killed_for_health(instance: &Instance, state: TaskState, status: &TaskStatus) -> bool {
+    let is_sick = status.healthy == Some(false) || instance.containers.iter().any(|one| one.healthy == Some(false));
+    state == TaskState::Killed && is_sick
+}
+
+/// The failure that put an instance into this state, of which a report told the last. It is told of the container that
+/// failed, not of those that were killed with it.
+pub(super) fn failure(instance: &Instance, state: TaskState, status: &TaskStatus, now: Timestamp) -> TaskFailure {
+    let failed = instance.containers.iter().find(|container| container.condition == Condition::Task(state));
+    let (task, message) = match failed.filter(|_| status.state != state) {
+        Some(container) => (container.task.clone(), container.message.clone()),
+        None => (status.task.clone(), message(status)),
+    };
+    TaskFailure {
+        task,
+        state,
+        message,
+        host: instance.host.clone(),
+        agent: Some(instance.agent.clone()),
+        timestamp: now,
+        version: instance.version,
+    }
+}
+
+/// Why a task is in its state: what was said, or else what is known of its end.
+pub(super) fn message(status: &TaskStatus) -> String {
+    if !status.message.is_empty() {
+        return status.message.clone();
+    }
+    match (status.exit_code, status.signal, status.reason) {
+        (Some(code), _, _) => format!("Command exited with status {code}"),
+        (None, Some(signal), _) => format!("Command terminated with signal {signal}"),
+        (None, None, Some(reason)) => format!("{reason:?}"),
+        (None, None, None) => String::new(),
+    }
+}

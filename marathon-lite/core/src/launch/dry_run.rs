@@ -1,0 +1,202 @@
+//! Launches in a dry run: a separate launch queue uses simulated offers, on copies of the instances and reservations.
+
+use super::{
+    LaunchQueue, NewInstance, QueueItem, Secrets, Settings, Situation, UNUSED_OFFERS_MAX,
+    explain::{self, shortage::in_words},
+    matching::needs::{Accepted, amounts_of},
+    offers::take,
+};
+use crate::{
+    app::{PathId, Timestamp},
+    instances::Instance,
+    reservations::{Claim, Homes},
+    run_spec::RunSpec,
+};
+use durable_core::rehearsal::Scenario;
+use imbl::OrdMap;
+use proto_types::{AgentId, FrameworkId, Resource, Resources, Role, TaskId};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// The most rounds of offers for one role. Each looks at all agents, and makes at most one home on each.
+const ROUNDS_MAX: usize = 200;
+
+/// The copies that a dry run changes.
+pub(crate) struct Stage<'a> {
+    pub(crate) settings: &'a Settings,
+    pub(crate) secrets: Secrets<'a>,
+    pub(crate) now: Timestamp,
+    pub(crate) scenario: Scenario,
+    pub(crate) instances: OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
+    pub(crate) homes: Homes,
+}
+
+/// What became of the instances that an app or pod wanted.
+#[derive(Debug, Default)]
+pub(crate) struct Outcome {
+    /// The agent of each instance that found a place, with the resources of each of its tasks.
+    pub(crate) placed: Vec<(AgentId, Vec<Resources>)>,
+    /// Why the others found none. Empty if all did.
+    pub(crate) reason: String,
+}
+
+type Outcomes = BTreeMap<PathId, Outcome>;
+
+impl Stage<'_> {
+    /// Launches a number of instances of each app or pod, as far as there is room.
+    pub(crate) fn launch(&mut self, wanted: &[(RunSpec, u32)], next_id: &mut dyn FnMut(&PathId) -> TaskId) -> Outcomes {
+        let mut queues: BTreeMap<Role, LaunchQueue> = BTreeMap::new();
+        for (spec, count) in wanted {
+            let queue = queues.entry(self.settings.role_of(spec)).or_insert_with(|| self.empty_queue());
+            queue.want(spec, *count, self.now);
+        }
+        let mut outcomes = Outcomes::new();
+        // One role after the other, because their offers would contain the same resources.
+        for (role, mut queue) in queues {
+            let is_cut_short = (0..ROUNDS_MAX)
+                .all(|_| self.round(&mut queue, &role, next_id, &mut outcomes) && !queue.items.is_empty());
+            for (id, item) in &queue.items {
+                let outcome = outcomes.entry(id.clone()).or_default();
+                if is_cut_short {
+                    outcome.reason = format!("a dry run stops after {ROUNDS_MAX} rounds of offers");
+                } else if outcome.reason.is_empty() {
+                    outcome.reason = self.reason(item);
+                }
+            }
+        }
+        outcomes
+    }
+
+    /// Counts an instance as one that has to move off a draining agent.
+    pub(crate) fn mark_leaving(&mut self, instance: &Instance) {
+        let leaving = Arc::new(Instance { on_draining_agent: true, ..instance.clone() });
+        self.instances.entry(instance.app.clone()).or_default().insert(instance.id.clone(), leaving);
+    }
+
+    /// Forgets an instance. Its resources stay in use.
+    pub(crate) fn remove(&mut self, instance: &Instance) {
+        if let Some(instances) = self.instances.get_mut(&instance.app) {
+            instances.remove(&instance.id);
+        }
+    }
+
+    /// Ends an instance that was launched from `spec`, and frees its resources or its home.
+    pub(crate) fn end(&mut self, instance: &Instance, spec: &RunSpec) {
+        self.remove(instance);
+        let role = self.settings.role_of(spec);
+        let held = match instance.home.as_ref().and_then(|home| self.homes.get(home)) {
+            Some(home) => home.claim(spec, &role).reservation.makes(),
+            None => self.held(instance, spec, &role),
+        };
+        self.give_back(&role, &instance.agent, &held);
+    }
+
+    /// The resources of an instance without data. They are not stored, so they are chosen as for a launch.
+    fn held(&self, instance: &Instance, spec: &RunSpec, role: &Role) -> Resources {
+        let chosen = self.scenario.vacancies.get(&instance.agent).and_then(|vacancy| {
+            let mut used = vacancy.info.resources.usable_by(role).minus(&vacancy.free);
+            take::take(&mut used, &spec.resources(), &instance.host_ports, Accepted::of(spec, self.settings))
+        });
+        let amounts = || amounts_of(spec).into_iter().map(|(name, amount)| Resource::scalar(name, amount)).collect();
+        chosen.unwrap_or_else(amounts)
+    }
+
+    fn empty_queue(&self) -> LaunchQueue {
+        // All agents are offered at once, so waiting brings no better one.
+        let mut queue =
+            LaunchQueue::new(Settings { patience: Duration::ZERO, ..self.settings.clone() }, BTreeMap::new());
+        for (agent, vacancy) in &self.scenario.vacancies {
+            queue.ports.see(agent, &vacancy.info.resources.ports());
+        }
+        queue
+    }
+
+    /// Offers everything once. Returns whether anything was launched or a home was made.
+    fn round(
+        &mut self,
+        queue: &mut LaunchQueue,
+        role: &Role,
+        next_id: &mut dyn FnMut(&PathId) -> TaskId,
+        outcomes: &mut Outcomes,
+    ) -> bool {
+        let Ok(framework) = FrameworkId::new("dry-run") else { return false };
+        let situation =
+            Situation { now: self.now, instances: &self.instances, homes: &self.homes, secrets: self.secrets };
+        let uses = queue.use_offers(self.scenario.offers(&framework, role), &situation, next_id);
+        let mut has_changed = false;
+        for one in uses {
+            if let Some(claim) = one.claim {
+                let outcome = outcomes.entry(claim.home.place.app.clone()).or_default();
+                has_changed |= self.make_home(role, claim).map_err(|reason| outcome.reason = reason).is_ok();
+            }
+            for new in one.launched {
+                let outcome = outcomes.entry(new.instance.app.clone()).or_default();
+                has_changed = true;
+                match self.start(role, new) {
+                    Ok(place) => outcome.placed.push(place),
+                    Err(reason) => outcome.reason = reason,
+                }
+            }
+        }
+        has_changed
+    }
+
+    fn start(&mut self, role: &Role, new: NewInstance) -> Result<(AgentId, Vec<Resources>), String> {
+        let NewInstance { instance, tasks, .. } = new;
+        self.take(role, &instance.agent, &tasks.iter().flat_map(|task| task.resources.iter().cloned()).collect())?;
+        let place = (instance.agent.clone(), tasks.iter().map(|task| task.resources.clone()).collect());
+        self.instances.entry(instance.app.clone()).or_default().insert(instance.id.clone(), Arc::new(instance));
+        Ok(place)
+    }
+
+    /// Makes or changes a home, as the master would.
+    fn make_home(&mut self, role: &Role, Claim { home, reservation }: Claim) -> Result<(), String> {
+        let is_of_home = |resource: &&Resource| {
+            resource.kind.reservation.as_ref().is_some_and(|reserved| reserved.id.as_ref() == Some(&home.id))
+        };
+        let free = self.scenario.vacancies.get(home.agent()).into_iter().flat_map(|vacancy| vacancy.free.iter());
+        let before: Resources = free.filter(is_of_home).cloned().collect();
+        let (had, needs) = (before.as_registered(), reservation.needs());
+        self.take(role, home.agent(), &needs.minus(&had))?;
+        self.give_back(role, home.agent(), &had.minus(&needs));
+        self.scenario.take(home.agent(), &before);
+        self.scenario.release(home.agent(), &reservation.makes());
+        self.homes.put(home);
+        Ok(())
+    }
+
+    /// Takes resources of an agent, unless the role may not have them.
+    fn take(&mut self, role: &Role, agent: &AgentId, resources: &Resources) -> Result<(), String> {
+        if let Some(headroom) = self.scenario.headrooms.get_mut(role) {
+            let needed = resources.unreserved().quantities();
+            if !headroom.admit(&needed) {
+                let (needed, left) = (in_words(needed.iter()), in_words(headroom.iter()));
+                return Err(format!(
+                    "each instance needs {needed}, but limits and guarantees leave role {role} only {left}"
+                ));
+            }
+            *headroom =
+                headroom.iter().map(|(name, most)| (name.clone(), most.saturating_sub(needed.get(name)))).collect();
+        }
+        self.scenario.take(agent, resources);
+        Ok(())
+    }
+
+    fn give_back(&mut self, role: &Role, agent: &AgentId, resources: &Resources) {
+        if let Some(headroom) = self.scenario.headrooms.get_mut(role) {
+            let freed = resources.unreserved().quantities();
+            *headroom = headroom.iter().map(|(name, most)| (name.clone(), *most + freed.get(name))).collect();
+        }
+        self.scenario.release(agent, resources);
+    }
+
+    fn reason(&self, item: &QueueItem) -> String {
+        let lacking = || explain::agents(item).join("; ");
+        match (&item.blocked, self.scenario.vacancies.len()) {
+            (Some(why), _) => why.clone(),
+            (None, 0) if self.scenario.without.is_empty() => "no agent is active".to_owned(),
+            (None, 0) => "no other agent is active".to_owned(),
+            (None, ..=UNUSED_OFFERS_MAX) => lacking(),
+            (None, agents) => format!("it fits on none of {agents} agents; in a sample of them, {}", lacking()),
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Records why an app could not use offers, for `/v2/queue` and `why`.
+
+use crate::{
+    app::Timestamp,
+    constraints::Place,
+    launch::{
+        QueueItem, Shortage,
+        matching::Placing,
+        offers::{
+            batch::Batch,
+            offered_resources::{Lot, Measure},
+        },
+        queue::{
+            demand::Demand,
+            item::{UNUSED_OFFERS_MAX, UnusedOffer},
+        },
+    },
+};
+use fixedbitset::FixedBitSet;
+use proto_types::AgentId;
+use std::sync::Arc;
+
+/// Writes down what came of a batch for an app that still wants instances.
+pub(crate) fn record(
+    item: &mut QueueItem,
+    count: u32,
+    blocked: Option<String>,
+    demand: &Demand,
+    placing: &Placing,
+    batch: &mut Batch,
+    now: Timestamp,
+) {
+    item.count = count;
+    if blocked.is_some() {
+        item.blocked = blocked;
+        return;
+    }
+    item.blocked = None;
+    for lot in placing.used.iter().map(|index| &batch.lots()[*index]) {
+        item.last_used_at = Some(now);
+        item.processed += lot.offers.len() as u64;
+        item.all_offers.used(lot.offers.len() as u64);
+        item.last_unused_offers.remove(&lot.offer().agent);
+    }
+    // The rest of a used offer counts as another offer, as in Marathon, where the master offers it again.
+    let sifted = batch.sift(&demand.needs, &placing.tally);
+    let mut unused = FixedBitSet::new();
+    for lots in sifted.failed.iter().chain([&sifted.passed]) {
+        // Only the first shortage is counted, and it is the same for all of these lots.
+        let first = lots.minimum().map(|index| shortages(demand, placing, &batch.lots()[index]));
+        let Some(shortages) = first.filter(|shortages| !shortages.is_empty()) else { continue };
+        let offers = batch.column(Measure::Offers).sum(lots);
+        item.processed += offers;
+        item.unused += offers;
+        item.last_unused_at = Some(now);
+        item.all_offers.unused(offers, &shortages);
+        unused |= lots;
+    }
+    for lot in unused.ones().take(UNUSED_OFFERS_MAX).map(|index| &batch.lots()[index]) {
+        let unused = UnusedOffer { offer: lot.rest(), shortages: shortages(demand, placing, lot), timestamp: now };
+        item.last_unused_offers.insert(lot.offer().agent.clone(), Arc::new(unused));
+    }
+    drop_oldest(item);
+}
+
+/// Everything that keeps one more instance off a lot, in the order of the funnel.
+pub(crate) fn shortages(demand: &Demand, placing: &Placing, lot: &Lot) -> Vec<Shortage> {
+    let mut shortages = lot.shortages(&demand.needs);
+    let verdict = placing.tally.rules.judge(&Place::from(&*lot.offer().agent_info), &placing.tally.placed);
+    if let Some(broken) = verdict.broken {
+        shortages.push(Shortage::Constraint { index: broken.index, found: broken.found });
+    } else if shortages.is_empty() && placing.waits {
+        shortages.push(Shortage::BetterElsewhere);
+    }
+    shortages.sort_by_key(Shortage::reason);
+    shortages
+}
+
+/// Keeps the latest of the last unused offers.
+fn drop_oldest(item: &mut QueueItem) {
+    let surplus = item.last_unused_offers.len().saturating_sub(UNUSED_OFFERS_MAX);
+    if surplus == 0 {
+        return;
+    }
+    let mut by_time: Vec<(Timestamp, AgentId)> =
+        item.last_unused_offers.iter().map(|(agent, unused)| (unused.timestamp, agent.clone())).collect();
+    by_time.sort_unstable();
+    for (_, agent) in by_time.into_iter().take(surplus) {
+        item.last_unused_offers.remove(&agent);
+    }
+}

@@ -1,0 +1,94 @@
+//! The resources that one instance needs, computed once for all offers.
+
+use super::ports::{self, PortWish};
+use crate::{launch::Settings, run_spec::RunSpec};
+use proto_types::{ResourceName, Scalar};
+use std::collections::BTreeSet;
+
+/// What one instance needs.
+#[derive(Debug, Clone)]
+pub(crate) struct Needs {
+    /// Amounts that are not zero, in the order of the funnel.
+    pub(crate) amounts: Vec<(ResourceName, Scalar)>,
+    /// The role whose offers are used.
+    pub(crate) role: String,
+    /// Ports, in the order of the spec's ports.
+    pub(crate) ports: Vec<PortWish>,
+    pub(crate) fixed_ports: BTreeSet<u16>,
+    /// How many ports in all.
+    pub(crate) port_count: u64,
+    pub(crate) accepted: Accepted,
+    /// Whether it has data: then offers are for making it a home.
+    pub(crate) home: bool,
+    /// Whether it must not be where graphics processors are.
+    pub(crate) avoids_gpus: bool,
+    /// Whether it should not be there.
+    pub(crate) needs_no_gpus: bool,
+    pub(crate) tasks: usize,
+}
+
+/// Whose resources may be used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Accepted {
+    /// Everybody's.
+    pub(crate) shared: bool,
+    /// Those reserved for its role.
+    pub(crate) reserved: bool,
+}
+
+impl Needs {
+    pub(crate) fn new(spec: &RunSpec, settings: &Settings) -> Self {
+        let wishes = ports::wishes(spec);
+        let fixed_ports = ports::fixed(&wishes);
+        let dynamic = wishes.iter().filter(|wish| **wish == PortWish::Any).count();
+        let restricted = match spec.labels().get(Settings::GPU_LABEL).map(String::as_str) {
+            Some("restricted") => true,
+            Some("unrestricted") => false,
+            _ => settings.restrict_gpus,
+        };
+        let needs_no_gpus = spec.resources().gpus == 0;
+        Self {
+            amounts: amounts_of(spec),
+            role: spec.role().unwrap_or(&settings.role).to_owned(),
+            port_count: (fixed_ports.len() + dynamic) as u64,
+            ports: wishes,
+            fixed_ports,
+            accepted: Accepted::of(spec, settings),
+            home: spec.is_resident(),
+            avoids_gpus: restricted && needs_no_gpus,
+            needs_no_gpus,
+            tasks: spec.tasks(),
+        }
+    }
+}
+
+/// The amounts of one instance that are not zero, its volumes included, in the order of the funnel.
+pub(crate) fn amounts_of(spec: &RunSpec) -> Vec<(ResourceName, Scalar)> {
+    let resources = spec.resources();
+    let volumes: Scalar = spec.persistent_volumes().into_iter().map(|(_, size)| size).sum();
+    let amounts = [
+        (ResourceName::Cpus, resources.cpus),
+        (ResourceName::Mem, resources.mem),
+        (ResourceName::Disk, resources.disk + volumes),
+        (ResourceName::Gpus, Scalar::from_units(u64::from(resources.gpus))),
+    ];
+    amounts.into_iter().filter(|(_, amount)| *amount > Scalar::ZERO).collect()
+}
+
+impl Accepted {
+    pub(crate) fn of(spec: &RunSpec, settings: &Settings) -> Self {
+        if spec.is_resident() {
+            // Its home is made of what is for everybody.
+            return Self { shared: true, reserved: false };
+        }
+        let own = spec.accepted_resource_roles();
+        let roles = if own.is_empty() { &settings.default_accepted_roles } else { own };
+        let has = |role: &str| roles.is_empty() || roles.contains(role);
+        let role = spec.role().unwrap_or(&settings.role);
+        Self { shared: has("*"), reserved: role != "*" && has(role) }
+    }
+
+    pub(crate) const fn admits(self, reserved: bool) -> bool {
+        if reserved { self.reserved } else { self.shared }
+    }
+}

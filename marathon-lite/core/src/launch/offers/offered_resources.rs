@@ -1,0 +1,358 @@
+//! The offered resources of one agent, which shrink while instances are placed on them.
+
+use super::take;
+use crate::{
+    app::{AppResources, Timestamp},
+    launch::{
+        NewInstance, Settings, Shortage,
+        matching::{
+            needs::{Accepted, Needs},
+            ports,
+        },
+    },
+    reservations::{Claim, Home, Homes},
+};
+use proto_types::{
+    AgentId, Offer, ReservationId, Resource, ResourceName, Resources, Role, Scalar,
+    resources::{Ranges, Value},
+    scheduling::{ACCEPT_BYTES_MAX, ACCEPT_TASKS_MAX},
+    weight::Weigh,
+};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// All offers of one agent for one role, as one: what two of them hold together is enough for an instance too.
+#[derive(Debug)]
+pub(crate) struct Lot {
+    pub(crate) offers: Vec<Arc<Offer>>,
+    /// What no instance took yet.
+    left: Resources,
+    /// What of it is the home of an instance with data.
+    homes: BTreeMap<ReservationId, Resources>,
+    /// The sums of the rest: of what is everybody's, and of what is reserved for the framework's role.
+    shared: Amounts,
+    reserved: Amounts,
+    /// Whether there was anything of each before instances were put on it.
+    offered: Accepted,
+    /// When the agent goes into maintenance, if that is near.
+    maintenance: Option<Timestamp>,
+    /// Whether the agent has graphics processors, used or not.
+    pub(crate) has_gpus: bool,
+    pub(crate) launched: Vec<NewInstance>,
+    /// The home that is to be made or changed there. Its offers are used up then.
+    pub(crate) claim: Option<Claim>,
+    /// The ports that were seen on the agent, free or used; only told if an app needs fixed ones.
+    pub(crate) seen_ports: Ranges,
+    tasks: usize,
+    /// The weight of these tasks.
+    bytes: usize,
+}
+
+/// A number that describes a lot. Conditions are 1 if they hold, and 0 otherwise.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Measure {
+    /// The number of its offers.
+    Offers,
+    /// Whether any accepted resources were offered.
+    Offered(Accepted),
+    /// Whether no maintenance is near.
+    InService,
+    WithoutGpus,
+    Untouched,
+    /// The free amount, in thousandths.
+    Free(ResourceName, Accepted),
+    /// The number of free ports.
+    Ports(Accepted),
+}
+
+#[derive(Debug, Clone, Default)]
+struct Amounts {
+    cpus: Scalar,
+    mem: Scalar,
+    disk: Scalar,
+    gpus: Scalar,
+    ports: Ranges,
+    port_count: u64,
+}
+
+impl Lot {
+    /// Puts offers together, in the order in which they came.
+    pub(crate) fn gather(offers: Vec<Offer>, homes: &Homes, settings: &Settings, now: Timestamp) -> Vec<Self> {
+        let mut places: BTreeMap<(AgentId, Role), usize> = BTreeMap::new();
+        let mut lots = Vec::<Self>::new();
+        for offer in offers {
+            let offer = Arc::new(offer);
+            let next = lots.len();
+            let place = *places.entry((offer.agent.clone(), offer.role.clone())).or_insert(next);
+            match lots.get_mut(place) {
+                Some(lot) => lot.add(offer, settings, now),
+                None => lots.push(Self::new(offer, settings, now)),
+            }
+        }
+        for lot in &mut lots {
+            lot.set_homes_apart(homes);
+            lot.sum_up();
+            lot.offered = Accepted { shared: !lot.shared.is_empty(), reserved: !lot.reserved.is_empty() };
+        }
+        lots
+    }
+
+    fn new(offer: Arc<Offer>, settings: &Settings, now: Timestamp) -> Self {
+        Self {
+            left: offer.resources.clone(),
+            homes: BTreeMap::new(),
+            shared: Amounts::default(),
+            reserved: Amounts::default(),
+            offered: Accepted { shared: false, reserved: false },
+            maintenance: settings.maintenance(offer.unavailability, now),
+            has_gpus: offer.agent_info.resources.scalar(&ResourceName::Gpus) > Scalar::ZERO,
+            offers: vec![offer],
+            launched: Vec::new(),
+            claim: None,
+            seen_ports: Ranges::default(),
+            tasks: 0,
+            bytes: 0,
+        }
+    }
+
+    fn add(&mut self, offer: Arc<Offer>, settings: &Settings, now: Timestamp) {
+        self.left.add(&offer.resources);
+        self.maintenance = self.maintenance.or(settings.maintenance(offer.unavailability, now));
+        self.offers.push(offer);
+    }
+
+    /// The first of its offers, which tells of the agent.
+    pub(crate) fn offer(&self) -> &Arc<Offer> {
+        &self.offers[0]
+    }
+
+    /// The first of its offers with what no instance has taken of all of them.
+    pub(crate) fn rest(&self) -> Arc<Offer> {
+        if self.launched.is_empty() && self.offers.len() == 1 {
+            return Arc::clone(self.offer());
+        }
+        Arc::new(Offer { resources: self.left.clone(), ..Offer::clone(self.offer()) })
+    }
+
+    fn set_homes_apart(&mut self, homes: &Homes) {
+        let home = |resource: &Resource| {
+            let id = resource.kind.reservation.as_ref()?.id.as_ref()?;
+            homes.get(id).map(|home| home.id.clone())
+        };
+        let reserved: Vec<(ReservationId, Resource)> =
+            self.left.iter().filter_map(|resource| Some((home(resource)?, resource.clone()))).collect();
+        if !reserved.is_empty() {
+            self.left = self.left.iter().filter(|resource| home(resource).is_none()).cloned().collect();
+        }
+        for (id, resource) in reserved {
+            self.homes.entry(id).or_default().add_resource(resource);
+        }
+    }
+
+    /// The homes of which anything is offered.
+    pub(crate) fn homes(&self) -> impl Iterator<Item = &ReservationId> {
+        self.homes.keys()
+    }
+
+    /// What is offered of a home; none: nothing, such as while somebody lives there.
+    pub(crate) fn home(&self, id: &ReservationId) -> Option<&Resources> {
+        self.homes.get(id)
+    }
+
+    /// Has a home be made or changed, if nothing else is done with the offers, and what is for everybody is enough.
+    pub(crate) fn set_aside(&mut self, claim: Claim) -> bool {
+        let there = self.homes.get(&claim.home.id).map(Resources::as_registered).unwrap_or_default();
+        let can = self.is_untouched() && self.left.contains(&claim.reservation.needs().minus(&there));
+        if can {
+            self.claim = Some(claim);
+        }
+        can
+    }
+
+    /// Whether nothing is done with its offers yet.
+    pub(crate) const fn is_untouched(&self) -> bool {
+        self.launched.is_empty() && self.claim.is_none()
+    }
+
+    /// Takes a home, with its ports.
+    pub(crate) fn take_home(&mut self, id: &ReservationId) -> Option<Resources> {
+        self.homes.remove(id)
+    }
+
+    /// The ports of an instance in a home that is offered here: those of the home. None: it does not have what the instance
+    /// needs now.
+    pub(crate) fn home_ports(&self, home: &Home, needs: &Needs) -> Option<Vec<Option<u16>>> {
+        let own = self.homes.get(&home.id)?.ports();
+        ports::pick_again(&own, &home.place.host_ports, &needs.ports, 0)
+    }
+
+    /// The home with the ports that an instance needs now. It keeps those that it has.
+    pub(crate) fn with_ports(&self, home: &Home, needs: &Needs) -> Option<Home> {
+        let own = self.homes.get(&home.id).map(Resources::ports).unwrap_or_default();
+        let free = self.shared.ports.union(&own);
+        let ports = ports::pick_again(&free, &home.place.host_ports, &needs.ports, ports::seed_of(home.id.as_str()))?;
+        Some(home.with_ports(&ports))
+    }
+
+    fn sum_up(&mut self) {
+        (self.shared, self.reserved) = (Amounts::default(), Amounts::default());
+        for resource in self.left.iter().filter(|resource| is_usable(resource)) {
+            let side = if resource.kind.reservation.is_some() { &mut self.reserved } else { &mut self.shared };
+            match (&resource.kind.name, &resource.value) {
+                (ResourceName::Cpus, Value::Scalar(amount)) => side.cpus += *amount,
+                (ResourceName::Mem, Value::Scalar(amount)) => side.mem += *amount,
+                (ResourceName::Disk, Value::Scalar(amount)) => side.disk += *amount,
+                (ResourceName::Gpus, Value::Scalar(amount)) => side.gpus += *amount,
+                (ResourceName::Ports, Value::Ranges(ports)) => side.ports = side.ports.union(ports),
+                _ => {}
+            }
+        }
+        self.shared.port_count = self.shared.ports.count();
+        self.reserved.port_count = self.reserved.ports.count();
+    }
+
+    fn sides(&self, accepted: Accepted) -> impl Iterator<Item = &Amounts> {
+        let shared = accepted.shared.then_some(&self.shared);
+        shared.into_iter().chain(accepted.reserved.then_some(&self.reserved))
+    }
+
+    fn free(&self, name: &ResourceName, accepted: Accepted) -> Scalar {
+        self.sides(accepted).map(|side| side.scalar(name)).sum()
+    }
+
+    fn port_count(&self, accepted: Accepted) -> u64 {
+        self.sides(accepted).map(|side| side.port_count).sum()
+    }
+
+    const fn has_offered(&self, accepted: Accepted) -> bool {
+        accepted.shared && self.offered.shared || accepted.reserved && self.offered.reserved
+    }
+
+    /// The accepted ports that no instance took yet.
+    pub(crate) fn free_ports(&self, accepted: Accepted) -> Ranges {
+        self.sides(accepted).fold(Ranges::default(), |all, side| all.union(&side.ports))
+    }
+
+    fn has_fixed_ports(&self, needs: &Needs) -> bool {
+        needs.fixed_ports.iter().all(|port| self.sides(needs.accepted).any(|side| ports::is_free(&side.ports, *port)))
+    }
+
+    pub(crate) fn measure(&self, measure: &Measure) -> u64 {
+        match measure {
+            Measure::Offers => self.offers.len() as u64,
+            Measure::Offered(accepted) => self.has_offered(*accepted).into(),
+            Measure::InService => self.maintenance.is_none().into(),
+            Measure::WithoutGpus => (!self.has_gpus).into(),
+            Measure::Untouched => self.is_untouched().into(),
+            Measure::Free(name, accepted) => self.free(name, *accepted).milli(),
+            Measure::Ports(accepted) => self.port_count(*accepted),
+        }
+    }
+
+    /// Whether so many more tasks can be launched with the others. What the next ones weigh is not known before they are
+    /// made; half of what may be launched at once is left for them.
+    pub(crate) const fn has_room_for(&self, tasks: usize) -> bool {
+        self.tasks + tasks <= ACCEPT_TASKS_MAX && self.bytes <= ACCEPT_BYTES_MAX / 2
+    }
+
+    /// Whether it is offered for the role that is needed.
+    pub(crate) fn is_for(&self, needs: &Needs) -> bool {
+        self.offer().role.as_str() == needs.role
+    }
+
+    /// Whether another instance fits, whatever constraints say.
+    pub(crate) fn fits(&self, needs: &Needs) -> bool {
+        self.is_for(needs)
+            && self.maintenance.is_none()
+            && self.claim.is_none()
+            && !(needs.avoids_gpus && self.has_gpus)
+            && self.has_room_for(needs.tasks)
+            && needs.amounts.iter().all(|(name, needed)| self.free(name, needs.accepted) >= *needed)
+            && self.port_count(needs.accepted) >= needs.port_count
+            && self.has_fixed_ports(needs)
+    }
+
+    /// Everything that is in the way of another instance, besides constraints.
+    pub(crate) fn shortages(&self, needs: &Needs) -> Vec<Shortage> {
+        let mut shortages = Vec::new();
+        if !self.has_offered(needs.accepted) {
+            shortages.push(Shortage::Role);
+        }
+        shortages.extend(self.maintenance.map(|from| Shortage::Maintenance { from }));
+        for (name, needed) in &needs.amounts {
+            let free = self.free(name, needs.accepted);
+            if free < *needed {
+                shortages.push(Shortage::Amount { name: name.clone(), needed: *needed, free });
+            }
+        }
+        let free = self.port_count(needs.accepted);
+        if free < needs.port_count {
+            shortages.push(Shortage::Ports { needed: needs.port_count, free });
+        }
+        shortages.extend(self.missing_ports(needs));
+        if needs.avoids_gpus && self.has_gpus {
+            shortages.push(Shortage::Scarce);
+        }
+        if needs.home && shortages.is_empty() {
+            shortages.push(Shortage::Reservation);
+        }
+        shortages
+    }
+
+    /// The fixed ports that cannot be had, and whether the agent has them at all.
+    fn missing_ports(&self, needs: &Needs) -> Vec<Shortage> {
+        let is_free = |port: u16| self.sides(needs.accepted).any(|side| ports::is_free(&side.ports, port));
+        let missing: Vec<u16> = needs.fixed_ports.iter().copied().filter(|port| !is_free(*port)).collect();
+        if missing.is_empty() {
+            return Vec::new();
+        }
+        let shortage = |port| {
+            if ports::is_free(&self.seen_ports, port) {
+                Shortage::PortTaken(port)
+            } else {
+                Shortage::NoSuchPort { port, ports: self.seen_ports.clone() }
+            }
+        };
+        missing.into_iter().map(shortage).collect()
+    }
+
+    /// Ports for an instance.
+    pub(crate) fn pick_ports(&self, needs: &Needs, seed: u64) -> Option<Vec<Option<u16>>> {
+        ports::pick(&self.free_ports(needs.accepted), &needs.ports, seed)
+    }
+
+    /// Takes these out, of what is reserved first: others may use the rest. None: they are not there, and nothing is
+    /// taken.
+    pub(crate) fn take(&mut self, amounts: &AppResources, ports: &[u16], accepted: Accepted) -> Option<Resources> {
+        let taken = take::take(&mut self.left, amounts, ports, accepted)?;
+        self.sum_up();
+        Some(taken)
+    }
+
+    /// An instance was put on it.
+    pub(crate) fn launch(&mut self, instance: NewInstance) {
+        self.tasks += instance.tasks.len();
+        self.bytes += instance.tasks.iter().map(Weigh::weight).sum::<usize>();
+        self.launched.push(instance);
+    }
+}
+
+impl Amounts {
+    fn scalar(&self, name: &ResourceName) -> Scalar {
+        match name {
+            ResourceName::Cpus => self.cpus,
+            ResourceName::Mem => self.mem,
+            ResourceName::Disk => self.disk,
+            ResourceName::Gpus => self.gpus,
+            ResourceName::Ports | ResourceName::Custom(_) => Scalar::ZERO,
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.cpus == Scalar::ZERO && self.mem == Scalar::ZERO && self.disk == Scalar::ZERO && self.port_count == 0
+    }
+}
+
+/// Services need what stays theirs, and volumes are for whoever made them.
+pub(crate) fn is_usable(resource: &Resource) -> bool {
+    !resource.kind.revocable && resource.kind.volume.is_none()
+}

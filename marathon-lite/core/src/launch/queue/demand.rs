@@ -1,0 +1,77 @@
+//! The matching state of a queued app, which `/v2/queue` does not show.
+
+use crate::{
+    app::Timestamp,
+    launch::{Settings, matching::needs::Needs},
+    run_spec::RunSpec,
+};
+use std::time::Duration;
+
+/// What is worked out once for an app that wants instances, and how patient it is.
+#[derive(Debug, Clone)]
+pub(crate) struct Demand {
+    pub(crate) needs: Needs,
+    /// Since when a place for the next instance is looked for: since the last launch, or since one ended that was there.
+    pub(crate) searching_since: Timestamp,
+    /// When all agents were last asked for offers again, to find out whether old instances are in the way.
+    pub(crate) asked_again: Option<Timestamp>,
+    pub(crate) inquiry: Inquiry,
+    patience: Patience,
+}
+
+/// What the master was asked about free resources during this search.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Inquiry {
+    NotAsked,
+    Unanswered { since: Timestamp },
+    Answered { at: Timestamp, is_full: bool },
+}
+
+/// Whether agents are taken that are not the best that there are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Patience {
+    /// The best was taken so far.
+    Whole,
+    /// A better one is waited for.
+    Waiting { since: Timestamp },
+    /// None came: what comes is taken, until a best one comes again.
+    Over,
+}
+
+impl Demand {
+    pub(crate) fn new(spec: &RunSpec, settings: &Settings, now: Timestamp) -> Self {
+        let needs = Needs::new(spec, settings);
+        Self { needs, searching_since: now, asked_again: None, inquiry: Inquiry::NotAsked, patience: Patience::Whole }
+    }
+
+    /// The search for a place begins anew.
+    pub(crate) fn searches(&mut self, now: Timestamp) {
+        (self.searching_since, self.asked_again, self.inquiry) = (now, None, Inquiry::NotAsked);
+    }
+
+    /// The best there is can be had.
+    pub(crate) fn is_content(&mut self) {
+        self.patience = Patience::Whole;
+    }
+
+    /// Something can be had, and something better is known: whether it is taken now.
+    pub(crate) fn settles(&mut self, patience: Duration, now: Timestamp) -> bool {
+        let since = match self.patience {
+            Patience::Over => return true,
+            Patience::Whole => now,
+            // A clock that was set back does not make the wait longer.
+            Patience::Waiting { since } => since.min(now),
+        };
+        let over = now.since(since) >= patience;
+        self.patience = if over { Patience::Over } else { Patience::Waiting { since } };
+        over
+    }
+
+    /// When it takes what it can have, if it waits.
+    pub(crate) fn settles_at(&self, patience: Duration) -> Option<Timestamp> {
+        match self.patience {
+            Patience::Waiting { since } => Some(since.after(patience)),
+            Patience::Whole | Patience::Over => None,
+        }
+    }
+}

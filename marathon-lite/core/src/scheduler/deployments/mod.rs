@@ -1,0 +1,6 @@
+//! Runs deployments, and stores their versions and results.
+
+pub(crate) mod dependencies;
+pub(crate) mod deploy;
+pub(crate) mod ended;
+pub(crate) mod versions;

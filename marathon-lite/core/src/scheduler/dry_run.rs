@@ -1,0 +1,197 @@
+//! Dry runs: where instances would be launched after a drain or a deployment. Nothing changes.
+
+use super::{Config, View, ids::Ids, instances::converge::surplus};
+use crate::{
+    app::{PathId, Timestamp},
+    deployment::Deployment,
+    instances::Instance,
+    launch::{Outcome, Secrets, Stage},
+    run_spec::RunSpec,
+};
+use durable_core::rehearsal::{Fate, Fates, Scenario};
+use proto_types::{AgentId, Role};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+/// The most instances that the dry run of one deployment places.
+const INSTANCES_MAX: u32 = 20_000;
+
+/// Answers dry runs with the code that matches real offers.
+#[derive(Debug, Clone, Copy)]
+pub struct Rehearsal<'a> {
+    /// The state, with all apps and pods.
+    pub view: &'a View,
+    /// The settings.
+    pub config: &'a Config,
+    /// The time.
+    pub now: Timestamp,
+}
+
+/// Where the new instances of an app or pod would run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Placement {
+    /// The app or pod.
+    pub id: PathId,
+    /// The agents, each with its hostname and its number of new instances.
+    pub agents: BTreeMap<AgentId, (String, u32)>,
+    /// The number of instances without a place.
+    pub unplaced: u32,
+    /// Why they have none, with numbers. Empty if all have one.
+    pub reason: String,
+}
+
+impl Rehearsal<'_> {
+    /// What would become of the tasks on the agents that the scenario takes away. As in a real drain, replacements first
+    /// look for room beside the old instances.
+    #[must_use]
+    pub fn drain(&self, scenario: Scenario) -> Fates {
+        let all = self.view.instances.values().flat_map(|all| all.values());
+        let leaving: Vec<&Arc<Instance>> = all.filter(|one| scenario.without.contains(&one.agent)).collect();
+        let secrets = |source: &str| self.config.secrets.get(source);
+        let mut stage = self.stage(scenario, &secrets);
+        let mut fates = Fates::new();
+        let mut replaced: BTreeMap<&PathId, (RunSpec, Vec<&Instance>)> = BTreeMap::new();
+        for instance in leaving {
+            // One that a drain is ending already still needs a place.
+            let is_needed = instance.condition.is_active() && !instance.goal_stopped;
+            let finishes = |spec: &RunSpec| stage.scenario.let_jobs_finish && spec.run_once().is_some();
+            match RunSpec::find(&self.view.root, &instance.app).filter(|spec| is_needed && !finishes(spec)) {
+                Some(spec) => {
+                    stage.mark_leaving(instance);
+                    replaced.entry(&instance.app).or_insert((spec, Vec::new())).1.push(instance);
+                }
+                None => {
+                    stage.remove(instance);
+                    fates.extend(instance.tasks().map(|task| (task.clone(), Fate::Unneeded)));
+                }
+            }
+        }
+        for is_stopped in [false, true] {
+            let is_due = |spec: &RunSpec| is_stopped || spec.drain_bounds(spec.instances()).1 > spec.instances();
+            let due = replaced.values().filter(|(spec, all)| is_due(spec) && !all.is_empty());
+            let wanted: Vec<_> = due.map(|(spec, all)| (spec.clone(), count(all.len()))).collect();
+            let mut outcomes = launch(&mut stage, &wanted);
+            for (id, (_, instances)) in &mut replaced {
+                instances.iter().for_each(|instance| stage.remove(instance));
+                let outcome = outcomes.remove(*id).unwrap_or_default();
+                let decided = if is_stopped { instances.len() } else { outcome.placed.len().min(instances.len()) };
+                for (index, instance) in instances.drain(..decided).enumerate() {
+                    let fate = |container| fate(instance, &outcome, (index, container), is_stopped);
+                    fates.extend(instance.tasks().enumerate().map(|(container, task)| (task.clone(), fate(container))));
+                }
+            }
+        }
+        fates
+    }
+
+    /// The roles whose headroom matters for [`Self::deploy`].
+    #[must_use]
+    pub fn roles(&self, plan: &Deployment) -> BTreeSet<Role> {
+        let specs = changed(plan).into_iter().filter_map(|id| RunSpec::find(&plan.target, &id));
+        specs.map(|spec| self.config.launch.role_of(&spec)).collect()
+    }
+
+    /// Where the new instances of a planned deployment would run, after the instances that it ends are gone.
+    #[must_use]
+    pub fn deploy(&self, plan: &Deployment, scenario: Scenario) -> Vec<Placement> {
+        let secrets = |source: &str| self.config.secrets.get(source);
+        let mut stage = self.stage(scenario, &secrets);
+        let (mut wanted, mut missing_of_each, mut budget) = (Vec::new(), Vec::new(), INSTANCES_MAX);
+        for id in changed(plan) {
+            let spec = RunSpec::find(&plan.target, &id);
+            let missing = self.end_unwanted(&mut stage, &id, spec.as_ref());
+            if let Some(spec) = spec.filter(|_| missing > 0) {
+                let tried = missing.min(budget);
+                budget -= tried;
+                wanted.push((spec, tried));
+                missing_of_each.push((id, missing));
+            }
+        }
+        let mut outcomes = launch(&mut stage, &wanted);
+        let placement = |(id, missing)| {
+            let outcome = outcomes.remove(&id).unwrap_or_default();
+            placement(id, missing, outcome, &stage.scenario)
+        };
+        missing_of_each.into_iter().map(placement).collect()
+    }
+
+    /// Those apps and pods for which one more instance finds a place.
+    pub(super) fn with_room(&self, specs: &[RunSpec], scenario: Scenario) -> BTreeSet<PathId> {
+        let secrets = |source: &str| self.config.secrets.get(source);
+        let wanted: Vec<(RunSpec, u32)> = specs.iter().map(|spec| (spec.clone(), 1)).collect();
+        let outcomes = launch(&mut self.stage(scenario, &secrets), &wanted);
+        outcomes.into_iter().filter(|(_, outcome)| !outcome.placed.is_empty()).map(|(id, _)| id).collect()
+    }
+
+    /// Ends the instances that the new definition replaces or doesn't need. Returns how many new ones it needs.
+    fn end_unwanted(&self, stage: &mut Stage<'_>, id: &PathId, spec: Option<&RunSpec>) -> u32 {
+        let active = || {
+            let all = self.view.instances.get(id).into_iter().flat_map(|all| all.values());
+            all.filter(|instance| instance.condition.is_active())
+        };
+        let is_current = |one: &&Arc<Instance>| {
+            one.is_wanted() && spec.is_some_and(|spec| spec.config_version() == one.config_version)
+        };
+        let mut staying: BTreeSet<_> = active().filter(is_current).map(|instance| instance.id.clone()).collect();
+        let wanted = spec.map_or(0, |spec| spec.instances().saturating_sub(self.view.runs_over(spec)));
+        if let Some(spec) = spec.filter(|_| count(staying.len()) > wanted) {
+            for instance in surplus(spec, active().filter(is_current), staying.len() - wanted as usize) {
+                staying.remove(&instance);
+            }
+        }
+        for instance in active().filter(|instance| !staying.contains(&instance.id)) {
+            if let Some(old) = self.view.spec_of(instance) {
+                stage.end(instance, &old);
+            }
+        }
+        wanted.saturating_sub(count(staying.len()))
+    }
+
+    fn stage<'a>(&'a self, scenario: Scenario, secrets: Secrets<'a>) -> Stage<'a> {
+        let (instances, homes) = (self.view.instances.clone(), self.view.homes.clone());
+        Stage { settings: &self.config.launch, secrets, now: self.now, scenario, instances, homes }
+    }
+}
+
+fn launch(stage: &mut Stage<'_>, wanted: &[(RunSpec, u32)]) -> BTreeMap<PathId, Outcome> {
+    // Ports follow from ids, so a fixed seed makes the same state give the same answer.
+    let mut ids = Ids::new(0);
+    stage.launch(wanted, &mut |app| ids.instance(app))
+}
+
+/// The fate of one task of the instance that takes the place with this index.
+fn fate(instance: &Instance, outcome: &Outcome, (index, container): (usize, usize), is_stopped: bool) -> Fate {
+    let moves = if is_stopped { Fate::Restarts } else { Fate::Moves };
+    match outcome.placed.get(index) {
+        Some((agent, tasks)) => moves(agent.clone(), tasks.get(container).cloned().unwrap_or_default()),
+        None if instance.home.is_some() => Fate::Stranded(format!("its persistent volume is on {}", instance.host)),
+        None => Fate::Stranded(outcome.reason.clone()),
+    }
+}
+
+fn placement(id: PathId, missing: u32, Outcome { placed, mut reason }: Outcome, scenario: &Scenario) -> Placement {
+    let unplaced = missing.saturating_sub(count(placed.len()));
+    if unplaced == 0 {
+        reason.clear();
+    } else if reason.is_empty() {
+        reason = format!("a dry run places at most {INSTANCES_MAX} instances");
+    }
+    let mut agents: BTreeMap<AgentId, (String, u32)> = BTreeMap::new();
+    for (agent, _) in placed {
+        let host = scenario.vacancies.get(&agent).map_or("", |vacancy| &vacancy.info.hostname);
+        agents.entry(agent).or_insert_with(|| (host.to_owned(), 0)).1 += 1;
+    }
+    Placement { id, agents, unplaced, reason }
+}
+
+/// The apps and pods that a deployment adds, changes or removes.
+fn changed(plan: &Deployment) -> BTreeSet<PathId> {
+    let apps = plan.target.changed_apps(&plan.original).into_iter().map(|change| change.id);
+    apps.chain(plan.target.changed_pods(&plan.original).into_iter().map(|change| change.id)).collect()
+}
+
+fn count(number: usize) -> u32 {
+    u32::try_from(number).unwrap_or(u32::MAX)
+}

@@ -1,0 +1,207 @@
+//! Launches and kills instances until each app has the wanted number in the wanted version.
+
+use crate::{
+    app::PathId,
+    constraints,
+    deployment::{ActionKind, Decision, Deployment, Kill, Room},
+    events,
+    instances::Instance,
+    kill,
+    launch::Old,
+    run_spec::RunSpec,
+    scheduler::{Marathon, View, stored::Key},
+};
+use proto_types::TaskId;
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    sync::Arc,
+};
+
+impl Marathon {
+    /// Looks at one app or pod, and does what is missing to what it is to be.
+    pub(crate) fn tend(&mut self, id: &PathId) {
+        let Some(deployment) = self.view.deployment_of(id).cloned() else {
+            return self.keep(id, RunSpec::find(&self.view.root, id));
+        };
+        if deployment.progress.open(id).is_some() {
+            if let Some(deployment) = self.await_dependencies(id, deployment) {
+                self.bring_about(id, &deployment);
+            }
+        } else if self.view.locks.get(id).is_some_and(|lock| lock.last_step > deployment.current_step) {
+            self.keep_as_before(id, &deployment);
+        } else {
+            self.keep(id, RunSpec::find(&self.view.root, id));
+        }
+    }
+
+    /// The turn of an app or pod has not come: it stays as it was.
+    pub(crate) fn keep_as_before(&mut self, id: &PathId, deployment: &Deployment) {
+        let before = RunSpec::find(&deployment.original, id);
+        if before.is_some() { self.keep(id, before) } else { self.queue.unwant(id) }
+    }
+
+    /// Does what the deployment's current step wants of an app or pod.
+    fn bring_about(&mut self, id: &PathId, deployment: &Arc<Deployment>) {
+        let now = self.wall();
+        let Some(open) = deployment.progress.open(id).copied() else { return };
+        let spec = RunSpec::find(&deployment.target, id);
+        let ended = spec.as_ref().map_or(0, |spec| self.view.runs_over(spec));
+        spec.iter().for_each(|spec| self.stop_leaving(spec));
+        let Some(mut decision) = deployment.decide(id, self.instances.of_app(id), ended, now) else { return };
+        if let Some(spec) = spec.as_ref().filter(|_| open.kind == ActionKind::ScaleApplication) {
+            decision.launch = decision.launch.min(self.launch_limit(spec));
+        }
+        let decision = if self.may_have_too_few(id, spec.as_ref()) { decision.without_kills() } else { decision };
+        let decision = self.make_room(id, deployment, decision);
+        self.carry_out(id, spec.as_ref(), &decision);
+        let mut next = Deployment::clone(deployment);
+        if next.record(id, &decision, now) {
+            let after = next.progress.open(id);
+            if after.is_some_and(|after| (after.canary, after.room_made) != (open.canary, open.room_made)) {
+                self.put_step(next);
+            } else {
+                // Found out again from the instances, so it is not worth storing.
+                self.view.deployments.insert(next.id.clone(), Arc::new(next));
+            }
+        }
+        if decision.is_finished() {
+            if open.kind == ActionKind::StopApplication {
+                self.publish(events::app_terminated(now, id));
+                self.clean_up(id);
+            }
+            self.dirty_deployments.insert(deployment.id.clone());
+        }
+    }
+
+    /// Where old instances hold the room of new ones, some of them end first.
+    fn make_room(&mut self, id: &PathId, deployment: &Deployment, decision: Decision) -> Decision {
+        let now = self.wall();
+        let may_be_made = self.subscribed && matches!(decision.room, Room::MayBeMade(_));
+        if !may_be_made || !self.queue.is_stuck(id, now) {
+            return decision;
+        }
+        let Some(instances) = self.instances.by_app().get(id) else { return decision };
+        let order = deployment.old_instances(id, instances.values());
+        let mut specs = BTreeMap::new();
+        for instance in order.iter().filter_map(|one| instances.get(one)) {
+            if let Entry::Vacant(vacant) = specs.entry(instance.config_version)
+                && let Some(spec) = self.spec_of(instance)
+            {
+                vacant.insert(spec);
+            }
+        }
+        let old = Old { order: &order, instances, specs: &specs };
+        let secrets = |source: &str| self.config.secrets.get(source);
+        let in_the_way = self.queue.in_the_way(id, old, &secrets, now);
+        if in_the_way.is_empty() || !self.is_cluster_full(id) {
+            return decision;
+        }
+        decision.making_room(in_the_way)
+    }
+
+    fn carry_out(&mut self, id: &PathId, spec: Option<&RunSpec>, decision: &Decision) {
+        let kill = match (&decision.kill, spec) {
+            (Kill::These(these), _) => these.clone(),
+            (Kill::Any(count), Some(spec)) => self.surplus(spec, *count as usize),
+            (Kill::Any(_), None) => Vec::new(),
+        };
+        for instance in &kill {
+            self.stop(instance);
+        }
+        match spec {
+            Some(spec) => self.want(spec, decision.launch),
+            None => self.queue.unwant(id),
+        }
+    }
+
+    /// Keeps an app or pod at its number of instances, whatever version those are of that are there. What nobody wants
+    /// any more goes.
+    fn keep(&mut self, id: &PathId, spec: Option<RunSpec>) {
+        let Some(spec) = spec else {
+            let all: Vec<TaskId> =
+                self.instances.of_app(id).filter(|one| !one.goal_stopped).map(|one| one.id.clone()).collect();
+            for instance in &all {
+                self.stop(instance);
+            }
+            if self.instances.counts(id).total == 0 {
+                self.clean_up(id);
+            }
+            return;
+        };
+        self.stop_leaving(&spec);
+        let (count, counts) = (self.needed(&spec), self.instances.counts(id));
+        let missing = count.saturating_sub(self.placed(&spec) - counts.leaving).min(self.launch_limit(&spec));
+        let extra = (counts.wanted() - counts.leaving).saturating_sub(count) as usize;
+        if extra > 0 && !self.may_have_too_few(id, Some(&spec)) {
+            self.surplus(&spec, extra).iter().for_each(|instance| self.stop(instance));
+        }
+        self.want(&spec, missing);
+    }
+
+    fn want(&mut self, spec: &RunSpec, count: u32) {
+        let count = if self.view.awaits_release(spec) { 0 } else { count };
+        self.queue.want(spec, count, self.wall());
+    }
+
+    /// How many instances an app or pod needs now.
+    pub(crate) fn needed(&self, spec: &RunSpec) -> u32 {
+        spec.instances().saturating_sub(self.view.runs_over(spec))
+    }
+
+    /// How many instances take up a place. One that is being killed is replaced when its end is told, so that there are
+    /// never more than wanted. Unless it is drained.
+    pub(crate) fn placed(&self, spec: &RunSpec) -> u32 {
+        let counts = self.instances.counts(spec.id());
+        if spec.replaces_drained() { counts.wanted() } else { counts.active }
+    }
+
+    fn staying(&self, id: &PathId) -> impl Iterator<Item = &Arc<Instance>> {
+        self.instances.of_app(id).filter(|one| one.is_wanted() && !one.is_leaving())
+    }
+
+    /// Whether an app or pod may have fewer instances than it seems: then none of them is killed because there are others.
+    fn may_have_too_few(&self, id: &PathId, spec: Option<&RunSpec>) -> bool {
+        self.is_uninformed(id) && spec.is_some_and(|spec| spec.instances() > 0)
+    }
+
+    /// Those that go first.
+    fn surplus(&self, spec: &RunSpec, count: usize) -> Vec<TaskId> {
+        surplus(spec, self.staying(spec.id()), count)
+    }
+
+    /// Nothing is left of it but what was remembered.
+    fn clean_up(&mut self, id: &PathId) {
+        self.queue.forget(id);
+        // The end of the deployment comes here again; until then it may be taken back.
+        if !self.view.locks.contains_key(id) {
+            self.give_up_homes(id);
+        }
+        if self.view.failures.remove(id).is_some() {
+            self.outbox.remove(&Key::Failure(id.clone()));
+        }
+        if self.view.restarts.remove(id).is_some() {
+            self.outbox.remove(&Key::Restarts(id.clone()));
+        }
+        self.forget_runs(id);
+    }
+}
+
+impl View {
+    /// How many runs of an app that runs to its end are over.
+    pub(crate) fn runs_over(&self, spec: &RunSpec) -> u32 {
+        self.ended_runs(spec).map_or(0, |(succeeded, failed)| succeeded.saturating_add(failed))
+    }
+}
+
+/// The instances that go first if `count` of them have to. Those that do not serve go before all others.
+pub(crate) fn surplus<'a>(
+    spec: &RunSpec,
+    staying: impl Iterator<Item = &'a Arc<Instance>>,
+    count: usize,
+) -> Vec<TaskId> {
+    let balanced = |others: &[&Instance], missing| constraints::surplus(spec.constraints(), others, missing);
+    let (serving, others): (Vec<_>, Vec<_>) = staying.partition(|instance| instance.serves());
+    let mut going = kill::select(others, count, spec.kill_selection(), balanced);
+    going.extend(kill::select(serving, count - going.len(), spec.kill_selection(), balanced));
+    going.iter().map(|instance| instance.id.clone()).collect()
+}

@@ -1,0 +1,67 @@
+//! Asks the master whether there is really no room, before a serving instance is stopped for lack of it.
+//!
+//! Missing offers prove nothing, because another framework may hold them for a while.
+
+use crate::{
+    app::{PathId, Timestamp},
+    run_spec::RunSpec,
+    scheduler::{Body, Marathon, Rehearsal},
+};
+use durable_core::rehearsal::Scenario;
+use proto_types::time::Monotonic;
+use std::{collections::BTreeSet, time::Duration};
+
+/// The answer lists all agents, so the master is asked at most this often.
+const ASK_EVERY: Duration = Duration::from_secs(1);
+
+/// The open question about free resources.
+#[derive(Debug, Default)]
+pub(crate) struct Question {
+    /// The apps and pods that wait for an answer.
+    waiting: BTreeSet<PathId>,
+    next_at: Monotonic,
+}
+
+impl Marathon {
+    /// Whether the master has confirmed that no agent has room for another instance. If it has yet to answer, the app or
+    /// pod is looked at again afterwards.
+    pub(crate) fn is_cluster_full(&mut self, id: &PathId) -> bool {
+        let is_full = self.queue.is_full(id, self.wall());
+        if is_full.is_none() {
+            self.question.waiting.insert(id.clone());
+        }
+        is_full == Some(true)
+    }
+
+    /// Whether an app or pod has looked for a place for a while, and there is none.
+    pub(crate) fn has_no_room(&mut self, id: &PathId) -> bool {
+        self.subscribed && self.queue.finds_no_room(id, self.wall()) && self.is_cluster_full(id)
+    }
+
+    pub(crate) fn ask_for_vacancies(&mut self) {
+        if self.question.waiting.is_empty() || self.now.monotonic < self.question.next_at {
+            return;
+        }
+        self.question.next_at = self.now.monotonic + ASK_EVERY;
+        let asked = self.wall();
+        self.question.waiting.retain(|id| self.queue.awaits_answer(id, asked));
+        let items = self.question.waiting.iter().filter_map(|id| self.queue.items().get(id));
+        let roles: BTreeSet<_> = items.map(|item| self.config.launch.role_of(&item.spec)).collect();
+        if !roles.is_empty() {
+            self.outbox.push(Body::ListVacancies { asked, roles });
+        }
+    }
+
+    pub(crate) fn on_vacancies(&mut self, asked: Timestamp, scenario: Scenario) {
+        let now = self.wall();
+        let answered = self.question.waiting.iter().filter(|id| self.queue.awaits_answer(id, asked));
+        let specs: Vec<RunSpec> = answered.filter_map(|id| Some(self.queue.items().get(id)?.spec.clone())).collect();
+        let misses_agent = self.queue.misses_agent(|agent| scenario.vacancies.contains_key(agent));
+        let with_room = Rehearsal { view: &self.view, config: &self.config, now }.with_room(&specs, scenario);
+        for id in specs.iter().map(RunSpec::id) {
+            self.queue.note_room(id, with_room.contains(id), misses_agent, now);
+            self.question.waiting.remove(id);
+            self.dirty.insert(id.clone());
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! Handles the master's events and answers: the subscription, offers and free resources.
+
+pub(crate) mod free_resources;
+pub(crate) mod offers;
+pub(crate) mod subscription;

@@ -1,0 +1,162 @@
+//! Carries out a client's command and answers it.
+
+use super::{authorise::Intent, edit::Editor};
+use crate::{
+    app::PathId,
+    capabilities::Support,
+    deployment::{DeploymentId, plan, revert},
+    events,
+    instances::Instance,
+    run_spec::RunSpec,
+    scheduler::{Answer, Body, Command, Edit, Marathon, Refused, RequestId},
+};
+use access::{Identity, NOBODY};
+use proto_types::TaskId;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+impl Marathon {
+    /// `caller` is none if the client needs no credential.
+    pub(crate) fn command(&mut self, caller: Option<&Identity>, request: RequestId, command: Command) {
+        let answer = self.answer(caller, command);
+        self.outbox.push(Body::Reply(request, answer));
+    }
+
+    fn answer(&mut self, caller: Option<&Identity>, command: Command) -> Result<Answer, Refused> {
+        self.authorise(caller, Intent::Send(&command))?;
+        match command {
+            Command::Edit { edit, force, dry_run } => self.edit(caller, &edit, force, dry_run),
+            Command::KillInstances { instances, scale, wipe, force } => {
+                self.kill_instances(caller, &instances, scale, wipe, force)
+            }
+            Command::TakenOut { task, balancer, balancers } => self.taken_out(&task, &balancer, balancers),
+            Command::EndDeployment { id, revert } => self.end_deployment(caller, &id, revert),
+            Command::ResetDelay(app) => self.reset_delay(&app),
+        }
+    }
+
+    fn edit(&mut self, caller: Option<&Identity>, edit: &Edit, force: bool, dry_run: bool) -> Result<Answer, Refused> {
+        if !dry_run && self.view.deployments.len() >= self.config.deployments_max {
+            return Err(Refused::TooManyDeployments);
+        }
+        let version = self.next_version();
+        let user = caller.map(|caller| caller.unix_user.as_deref().unwrap_or(NOBODY).to_owned());
+        let support = Support { user, ..self.config.support.within(&self.view.root) };
+        let editor = Editor { view: &self.view, support: &support, version };
+        let edited = editor.edit(edit)?;
+        self.authorise(caller, Intent::Deploy { target: &edited.root, force })?;
+        if dry_run {
+            let none = DeploymentId(String::new());
+            let plan = plan(&self.view.root, &edited.root, &BTreeSet::new(), none, version);
+            return Ok(Answer::Planned(Box::new(plan)));
+        }
+        let (group, created) = (edited.group.unwrap_or_else(|| group_of(edit)), edited.created);
+        match self.deploy(caller, edited.root, force, false) {
+            Ok(deployment) => {
+                self.publish(events::group_change_success(self.wall(), &group, version));
+                Ok(Answer::Deployed { deployment, version, created })
+            }
+            Err(refused) => {
+                let reason = "it is locked by other deployments";
+                self.publish(events::group_change_failed(self.wall(), &group, version, reason));
+                Err(refused)
+            }
+        }
+    }
+
+    /// Kills instances, and with `scale` has their apps want so many fewer.
+    fn kill_instances(
+        &mut self,
+        caller: Option<&Identity>,
+        ids: &[TaskId],
+        scale: bool,
+        wipe: bool,
+        force: bool,
+    ) -> Result<Answer, Refused> {
+        // Those that ended since the client saw them are no mistake of its.
+        let found: Vec<Arc<Instance>> = ids.iter().filter_map(|id| self.instances.of_task(id).cloned()).collect();
+        let answer = if scale {
+            let mut counts: BTreeMap<PathId, u32> = BTreeMap::new();
+            // Those that are about to go are not counted by anybody any more.
+            for instance in found.iter().filter(|instance| instance.is_wanted()) {
+                *counts.entry(instance.app.clone()).or_default() += 1;
+            }
+            let left = |(app, killed): (PathId, u32)| {
+                let count = self.wanted(&app).saturating_sub(killed);
+                (app, count)
+            };
+            let counts: Vec<(PathId, u32)> = counts.into_iter().map(left).collect();
+            let version = self.next_version();
+            let editor = Editor { view: &self.view, support: &self.config.support, version };
+            let root = editor.scaled(counts)?;
+            self.authorise(caller, Intent::Deploy { target: &root, force })?;
+            Answer::Deployed { deployment: self.deploy(caller, root, force, false)?, version, created: None }
+        } else {
+            Answer::Killed(found.clone())
+        };
+        for instance in &found {
+            if let Some(home) = instance.home.as_ref().filter(|_| wipe) {
+                self.give_up_home(home);
+            }
+            match (wipe, force) {
+                (true, _) => self.wipe(&instance.id),
+                (false, true) => self.stop_undrained(&instance.id),
+                (false, false) => self.stop(&instance.id),
+            }
+        }
+        Ok(answer)
+    }
+
+    fn taken_out(&mut self, task: &TaskId, balancer: &str, balancers: u32) -> Result<Answer, Refused> {
+        let missing = || Refused::NotFound(format!("Task '{task}' does not exist"));
+        let instance = self.instances.of_task(task).cloned().ok_or_else(missing)?;
+        if !instance.is_going() {
+            return Err(Refused::Conflict(format!("Task '{task}' is not being killed")));
+        }
+        let kills = self.instances.taken_out(&instance.id, balancer, balancers, self.wall());
+        self.kill(kills);
+        Ok(Answer::Done)
+    }
+
+    fn end_deployment(&mut self, caller: Option<&Identity>, id: &DeploymentId, back: bool) -> Result<Answer, Refused> {
+        let missing = || Refused::NotFound(format!("DeploymentPlan {id} does not exist"));
+        let deployment = self.view.deployments.get(id).cloned().ok_or_else(missing)?;
+        if !back {
+            self.cancel(id, "it was cancelled", None);
+            self.record_end(id);
+            return Ok(Answer::Done);
+        }
+        let version = self.next_version();
+        let target = revert(&self.view.root, &deployment, version);
+        self.authorise(caller, Intent::Deploy { target: &target, force: true })?;
+        Ok(Answer::Deployed { deployment: self.take_back(caller, &deployment)?, version, created: None })
+    }
+
+    fn reset_delay(&mut self, app: &PathId) -> Result<Answer, Refused> {
+        if !self.view.queue.contains_key(app) {
+            return Err(Refused::NotFound(format!("Application {app} not found in tasks queue.")));
+        }
+        self.queue.reset_delay(app, self.wall());
+        Ok(Answer::Done)
+    }
+
+    /// How many instances of an app or pod are wanted.
+    fn wanted(&self, id: &PathId) -> u32 {
+        RunSpec::find(&self.view.root, id).map_or(0, |spec| spec.instances())
+    }
+}
+
+/// The group that an edit of an app or pod changes.
+fn group_of(edit: &Edit) -> PathId {
+    match edit {
+        Edit::CreateGroup { id, .. } | Edit::UpdateGroup { id, .. } | Edit::DeleteGroup(id) => id.clone(),
+        Edit::UpdateApp { id, .. }
+        | Edit::DeleteApp(id)
+        | Edit::RestartApp(id)
+        | Edit::UpdatePod { id, .. }
+        | Edit::DeletePod(id) => id.parent().unwrap_or_else(PathId::root),
+        Edit::CreateApp(_) | Edit::UpdateApps { .. } | Edit::CreatePod(_) | Edit::Apply(_) => PathId::root(),
+    }
+}

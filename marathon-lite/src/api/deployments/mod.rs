@@ -1,0 +1,79 @@
+//! `/v2/deployments`.
+
+pub(crate) mod progress;
+
+use super::{
+    Term,
+    apps::info::readiness_results,
+    request::{
+        call::{Answered, Call, deployment_result, ok},
+        errors::Failure,
+    },
+    unexpected,
+};
+use crate::clock;
+use axum::{http::StatusCode, response::IntoResponse};
+use marathon_lite_core::{
+    app::PathId,
+    deployment::{Deployment, DeploymentId},
+    scheduler::{Answer, Command, View},
+};
+use serde_json::Value;
+
+/// Answers a request below `/v2/deployments`.
+pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
+    match (call.method.as_str(), &call.parts()[2..]) {
+        ("GET", []) if call.query.flag("ended", false) => {
+            let view = call.view(term);
+            // One that reached beyond the caller's groups may be somebody else's. It is only shown to those who know its id.
+            let own = view.ended.values().filter(|one| view.sight.shows(&one.group));
+            ok(&own.map(|one| progress::ended(one)).collect::<Vec<Value>>())
+        }
+        ("GET", []) => list(&call.view(term)),
+        (_, []) => Err(Failure::method("GET, HEAD")),
+        ("GET", [id]) => single(&call.view(term), &DeploymentId((*id).to_owned())),
+        ("DELETE", [id]) => end(term, call, DeploymentId((*id).to_owned())).await,
+        (_, [_]) => Err(Failure::method("GET, HEAD, DELETE")),
+        _ => Err(Failure::no_such_address()),
+    }
+}
+
+fn list(view: &View) -> Answered {
+    ok(&view.deployments.values().map(|one| render(one, view)).collect::<Vec<Value>>())
+}
+
+fn render(deployment: &Deployment, view: &View) -> Value {
+    let readiness = |id: &PathId| {
+        let app = view.root.app(id);
+        app.map(|app| readiness_results(app, view)).unwrap_or_default()
+    };
+    deployment.render(readiness)
+}
+
+/// How far it is, or what became of it. Marathon does not tell.
+fn single(view: &View, id: &DeploymentId) -> Answered {
+    if let Some(deployment) = view.deployments.get(id) {
+        let mut shown = render(deployment, view);
+        shown["state"] = "running".into();
+        shown["progress"] = progress::progress(deployment, view, clock::timestamp()).into();
+        return ok(&shown);
+    }
+    let ended = view.ended.get(id);
+    ok(&progress::ended(ended.ok_or_else(|| missing(id))?))
+}
+
+fn missing(id: &DeploymentId) -> Failure {
+    Failure::not_found(format!("DeploymentPlan {id} does not exist"))
+}
+
+/// With force it is only ended; without, another deployment sets back what it changed.
+async fn end(term: &Term, call: &Call, id: DeploymentId) -> Answered {
+    if !term.view().deployments.contains_key(&id) {
+        return Err(missing(&id));
+    }
+    match call.ask(term, Command::EndDeployment { id, revert: !call.force() }, None).await? {
+        Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
+        Answer::Done => Ok(StatusCode::ACCEPTED.into_response()),
+        Answer::Planned(_) | Answer::Killed(_) => Err(unexpected()),
+    }
+}

@@ -1,0 +1,78 @@
+//! Dry runs, which Marathon does not have: `/v2/rehearsal`, and the placements of `/v2/apply`.
+
+use super::{
+    Api, Term,
+    request::{
+        call::{Answered, Call, ok},
+        errors::Failure,
+    },
+};
+use crate::{Options, clock};
+use framework_durable::rehearsal::{self, Turn};
+use marathon_lite_core::{
+    deployment::Deployment,
+    scheduler::{Config, Placement, Rehearsal, SecretStore},
+};
+use proffer_framework::{MasterAddress, operator::Operator};
+use serde_json::{Value, json};
+use std::{collections::BTreeSet, sync::Arc};
+
+/// What dry runs need besides the view. Cheap to clone.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Rehearsals {
+    config: Arc<Config>,
+    masters: Arc<[MasterAddress]>,
+}
+
+impl Rehearsals {
+    pub(crate) fn new(options: &Options, secrets: SecretStore) -> Self {
+        // The framework says what is wrong with the address.
+        let masters = MasterAddress::list(&options.instance.master).unwrap_or_default();
+        Self { config: Arc::new(options.core(secrets)), masters: masters.into() }
+    }
+
+    fn operator(&self) -> Operator {
+        Operator::of(self.masters.to_vec())
+    }
+}
+
+/// Answers `POST /v2/rehearsal`.
+pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
+    if call.method != "POST" || call.segments.len() > 2 {
+        return Err(Failure::method("POST"));
+    }
+    let turn = Turn::wait().await;
+    let scenario = rehearsal::scenario(&mut api.rehearsals.operator(), &call.body).await;
+    let scenario = scenario.map_err(|why| Failure::new(why.status(), why.to_string()))?;
+    let (view, config) = (term.view(), Arc::clone(&api.rehearsals.config));
+    api.write(move || {
+        let fates = turn.spend(|| Rehearsal { view: &view, config: &config, now: clock::timestamp() }.drain(scenario));
+        ok(&rehearsal::answer(&fates))
+    })
+    .await
+}
+
+/// Answers with `body` and the `placements` of a plan that the caller may deploy. They show no more of agents than the
+/// queue would. If the master cannot be asked, `placementsError` says why.
+pub(super) async fn with_placements(api: &Api, term: &Term, plan: Box<Deployment>, mut body: Value) -> Answered {
+    let turn = Turn::wait().await;
+    let (view, config, now) = (term.view(), Arc::clone(&api.rehearsals.config), clock::timestamp());
+    let roles = Rehearsal { view: &view, config: &config, now }.roles(&plan);
+    let scenario = rehearsal::imagine(&mut api.rehearsals.operator(), BTreeSet::new(), &roles).await;
+    api.write(move || {
+        let rehearsal = Rehearsal { view: &view, config: &config, now };
+        match scenario.map(|scenario| turn.spend(|| rehearsal.deploy(&plan, scenario))) {
+            Ok(placements) => body["placements"] = placements.iter().map(render).collect(),
+            Err(why) => body["placementsError"] = why.to_string().into(),
+        }
+        ok(&body)
+    })
+    .await
+}
+
+fn render(placement: &Placement) -> Value {
+    let Placement { id, agents, unplaced, reason } = placement;
+    let agents =
+        agents.iter().map(|(id, (host, count))| json!({"agentId": id.as_str(), "host": host, "instances": count}));
+    json!({"id": id.as_str(), "agents": agents.collect::<Vec<_>>(), "unplaced": unplaced, "reason": reason})
+}

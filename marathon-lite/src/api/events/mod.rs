@@ -1,0 +1,146 @@
+//! `/v2/events`: the event stream.
+
+pub(crate) mod subscriptions;
+pub(crate) mod visibility;
+
+use super::{
+    Term,
+    permissions::visibility::Sight,
+    request::{
+        call::{Answered, Call},
+        errors::Failure,
+    },
+};
+use crate::{
+    clock,
+    events::{Events, Reader},
+};
+use axum::{
+    body::Body,
+    http::{HeaderValue, Version, header},
+    response::Response,
+};
+use bytes::Bytes;
+use futures::{Stream, StreamExt};
+use marathon_lite_core::events::{
+    Filter, Frame, HEARTBEAT, Lost, TOO_SLOW, event_stream_attached, event_stream_detached, events_lost,
+};
+use proffer_server::shutdown::CancellationToken;
+use std::{
+    convert::Infallible,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+use tokio::time::{Instant, Interval, MissedTickBehavior};
+
+/// Between signs of life. Clients count a stream as broken that is silent for five minutes, proxies for one.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+
+/// Answers a request for `/v2/events`.
+pub(crate) fn answer(term: &Arc<Term>, call: &Call, version: Version) -> Answered {
+    if call.segments.len() > 2 {
+        return Err(Failure::no_such_address());
+    }
+    if call.method != "GET" || !call.accepts("text/event-stream") {
+        return Err(Failure::method("GET"));
+    }
+    let last = call.headers.get("last-event-id").and_then(|id| id.to_str().ok());
+    let mut events = term.events().reader();
+    let lost = last.and_then(|last| events.resume(last).err());
+    let greeting = lost.map(|Lost(missed)| Frame::new(None, &events_lost(clock::timestamp(), missed)));
+    // It is the first event that the stream tells, or the first that is new to it.
+    let attached = Attached::new(Arc::clone(term.events()), &call.client);
+    let mut heartbeat = tokio::time::interval_at(Instant::now() + SILENCE_MAX, SILENCE_MAX);
+    heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let subscriber = Subscriber {
+        events,
+        filter: Filter::new(call.query.all("event_type")),
+        sight: Sight::of(&call.caller, &term.view()),
+        heartbeat,
+        over: term.over(),
+        greeting,
+        is_cut_off: false,
+        _attached: attached,
+    };
+    // A load balancer with an open stream makes no further request while nothing changes.
+    let balanced = if crate::balancers::may_be_balancer(call) { Arc::downgrade(term) } else { Weak::new() };
+    let pieces = stream(subscriber).inspect(move |_| {
+        if let Some(term) = balanced.upgrade() {
+            term.balancers.note_read(clock::timestamp());
+        }
+    });
+    let mut response = Response::new(Body::from_stream(pieces));
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
+    if version < Version::HTTP_2 {
+        headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
+    Ok(response)
+}
+
+/// Tells of a stream's beginning and, when it is dropped, of its end.
+struct Attached {
+    events: Arc<Events>,
+    client: String,
+}
+
+impl Attached {
+    fn new(events: Arc<Events>, client: &str) -> Self {
+        events.publish(&event_stream_attached(clock::timestamp(), client));
+        Self { events, client: client.to_owned() }
+    }
+}
+
+impl Drop for Attached {
+    fn drop(&mut self) {
+        self.events.publish(&event_stream_detached(clock::timestamp(), &self.client));
+    }
+}
+
+/// A client of the stream. It keeps a place in the log and no events of its own.
+struct Subscriber {
+    events: Reader,
+    filter: Filter,
+    sight: Sight,
+    heartbeat: Interval,
+    over: CancellationToken,
+    /// What it hears before any event.
+    greeting: Option<Frame>,
+    is_cut_off: bool,
+    _attached: Attached,
+}
+
+fn stream(subscriber: Subscriber) -> impl Stream<Item = Result<Bytes, Infallible>> {
+    futures::stream::unfold(subscriber, |mut subscriber| async move {
+        let piece = subscriber.next().await?;
+        Some((Ok(piece), subscriber))
+    })
+}
+
+impl Subscriber {
+    /// The next piece; none: the stream ends.
+    async fn next(&mut self) -> Option<Bytes> {
+        if let Some(greeting) = self.greeting.take() {
+            return Some(greeting.as_str().to_owned().into());
+        }
+        while !self.is_cut_off {
+            let told = tokio::select! {
+                // What was told before the end is heard, and whoever wants little of it is still given signs of life.
+                biased;
+                _ = self.heartbeat.tick() => return Some(Bytes::from_static(HEARTBEAT.as_bytes())),
+                told = self.events.next() => told,
+                () = self.over.cancelled() => return None,
+            };
+            let Ok(told) = told else {
+                self.is_cut_off = true;
+                return Some(Bytes::from_static(TOO_SLOW.as_bytes()));
+            };
+            let wanted = told.iter().filter(|event| self.filter.wants(event.kind));
+            let frames: String = wanted.filter_map(|event| visibility::frame(event, &self.sight)).collect();
+            if !frames.is_empty() {
+                return Some(frames.into());
+            }
+        }
+        None
+    }
+}

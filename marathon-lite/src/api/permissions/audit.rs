@@ -1,0 +1,48 @@
+//! Describes a command for the audit log.
+
+use marathon_lite_core::{
+    app::PathId,
+    instances::app_of,
+    scheduler::{Command, Named},
+};
+use proffer_server::gate::Caller;
+use std::collections::BTreeSet;
+
+/// The most ids that one entry names.
+const IDS_MAX: usize = 20;
+
+/// Names the object of a command, and its action where the route does not tell it.
+pub(crate) fn describe(caller: &Caller, command: &Command) {
+    match command {
+        Command::Edit { edit, dry_run, .. } => {
+            let Named { specs, groups } = edit.named();
+            concern(caller, groups.into_iter().chain(specs).collect());
+            if *dry_run {
+                caller.changes_nothing();
+            }
+        }
+        Command::KillInstances { instances, wipe, .. } => {
+            concern(caller, instances.iter().filter_map(app_of).collect());
+            if *wipe {
+                caller.does("kill tasks and wipe their data");
+            }
+        }
+        Command::TakenOut { task, .. } => caller.concerns(task),
+        Command::EndDeployment { id, revert } => {
+            caller.concerns(id);
+            if !revert {
+                caller.does("cancel deployment");
+            }
+        }
+        Command::ResetDelay(id) => caller.concerns(id),
+    }
+}
+
+fn concern(caller: &Caller, ids: BTreeSet<PathId>) {
+    let listed = ids.iter().take(IDS_MAX).map(PathId::as_str).collect::<Vec<_>>().join(", ");
+    match ids.len() {
+        0 => {}
+        1..=IDS_MAX => caller.concerns(listed),
+        count => caller.concerns(format!("{listed} and {} more", count - IDS_MAX)),
+    }
+}

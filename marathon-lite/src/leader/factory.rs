@@ -1,0 +1,89 @@
+//! Builds the core and its shell when this instance becomes the leader.
+
+use super::{
+    backup,
+    driver::{CALLBACKS_KEY, MarathonShell},
+    term::Term,
+};
+use crate::{
+    Options,
+    events::{Events, callbacks::Callbacks},
+    metrics::Metrics,
+    options::EventSubscriber,
+    probes::Probes,
+};
+use coordination::Objects;
+use durable_core::Machine;
+use framework_durable::{Error, Instance, Keeper, Office, Taken};
+use marathon_lite_core::{
+    events::LogLimits,
+    scheduler::{Marathon, SecretStore},
+};
+use proffer_framework::{Framework, Role};
+use std::sync::Arc;
+
+/// All that terms have in common.
+pub(crate) struct MarathonOffice {
+    /// The settings.
+    pub(crate) options: Options,
+    /// What apps may look up.
+    pub(crate) secrets: SecretStore,
+    /// What is measured.
+    pub(crate) metrics: Arc<Metrics>,
+}
+
+impl Office for MarathonOffice {
+    type Shell = MarathonShell;
+
+    fn take(&self, instance: &Instance<Term>, objects: Objects) -> Result<(Taken<MarathonShell>, Framework), Error> {
+        self.metrics.terms.inc();
+        let epoch = objects.epoch().0;
+        let mut urls: Vec<String> = Vec::new();
+        let mut stored = Vec::new();
+        let settings = || self.options.core(self.secrets.clone());
+        let after = backup::carry_out(&objects, |stored| {
+            let core = Marathon::recover(settings(), stored, 0, framework_durable::now());
+            core.map(drop).map_err(|error| error.to_string())
+        });
+        let changes = backup::changes(&objects, &after);
+        for (key, value) in after {
+            if key == CALLBACKS_KEY {
+                urls = serde_json::from_slice(&value).unwrap_or_default();
+            } else {
+                stored.push((key, value));
+            }
+        }
+        // Switched off, nobody could see or remove them either.
+        if self.options.event_subscriber == EventSubscriber::None {
+            urls.clear();
+        }
+        let core = Marathon::recover(settings(), stored, rand::random(), framework_durable::now())
+            .map_err(|error| Error::Stored(error.to_string()))?;
+        let mut builder =
+            instance.framework(&self.options.instance, epoch).roles(core.roles().iter().map(Role::as_str));
+        builder = builder.drain_policy(proffer_framework::DrainPolicy::MoveTasks);
+        if let Some(user) = &self.options.user {
+            builder = builder.user(user);
+        }
+        let framework = builder.build().map_err(Error::Framework)?;
+        let (common, messages) =
+            framework_durable::Term::new(core.view(), framework.handle(), self.options.request_timeout);
+        let limits = LogLimits { events: self.options.events_kept, ..LogLimits::DEFAULT };
+        let events = Arc::new(Events::new(epoch, limits));
+        let probes = Probes::new(common.inbox().clone()).map_err(Error::Http)?;
+        let client =
+            proffer_client::framework_api::client(|| reqwest::Client::builder().no_proxy()).map_err(Error::Http)?;
+        let callbacks = Callbacks::new(client, Arc::clone(&events), &urls);
+        let term = Arc::new(Term::new(common, events, callbacks));
+        let mut keeper = Keeper::new(core, objects, framework.handle());
+        keeper.change(changes);
+        // The framework has accepted this address already.
+        let masters = proffer_framework::MasterAddress::list(&self.options.instance.master).unwrap_or_default();
+        let shell = MarathonShell::new(Arc::clone(&term), probes, Arc::clone(&self.metrics), masters);
+        Ok((Taken { shell, keeper, term, messages }, framework))
+    }
+
+    fn leave(&self, term: &Term) {
+        term.callbacks().stop();
+    }
+}

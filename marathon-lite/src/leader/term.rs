@@ -1,0 +1,135 @@
+//! The state that handlers share during one term of leadership.
+
+use super::{
+    backup::{ORDERS_KEY, Orders},
+    driver::{CALLBACKS_KEY, Message, Notice},
+};
+use crate::{
+    api::Failure,
+    balancers::Balancers,
+    events::{
+        Events,
+        callbacks::{Callbacks, Refusal},
+    },
+};
+use access::Identity;
+use framework_durable::{backup::Release, proxy::Unanswered};
+use marathon_lite_core::{
+    app::Timestamp,
+    scheduler::{Answer, Command, Refused, View},
+};
+use proto_types::problem::Problem;
+use serde_json::Value;
+use std::{ops::Deref, sync::Arc};
+
+/// A term.
+pub(crate) struct Term {
+    common: framework_durable::Term<View, Message>,
+    events: Arc<Events>,
+    callbacks: Callbacks,
+    pub(crate) balancers: Balancers,
+    /// One change of the callbacks at a time.
+    changing_callbacks: tokio::sync::Mutex<()>,
+}
+
+impl Deref for Term {
+    type Target = framework_durable::Term<View, Message>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.common
+    }
+}
+
+impl Term {
+    /// Adds events and callbacks to a term.
+    pub(crate) fn new(
+        common: framework_durable::Term<View, Message>,
+        events: Arc<Events>,
+        callbacks: Callbacks,
+    ) -> Self {
+        Self {
+            common,
+            events,
+            callbacks,
+            balancers: Balancers::new(crate::clock::timestamp()),
+            changing_callbacks: tokio::sync::Mutex::new(()),
+        }
+    }
+
+    /// The current problems.
+    pub(crate) fn problems(&self, now: Timestamp) -> Vec<Problem> {
+        let view = self.view();
+        let unrouted = view.unrouted(self.balancers.absent_from(), now);
+        view.problems(now).into_iter().chain(unrouted).collect()
+    }
+
+    /// The events of this term.
+    pub(crate) const fn events(&self) -> &Arc<Events> {
+        &self.events
+    }
+
+    /// The addresses that events are posted to.
+    pub(crate) const fn callbacks(&self) -> &Callbacks {
+        &self.callbacks
+    }
+
+    /// Puts a command to the core and waits until what came of it is stored. `notice` is told if it is done.
+    ///
+    /// # Errors
+    /// Nobody knows yet what came of it.
+    pub(crate) async fn ask(
+        &self,
+        caller: Arc<Identity>,
+        command: Command,
+        notice: Option<Notice>,
+    ) -> Result<Result<Answer, Refused>, Failure> {
+        Ok(self.request(|answer| Message::Command { caller, command: Box::new(command), notice, answer }).await?)
+    }
+
+    /// Posts events to this address from now on, also after the next election.
+    ///
+    /// # Errors
+    /// Why not.
+    pub(crate) async fn subscribe(&self, url: &str) -> Result<(), Refusal> {
+        let _turn = self.changing_callbacks.lock().await;
+        let urls = self.callbacks.with(url)?;
+        self.keep(CALLBACKS_KEY, urls.into()).await.then_some(()).ok_or(Refusal::NotStored)?;
+        self.callbacks.add(url);
+        Ok(())
+    }
+
+    /// Posts no more events to this address.
+    ///
+    /// # Errors
+    /// Why not.
+    pub(crate) async fn unsubscribe(&self, url: &str) -> Result<(), Refusal> {
+        let _turn = self.changing_callbacks.lock().await;
+        let mut urls = self.callbacks.urls();
+        urls.retain(|known| known != url);
+        self.keep(CALLBACKS_KEY, urls.into()).await.then_some(()).ok_or(Refusal::NotStored)?;
+        self.callbacks.remove(url);
+        Ok(())
+    }
+
+    /// Has the next leader write or restore a backup.
+    ///
+    /// # Errors
+    /// This could not be stored.
+    pub(crate) async fn leave_orders(&self, orders: &Orders) -> Result<(), Failure> {
+        let kept = self.keep(ORDERS_KEY, serde_json::json!(orders)).await;
+        kept.then_some(()).ok_or_else(|| Failure::unavailable("cannot store the request for the next leader"))
+    }
+
+    /// Stores something for the next leader; says whether that is done.
+    async fn keep(&self, key: &'static str, value: Value) -> bool {
+        self.request(|done| Message::Keep { key, value, done }).await.is_ok()
+    }
+}
+
+impl Release for Term {
+    async fn release(&self) -> Result<Option<Problem>, Unanswered> {
+        let problem = self.view().restore.problem(framework_durable::now().wall);
+        self.request(Message::ConfirmRestore).await?;
+        Ok(problem)
+    }
+}

@@ -1,0 +1,21 @@
+//! Asks the master for the free resources of all agents.
+
+use crate::leader::driver::Message;
+use framework_durable::{Inbox, rehearsal};
+use marathon_lite_core::{app::Timestamp, scheduler::Input};
+use proffer_framework::{MasterAddress, operator::Operator};
+use proto_types::Role;
+use std::collections::BTreeSet;
+
+pub(crate) fn list(masters: &[MasterAddress], inbox: &Inbox<Message>, asked: Timestamp, roles: BTreeSet<Role>) {
+    let (inbox, mut operator) = (inbox.clone(), Operator::of(masters.to_vec()));
+    tokio::spawn(async move {
+        match rehearsal::imagine(&mut operator, BTreeSet::new(), &roles).await {
+            Ok(scenario) => {
+                inbox.put(Input::Vacancies { asked, scenario: Box::new(scenario) }).await;
+            }
+            // The core asks again.
+            Err(error) => tracing::warn!(%error, "cannot find out whether there is room"),
+        }
+    });
+}

@@ -1,0 +1,4 @@
+//! Requests to the master besides the scheduler's calls. Their answers come back as inputs.
+
+pub(crate) mod free_resources;
+pub(crate) mod reservations;
