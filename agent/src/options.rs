@@ -1,6 +1,6 @@
 //! The options of `proffer agent`.
 
-use agent_executor::{isolation::Choice, kept::KEEP_OUTPUT_DEFAULT};
+use agent_executor::{isolation::Choice, output::retention::KEEP_OUTPUT_DEFAULT};
 use clap::{Args, ValueEnum};
 use coordination::Masters;
 use proffer_server::guard::GuardOptions;

@@ -29,11 +29,12 @@ use crate::{
 use agent_core::Config;
 use agent_executor::{
     DOCKER_CONFIG, DOCKER_SOCKET, PIDS_MAX, SECCOMP_CONFIG_DIR,
+    cgroup::Hierarchy,
     docker::{Engine, Settings},
-    isolation::{self, Hierarchy, Isolation},
-    kept::KEEP_OUTPUT,
-    kernel,
+    host::procfs,
+    isolation::{self, Isolation},
     layout::Layout,
+    output::retention::KEEP_OUTPUT,
 };
 use membership::Member;
 use proffer_server::{guard::Guard, shutdown::CancellationToken};
@@ -152,7 +153,7 @@ pub struct Running {
 /// # Errors
 /// It cannot start, or an operator has given it up.
 pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), AgentError> {
-    agent_executor::umask::set_usual();
+    agent_executor::host::umask::set_usual();
     proffer_os::rlimits::raise_open_files_to(OPEN_FILES);
     let Some(prepared) = shutdown.run_until_cancelled(prepare(&options)).await else { return Ok(()) };
     let (directory, joining) = prepared?;
@@ -205,7 +206,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let model = Model::default();
     let policy =
         Policy { delay: options.gc_delay, headroom: options.gc_disk_headroom, interval: options.disk_watch_interval };
-    let boot_id = kernel::boot_id();
+    let boot_id = procfs::boot_id();
     let gone = Gone::new(options.join_anew);
     let (retired, marks) = sandboxes::marks();
     let past = Past::open(layout.past()).reporting_to(member.clone(), layout.clone());
@@ -430,7 +431,7 @@ fn launcher(options: &Options, isolation: &Isolation, layout: &Layout, socket: P
         limits: ExecutorLimits::new(
             isolation.hierarchy().cloned(),
             options.task_pids_max,
-            agent_executor::gpus::denied_without_gpus(layout),
+            agent_executor::host::gpus::denied_without_gpus(layout),
         ),
     }
 }

@@ -4,7 +4,7 @@ mod world;
 
 use agent::{Options, journal::Journal};
 use agent_core::Fact;
-use agent_executor::kernel::Stat;
+use agent_executor::host::procfs::Stat;
 use nix::{
     mount::{MntFlags, MsFlags, mount, umount2},
     sched::{CloneFlags, unshare},

@@ -41,9 +41,9 @@ fn main() -> ExitCode {
         // It becomes a task's program, whose environment says nothing of this one's settings.
         return daemons::mounted(&arguments[2..]);
     }
-    if arguments.get(1).is_some_and(|command| command == agent_executor::visit::COMMAND) {
+    if arguments.get(1).is_some_and(|command| command == agent_executor::exec::COMMAND) {
         // It enters a task's namespaces, which only a process of one thread may do.
-        return agent_executor::visit::run();
+        return agent_executor::exec::run();
     }
     if arguments.get(1).is_some_and(|command| command == generate::COMMAND) {
         // SAFETY: no other thread has been started yet.

@@ -1,6 +1,6 @@
 //! What keeps tasks apart on this machine.
 
-pub use crate::cgroup::{CGROUPS, Hierarchy, Limits, OTHERS, SCOPE, SLICE, container_cgroup, cpu_weight, scope_in};
+use crate::cgroup::{CGROUPS, Hierarchy};
 use std::{fmt, path::Path, str::FromStr};
 
 /// The environment variable by which an agent tells its executors what to use.

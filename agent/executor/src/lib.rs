@@ -1,53 +1,31 @@
 //! The built-in executor: a process of its own that outlives its agent, and its launcher, which outlives it.
 //!
 //! ```text
-//! agent <- link -> driver (one task owns executor_core) -> works: prepare, start, adopt, signal, probe
+//! agent <- link -> driver (one task owns executor_core) -> runtimes: prepare, start, adopt, signal, probe
 //!                                                             |            |
-//!                                                   processes -> launcher  docker -> engine
+//!                                                     process -> launcher  docker -> engine
 //! ```
 
-pub mod archive;
-pub mod beneath;
-mod cgroup;
-mod descendants;
-mod descriptors;
-pub mod directories;
+pub mod cgroup;
 pub mod docker;
 mod driver;
 mod environment;
+pub mod exec;
 pub mod fetch;
-pub mod gpus;
-mod guard;
-mod handover;
-mod hearing;
-mod ipc;
+mod health;
+pub mod host;
 pub mod isolation;
-pub mod kept;
-pub mod kernel;
-mod launcher;
 pub mod layout;
-mod link;
-mod mounted;
-mod oom_watch;
 mod options;
-pub mod parts;
-mod probe;
-mod processes;
-pub mod rlimits;
-mod rotation;
-mod sandbox;
-mod secret_files;
-pub mod trees;
-pub mod umask;
-pub mod users;
-pub mod visit;
-mod works;
+pub mod output;
+mod process;
+pub mod sandbox;
 
 pub use driver::run;
 pub use executor_core::oom_cause;
-pub use launcher::{Error as LauncherError, launcher};
-pub use mounted::{COMMAND as MOUNTED, mounted};
 pub use options::{DOCKER_CONFIG, DOCKER_SOCKET, Error, Options, PIDS_MAX, PIDS_MAX_DEFAULT, SECCOMP_CONFIG_DIR};
+pub use process::launcher::{Error as LauncherError, launcher};
+pub use process::mounts::{COMMAND as MOUNTED, mounted};
 
 /// Names who does TLS for this process: the choice is made once, here, and a second one changes nothing.
 fn tls() {

@@ -3,8 +3,8 @@
 use crate::{
     docker,
     isolation::{self, Choice, ISOLATION},
-    kept::{KEEP_OUTPUT, Rotation},
     layout::Layout,
+    output::retention::{KEEP_OUTPUT, Rotation},
 };
 use executor_core::Identity;
 use proto_types::{ExecutorId, FrameworkId, ids::InvalidId};

@@ -1,6 +1,6 @@
 //! Sends the last output lines of ended tasks to the cluster's history, where they outlive sandbox and agent.
 
-use agent_executor::{layout::Layout, parts};
+use agent_executor::{layout::Layout, output::segments};
 use membership::{Member, wire};
 use proffer_proto::v1;
 use proto_types::{link::PastTask, subject::Subject};
@@ -40,11 +40,11 @@ impl LastLines {
 ///
 /// It does not wait while parts are moved, because a task can make its output look like that for ever.
 fn tail(path: &Path) -> Option<String> {
-    let (begin, end) = parts::extent(path).ok()??;
+    let (begin, end) = segments::extent(path).ok()??;
     let from = end.saturating_sub(BYTES_MAX).max(begin);
     let mut bytes = Vec::new();
     while let left @ 1.. = (end - from).saturating_sub(bytes.len() as u64) {
-        let piece = parts::read(path, end - left, usize::try_from(left).ok()?).ok()??;
+        let piece = segments::read(path, end - left, usize::try_from(left).ok()?).ok()??;
         if piece.bytes.is_empty() {
             break;
         }

@@ -15,7 +15,7 @@ use crate::{
 use agent_core::{
     Agent, Body, Change, ConnectionId, Dismissal, Durability, Effect, Input, LinkId, LogIndex, config::TICK,
 };
-use agent_executor::{directories::set_volumes_aside, layout::Layout};
+use agent_executor::{layout::Layout, sandbox::volumes::set_volumes_aside};
 use outbox::Outbox;
 use proto_types::{
     FrameworkId, Now,

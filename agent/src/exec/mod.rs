@@ -6,8 +6,8 @@ mod session_limits;
 use crate::model::Model;
 use agent_executor::{
     docker::Engine,
+    exec::{Visit, visit_container, visit_process},
     layout::Layout,
-    visit::{Visit, visit_container, visit_process},
 };
 use proffer_proto::v1::{AgentData, MasterData, exec_input::Input};
 use proto_types::TaskKey;

@@ -3,7 +3,7 @@
 //! The stream is always read, also while the visitor takes no input, because its end must be noticed at once. So callers
 //! may only send a limited amount ahead, and are told how much was taken.
 
-use agent_executor::visit::{CHUNK_BYTES, INPUT_BYTES_AHEAD, Outputs, Visit, Window};
+use agent_executor::exec::{CHUNK_BYTES, INPUT_BYTES_AHEAD, Outputs, Visit, Window};
 use futures::StreamExt;
 use proffer_proto::v1::{AgentData, ExecOutput, MasterData, agent_data::Data, exec_input::Input, exec_output::Output};
 use std::pin::Pin;

@@ -6,7 +6,7 @@
 //! Supervisors find processes by the unified hierarchy or by one that only has a name, such as `name=systemd`. Those with
 //! controllers are left alone, because the limits of the agent's service stay in force there.
 
-use agent_executor::{isolation::scope_in, trees::Tree};
+use agent_executor::cgroup::{mounts::Tree, scope_in};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,

@@ -9,10 +9,12 @@ use super::{
 };
 use agent_core::journal::fact::ExecutorStart;
 use agent_executor::{
-    beneath,
     fetch::Owner,
-    rlimits::{self, Limit},
-    users::{self, Account},
+    host::{
+        rlimits::{self, Limit},
+        safe_path,
+        users::{self, Account},
+    },
 };
 use nix::unistd::{fchdir, setsid};
 use proffer_os::signals::UsualSignals;
@@ -78,7 +80,7 @@ impl Place {
                 let directory = start.info.command.working_directory.as_deref().unwrap_or_default();
                 // It is opened while nobody else can put a link in its place.
                 let directory = draft.path().join(draft.working_directory(directory)?).canonicalize()?;
-                let directory = beneath::root(&directory)?;
+                let directory = safe_path::root(&directory)?;
                 draft.hand_over(&sandbox)?;
                 finish(command, launcher, start, &sandbox, user, Some(directory))
             }

@@ -8,8 +8,8 @@
 use super::cgroups::{group_name, kill_all_in, open_door};
 use agent_core::{Body, Change, Effect};
 use agent_executor::{
-    beneath::open_regular,
-    isolation::{Hierarchy, Limits},
+    cgroup::{Hierarchy, Limits},
+    host::safe_path::open_regular,
     layout::Layout,
     oom_cause,
 };

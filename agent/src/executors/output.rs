@@ -1,7 +1,7 @@
 //! The output of custom executors goes through pipes, because opening /dev/stdout would empty a file.
 
 use super::supervisor::Launcher;
-use agent_executor::beneath::open_regular;
+use agent_executor::host::safe_path::open_regular;
 use proffer_os::signals::UsualSignals;
 use std::{
     fs::{File, OpenOptions, Permissions},

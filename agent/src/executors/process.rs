@@ -1,7 +1,7 @@
 //! A process of this machine, told apart from a later one that got the same number.
 
 use super::cgroups::Escape;
-use agent_executor::kernel::{Stat, kill_all_with};
+use agent_executor::host::procfs::{Stat, kill_all_with};
 use nix::{
     sys::signal::{Signal, kill, killpg},
     unistd::Pid,

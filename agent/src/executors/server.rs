@@ -2,7 +2,7 @@
 
 use crate::driver::Event;
 use agent_core::{ConnectionId, Input};
-use agent_executor::users;
+use agent_executor::host::users;
 use futures::{
     StreamExt,
     stream::{self, BoxStream},

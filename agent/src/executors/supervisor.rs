@@ -9,7 +9,7 @@ use super::{
 };
 use crate::driver::Event;
 use agent_core::{Input, journal::fact::ExecutorStart};
-use agent_executor::{directories::wipe_volume, layout::Layout};
+use agent_executor::{layout::Layout, sandbox::volumes::wipe_volume};
 use nix::sys::signal::Signal;
 use proffer_server::shutdown::CancellationToken;
 use proto_types::{ExecutorId, FrameworkId, VolumeId};

@@ -4,10 +4,7 @@
 //! is no place for tasks either, because systemd kills all of it at a restart. So an agent that runs as root asks systemd for
 //! a delegated scope, which all agents of the machine share. systemd removes the scope after its last process.
 
-use agent_executor::{
-    isolation::{CGROUPS, Hierarchy, OTHERS, SCOPE, SLICE, scope_in},
-    trees::Tree,
-};
+use agent_executor::cgroup::{CGROUPS, Hierarchy, OTHERS, SCOPE, SLICE, mounts::Tree, scope_in};
 use nix::unistd::Uid;
 use std::{fs, io, path::Path, process::Stdio, time::Duration};
 use tokio::{

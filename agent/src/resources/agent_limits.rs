@@ -1,7 +1,7 @@
 //! Reads the limits of the agent's own cgroups. A container or a systemd unit may have less memory and processor time
 //! than the machine.
 
-use agent_executor::trees::Tree;
+use agent_executor::cgroup::mounts::Tree;
 use std::{fs, path::Path};
 
 /// The memory in bytes; none: no group limits it.

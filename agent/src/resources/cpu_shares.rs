@@ -4,7 +4,7 @@
 //! the whole scope with the process tasks, so the scope needs the sum of their weights.
 
 use crate::model::{Model, Shown};
-use agent_executor::isolation::{Hierarchy, container_cgroup, cpu_weight};
+use agent_executor::cgroup::{Hierarchy, container_cgroup, cpu_weight};
 use proto_types::{ResourceName, Resources};
 use std::{fs, path::Path, time::Duration};
 use tokio::{

@@ -1,6 +1,6 @@
 //! The limits that tasks lack on this machine, as problems for `proffer status`.
 
-use agent_executor::isolation::Hierarchy;
+use agent_executor::cgroup::Hierarchy;
 use proffer_proto::v1::AgentProblem;
 
 /// An agent without any cgroups has no such problems: it says `posix` as its isolation.

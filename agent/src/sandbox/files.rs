@@ -2,7 +2,7 @@
 
 use super::output;
 use crate::model::Model;
-use agent_executor::beneath::{self, Found};
+use agent_executor::host::safe_path::{self, Found};
 use proffer_proto::v1::{AgentData, FileChunk, FileEntry, agent_data::Data};
 use proto_types::files::{FileAction, FileRequest};
 use std::{
@@ -124,9 +124,9 @@ fn entry(path: &Path, metadata: &Metadata) -> FileEntry {
 
 /// What a path of a sandbox leads to.
 fn find(root: &Path, path: &str) -> Result<Found, FileFailure> {
-    let root = beneath::root(root).map_err(|_| FileFailure::NoSandbox)?;
+    let root = safe_path::root(root).map_err(|_| FileFailure::NoSandbox)?;
     Found::at(&root, path).map_err(|error| match error.kind() {
-        _ if beneath::leads_out(&error) => FileFailure::Outside(path.to_owned()),
+        _ if safe_path::leads_out(&error) => FileFailure::Outside(path.to_owned()),
         io::ErrorKind::NotFound => FileFailure::NotFound(path.to_owned()),
         _ => FileFailure::Read(path.to_owned(), error),
     })

@@ -3,8 +3,8 @@
 use super::files::{CHUNK_BYTES, FOLLOW_INTERVAL, FileFailure, blocking, give};
 use crate::model::Model;
 use agent_executor::{
-    beneath,
-    parts::{self, Piece},
+    host::safe_path,
+    output::segments::{self, Piece},
 };
 use proffer_proto::v1::{AgentData, FileChunk};
 use proto_types::files::{FileAction, FileRequest};
@@ -44,7 +44,7 @@ pub(crate) async fn send(
                 Some(position) => position,
                 None => begin(&place, offset)?,
             };
-            settled(&place, || parts::read(&place, begin, most))
+            settled(&place, || segments::read(&place, begin, most))
         });
         match read.await {
             Ok(Piece { from, bytes }) if !bytes.is_empty() => {
@@ -87,7 +87,7 @@ fn begin(path: &Path, offset: i64) -> Result<u64, FileFailure> {
     if let Ok(offset) = u64::try_from(offset) {
         return Ok(offset);
     }
-    let (begin, end) = settled(path, || parts::extent(path))?;
+    let (begin, end) = settled(path, || segments::extent(path))?;
     Ok(end.saturating_sub(offset.unsigned_abs()).max(begin))
 }
 
@@ -111,7 +111,7 @@ fn settled<T>(path: &Path, mut read: impl FnMut() -> io::Result<Option<T>>) -> R
 
 fn missing(path: &Path, name: String) -> FileFailure {
     let sandbox = path.parent().map(PathBuf::from).unwrap_or_default();
-    if beneath::root(&sandbox).is_ok() { FileFailure::NotFound(name) } else { FileFailure::NoSandbox }
+    if safe_path::root(&sandbox).is_ok() { FileFailure::NotFound(name) } else { FileFailure::NoSandbox }
 }
 
 #[cfg(test)]

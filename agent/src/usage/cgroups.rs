@@ -1,7 +1,7 @@
 //! The usage of a process task, from its cgroup of version 1 or 2.
 
 use super::{meter::Sample, processes};
-use agent_executor::isolation::Hierarchy;
+use agent_executor::cgroup::Hierarchy;
 use proffer_os::memory::field;
 use std::{
     fs,

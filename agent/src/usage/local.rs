@@ -5,7 +5,7 @@ use super::{
     processes::{self, Families},
     rounds::{Round, Rounds},
 };
-use agent_executor::isolation::Hierarchy;
+use agent_executor::cgroup::Hierarchy;
 use std::time::{Duration, Instant};
 use tokio::{task::spawn_blocking, time::sleep};
 

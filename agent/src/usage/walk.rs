@@ -1,6 +1,6 @@
 //! Adds up the size of a directory in small steps, while a task writes in it.
 
-use agent_executor::beneath;
+use agent_executor::host::safe_path;
 use std::{
     fs::{self, File, ReadDir},
     io,
@@ -61,7 +61,7 @@ impl Walk {
 
 /// Fails if a link has taken the directory's place.
 fn open(directory: &Path) -> io::Result<(File, ReadDir)> {
-    let handle = beneath::root(directory)?;
+    let handle = safe_path::root(directory)?;
     let entries = fs::read_dir(format!("/proc/self/fd/{}", handle.as_raw_fd()))?;
     Ok((handle, entries))
 }

@@ -8,7 +8,7 @@ use super::{
     logs::reader::Screen,
 };
 use crate::{interrupts::Interrupts, master_option::MasterOption, usage};
-use agent_executor::{archive, visit::CHUNK_BYTES};
+use agent_executor::exec::{CHUNK_BYTES, archive};
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use proffer_proto::v1::exec_start::Action;

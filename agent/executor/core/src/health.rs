@@ -2,7 +2,7 @@
 
 use crate::{
     Effect, Executor,
-    reporting::running,
+    status_updates::running,
     task::{Phase, Why},
 };
 use proto_types::{KillPolicy, TaskId, health::HealthCheck, status::Reason, time::Monotonic};

@@ -12,14 +12,14 @@
 //! **Architecture invariant:** no clock, no process, no socket. It stores nothing: what must outlive it is written by the
 //! launcher and the engine, and comes back as an adoption.
 
-mod ending;
 mod health;
 mod input;
-mod launching;
+mod launch;
 mod memory;
-mod reporting;
+mod status_updates;
 mod task;
 mod tasks;
+mod termination;
 
 pub use input::{Adoption, Effect, Exit, Input};
 pub use memory::oom_cause;

@@ -1,6 +1,6 @@
 //! Reports that the kernel killed processes for lack of memory.
 
-use crate::{Executor, Exit, reporting::running, task::Phase};
+use crate::{Executor, Exit, status_updates::running, task::Phase};
 use proto_types::{ResourceName, TaskId, status::Reason};
 
 /// Why the kernel killed a process of a task with this limit, for people. A limit of 0 is none.

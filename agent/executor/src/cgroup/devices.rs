@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn a_program_denies_only_the_named_devices() {
         requirements::require!(Root, UnifiedCgroups);
-        let tree = crate::trees::Tree::all().iter().find(|tree| tree.is_unified()).unwrap();
+        let tree = crate::cgroup::mounts::Tree::all().iter().find(|tree| tree.is_unified()).unwrap();
         let cgroup = tree.mount().join(format!("proffer-test-devices-{}", std::process::id()));
         let script =
             "echo 0 >$0/cgroup.procs; for name in null zero full random; do true </dev/$name && echo $name; done";

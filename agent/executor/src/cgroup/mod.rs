@@ -5,11 +5,12 @@
 mod containers;
 mod devices;
 mod limits;
+pub mod mounts;
 
 pub use containers::container_cgroup;
 pub use limits::{Limits, cpu_weight};
 
-use crate::trees::Tree;
+use mounts::Tree;
 use nix::errno::Errno;
 use proffer_os::memory::OomKills;
 use std::{

@@ -1,18 +1,15 @@
 //! The engine: starts, watches, signals and removes containers.
 
 use super::{
-    brand::{self, Brand},
-    creation::{self, SANDBOX},
-    credentials,
-    ending::{self, Exit},
+    create::{self, SANDBOX, gpus, init::add_init},
     error::{Error, has_ended, lacks_image, lacks_init, status},
-    first_process::add_init,
-    follow::Follow,
-    gpus, joining,
-    logs::Output,
-    pull,
+    logs::{Output, follow::Follow},
+    pull::{self, credentials},
+    shared_namespaces,
+    state::{self, Exit},
+    version::{self, Brand},
 };
-use crate::kept::Rotation;
+use crate::output::retention::Rotation;
 use bollard::{
     API_DEFAULT_VERSION, Docker,
     models::{ContainerCreateBody, ContainerCreateResponse, ImageConfig},
@@ -38,7 +35,7 @@ const STARTS: usize = 8;
 const PULLS: usize = 4;
 /// Creating and starting may take long on a busy machine.
 const SLOW: Duration = Duration::from_secs(120);
-pub(super) const QUICK: Duration = Duration::from_secs(30);
+pub(crate) const QUICK: Duration = Duration::from_secs(30);
 /// Between tries to remove a container: soon at first, because the engine may be removing it already.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LAST_PAUSE: Duration = Duration::from_secs(30);
@@ -48,7 +45,7 @@ const PULLED_IN_VAIN: &str = "the image is missing although it was pulled";
 /// A Docker engine. Clones are the same one.
 #[derive(Debug, Clone)]
 pub struct Engine {
-    pub(super) shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
 }
 
 /// How an engine is reached and used.
@@ -67,11 +64,11 @@ pub struct Settings {
 }
 
 #[derive(Debug)]
-pub(super) struct Shared {
-    pub(super) settings: Settings,
+pub(crate) struct Shared {
+    pub(crate) settings: Settings,
     docker: OnceCell<(Docker, Brand)>,
     /// The parent cgroup as this engine names it.
-    pub(super) cgroup_parent: OnceCell<Option<String>>,
+    pub(crate) cgroup_parent: OnceCell<Option<String>>,
     starts: Arc<Semaphore>,
     pulls: Arc<Semaphore>,
     /// Searches for credentials.
@@ -172,7 +169,7 @@ impl Engine {
             unless(unwanted, self.pull(&docker, spec, false, progress)).await?;
         }
         // On the heap: what it waits for has room for every kind of answer.
-        unless(unwanted, Box::pin(joining::wait(&docker, spec))).await?;
+        unless(unwanted, Box::pin(shared_namespaces::wait(&docker, spec))).await?;
         let mut launched = self.launch(&docker, spec, body.clone(), unwanted).await;
         if let Err(Failure::LacksImage(_)) = launched {
             unless(unwanted, self.pull(&docker, spec, true, progress)).await?;
@@ -187,7 +184,7 @@ impl Engine {
             return Ok(Started { id, pid: 0, ip_address: None, warnings });
         }
         // It runs, address or not.
-        let state = ending::state(&docker, &id).await.ok();
+        let state = state::state(&docker, &id).await.ok();
         let (pid, ip_address) = state.map_or((0, None), |state| (state.pid, state.ip_address));
         Ok(Started { id, pid, ip_address, warnings })
     }
@@ -198,7 +195,7 @@ impl Engine {
     /// If there is no such container. An engine that does not answer is waited for.
     pub async fn wait(&self, id: &str) -> Result<Exit, Error> {
         let docker = self.ready_at_last().await;
-        let exit = ending::exit(&docker, id).await;
+        let exit = state::exit(&docker, id).await;
         let rest = self.follows().get(id).map(Follow::rest);
         let was_killed = exit.as_ref().is_ok_and(|exit| exit.code > 128);
         if let Some(rest) = rest
@@ -243,7 +240,7 @@ impl Engine {
         self.follows().remove(id);
     }
 
-    pub(super) async fn ready(&self) -> Result<Docker, Error> {
+    pub(crate) async fn ready(&self) -> Result<Docker, Error> {
         Ok(self.known().await?.0)
     }
 
@@ -252,7 +249,7 @@ impl Engine {
         let agree = || async {
             let docker = self.docker()?;
             let agreed = call(QUICK, async {
-                let docker = brand::agree(docker).await?;
+                let docker = version::agree(docker).await?;
                 let version = docker.version().await?;
                 Ok::<_, bollard::errors::Error>((docker, Brand::of(&version)))
             });
@@ -278,7 +275,7 @@ impl Engine {
             // Made now, so that a sandbox that cannot be written fails the start and not the output.
             Output::open(&owned.sandbox, rotation)
                 .map_err(|source| Error::Output { path: owned.sandbox.clone(), source })?;
-            creation::body(&owned, brand)
+            create::body(&owned, brand)
         };
         let prepared = tokio::task::spawn_blocking(work).await;
         prepared.unwrap_or_else(|error| {
@@ -335,7 +332,7 @@ impl Engine {
         otherwise.of(task).unwrap_or(otherwise)
     }
 
-    pub(super) fn follow(&self, docker: &Docker, id: &str, sandbox: PathBuf, rotation: Rotation) {
+    pub(crate) fn follow(&self, docker: &Docker, id: &str, sandbox: PathBuf, rotation: Rotation) {
         let new = || Follow::new(docker.clone(), id.to_owned(), sandbox, rotation);
         self.follows().entry(id.to_owned()).or_insert_with(new);
     }
@@ -449,6 +446,6 @@ async fn unless<T>(unwanted: &CancellationToken, work: impl Future<Output = Resu
     unwanted.run_until_cancelled(work).await.unwrap_or(Err(Error::Unwanted))
 }
 
-pub(super) async fn call<T>(limit: Duration, answer: impl Future<Output = T>) -> Result<T, Error> {
+pub(crate) async fn call<T>(limit: Duration, answer: impl Future<Output = T>) -> Result<T, Error> {
     timeout(limit, answer).await.map_err(|_| Error::late(limit))
 }

@@ -81,11 +81,11 @@ impl Error {
         matches!(self, Self::Unreachable(_))
     }
 
-    pub(super) fn late(limit: Duration) -> Self {
+    pub(crate) fn late(limit: Duration) -> Self {
         Self::Unreachable(format!("timed out after {} s", limit.as_secs()))
     }
 
-    pub(super) fn of(what: &'static str, error: &Api) -> Self {
+    pub(crate) fn of(what: &'static str, error: &Api) -> Self {
         match error {
             Api::DockerResponseServerError { message, .. } => Self::Refused { what, reason: one_line(message) },
             Api::DockerStreamError { error } => Self::Refused { what, reason: one_line(error) },
@@ -99,7 +99,7 @@ impl Error {
     }
 
     /// The engine's no to a start, with what a person can do something about told apart.
-    pub(super) fn of_start(error: &Api) -> Self {
+    pub(crate) fn of_start(error: &Api) -> Self {
         let Api::DockerResponseServerError { message, .. } = error else {
             return Self::of("start the container", error);
         };
@@ -118,7 +118,7 @@ impl Error {
 }
 
 /// An answer's status, if the engine answered.
-pub(super) fn status(error: &Api) -> Option<u16> {
+pub(crate) fn status(error: &Api) -> Option<u16> {
     match error {
         Api::DockerResponseServerError { status_code, .. } => Some(*status_code),
         _ => None,
@@ -126,18 +126,18 @@ pub(super) fn status(error: &Api) -> Option<u16> {
 }
 
 /// Whether a create failed only because the image is not here.
-pub(super) fn lacks_image(error: &Api) -> bool {
+pub(crate) fn lacks_image(error: &Api) -> bool {
     matches!(error, Api::DockerResponseServerError { status_code: 404, message }
         if message.to_ascii_lowercase().contains("no such image"))
 }
 
 /// Whether a container got no signal because it has ended. Podman says so in words only.
-pub(super) fn has_ended(error: &Api) -> bool {
+pub(crate) fn has_ended(error: &Api) -> bool {
     matches!(error, Api::DockerResponseServerError { message, .. } if message.contains("can only kill running containers"))
 }
 
 /// Whether the engine failed for want of its own init process, as Docker and Podman say it.
-pub(super) fn lacks_init(error: &Api) -> bool {
+pub(crate) fn lacks_init(error: &Api) -> bool {
     matches!(error, Api::DockerResponseServerError { message, .. }
         if message.contains("exec: \"docker-init\"") || message.contains("container-init binary not found"))
 }

@@ -7,38 +7,28 @@
 //! find ─── a container of an earlier life; its output goes on where it stood
 //! ```
 
-mod brand;
-mod cgroup;
-mod confinement;
-mod creation;
-mod credentials;
-mod ending;
+mod create;
 mod engine;
 mod error;
-mod finding;
-mod first_process;
-mod follow;
-mod gpus;
-mod joining;
-mod logins;
+mod list;
 mod logs;
-mod options;
 mod pull;
-mod seccomp;
-mod shutdown;
-mod stamp;
+mod shared_namespaces;
+mod state;
+mod stop;
+pub(crate) mod tasks;
 mod usage;
-mod user;
+mod version;
 
-pub use brand::agree;
-pub use creation::{SANDBOX, SANDBOX_LABEL};
-pub use ending::Exit;
+pub(crate) use create::init::not_started;
+pub(crate) use create::user::owner;
+pub use create::{SANDBOX, SANDBOX_LABEL};
 pub use engine::{Engine, Settings, Spec, Started};
 pub use error::Error;
-pub use finding::{Contained, Found};
-pub(crate) use first_process::not_started;
+pub use list::{Contained, Found};
 pub(crate) use logs::RECORD;
 pub use logs::{Output, RotatingFile};
-pub(crate) use user::owner;
+pub use state::Exit;
+pub use version::agree;
 
-pub use crate::kept::Rotation;
+pub use crate::output::retention::Rotation;

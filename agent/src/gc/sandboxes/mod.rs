@@ -5,8 +5,8 @@ mod secrets;
 
 use crate::{completed_tasks::Past, model::Model, sandbox::executor_files};
 use agent_executor::{
-    directories::{MEMBERS, leads_to},
     layout::Layout,
+    sandbox::volumes::{MEMBERS, leads_to},
 };
 use ages::Ages;
 use proto_types::{ExecutorId, FrameworkId, link::PastTask};
@@ -270,7 +270,7 @@ fn used(path: &Path) -> f64 {
 mod tests {
     use super::*;
     use agent_core::{Change, ExecutorView, TaskView};
-    use agent_executor::directories::FILES;
+    use agent_executor::sandbox::volumes::FILES;
     use proto_types::{Role, TaskId, TaskKey, TaskState, TaskStatus, status::Source, time::Wall};
 
     const DAY: Duration = Duration::from_secs(24 * 3600);

@@ -42,7 +42,7 @@ impl Gpus {
             tracing::warn!("every process task can open every GPU, because restricting them needs root and cgroups");
         }
         // An agent must also start on a full disk.
-        if let Err(error) = agent_executor::gpus::publish(layout, &inventory) {
+        if let Err(error) = agent_executor::host::gpus::publish(layout, &inventory) {
             tracing::warn!(%error, "cannot tell the executors about the GPUs; restart the agent when the disk has room");
         }
         Ok(Self { machine, named })

@@ -5,7 +5,7 @@ pub(crate) mod target;
 mod terminal;
 
 use crate::{lookup::TASKS_HELP, master_option::MasterOption};
-use agent_executor::visit::CHUNK_BYTES;
+use agent_executor::exec::CHUNK_BYTES;
 use anyhow::Result;
 use clap::Args;
 use proffer_proto::v1::{ExecCommand, TerminalSize, exec_start::Action};

@@ -1,6 +1,6 @@
 //! The client's side of an exec session.
 
-use agent_executor::visit::{CHUNK_BYTES, INPUT_BYTES_AHEAD};
+use agent_executor::exec::{CHUNK_BYTES, INPUT_BYTES_AHEAD};
 use anyhow::{Result, anyhow, bail};
 use proffer_framework::operator::Operator;
 use proffer_proto::v1::{

@@ -1,0 +1,214 @@
+//! Kills tasks, and reports how they ended.
+
+use crate::{
+    Effect, Executor, Exit,
+    status_updates::status,
+    task::{Kill, Phase, Stage, Why},
+};
+use proto_types::{
+    KillPolicy, TaskId, TaskState, TaskStatus,
+    metering::{self, REPORT_USAGE, Usage},
+    status::Reason,
+};
+
+impl Executor {
+    pub(crate) fn on_tick(&mut self) {
+        for id in self.tasks.due(self.now.monotonic) {
+            self.on_deadline(&id);
+            self.probe_if_due(&id);
+        }
+    }
+
+    fn on_deadline(&mut self, id: &TaskId) {
+        let Some(task) = self.tasks.get(id) else { return };
+        if task.kill.is_some() {
+            self.continue_kill(id);
+        } else if task.deadline.is_some_and(|deadline| deadline <= self.now.monotonic) {
+            self.kill_task(id, Why::TooLong, KillPolicy::UNDRAINED);
+        }
+    }
+
+    /// Ends a task: it is drained if it may be in use, then asked to end, then ended hard. A second kill can only leave it
+    /// less time.
+    pub(crate) fn kill_task(&mut self, id: &TaskId, why: Why, policy: KillPolicy) {
+        let now = self.now.monotonic;
+        let Some(task) = self.tasks.get_mut(id).filter(|task| !task.is_over()) else { return };
+        if let Some(kill) = &mut task.kill {
+            kill.stage = kill.stage.hastened(policy, now);
+            return self.continue_kill(id);
+        }
+        let policy = policy.or(task.launch.task.kill_policy);
+        let drain = policy.drain.filter(|_| task.may_serve()).unwrap_or_default();
+        let grace = policy.grace.unwrap_or(self.kill_grace);
+        task.kill = Some(Kill { why, stage: Stage::Draining { until: now + drain, grace } });
+        match task.phase {
+            Phase::Preparing => {
+                self.effects.push(Effect::Abandon(id.clone()));
+                return self.end_killed(id, None);
+            }
+            Phase::Starting => self.effects.push(Effect::Abandon(id.clone())),
+            Phase::Running { .. } => self.report_killing(id),
+            Phase::Adopting | Phase::Ended => {}
+        }
+        self.continue_kill(id);
+    }
+
+    /// Takes a kill as far as its time has come.
+    fn continue_kill(&mut self, id: &TaskId) {
+        let Some(task) = self.tasks.get_mut(id) else { return };
+        let Some(kill) = &mut task.kill else { return };
+        let before = kill.stage;
+        kill.stage = before.at(self.now.monotonic);
+        // What does not run yet is asked to end when it does.
+        let runs = matches!(task.phase, Phase::Running { .. });
+        if kill.stage != before
+            && let Some(hard) = kill.stage.signal().filter(|hard| runs || *hard)
+        {
+            self.effects.push(Effect::Signal { task: id.clone(), hard });
+        }
+    }
+
+    /// Tells that a task is being killed, and for how long it serves on.
+    pub(crate) fn report_killing(&mut self, id: &TaskId) {
+        let Some(task) = self.tasks.get(id) else { return };
+        let mut status = status(task, TaskState::Killing, self.now.wall);
+        if let Some(Kill { stage: Stage::Draining { until, .. }, .. }) = &task.kill
+            && *until > self.now.monotonic
+        {
+            let left = until.since(self.now.monotonic).as_secs_f64();
+            status.message = format!("draining for up to {left} s before the task is asked to stop");
+        }
+        self.report(id, status);
+    }
+
+    pub(crate) fn on_measured(&mut self, id: &TaskId, usage: Usage) {
+        if let Some(task) = self.tasks.get_mut(id).filter(|task| metering::requests(&task.launch.task, REPORT_USAGE)) {
+            task.usage = Some(usage);
+        }
+    }
+
+    pub(crate) fn on_exited(&mut self, id: &TaskId, exit: Exit) {
+        let Some(task) = self.tasks.get(id).filter(|task| !task.is_over()) else { return };
+        if task.kill.is_some() {
+            self.end_killed(id, Some(exit));
+            return;
+        }
+        let mut status = status(task, TaskState::Failed, self.now.wall);
+        match exit {
+            Exit::Code(0) => status.state = TaskState::Finished,
+            Exit::Code(code) => {
+                status = status.because(Reason::CommandExecutorFailed, format!("exited with code {code}"));
+            }
+            Exit::Explained { code, ref why } => {
+                status = status.because(Reason::CommandExecutorFailed, format!("exited with code {code}: {why}"));
+            }
+            Exit::Signal(signal) => {
+                status = status.because(Reason::CommandExecutorFailed, killed_by(signal));
+            }
+            Exit::OutOfMemory(ref message) => {
+                status = status.because(Reason::ContainerLimitationMemory, message.clone());
+            }
+            Exit::AfterOomKill { code, signal, ref why } => {
+                let end = signal.map_or_else(|| format!("exited with code {}", code.unwrap_or(0)), killed_by);
+                let message = format!("{end}: one of its processes was killed because {why}");
+                status = status.because(Reason::ContainerLimitationMemory, message);
+                if code == Some(0) {
+                    status.state = TaskState::Finished;
+                }
+            }
+            Exit::Unknown(ref message) => status = status.because(Reason::ExecutorTerminated, message.clone()),
+        }
+        note(&mut status, &exit);
+        self.end(id, status);
+    }
+
+    /// The end of a task that was being killed.
+    pub(crate) fn end_killed(&mut self, id: &TaskId, exit: Option<Exit>) {
+        let Some(task) = self.tasks.get(id) else { return };
+        let Some(kill) = &task.kill else { return };
+        let mut status = status(task, TaskState::Killed, self.now.wall);
+        match (&kill.why, &exit) {
+            (Why::Asked, None) => {
+                status = status.because(Reason::TaskKilledDuringLaunch, "killed before it was started");
+            }
+            (Why::Asked, Some(exit)) => match exit.oom_cause() {
+                Some(why) => {
+                    let message = format!("killed on request; one of its processes was killed before, because {why}");
+                    status = status.because(Reason::ContainerLimitationMemory, message);
+                }
+                None => "killed on request".clone_into(&mut status.message),
+            },
+            (Why::Group, _) => {
+                status = status.because(Reason::TaskGroupInvalid, "killed because another task of its group ended");
+            }
+            (Why::TooLong, _) => {
+                let time = task.launch.task.max_completion_time.unwrap_or_default();
+                let message = format!("killed because it ran longer than {} s", time.as_secs_f64());
+                status.state = TaskState::Failed;
+                status = status.because(Reason::MaxCompletionTimeReached, message);
+            }
+            (Why::Unhealthy(answer), _) => {
+                let message = format!("killed because its health check failed: {answer}");
+                status = status.because(Reason::TaskHealthCheckStatusUpdated, message);
+                status.healthy = Some(false);
+            }
+        }
+        if let Some(exit) = &exit {
+            note(&mut status, exit);
+        }
+        self.end(id, status);
+    }
+
+    pub(crate) fn fail(&mut self, id: &TaskId, reason: Reason, message: String) {
+        let Some(task) = self.tasks.get(id) else { return };
+        let status = status(task, TaskState::Failed, self.now.wall).because(reason, message);
+        self.end(id, status);
+    }
+
+    pub(crate) fn end(&mut self, id: &TaskId, mut status: TaskStatus) {
+        let Some(task) = self.tasks.get_mut(id) else { return };
+        task.phase = Phase::Ended;
+        status.labels.extend(task.usage.into_iter().flat_map(Usage::labels));
+        let (group, well) = (task.group, status.state == TaskState::Finished);
+        self.remember_ended(id.clone());
+        self.report(id, status);
+        let Some(group) = group.filter(|_| !well) else { return };
+        for other in self.tasks.dissolve(group) {
+            self.kill_task(&other, Why::Group, KillPolicy::UNDRAINED);
+        }
+    }
+}
+
+fn note(status: &mut TaskStatus, exit: &Exit) {
+    match exit {
+        Exit::Code(code) | Exit::Explained { code, .. } => status.exit_code = Some(*code),
+        Exit::Signal(signal) => status.signal = Some(*signal),
+        Exit::OutOfMemory(_) => status.signal = Some(SIGKILL),
+        Exit::AfterOomKill { code, signal, .. } => (status.exit_code, status.signal) = (*code, *signal),
+        Exit::Unknown(_) => {}
+    }
+}
+
+/// How the kernel ends processes when there is no memory.
+const SIGKILL: i32 = 9;
+
+fn killed_by(signal: i32) -> String {
+    let name = match signal {
+        1 => "SIGHUP",
+        2 => "SIGINT",
+        3 => "SIGQUIT",
+        4 => "SIGILL",
+        6 => "SIGABRT",
+        7 => "SIGBUS",
+        8 => "SIGFPE",
+        9 => "SIGKILL",
+        11 => "SIGSEGV",
+        13 => "SIGPIPE",
+        14 => "SIGALRM",
+        15 => "SIGTERM",
+        24 => "SIGXCPU",
+        25 => "SIGXFSZ",
+        _ => return format!("ended by signal {signal}"),
+    };
+    format!("ended by signal {signal} ({name})")
+}

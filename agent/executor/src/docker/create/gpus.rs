@@ -1,0 +1,151 @@
+//! How a container gets its GPUs: through NVIDIA's hook, through the Container Device Interface (CDI), or as device files.
+
+use crate::{
+    docker::{
+        Error, Spec,
+        engine::{QUICK, call},
+        version::Brand,
+    },
+    host::gpus,
+    layout::Layout,
+};
+use bollard::{
+    Docker,
+    models::{ContainerCreateBody, DeviceMapping, DeviceRequest, HostConfig},
+};
+use proffer_proto::storage::v1::{Gpu, GpuInventory};
+use proto_types::{GpuDevice, ResourceName};
+use std::{collections::BTreeSet, env, fs, os::unix::fs::MetadataExt};
+
+/// Earlier versions ignore all requests for devices that come through Docker's interface.
+const PODMAN_WITH_CDI: (u32, u32) = (5, 4);
+
+/// Where Podman looks for hooks.
+const PODMAN_HOOKS: [&str; 2] = ["/usr/share/containers/oci/hooks.d", "/etc/containers/oci/hooks.d"];
+
+/// What an engine can do.
+#[derive(Debug, Clone, Copy)]
+struct Support {
+    brand: Brand,
+    /// Whether NVIDIA's hook is installed for it.
+    has_hook: bool,
+    ignores_cdi: bool,
+}
+
+/// Adds the task's GPUs to the request for its container.
+pub(crate) async fn add(
+    docker: &Docker,
+    brand: Brand,
+    spec: &Spec,
+    body: &mut ContainerCreateBody,
+) -> Result<(), Error> {
+    let count = i64::try_from(spec.task.resources.scalar(&ResourceName::Gpus).milli() / 1000).unwrap_or(i64::MAX);
+    if count == 0 {
+        return Ok(());
+    }
+    let mut ignores_cdi = false;
+    if brand == Brand::Podman {
+        let version = call(QUICK, docker.version()).await?.map_err(|error| Error::of("be reached", &error))?;
+        ignores_cdi = version.version.as_deref().and_then(release).is_some_and(|release| release < PODMAN_WITH_CDI);
+    }
+    let support = Support { brand, has_hook: has_hook(brand), ignores_cdi };
+    let inventory = gpus::read(&Layout::around(&spec.sandbox));
+    let added = request(&inventory, &spec.gpus, count, support, body.host_config.get_or_insert_default());
+    added.map_err(|reason| Error::Refused { what: "give the container its GPUs", reason: reason.to_owned() })
+}
+
+fn release(version: &str) -> Option<(u32, u32)> {
+    let mut numbers = version.split('.').map(str::parse);
+    Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
+}
+
+fn has_hook(brand: Brand) -> bool {
+    match brand {
+        Brand::Docker => env::split_paths(&env::var_os("PATH").unwrap_or_default())
+            .any(|directory| directory.join("nvidia-container-runtime-hook").exists()),
+        Brand::Podman => {
+            let mut hooks = PODMAN_HOOKS.iter().flat_map(fs::read_dir).flatten().flatten();
+            hooks.any(|hook| hook.file_name().to_string_lossy().contains("nvidia"))
+        }
+    }
+}
+
+fn request(
+    inventory: &GpuInventory,
+    names: &[GpuDevice],
+    count: i64,
+    support: Support,
+    host: &mut HostConfig,
+) -> Result<(), &'static str> {
+    let positions = gpus::positions(inventory, names).unwrap_or_default();
+    let known: Vec<&Gpu> = positions.iter().map(|position| &inventory.gpus[*position]).collect();
+    if inventory.amd && !known.is_empty() {
+        add_files(&known, host);
+        return Ok(());
+    }
+    let names: Vec<String> = names.iter().map(ToString::to_string).collect();
+    // An operator may have named the GPUs as CDI does.
+    let is_named = !names.is_empty() && names.iter().all(|name| name.contains('='));
+    let is_described = !known.is_empty() && known.iter().all(|gpu| !gpu.cdi_name.is_empty());
+    let request = if is_named || is_described && !support.has_hook {
+        if support.ignores_cdi {
+            return Err("Podman before version 5.4 ignores CDI devices in requests to its socket; upgrade Podman");
+        }
+        let ids = if is_named { names } else { known.iter().map(|gpu| gpu.cdi_name.clone()).collect() };
+        DeviceRequest { driver: Some("cdi".to_owned()), device_ids: Some(ids), ..DeviceRequest::default() }
+    } else if support.brand == Brand::Podman && !support.has_hook {
+        return Err("Podman needs version 5.4 and a CDI file that describes them. Run `nvidia-ctk cdi generate \
+                    --output=/etc/cdi/nvidia.yaml`, and restart the agent");
+    } else {
+        // An agent of the first release assigns none; the engine then gives the first ones of the machine.
+        let (count, device_ids) = if names.is_empty() { (Some(count), None) } else { (None, Some(names)) };
+        let capabilities = Some(vec![vec!["gpu".to_owned()]]);
+        DeviceRequest { count, device_ids, capabilities, ..DeviceRequest::default() }
+    };
+    host.device_requests.get_or_insert_default().push(request);
+    Ok(())
+}
+
+/// ROCm's libraries are in the image, so the device files are enough. A user other than root needs their groups.
+fn add_files(gpus: &[&Gpu], host: &mut HostConfig) {
+    let paths: BTreeSet<&String> = gpus.iter().flat_map(|gpu| &gpu.files).map(|file| &file.path).collect();
+    let groups = paths.iter().filter_map(|path| fs::metadata(path).ok()).map(|file| file.gid());
+    let groups: BTreeSet<u32> = groups.filter(|group| *group != 0).collect();
+    host.group_add.get_or_insert_default().extend(groups.iter().map(ToString::to_string));
+    host.devices.get_or_insert_default().extend(paths.into_iter().map(|path| DeviceMapping {
+        path_on_host: Some(path.clone()),
+        path_in_container: Some(path.clone()),
+        cgroup_permissions: Some("rw".to_owned()),
+    }));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The driver and the devices of the request for one GPU, or why there is none.
+    fn asked(name: &str, cdi_name: &str, brand: Brand, has_hook: bool, version: &str) -> String {
+        let gpu = Gpu { names: vec!["GPU-a".to_owned()], files: Vec::new(), cdi_name: cdi_name.to_owned() };
+        let inventory = GpuInventory { gpus: vec![gpu], ..GpuInventory::default() };
+        let support = Support { brand, has_hook, ignores_cdi: release(version).unwrap() < PODMAN_WITH_CDI };
+        let mut host = HostConfig::default();
+        if let Err(why) = request(&inventory, &[name.parse().unwrap()], 1, support, &mut host) {
+            return why.to_owned();
+        }
+        let DeviceRequest { driver, device_ids, .. } = host.device_requests.unwrap().remove(0);
+        format!("{} {}", driver.as_deref().unwrap_or("hook"), device_ids.unwrap().concat())
+    }
+
+    #[test]
+    fn cdi_is_used_without_the_hook_and_podman_never_drops_a_request() {
+        let cdi = "nvidia.com/gpu=0";
+        assert_eq!(asked("GPU-a", cdi, Brand::Docker, true, "28.2.2"), "hook GPU-a");
+        assert_eq!(asked("GPU-a", "", Brand::Docker, false, "28.2.2"), "hook GPU-a");
+        assert_eq!(asked("GPU-a", cdi, Brand::Docker, false, "28.2.2"), "cdi nvidia.com/gpu=0");
+        assert_eq!(asked("intel.com/gpu=1", "", Brand::Docker, true, "28.2.2"), "cdi intel.com/gpu=1");
+        assert_eq!(asked("GPU-a", cdi, Brand::Podman, false, "5.10.0-dev"), "cdi nvidia.com/gpu=0");
+        assert_eq!(asked("GPU-a", cdi, Brand::Podman, true, "4.3.1"), "hook GPU-a");
+        assert!(asked("GPU-a", cdi, Brand::Podman, false, "4.3.1").contains("before version 5.4"));
+        assert!(asked("GPU-a", "", Brand::Podman, false, "5.4.0").contains("nvidia-ctk cdi generate"));
+    }
+}

@@ -1,0 +1,245 @@
+//! Builds the engine's request to create a task's container.
+
+mod cgroup;
+mod confinement;
+pub(crate) mod gpus;
+pub(crate) mod init;
+mod options;
+mod seccomp;
+pub(crate) mod user;
+
+use super::{Error, Spec, version::Brand};
+use crate::{
+    PIDS_MAX_DEFAULT, host::safe_path::make_directory, layout::Layout, output::retention::KEEP_OUTPUT, sandbox::volumes,
+};
+use bollard::models::{
+    ContainerCreateBody, HostConfig, HostConfigLogConfig, Mount, MountType, PortBinding, PortMap, ResourcesUlimits,
+};
+use confinement::confine;
+use proto_types::{
+    ResourceName,
+    container::{self, Docker, Network, Protocol},
+    metering,
+    task::DirectorySource,
+};
+use std::{collections::HashMap, path::Path};
+
+/// Where a container finds its sandbox.
+pub const SANDBOX: &str = "/mnt/proffer/sandbox";
+
+/// The label with the sandbox of a container, by which its output is found again.
+pub const SANDBOX_LABEL: &str = "proffer.sandbox";
+
+/// The label with the task's own choice of how much of its output is kept.
+pub(crate) const KEEP_OUTPUT_LABEL: &str = "proffer.keep-output";
+
+/// How large each of the two files grows that the engine has of a container's output.
+pub(crate) const LOG_BYTES_MAX: u64 = 1 << 30;
+/// The least memory that the engine accepts, MiB.
+const LEAST_MEMORY: i64 = 6;
+
+/// What the engine is asked to create. Makes the directories for volumes in the sandbox.
+pub(crate) fn body(spec: &Spec, brand: Brand) -> Result<ContainerCreateBody, Error> {
+    let (docker, command) = (&spec.docker, &spec.task.command);
+    let mapped = matches!(docker.network, Network::Bridge | Network::Named(_));
+    let ports = if mapped { docker.port_mappings.as_slice() } else { &[] };
+    let mut body = ContainerCreateBody {
+        image: Some(docker.image.clone()),
+        cmd: arguments(spec),
+        entrypoint: docker.entrypoint.clone(),
+        env: Some(spec.environment.iter().map(|(name, value)| format!("{name}={value}")).collect()),
+        hostname: docker.hostname.clone(),
+        working_dir: command.working_directory.as_ref().map(|path| in_container(path)),
+        labels: Some(labels(spec)),
+        exposed_ports: Some(ports.iter().map(port).collect()),
+        host_config: Some(host(spec, ports, brand)?),
+        ..ContainerCreateBody::default()
+    };
+    if let Some(name) = &spec.user {
+        user::set(&mut body, name).map_err(Error::User)?;
+    }
+    options::set(&docker.options, &mut body)?;
+    if let Some(user) = spec.user.as_deref().filter(|_| Layout::around(&spec.sandbox).is_secured()) {
+        confine(body.host_config.get_or_insert_default(), user);
+    }
+    Ok(body)
+}
+
+fn host(spec: &Spec, ports: &[container::PortMapping], brand: Brand) -> Result<HostConfig, Error> {
+    let amount = |name: &ResourceName| spec.task.resources.scalar(name).milli();
+    let clip = |amount: u64| i64::try_from(amount).unwrap_or(i64::MAX);
+    let (cpus, mem) = (amount(&ResourceName::Cpus), clip(amount(&ResourceName::Mem) / 1000));
+    let memory = (mem > 0).then(|| mem.max(LEAST_MEMORY).saturating_mul(1 << 20));
+    let (binds, mounts) = volumes(spec)?;
+    Ok(HostConfig {
+        cpu_shares: (cpus > 0).then(|| clip(cpus.saturating_mul(1024) / 1000).clamp(2, 262_144)),
+        cpuset_cpus: cpuset(spec, brand),
+        memory,
+        // No swap beyond it: what a task gets is what it asked for.
+        memory_swap: memory,
+        pids_limit: Some(pids_limit(spec.task.command.pids_max.unwrap_or(PIDS_MAX_DEFAULT))),
+        privileged: Some(spec.docker.privileged),
+        network_mode: Some(network(&spec.docker)),
+        port_bindings: (!ports.is_empty()).then(|| bindings(ports)),
+        binds: Some(binds),
+        mounts: Some(mounts),
+        ulimits: Some(limits(spec)),
+        log_config: Some(log(brand)),
+        ..HostConfig::default()
+    })
+}
+
+/// The task's exclusive cores. Rootless Podman usually lacks the cpuset controller, and would refuse the container.
+fn cpuset(spec: &Spec, brand: Brand) -> Option<String> {
+    let cores = metering::cores(&spec.task);
+    let is_supported = matches!(brand, Brand::Docker) || nix::unistd::geteuid().is_root();
+    (is_supported && !cores.is_empty()).then(|| metering::core_list(&cores))
+}
+
+/// The most processes and threads, as the engine has it.
+fn pids_limit(most: u32) -> i64 {
+    if most == 0 { -1 } else { most.into() }
+}
+
+/// The engine's own files of the output. They keep bytes as they are, and go with the container. A container that says
+/// more in one go than fits into them loses what was not in its sandbox yet, and when the engine begins another file,
+/// what it said just before may come twice: so they are large.
+fn log(brand: Brand) -> HostConfigLogConfig {
+    let size = LOG_BYTES_MAX.to_string();
+    let options = [("max-size", size.as_str()), ("max-file", "2"), ("compress", "false")];
+    let (driver, options) = match brand {
+        Brand::Docker => ("local", &options[..]),
+        Brand::Podman => ("k8s-file", &options[..1]),
+    };
+    let config = options.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+    HostConfigLogConfig { typ: Some(driver.to_owned()), config: Some(config) }
+}
+
+fn arguments(spec: &Spec) -> Option<Vec<String>> {
+    let command = &spec.task.command;
+    if command.value.is_empty() {
+        return (!command.arguments.is_empty()).then(|| command.arguments.clone());
+    }
+    if command.shell {
+        return Some(vec!["/bin/sh".to_owned(), "-c".to_owned(), command.value.clone()]);
+    }
+    Some(std::iter::once(&command.value).chain(&command.arguments).cloned().collect())
+}
+
+fn labels(spec: &Spec) -> HashMap<String, String> {
+    let mut all: HashMap<String, String> = spec.docker.labels.clone().into_iter().collect();
+    all.extend(spec.labels.iter().cloned());
+    all.insert(SANDBOX_LABEL.to_owned(), spec.sandbox.to_string_lossy().into_owned());
+    let kept = spec.task.command.environment.get(KEEP_OUTPUT);
+    all.extend(kept.map(|kept| (KEEP_OUTPUT_LABEL.to_owned(), kept.clone())));
+    all
+}
+
+/// A path in the container; a relative one is in the sandbox.
+fn in_container(path: &str) -> String {
+    Path::new(SANDBOX).join(path).to_string_lossy().into_owned()
+}
+
+fn network(docker: &Docker) -> String {
+    match &docker.network {
+        Network::Host => "host".to_owned(),
+        Network::Bridge => "bridge".to_owned(),
+        Network::None => "none".to_owned(),
+        Network::Named(name) => name.clone(),
+    }
+}
+
+fn port(mapping: &container::PortMapping) -> String {
+    let protocol = match mapping.protocol {
+        Protocol::Tcp => "tcp",
+        Protocol::Udp => "udp",
+    };
+    format!("{}/{protocol}", mapping.container_port)
+}
+
+fn bindings(ports: &[container::PortMapping]) -> PortMap {
+    let mut map = PortMap::new();
+    for mapping in ports {
+        let binding = PortBinding { host_ip: None, host_port: Some(mapping.host_port.to_string()) };
+        map.entry(port(mapping)).or_default().get_or_insert_default().push(binding);
+    }
+    map
+}
+
+fn limits(spec: &Spec) -> Vec<ResourcesUlimits> {
+    let amount = |limit: Option<u64>| Some(limit.map_or(-1, |limit| i64::try_from(limit).unwrap_or(-1)));
+    let limits = spec.task.command.rlimits.iter();
+    let limit = |limit: &proto_types::task::Rlimit| ResourcesUlimits {
+        name: Some(limit.name.to_ascii_lowercase()),
+        soft: amount(limit.soft),
+        hard: amount(limit.hard),
+    };
+    limits.map(limit).collect()
+}
+
+/// All mounts. Paths of the machine are bound as `docker run -v` does it, because the engine then creates missing
+/// directories.
+fn volumes(spec: &Spec) -> Result<(Vec<String>, Vec<Mount>), Error> {
+    let mut binds = Vec::new();
+    let mut mounts = vec![bind(spec.sandbox.to_string_lossy().into_owned(), SANDBOX, false)];
+    let mut add_host = |source: &str, path: &str, read_only: bool| -> Result<(), Error> {
+        let path = in_container(path);
+        if !source.contains(':') && !path.contains(':') {
+            binds.push(format!("{source}:{path}:{}", if read_only { "ro" } else { "rw" }));
+            return Ok(());
+        }
+        // The short form has no way to write a colon.
+        make_missing(Path::new(source))?;
+        mounts.push(bind(source.to_owned(), &path, read_only));
+        Ok(())
+    };
+    let mut prepared = Vec::new();
+    for volume in spec.docker.volumes.iter().filter(|volume| volume.source.starts_with('/')) {
+        if spec.docker.required_sources.contains(&volume.source) {
+            prepared.push(bind(volume.source.clone(), &volume.container_path, volume.read_only));
+        } else {
+            add_host(&volume.source, &volume.container_path, volume.read_only)?;
+        }
+    }
+    for directory in &spec.task.command.directories {
+        if let DirectorySource::Host(source) = &directory.source {
+            add_host(source, &directory.path, directory.read_only)?;
+        } else {
+            let source = volumes::source(&spec.sandbox, directory);
+            prepared.push(bind(source.to_string_lossy().into_owned(), &directory.path, directory.read_only));
+        }
+    }
+    mounts.extend(prepared);
+    for volume in spec.docker.volumes.iter().filter(|volume| !volume.source.starts_with('/')) {
+        mounts.push(mount(volume, &spec.sandbox)?);
+    }
+    Ok((binds, mounts))
+}
+
+fn make_missing(source: &Path) -> Result<(), Error> {
+    let made = if source.exists() { Ok(()) } else { std::fs::create_dir_all(source) };
+    made.map_err(|error| Error::Volume { volume: source.display().to_string(), reason: error.to_string() })
+}
+
+/// A directory of the sandbox, or a volume of the engine.
+fn mount(volume: &container::Mount, sandbox: &Path) -> Result<Mount, Error> {
+    let (kind, source) = if volume.source.contains('/') {
+        make_directory(sandbox, Path::new(&volume.source), None)
+            .map_err(|error| Error::Volume { volume: volume.source.clone(), reason: error.to_string() })?;
+        (MountType::BIND, sandbox.join(&volume.source).to_string_lossy().into_owned())
+    } else {
+        (MountType::VOLUME, volume.source.clone())
+    };
+    Ok(Mount { typ: Some(kind), ..bind(source, &volume.container_path, volume.read_only) })
+}
+
+/// Something of the machine at a path of the container, which may be one in the sandbox.
+fn bind(source: String, path: &str, read_only: bool) -> Mount {
+    Mount {
+        typ: Some(MountType::BIND),
+        source: Some(source),
+        target: Some(in_container(path)),
+        read_only: Some(read_only),
+        ..Mount::default()
+    }
+}

@@ -1,0 +1,350 @@
+//! Starts, recovers, stops and removes an executor's container tasks, and reports their events.
+
+#[cfg(test)]
+mod engine_tests;
+mod orphans;
+
+use crate::{
+    docker::{Engine, Exit as ContainerExit, SANDBOX, SANDBOX_LABEL, Spec, not_started},
+    driver::Event,
+    environment::{Place, environment},
+    fetch::hex,
+    sandbox::{prepare::make_sandbox, substitute_in_container},
+};
+use executor_core::{Adoption, Exit, Input, oom_cause};
+use orphans::{Left, Sweep};
+use proffer_server::shutdown::CancellationToken;
+use proto_types::{
+    FrameworkId, ResourceName, TaskId,
+    container::{Container, Docker, Network, OF_TASK},
+    executing::TaskLaunch,
+    metering::{self, REPORT_USAGE},
+    status::ContainerStatus,
+};
+use sha2::{Digest, Sha256};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+use tokio::{sync::mpsc, task::JoinSet};
+
+/// Exit codes of a program that cannot be executed, or is not there, as shells and init processes tell them.
+const NOT_EXECUTABLE: i32 = 126;
+const NOT_FOUND: i32 = 127;
+
+/// The label that says whose a container is.
+const FRAMEWORK: &str = "proffer.framework";
+/// The label that says which task it is.
+const TASK: &str = "proffer.task";
+/// The label that says which agent's it was when it was started; for people, as an agent's id may change.
+const AGENT: &str = "proffer.agent";
+
+/// How long containers have to be removed when the executor ends.
+const FAREWELL: Duration = Duration::from_secs(10);
+
+/// The tasks that are not done with, with their containers as soon as there are any.
+pub(crate) type Known = Arc<Mutex<BTreeMap<TaskId, Option<String>>>>;
+
+/// The container tasks of an executor.
+pub(crate) struct Containers {
+    engine: Engine,
+    events: mpsc::Sender<Event>,
+    known: Known,
+    /// By which starts are told that nobody wants them any more.
+    starts: BTreeMap<TaskId, CancellationToken>,
+    removals: JoinSet<()>,
+    sweep: Sweep,
+}
+
+impl Containers {
+    /// Those of a framework whose sandboxes lie in this directory.
+    pub(crate) fn new(engine: Engine, sandboxes: PathBuf, events: mpsc::Sender<Event>) -> Self {
+        let known = Known::default();
+        let left = Left { engine: engine.clone(), sandboxes, known: Arc::clone(&known) };
+        Self { engine, events, known, starts: BTreeMap::new(), removals: JoinSet::new(), sweep: Sweep::new(left) }
+    }
+
+    pub(crate) fn on_subscribed(&mut self) {
+        self.sweep.on_subscribed();
+    }
+
+    pub(crate) fn on_disconnected(&mut self) {
+        self.sweep.on_disconnected();
+    }
+
+    pub(crate) fn docker(&self) -> Result<bollard::Docker, String> {
+        self.engine.docker().map_err(|error| error.to_string())
+    }
+
+    /// Stops a start as long as only its image is waited for.
+    pub(crate) fn abandon(&mut self, task: &TaskId) {
+        if let Some(start) = self.starts.remove(task) {
+            start.cancel();
+        }
+    }
+
+    pub(crate) fn start(&mut self, place: &Place, launch: Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) {
+        let unwanted = CancellationToken::new();
+        self.starts.insert(launch.task.id.clone(), unwanted.clone());
+        let (engine, events, known) = (self.engine.clone(), self.events.clone(), Arc::clone(&self.known));
+        lock(&known).insert(launch.task.id.clone(), None);
+        let mut spec = spec(place, &launch);
+        tokio::spawn(async move {
+            let task = launch.task.id.clone();
+            let progress = {
+                let (events, task) = (events.clone(), task.clone());
+                move |message: String| {
+                    // Progress is worth nothing when there is no room for it.
+                    let _ = events.try_send(Event::Input(Input::Progress { task: task.clone(), message }));
+                }
+            };
+            let profiles = engine.load_profiles(&mut spec.docker.options).await;
+            if let Err(message) = make_sandbox(&launch, group).await.and(profiles) {
+                let _ = events.send(Event::Input(Input::StartFailed { task, message })).await;
+                return;
+            }
+            let input = match engine.start(&spec, &progress, &unwanted).await {
+                Ok(started) => {
+                    lock(&known).insert(task.clone(), Some(started.id.clone()));
+                    if !started.warnings.is_empty() {
+                        let message = format!("the container engine warns: {}", started.warnings.join("; "));
+                        let _ = events.send(Event::Input(Input::Warned { task: task.clone(), message })).await;
+                    }
+                    let container = ContainerStatus {
+                        container_id: started.id.clone(),
+                        pid: started.pid,
+                        ip_address: started.ip_address,
+                    };
+                    let _ = events.send(Event::Input(Input::Started { task: task.clone(), container })).await;
+                    exited(&engine, &launch, &started.id, &events).await
+                }
+                Err(error) => Input::StartFailed { task, message: proffer_client::exit::chain(&error) },
+            };
+            let _ = events.send(Event::Input(input)).await;
+        });
+    }
+
+    /// Finds a task's container by its labels.
+    pub(crate) fn adopt(&self, place: &Place, launch: Arc<TaskLaunch>) {
+        let (engine, events, known) = (self.engine.clone(), self.events.clone(), Arc::clone(&self.known));
+        lock(&known).insert(launch.task.id.clone(), None);
+        let wanted = lasting_labels(place, &launch);
+        tokio::spawn(async move {
+            let task = launch.task.id.clone();
+            let found = loop {
+                match engine.find(&wanted).await {
+                    Ok(found) => break found,
+                    Err(error) => {
+                        // As long as the engine says nothing, nothing is known.
+                        tracing::warn!(error = %proffer_client::exit::chain(&error), %task, "cannot look for a container");
+                        tokio::time::sleep(Duration::from_secs(1)).await;
+                    }
+                }
+            };
+            let adopted = |adoption| Input::Adopted { task: task.clone(), adoption };
+            let input = match found {
+                None => adopted(Adoption::Lost("its executor ended before its container was created".to_owned())),
+                Some(found) => {
+                    lock(&known).insert(task.clone(), Some(found.id.clone()));
+                    if found.running {
+                        let container = ContainerStatus {
+                            container_id: found.id.clone(),
+                            pid: 0,
+                            ip_address: found.ip_address.clone(),
+                        };
+                        let running = Adoption::Running { container, ran: found.ran };
+                        let _ = events.send(Event::Input(adopted(running))).await;
+                        exited(&engine, &launch, &found.id, &events).await
+                    } else {
+                        let unknown = || Exit::Unknown("its container was created but never ran".to_owned());
+                        let exit = found.exit.map_or_else(unknown, |exit| exit_of(&launch, &exit, false));
+                        adopted(Adoption::Exited(exit))
+                    }
+                }
+            };
+            let _ = events.send(Event::Input(input)).await;
+        });
+    }
+
+    /// Asks a task's container to end, or ends it.
+    pub(crate) fn stop(&self, task: &TaskId, hard: bool) {
+        let Some(id) = lock(&self.known).get(task).cloned().flatten() else { return };
+        let (engine, task) = (self.engine.clone(), task.clone());
+        tokio::spawn(async move {
+            let stopped = if hard { engine.signal(&id, "SIGKILL").await } else { engine.stop(&id).await };
+            if let Err(error) = stopped {
+                tracing::warn!(error = %proffer_client::exit::chain(&error), %task, hard, "cannot signal a container");
+            }
+        });
+    }
+
+    pub(crate) fn release(&mut self, task: &TaskId) {
+        while self.removals.try_join_next().is_some() {}
+        self.starts.remove(task);
+        let Some(id) = lock(&self.known).remove(task).flatten() else { return };
+        let engine = self.engine.clone();
+        self.removals.spawn(async move { engine.remove_at_last(&id).await });
+    }
+
+    /// Waits until what was to be removed is removed.
+    pub(crate) async fn end(&mut self) {
+        let _ = tokio::time::timeout(FAREWELL, async { while self.removals.join_next().await.is_some() {} }).await;
+    }
+}
+
+pub(crate) fn lock(known: &Known) -> std::sync::MutexGuard<'_, BTreeMap<TaskId, Option<String>>> {
+    known.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn labels(place: &Place, launch: &TaskLaunch) -> Vec<(String, String)> {
+    let agent = place.agent.as_ref().map(|agent| (AGENT.to_owned(), agent.to_string()));
+    lasting_labels(place, launch).into_iter().chain(agent).collect()
+}
+
+/// Those by which a container is found again, also if its agent got another id meanwhile.
+fn lasting_labels(place: &Place, launch: &TaskLaunch) -> Vec<(String, String)> {
+    let own = [
+        (FRAMEWORK, place.framework.to_string()),
+        (TASK, launch.task.id.to_string()),
+        (SANDBOX_LABEL, launch.sandbox.display().to_string()),
+    ];
+    own.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+fn spec(place: &Place, launch: &Arc<TaskLaunch>) -> Spec {
+    let Container::Docker(mut docker) =
+        launch.task.container.clone().unwrap_or_else(|| unreachable!("only containers"));
+    let joins = join(&place.framework, &mut docker);
+    for (file, path) in crate::sandbox::secret_files::places(launch) {
+        let source = file.display().to_string();
+        docker.required_sources.push(source.clone());
+        docker.volumes.push(proto_types::container::Mount { source, container_path: path.to_owned(), read_only: true });
+    }
+    let environment = environment(place, launch, Path::new(SANDBOX));
+    let mut task = Arc::clone(&launch.task);
+    Arc::make_mut(&mut task).command.pids_max.get_or_insert(place.pids_max);
+    Spec {
+        name: name(&place.framework, &launch.task.id),
+        task,
+        docker,
+        environment: environment.into_iter().collect(),
+        sandbox: launch.sandbox.clone(),
+        user: substitute_in_container(launch).or_else(|| launch.task.command.user.clone()),
+        labels: labels(place, launch),
+        gpus: launch.gpus.clone(),
+        joins,
+    }
+}
+
+/// Puts the names of containers where other tasks are named. These are the containers that this one joins.
+fn join(framework: &FrameworkId, docker: &mut Docker) -> Vec<String> {
+    let network = match &mut docker.network {
+        Network::Named(name) => Some(name),
+        _ => None,
+    };
+    let ipc = docker.options.iter_mut().filter(|option| option.name == "ipc").map(|option| &mut option.value);
+    let mut joins = Vec::new();
+    for place in network.into_iter().chain(ipc) {
+        let Some(task) = place.strip_prefix(OF_TASK).and_then(|task| task.parse::<TaskId>().ok()) else { continue };
+        let container = name(framework, &task);
+        *place = format!("container:{container}");
+        joins.push(container);
+    }
+    joins
+}
+
+/// The name of a task's container: narrower than the ids are. Where something cannot stand in it, a sum tells it from
+/// the names of others.
+fn name(framework: &FrameworkId, task: &TaskId) -> String {
+    let wanted = format!("proffer-{framework}-{task}");
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "_.-".contains(letter);
+    if wanted.chars().all(is_allowed) {
+        return wanted;
+    }
+    let sum = hex(&Sha256::digest(&wanted)[..4]);
+    let readable: String = wanted.chars().map(|letter| if is_allowed(letter) { letter } else { '_' }).collect();
+    format!("{readable}-{sum}")
+}
+
+async fn exited(engine: &Engine, launch: &TaskLaunch, id: &str, events: &mpsc::Sender<Event>) -> Input {
+    let is_measured = metering::requests(&launch.task, REPORT_USAGE);
+    let kills_before = engine.oom_kills();
+    let ended = Box::pin(engine.wait(id));
+    let (ended, usage) = if is_measured { engine.measure(id, ended).await } else { (ended.await, None) };
+    if let Some(usage) = usage {
+        let _ = events.send(Event::Input(Input::Measured { task: launch.task.id.clone(), usage })).await;
+    }
+    let exit = match ended {
+        Ok(exit) => {
+            let is_machine_full = exit.oom_killed && engine.oom_kills().since(kills_before).is_machine_full();
+            exit_of(launch, &exit, is_machine_full)
+        }
+        Err(error) => Exit::Unknown(format!("exit code unknown: {}", proffer_client::exit::chain(&error))),
+    };
+    Input::Exited { task: launch.task.id.clone(), exit }
+}
+
+fn exit_of(launch: &TaskLaunch, exit: &ContainerExit, is_machine_full: bool) -> Exit {
+    let limit_mib = launch.task.resources.scalar(&ResourceName::Mem).milli() / 1000;
+    explain(exit, || oom_cause(limit_mib, is_machine_full), &launch.sandbox)
+}
+
+/// How a container ended.
+fn explain(exit: &ContainerExit, oom_cause: impl FnOnce() -> String, sandbox: &Path) -> Exit {
+    let code = i32::try_from(exit.code).unwrap_or(-1);
+    if exit.oom_killed {
+        // The engine says this of any process in the container.
+        return Exit::with_oom_kill(Some(code), None, oom_cause());
+    }
+    if !exit.error.is_empty() {
+        return Exit::Unknown(exit.error.clone());
+    }
+    match code {
+        NOT_EXECUTABLE | NOT_FOUND => match not_started(sandbox) {
+            Some((command, reason)) => Exit::Explained {
+                code,
+                why: format!("command {command:?} cannot be executed in the container: {reason}"),
+            },
+            None => Exit::Code(code),
+        },
+        // The engine tells of a signal as a shell does.
+        129..=159 => Exit::Signal(code - 128),
+        _ => Exit::Code(code),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn exit_codes_are_told_although_memory_ran_out() {
+        let sandbox = tempfile::tempdir().unwrap();
+        let exit = |code, oom_killed| {
+            let exit = ContainerExit { code, oom_killed, error: String::new() };
+            explain(&exit, || oom_cause(32, false), sandbox.path())
+        };
+        let why = "it used more than its 32 MiB of memory".to_owned();
+        assert_eq!(exit(7, true), Exit::AfterOomKill { code: Some(7), signal: None, why });
+        assert_eq!(exit(137, true), Exit::OutOfMemory("it used more than its 32 MiB of memory".to_owned()));
+        assert_eq!(
+            [exit(7, false), exit(143, false), exit(127, false)],
+            [Exit::Code(7), Exit::Signal(15), Exit::Code(127)]
+        );
+        std::fs::write(sandbox.path().join("stderr"), "[FATAL tini (7)] exec /x failed: No such file or directory\n")
+            .unwrap();
+        let why = "command \"/x\" cannot be executed in the container: No such file or directory".to_owned();
+        assert_eq!(exit(127, false), Exit::Explained { code: 127, why });
+    }
+
+    #[test]
+    fn containers_of_different_tasks_have_different_names() {
+        let named = |task: &str| name(&"f".parse().unwrap(), &task.parse().unwrap());
+        assert_eq!(named("a_1"), "proffer-f-a_1");
+        let names = ["a:1", "a 1", "a_1"].map(named);
+        assert!(names.iter().all(|name| name.starts_with("proffer-f-a_1")), "{names:?}");
+        assert!(names[0] != names[1] && names[0] != names[2] && names[1] != names[2], "{names:?}");
+    }
+}

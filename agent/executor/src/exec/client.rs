@@ -1,0 +1,121 @@
+//! Starts supervisors and cleaners from the agent, and connects their input and output.
+
+use super::{
+    CHUNK_BYTES, COMMAND, Outputs, Visit, Window,
+    request::{CONTROL, Plan},
+    terminal,
+};
+use crate::process::launcher::Frames;
+use futures::{FutureExt, StreamExt, future::BoxFuture, future::Shared, stream};
+use nix::libc;
+use proffer_proto::v1::{TerminalSize, exec_output::Output};
+use std::{
+    io,
+    os::fd::{AsRawFd, OwnedFd},
+    process::Stdio,
+    time::Duration,
+};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::{UnixStream, unix::pipe},
+    process::{Child, Command},
+};
+
+/// How long output is waited for after the visitor's end. It may have passed its descriptors to a process of the task.
+const LINGER: Duration = Duration::from_secs(1);
+
+/// The last output of a visit.
+type End = Shared<BoxFuture<'static, Result<Output, String>>>;
+
+/// A supervisor or sweeper. Dropping this tells it to end the visit.
+pub(super) struct Helper {
+    child: Child,
+    control: UnixStream,
+}
+
+impl Helper {
+    /// Starts one with this standard input, output and error.
+    pub(super) async fn start(plan: &Plan, [input, output, errors]: [Stdio; 3]) -> io::Result<Self> {
+        let (control, inner) = std::os::unix::net::UnixStream::pair()?;
+        control.set_nonblocking(true)?;
+        let mut command = Command::new("/proc/self/exe");
+        command.arg0("proffer").arg(COMMAND).env_clear().current_dir("/");
+        command.stdin(input).stdout(output).stderr(errors);
+        // SAFETY: one system call, which is allowed between fork and exec. The runtime holds descriptor 3 of the agent, so
+        // the socket has another number.
+        #[expect(unsafe_code, reason = "no safe form passes a fourth descriptor")]
+        unsafe {
+            command.pre_exec(move || match libc::dup2(inner.as_raw_fd(), CONTROL) {
+                CONTROL => Ok(()),
+                _ => Err(io::Error::last_os_error()),
+            });
+        }
+        let mut helper = Self { child: command.spawn()?, control: UnixStream::from_std(control)? };
+        // It holds the helper's ends of all channels.
+        drop(command);
+        helper.tell(plan).await?;
+        Ok(helper)
+    }
+
+    pub(super) async fn tell(&mut self, plan: &Plan) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        Frames::write(plan, &mut bytes);
+        self.control.write_all(&bytes).await
+    }
+
+    async fn end(mut self) -> Result<Output, String> {
+        let mut failure = String::new();
+        let _ = self.control.read_to_string(&mut failure).await;
+        let code = self.child.wait().await.ok().and_then(|status| status.code());
+        match code.filter(|_| failure.is_empty()) {
+            Some(code) => Ok(Output::ExitCode(code.unsigned_abs())),
+            None if failure.is_empty() => Err("the process that supervises the command was killed".to_owned()),
+            None => Err(failure),
+        }
+    }
+}
+
+/// Starts a supervisor and its visitor, with a terminal of this size or else with pipes.
+pub(super) async fn supervised(plan: &Plan, size: Option<TerminalSize>) -> Result<Visit, String> {
+    let visit = match size {
+        Some(size) => with_terminal(plan, size).await,
+        None => with_pipes(plan).await,
+    };
+    visit.map_err(cannot_start)
+}
+
+pub(super) fn cannot_start(error: io::Error) -> String {
+    format!("the agent cannot start a process: {error}")
+}
+
+async fn with_pipes(plan: &Plan) -> io::Result<Visit> {
+    let (input, output, errors) = (io::pipe()?, io::pipe()?, io::pipe()?);
+    let end = Helper::start(plan, [input.0.into(), output.1.into(), errors.1.into()]).await?.end().boxed().shared();
+    let read = |from: OwnedFd, kind| pipe::Receiver::from_owned_fd(from).map(|from| chunks(from, kind, end.clone()));
+    let both = stream::select(read(output.0.into(), Output::Stdout)?, read(errors.0.into(), Output::Stderr)?);
+    let input = Box::pin(pipe::Sender::from_owned_fd(input.1.into())?);
+    Ok(Visit { input, outputs: both.chain(stream::once(end)).boxed(), window: None })
+}
+
+async fn with_terminal(plan: &Plan, size: TerminalSize) -> io::Result<Visit> {
+    let (outer, inner) = terminal::open(size)?;
+    let standard = [inner.try_clone()?.into(), inner.try_clone()?.into(), inner.into()];
+    let end = Helper::start(plan, standard).await?.end().boxed().shared();
+    let output = chunks(pipe::Receiver::from_owned_fd_unchecked(outer.try_clone()?)?, Output::Stdout, end.clone());
+    let input = Box::pin(pipe::Sender::from_owned_fd_unchecked(outer.try_clone()?)?);
+    Ok(Visit { input, outputs: output.chain(stream::once(end)).boxed(), window: Some(Window::Own(outer)) })
+}
+
+/// What arrives on a pipe or terminal. A terminal reports its end as an error.
+fn chunks(from: pipe::Receiver, kind: fn(Vec<u8>) -> Output, end: End) -> Outputs {
+    let next = move |(mut from, end): (pipe::Receiver, End)| async move {
+        let mut bytes = Vec::with_capacity(CHUNK_BYTES);
+        let count = tokio::select! {
+            biased;
+            count = from.read_buf(&mut bytes) => count.unwrap_or(0),
+            () = end.clone().then(|_| tokio::time::sleep(LINGER)) => 0,
+        };
+        (count > 0).then(|| (Ok(kind(bytes)), (from, end)))
+    };
+    stream::unfold((from, end), next).boxed()
+}

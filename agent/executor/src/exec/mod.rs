@@ -1,0 +1,62 @@
+//! `proffer exec` and `proffer cp`: runs commands in running tasks, and copies files in and out.
+//!
+//! ```text
+//! agent ── supervisor ── visitor, with the task's cgroups, namespaces and user      processes, and copies for containers
+//! agent ── engine ────── command in the container, and a sweeper beside the agent
+//! ```
+//!
+//! Supervisor and sweeper are this program, outside the task. They end all that a visit has started when their socket to
+//! the agent closes, so also when the agent is killed. Executors take no part, so their version does not matter.
+
+pub mod archive;
+mod client;
+mod container;
+mod engine_copy;
+mod enter;
+mod process;
+mod request;
+mod supervisor;
+mod terminal;
+
+pub use container::visit_container;
+pub use process::visit_process;
+pub use supervisor::run;
+pub use terminal::Window;
+
+use futures::stream::BoxStream;
+use proffer_proto::v1::{ExecCommand, exec_output::Output};
+use std::pin::Pin;
+use tokio::io::AsyncWrite;
+
+/// The first argument of the program that supervises a visit.
+pub const COMMAND: &str = "visit";
+
+/// The most bytes of input or output in one message.
+pub const CHUNK_BYTES: usize = 64 << 10;
+
+/// The most bytes of input that a caller may send ahead of the command.
+pub const INPUT_BYTES_AHEAD: usize = 1 << 20;
+
+/// The exit codes of shells for a command that cannot be run, and for one that is not found.
+const NOT_RUNNABLE: u8 = 126;
+const NOT_FOUND: u8 = 127;
+
+const NOT_RUNNING: &str = "the task is not running";
+
+/// What a visitor writes, and at last its exit code or why it failed.
+pub type Outputs = BoxStream<'static, Result<Output, String>>;
+
+/// A visit that has begun.
+pub struct Visit {
+    /// The visitor's standard input.
+    pub input: Pin<Box<dyn AsyncWrite + Send>>,
+    /// Dropping this ends the visitor and all that it has started.
+    pub outputs: Outputs,
+    /// Its terminal, if it has one.
+    pub window: Option<Window>,
+}
+
+/// The value of TERM for a command that has a terminal.
+fn terminal_type(command: &ExecCommand) -> Option<&str> {
+    command.terminal.map(|_| if command.terminal_type.is_empty() { "xterm" } else { &command.terminal_type })
+}

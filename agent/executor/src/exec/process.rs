@@ -1,0 +1,67 @@
+//! Starts exec sessions in process tasks.
+
+use super::{NOT_RUNNING, Visit, client::supervised, request::Plan};
+use crate::{
+    environment::with_machine,
+    host::users,
+    layout::Layout,
+    process::{
+        launcher::{Recorded, read_records},
+        spec::{directory, to_process_user},
+    },
+};
+use proffer_proto::v1::{ExecStart, exec_start::Action};
+use proto_types::{ExecutorId, TaskInfo, TaskKey};
+use std::{os::unix::fs::MetadataExt, path::Path, sync::Arc};
+
+/// Begins a visit to a process task of this executor. With `only_user`, the task must run as that user.
+///
+/// # Errors
+/// Why the task cannot be visited, for people.
+pub async fn visit_process(
+    layout: &Layout,
+    (key, executor, task): (&TaskKey, &ExecutorId, Arc<TaskInfo>),
+    start: ExecStart,
+    only_user: Option<String>,
+) -> Result<Visit, String> {
+    let size = match &start.action {
+        Some(Action::Command(command)) => command.terminal,
+        _ => None,
+    };
+    let (run, sandbox) = (layout.run(&key.framework, executor), layout.sandbox(&key.framework, &key.task));
+    let planned = tokio::task::spawn_blocking(move || plan(&run, &sandbox, &task, only_user.as_deref())).await;
+    let plan = planned.map_err(|error| error.to_string())??;
+    supervised(&Plan { start: Some(start), ..plan }, size).await
+}
+
+fn plan(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>) -> Result<Plan, String> {
+    let started = match read_records(run).tasks.remove(task.id.as_str()) {
+        Some(Recorded::Started(started)) => started,
+        Some(Recorded::Exited(_) | Recorded::Failed(_)) => return Err(NOT_RUNNING.to_owned()),
+        None => return Err("the agent does not know the task's process; custom executors are not supported".to_owned()),
+    };
+    // The process itself is not asked for its user, because it may be a setuid program at this moment.
+    let name = match &task.command.user {
+        Some(name) => name.clone(),
+        None => {
+            sandbox.metadata().map_err(|error| format!("cannot find the task's sandbox: {error}"))?.uid().to_string()
+        }
+    };
+    let user = if name == users::own().to_string() { None } else { users::find_other(&name)? };
+    if let Some(only) = only_user
+        && users::find_other(only)?.map(|only| only.user) != user.as_ref().map(|user| user.user)
+    {
+        return Err(format!("the task does not run as the Unix user {only}, so you need the permission operate"));
+    }
+    Ok(Plan {
+        pid: started.pid,
+        start_ticks: started.start_ticks,
+        user: user.as_ref().map(to_process_user),
+        directory: directory(sandbox, task.command.working_directory.as_deref()),
+        environment: users::variables(user.as_ref())
+            .into_iter()
+            .chain(with_machine(task.command.environment.clone(), sandbox))
+            .collect(),
+        ..Plan::default()
+    })
+}

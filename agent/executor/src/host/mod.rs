@@ -1,0 +1,10 @@
+//! The machine that runs the tasks: its users, processes, limits, GPUs and files.
+
+pub(crate) mod descendants;
+pub(crate) mod descriptors;
+pub mod gpus;
+pub mod procfs;
+pub mod rlimits;
+pub mod safe_path;
+pub mod umask;
+pub mod users;

@@ -1,0 +1,160 @@
+//! Looks up Unix users and their groups, and switches to them.
+
+use crate::fetch::Owner;
+use nix::{
+    errno::Errno,
+    unistd::{Gid, Uid, User, getgrouplist, setgid, setgroups, setuid},
+};
+use std::{collections::BTreeMap, ffi::CString, io, sync::LazyLock};
+
+/// The user that masters give to tasks which name none.
+const NOBODY: &str = "nobody";
+
+/// A user with all groups.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Account {
+    /// The user.
+    pub user: Uid,
+    /// The user's own group.
+    pub group: Gid,
+    /// All groups, the own one among them.
+    pub groups: Vec<Gid>,
+    /// What a login sets besides the home: `USER`, `LOGNAME` and `SHELL`. Empty: only the numbers are known.
+    pub variables: BTreeMap<String, String>,
+}
+
+impl Account {
+    /// To whom files are to belong.
+    #[must_use]
+    pub fn owner(&self) -> Owner {
+        Owner { uid: self.user.as_raw(), gid: self.group.as_raw() }
+    }
+
+    /// Makes the calling process this user's. Between fork and exec this only makes system calls.
+    ///
+    /// # Errors
+    /// Those of the system calls; without being root there is no becoming another.
+    pub fn assume(&self) -> io::Result<()> {
+        setgroups(&self.groups)?;
+        setgid(self.group)?;
+        setuid(self.user)?;
+        Ok(())
+    }
+}
+
+/// The user that this process runs as.
+#[must_use]
+pub fn own() -> u32 {
+    Uid::effective().as_raw()
+}
+
+/// The account of this process, if that takes the place of the named user.
+pub(crate) fn substitute(name: &str) -> Option<Account> {
+    substitute_of(Uid::effective(), Gid::effective(), name)
+}
+
+/// Only root can become `nobody`, so any other agent runs such tasks as itself.
+fn substitute_of(user: Uid, group: Gid, name: &str) -> Option<Account> {
+    (name == NOBODY && !user.is_root()).then(|| Account {
+        user,
+        group,
+        groups: vec![group],
+        variables: BTreeMap::new(),
+    })
+}
+
+/// The user of this name or number. For a process that is not root, `nobody` is its own user.
+///
+/// # Errors
+/// That there is none, or why the lookup has failed.
+pub fn find(name: &str) -> Result<Account, String> {
+    if let Some(own) = substitute(name) {
+        return Ok(own);
+    }
+    let number = name.parse().ok().map(Uid::from_raw);
+    let found = match (User::from_name(name), number) {
+        (Ok(None) | Err(_), Some(uid)) => User::from_uid(uid),
+        (found, _) => found,
+    };
+    account(name, found)?.ok_or_else(|| format!("there is no user {name:?} on this agent"))
+}
+
+/// The account that a lookup of `name` has found.
+pub(crate) fn account(name: &str, found: nix::Result<Option<User>>) -> Result<Option<Account>, String> {
+    let failed = |what: &str, error: Errno| {
+        // This is how the modules for LDAP and SSSD say that their daemon does not run.
+        let why =
+            if error == Errno::ENOENT { "a service in /etc/nsswitch.conf is not available" } else { error.desc() };
+        format!("cannot look up {what} {name:?} on this agent: {why}")
+    };
+    let Some(user) = found.map_err(|error| failed("the user", error))? else { return Ok(None) };
+    let text = CString::new(user.name.as_str()).unwrap_or_default();
+    let groups = getgrouplist(&text, user.gid).map_err(|error| failed("the groups of the user", error))?;
+    Ok(Some(Account { user: user.uid, group: user.gid, groups, variables: variables_of(&user) }))
+}
+
+fn variables_of(user: &User) -> BTreeMap<String, String> {
+    // Programs run commands with `SHELL`, so one that only refuses logins would break them.
+    let shell = user
+        .shell
+        .to_str()
+        .filter(|shell| !(shell.is_empty() || shell.ends_with("/nologin") || shell.ends_with("/false")));
+    let all = [("USER", user.name.as_str()), ("LOGNAME", user.name.as_str())]
+        .into_iter()
+        .chain(shell.map(|shell| ("SHELL", shell)));
+    all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+/// The variables that a login of this user sets. None stands for the user of this process.
+#[must_use]
+pub fn variables(user: Option<&Account>) -> BTreeMap<String, String> {
+    static OWN: LazyLock<BTreeMap<String, String>> = LazyLock::new(|| {
+        User::from_uid(Uid::effective()).ok().flatten().as_ref().map(variables_of).unwrap_or_default()
+    });
+    user.map_or_else(|| OWN.clone(), |user| user.variables.clone())
+}
+
+/// The same, if it is another than that of this process.
+///
+/// # Errors
+/// As for [`find`].
+pub fn find_other(name: &str) -> Result<Option<Account>, String> {
+    Ok(Some(find(name)?).filter(|account| account.user.as_raw() != own()))
+}
+
+/// The same without holding up the thread: where a directory service knows the users, its answer may take long.
+pub(crate) async fn look_up_other(name: String) -> Result<Option<Account>, String> {
+    tokio::task::spawn_blocking(move || find_other(&name)).await.unwrap_or_else(|error| Err(error.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn users_have_names_and_numbers() {
+        assert_eq!(find_other(&own().to_string()), Ok(None), "its own user is no other");
+        let error = find("nobody-of-this-name").unwrap_err();
+        assert!(error.contains("nobody-of-this-name"), "{error}");
+        let (named, numbered) = (find("root").unwrap(), find("0").unwrap());
+        assert_eq!(named, numbered);
+        assert!(named.groups.contains(&named.group));
+    }
+
+    #[test]
+    fn nobody_is_the_own_user_of_an_agent_that_is_not_root() {
+        let substitute = |own, name| Some(substitute_of(Uid::from_raw(own), Gid::from_raw(7), name)?.owner());
+        assert_eq!(substitute(1000, "nobody"), Some(Owner { uid: 1000, gid: 7 }));
+        assert_eq!((substitute(1000, "daemon"), substitute(0, "nobody")), (None, None));
+        assert_eq!(find_other("nobody").unwrap().is_some(), own() == 0);
+    }
+
+    #[test]
+    fn a_failed_lookup_is_not_a_missing_user() {
+        assert_eq!(account("ann", Ok(None)), Ok(None));
+        for (error, why) in [(Errno::ETIMEDOUT, "timed out"), (Errno::ENOENT, "nsswitch.conf")] {
+            let message = account("ann", Err(error)).unwrap_err();
+            assert!(message.starts_with("cannot look up the user \"ann\"") && message.contains(why), "{message}");
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Private IPC namespaces for process tasks, each with a `/dev/shm` of its own.
+//!
+//! The executor creates the namespaces and keeps them open, so that the tasks of a pod can enter them in any order. The
+//! kernel frees them when the executor has closed them and their last process has ended.
+
+use nix::{
+    mount::{MsFlags, mount},
+    sched::{CloneFlags, setns, unshare},
+};
+use proto_types::{
+    TaskId, TaskInfo,
+    ipc::PrivateIpc,
+    task::{OWNER_LABEL, PATH_LABEL},
+};
+use std::{collections::BTreeMap, fs::File, io, os::fd::AsRawFd, sync::Arc};
+
+/// The paths through which another process enters the IPC namespace and the mount namespace.
+pub(crate) type Entrance = [String; 2];
+
+/// The private namespaces of an executor's tasks.
+#[derive(Debug, Default)]
+pub(crate) struct Namespaces {
+    by_task: BTreeMap<TaskId, Arc<Namespace>>,
+    by_name: BTreeMap<Name, Arc<Namespace>>,
+}
+
+/// The name of a namespace. One executor runs the tasks of many users, so the same text is another name for another
+/// owner or app.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Name {
+    text: String,
+    owner: Option<String>,
+    path: Option<String>,
+}
+
+#[derive(Debug)]
+struct Namespace {
+    name: Option<Name>,
+    files: [File; 2],
+}
+
+impl Namespaces {
+    /// Finds or creates the namespaces that a task asks for, and keeps them until [`Self::release`].
+    ///
+    /// # Errors
+    /// The request is malformed, or the agent may not create namespaces.
+    pub(crate) fn open(&mut self, task: &TaskInfo) -> Result<Option<Entrance>, String> {
+        if task.container.is_some() {
+            return Ok(None);
+        }
+        let Some(PrivateIpc { shm_size, name }) = PrivateIpc::of(&task.command)? else { return Ok(None) };
+        let label = |label: &str| task.labels.get(label).cloned();
+        let name = name.map(|text| Name { text, owner: label(OWNER_LABEL), path: label(PATH_LABEL) });
+        let namespace = match self.by_task.get(&task.id).or_else(|| self.by_name.get(name.as_ref()?)) {
+            Some(known) => Arc::clone(known),
+            None => Arc::new(Namespace { name, files: create(shm_size).map_err(|error| explain(&error))? }),
+        };
+        let path = |file: &File| format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd());
+        let entrance = namespace.files.each_ref().map(path);
+        if let Some(name) = &namespace.name {
+            self.by_name.insert(name.clone(), Arc::clone(&namespace));
+        }
+        self.by_task.insert(task.id.clone(), namespace);
+        Ok(Some(entrance))
+    }
+
+    /// Closes the namespaces of a task unless other tasks share them.
+    pub(crate) fn release(&mut self, task: &TaskId) {
+        let Some(name) = self.by_task.remove(task).and_then(|namespace| namespace.name.clone()) else { return };
+        if self.by_name.get(&name).is_some_and(|namespace| Arc::strong_count(namespace) == 1) {
+            self.by_name.remove(&name);
+        }
+    }
+}
+
+fn explain(error: &io::Error) -> String {
+    format!(
+        "cannot create a private IPC namespace and /dev/shm: {error}. The agent needs root with CAP_SYS_ADMIN for this; \
+         otherwise run the task in an image"
+    )
+}
+
+/// Creates the namespaces on a thread of their own, because the creating thread stays in them.
+fn create(shm_size: u32) -> io::Result<[File; 2]> {
+    let thread = std::thread::Builder::new().spawn(move || {
+        unshare(CloneFlags::CLONE_NEWIPC)?;
+        super::mounts::separate_mounts()?;
+        let (flags, options) = (MsFlags::MS_NOSUID | MsFlags::MS_NODEV, format!("mode=1777,size={shm_size}m"));
+        mount(Some("shm"), "/dev/shm", Some("tmpfs"), flags, Some(options.as_str()))?;
+        Ok([File::open("/proc/thread-self/ns/ipc")?, File::open("/proc/thread-self/ns/mnt")?])
+    })?;
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// Moves this process, which must have a single thread, into the namespaces of an [`Entrance`].
+pub(crate) fn enter(ipc: &str, mounts: &str) -> io::Result<()> {
+    let directory = std::env::current_dir()?;
+    setns(File::open(ipc)?, CloneFlags::CLONE_NEWIPC)?;
+    setns(File::open(mounts)?, CloneFlags::CLONE_NEWNS)?;
+    // Entering a mount namespace resets the working directory.
+    std::env::set_current_dir(directory)
+}

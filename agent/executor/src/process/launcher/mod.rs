@@ -1,0 +1,91 @@
+//! The launcher: a small single-threaded process that starts an executor's process tasks and waits for them.
+//!
+//! It is apart from the executor so that an executor may die, or be replaced, without its tasks noticing: the launcher
+//! goes on waiting, and writes each start and exit to a file before it tells anybody. It is small so that a fork costs
+//! little.
+
+pub(crate) mod children;
+mod fork_server;
+mod frames;
+mod orphans;
+mod output;
+mod pool;
+mod process;
+mod records;
+mod server;
+mod shim;
+mod spawn;
+
+pub(crate) use fork_server::receive;
+pub(crate) use frames::Frames;
+pub(crate) use records::{Contents, Recorded, read as read_records};
+pub(crate) use spawn::is_running;
+
+use crate::{
+    host::{procfs::boot_ticks, umask},
+    isolation::{self, Choice, Isolation},
+};
+use orphans::Orphans;
+use pool::Pool;
+use records::Records;
+use std::path::{Path, PathBuf};
+
+/// The launcher's socket in the executor's run directory. Relative, because socket paths must be short.
+pub(crate) const SOCKET: &str = "launcher.sock";
+
+/// The launcher's file of records in the executor's run directory.
+pub(crate) const RECORDS: &str = "processes";
+
+/// Why a launcher cannot work.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// Its directory cannot be entered.
+    #[error("cannot use the directory {}", path.display())]
+    Directory {
+        /// Which.
+        path: PathBuf,
+        /// Why.
+        #[source]
+        source: std::io::Error,
+    },
+    /// Its socket cannot be made.
+    #[error("cannot listen on {SOCKET}")]
+    Socket(#[source] std::io::Error),
+    /// Its file cannot be written. Nothing is started that could not be found again.
+    #[error("cannot write {RECORDS}")]
+    Records(#[source] std::io::Error),
+    /// The kernel refuses what it needs.
+    #[error("cannot wait for processes")]
+    Wait(#[source] std::io::Error),
+    /// The isolation that it was told to use cannot be had.
+    #[error(transparent)]
+    Isolation(#[from] isolation::Error),
+}
+
+/// Runs a launcher in an executor's run directory until it is told to end, or nobody needs it any more.
+///
+/// # Errors
+/// If it cannot work there.
+pub fn launcher(directory: &Path, choice: Choice) -> Result<(), Error> {
+    // The executor started it by a path that says nothing to people who list processes.
+    let _ = nix::sys::prctl::set_name(c"proffer");
+    umask::set_usual();
+    spawn::prepare_signals();
+    let wrong = |source| Error::Directory { path: directory.to_owned(), source };
+    std::env::set_current_dir(directory).map_err(wrong)?;
+    // What a task's first process leaves behind becomes this one's child, so that its end is noticed.
+    nix::sys::prctl::set_child_subreaper(true).map_err(|error| Error::Wait(error.into()))?;
+    let hierarchy = match Isolation::detect(choice)? {
+        Isolation::Posix => None,
+        Isolation::Cgroups(hierarchy) => Some(hierarchy),
+    };
+    let earlier = read_records(Path::new("."));
+    let orphans = Orphans::take_over(&earlier, hierarchy.clone());
+    let cgroup = hierarchy.as_ref().map(|_| format!("launcher-{}-{}", std::process::id(), boot_ticks()));
+    let cgroup = cgroup.unwrap_or_default();
+    // Written before the first cgroup is made: whoever comes after must find them all.
+    let contents = Contents { cgroup: cgroup.clone(), earlier_cgroups: orphans.homes(), tasks: earlier.tasks };
+    let records = Records::create(contents).map_err(Error::Records)?;
+    let pool = hierarchy.map(|hierarchy| Pool::new(hierarchy, cgroup));
+    server::Server::new(pool, records, orphans)?.run()
+}

@@ -1,0 +1,229 @@
+//! Watches the tasks of an earlier launcher. They are not children of this one, so their exit status is lost.
+
+use super::{
+    pool::controllers::remove_everywhere,
+    records::{Contents, Recorded},
+    spawn::{TICKS_APART, is_running},
+};
+use crate::{
+    cgroup::Hierarchy,
+    host::{
+        descendants::parent_of,
+        procfs::{Parents, Stat},
+    },
+};
+use nix::{
+    sys::signal::{Signal, kill, killpg},
+    unistd::{Pid, getpgid},
+};
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+/// How long the rest of a task's output is waited for. A process outside of the task may hold its pipes open.
+const OUTPUT_PATIENCE: Duration = Duration::from_secs(10);
+
+/// The processes of an earlier launcher.
+#[derive(Debug)]
+pub(crate) struct Orphans {
+    tasks: BTreeMap<String, Orphan>,
+    hierarchy: Option<Hierarchy>,
+    /// The directories of cgroups of all earlier launchers, as far as they are there.
+    homes: Vec<PathBuf>,
+}
+
+/// A process of an earlier launcher.
+#[derive(Debug)]
+struct Orphan {
+    pid: Pid,
+    start_ticks: u64,
+    cgroup: Option<PathBuf>,
+    /// Its guardian, which ends what is left of it.
+    guardian: Option<i32>,
+    /// Whether it ran when it was taken over. If not, its number may be another's by now.
+    ran: bool,
+    /// Its nursery or guardian, which copies its output and ends after that.
+    copier: Pid,
+    /// When its end was noticed.
+    ended: Option<Instant>,
+}
+
+impl Orphans {
+    /// Takes over what an earlier launcher left, and ends what of it belongs to no task that is known to run.
+    pub(crate) fn take_over(earlier: &Contents, hierarchy: Option<Hierarchy>) -> Self {
+        let find = |name: &str| hierarchy.as_ref().map_or_else(|| name.into(), |hierarchy| hierarchy.earlier(name));
+        let homes = earlier.cgroups().iter().map(|name| find(name)).collect();
+        let mut orphans = Self { tasks: BTreeMap::new(), hierarchy, homes };
+        orphans.remove_cgroups();
+        for (task, recorded) in &earlier.tasks {
+            if let Recorded::Started(started) = recorded {
+                let (pid, start_ticks) = (Pid::from_raw(started.pid), started.start_ticks);
+                let ran = is_running(started.pid, start_ticks);
+                let guardian = Some(started.guardian_pid).filter(|guardian| *guardian > 0);
+                let copier = Pid::from_raw(guardian.unwrap_or(started.nursery_pid));
+                let orphan = Orphan { pid, start_ticks, cgroup: None, guardian, ran, copier, ended: None };
+                orphans.tasks.insert(task.clone(), orphan);
+            }
+        }
+        for name in orphans.cgroups() {
+            let processes = orphans.processes(&name);
+            let owner = orphans.tasks.values_mut().find(|orphan| orphan.ran && processes.contains(&orphan.pid));
+            match owner {
+                Some(orphan) => orphan.cgroup = Some(name),
+                None => send(processes, Signal::SIGKILL),
+            }
+        }
+        orphans
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.tasks.is_empty()
+    }
+
+    pub(crate) fn contains(&self, task: &str) -> bool {
+        self.tasks.contains_key(task)
+    }
+
+    pub(crate) fn signal(&self, task: &str, signal: Signal, parents: &Parents) {
+        if let Some(orphan) = self.tasks.get(task).filter(|orphan| orphan.is_running()) {
+            self.signal_all(orphan, signal, parents);
+        }
+    }
+
+    /// The tasks that have ended since this was last asked. Nothing of them runs on.
+    pub(crate) fn take_ended(&mut self) -> Vec<String> {
+        let ended = self.tasks.extract_if(.., |_, orphan| !orphan.is_running()).collect::<Vec<_>>();
+        let (parents, mut over) = (Parents::default(), Vec::new());
+        for (task, mut orphan) in ended {
+            self.signal_all(&orphan, Signal::SIGKILL, &parents);
+            orphan.ran = false;
+            if orphan.is_copying() && orphan.ended.get_or_insert_with(Instant::now).elapsed() < OUTPUT_PATIENCE {
+                self.tasks.insert(task, orphan);
+            } else {
+                send(orphan.cgroup.iter().flat_map(|name| self.processes(name)), Signal::SIGKILL);
+                over.push(task);
+            }
+        }
+        self.remove_cgroups();
+        over
+    }
+
+    fn signal_all(&self, orphan: &Orphan, signal: Signal, parents: &Parents) {
+        // It ran a moment ago: numbers are given out anew only after all others.
+        if orphan.ran {
+            let _ = killpg(orphan.pid, signal);
+        }
+        let cgroup = orphan.cgroup.iter().flat_map(|name| self.processes(name)).filter(|pid| *pid != orphan.copier);
+        signal_others(cgroup.chain(orphan.guarded(parents)), orphan.pid, signal);
+    }
+
+    /// The directories of earlier launchers that are there.
+    pub(crate) fn homes(&self) -> Vec<String> {
+        self.homes.iter().map(|home| home.to_string_lossy().into_owned()).collect()
+    }
+
+    /// The names of the cgroups of earlier launchers.
+    fn cgroups(&self) -> Vec<PathBuf> {
+        self.homes.iter().flat_map(|home| self.cgroups_in(home)).collect()
+    }
+
+    fn cgroups_in(&self, home: &Path) -> Vec<PathBuf> {
+        self.hierarchy.as_ref().map(|hierarchy| hierarchy.cgroups_of(home)).unwrap_or_default()
+    }
+
+    fn processes(&self, name: &Path) -> Vec<Pid> {
+        let Some(tree) = self.tree() else { return Vec::new() };
+        let text = fs::read_to_string(tree.join(name).join("cgroup.procs")).unwrap_or_default();
+        text.lines().filter_map(|line| line.parse().ok().map(Pid::from_raw)).collect()
+    }
+
+    fn tree(&self) -> Option<PathBuf> {
+        self.hierarchy.as_ref()?.trees().into_iter().next()
+    }
+
+    /// Removes the cgroups that have become empty, and each home after its last.
+    pub(crate) fn remove_cgroups(&mut self) {
+        if self.hierarchy.is_none() {
+            // They are for a launcher that can see them.
+            return;
+        }
+        for name in self.cgroups() {
+            // One that still has processes cannot be removed.
+            self.remove(&name);
+        }
+        let homes = std::mem::take(&mut self.homes);
+        let (held, empty): (Vec<_>, Vec<_>) = homes.into_iter().partition(|home| !self.cgroups_in(home).is_empty());
+        empty.iter().for_each(|home| self.remove(home));
+        self.homes = held;
+    }
+
+    fn remove(&self, name: &Path) {
+        if let Some(hierarchy) = &self.hierarchy {
+            remove_everywhere(hierarchy, name);
+        }
+    }
+}
+
+impl Orphan {
+    fn is_running(&self) -> bool {
+        is_running(self.pid.as_raw(), self.start_ticks)
+    }
+
+    fn is_copying(&self) -> bool {
+        // Another process with this number would have started after the task.
+        Stat::of(self.copier.as_raw())
+            .is_some_and(|stat| !stat.ended && stat.start_ticks <= self.start_ticks + TICKS_APART)
+    }
+
+    /// All its processes, if it has a guardian. It is that one only as long as it is the parent of the first process.
+    fn guarded(&self, parents: &Parents) -> Vec<Pid> {
+        let guardian = self.guardian.filter(|guardian| parent_of(self.pid.as_raw()) == Some(*guardian));
+        guardian
+            .map(|guardian| parents.descendants(guardian))
+            .unwrap_or_default()
+            .into_iter()
+            .map(Pid::from_raw)
+            .collect()
+    }
+}
+
+/// Signals those of a cgroup that have left the group: its members have the signal already.
+pub(crate) fn signal_others(cgroup: impl IntoIterator<Item = Pid>, group: Pid, signal: Signal) {
+    send(cgroup.into_iter().filter(|pid| getpgid(Some(*pid)) != Ok(group)), signal);
+}
+
+/// Signals each of these.
+pub(crate) fn send(pids: impl IntoIterator<Item = Pid>, signal: Signal) {
+    for pid in pids {
+        // One that has just ended needs none.
+        let _ = kill(pid, signal);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::{
+        os::unix::process::{CommandExt, ExitStatusExt},
+        process::{Child, Command},
+    };
+
+    fn pid(child: &Child) -> Pid {
+        Pid::from_raw(i32::try_from(child.id()).unwrap())
+    }
+
+    #[test]
+    fn who_is_in_the_group_is_not_signalled_again() {
+        let start = || Command::new("sleep").arg("1000").process_group(0).spawn().unwrap();
+        let (mut member, mut other) = (start(), start());
+        let group = pid(&member);
+        signal_others([&member, &other].map(pid), group, Signal::SIGTERM);
+        assert_eq!(other.wait().unwrap().signal(), Some(Signal::SIGTERM as i32));
+        // Any earlier signal would be the one that ended it.
+        kill(group, Signal::SIGKILL).unwrap();
+        assert_eq!(member.wait().unwrap().signal(), Some(Signal::SIGKILL as i32));
+    }
+}

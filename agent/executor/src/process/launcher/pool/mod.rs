@@ -1,0 +1,263 @@
+//! A pool of reusable cgroups, each with a fork server inside. Creating, entering and removing a cgroup costs two
+//! milliseconds, mostly under a global kernel lock, which would slow short tasks down.
+
+pub(crate) mod cgroup_files;
+pub(crate) mod controllers;
+pub(crate) mod meter;
+
+use super::fork_server::Nursery;
+use crate::cgroup::{self, Hierarchy};
+use controllers::remove_everywhere;
+use meter::Meter;
+use nix::unistd::Pid;
+use proffer_os::memory::OomKills;
+use proffer_proto::storage::v1::{DeviceNumber, ProcessSpec};
+use std::{
+    collections::BTreeSet,
+    fs::{self, OpenOptions},
+    io,
+    path::PathBuf,
+};
+
+/// Idle cgroups kept ready. A burst may need more; the oldest are removed then.
+const IDLE_MAX: usize = 64;
+
+/// The most processes and threads of a task whose executor is of an earlier version, which does not say.
+const EARLIER_PIDS_MAX: u32 = 4096;
+
+/// What a cgroup is to hold its processes to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Limits {
+    cpus_milli: u64,
+    memory_bytes: u64,
+    /// 0: unlimited.
+    pids_max: u32,
+    /// Empty: not pinned.
+    cores: Vec<u32>,
+    measured: bool,
+    /// Devices that its processes must not open.
+    denied: Vec<DeviceNumber>,
+}
+
+impl Limits {
+    pub(crate) fn of(spec: &ProcessSpec) -> Self {
+        Self {
+            cpus_milli: spec.cpus_milli,
+            memory_bytes: spec.memory_bytes,
+            pids_max: spec.pids_max.unwrap_or(EARLIER_PIDS_MAX),
+            cores: spec.cores.clone(),
+            measured: spec.measured,
+            denied: spec.devices.as_ref().map(|devices| devices.denied.clone()).unwrap_or_default(),
+        }
+    }
+
+    /// Whether one cgroup can serve both. A nursery enters its trees only once.
+    fn needs_same_controllers(&self, other: &Self) -> bool {
+        self.cores.is_empty() == other.cores.is_empty()
+            && self.measured == other.measured
+            && self.denied == other.denied
+    }
+}
+
+/// The cgroups of one launcher.
+#[derive(Debug)]
+pub(crate) struct Pool {
+    hierarchy: Hierarchy,
+    /// The start of the names of its cgroups.
+    prefix: String,
+    made: u64,
+    idle: Vec<Slot>,
+    /// Those whose last processes are still dying.
+    dying: Vec<Slot>,
+}
+
+/// A cgroup.
+#[derive(Debug)]
+pub(crate) struct Slot {
+    name: PathBuf,
+    limits: Limits,
+    /// The directory of its cpuset, if its tasks are pinned and the controller is available.
+    cpuset: Option<PathBuf>,
+    /// Present if its tasks report their usage.
+    pub(crate) meter: Option<Meter>,
+    /// Whether it was just seen to have no kills for lack of memory. It is not reused after one, so its counters start at 0.
+    is_clean: bool,
+    /// Whether the devices of its limits are denied.
+    is_restricted: bool,
+    /// Lives in the cgroup and bears its processes there.
+    pub(crate) nursery: Nursery,
+}
+
+impl Slot {
+    /// Asks for a process, whose variables count only the GPUs that it can open here.
+    pub(crate) fn ask(&mut self, spec: &ProcessSpec) -> io::Result<()> {
+        let Some(devices) = spec.devices.as_ref().filter(|_| self.is_restricted) else { return self.nursery.ask(spec) };
+        let mut spec = spec.clone();
+        spec.environment.extend(devices.environment.clone());
+        self.nursery.ask(&spec)
+    }
+}
+
+impl Pool {
+    /// Cgroups whose names start with `prefix`.
+    pub(crate) const fn new(hierarchy: Hierarchy, prefix: String) -> Self {
+        Self { hierarchy, prefix, made: 0, idle: Vec::new(), dying: Vec::new() }
+    }
+
+    /// A cgroup with these limits.
+    pub(crate) fn take(&mut self, limits: &Limits) -> io::Result<Slot> {
+        self.collect_dead();
+        let same = self.idle.iter().rposition(|slot| slot.limits == *limits);
+        let similar = || self.idle.iter().rposition(|slot| slot.limits.needs_same_controllers(limits));
+        let Some(index) = same.or_else(similar) else { return self.take_fresh(limits) };
+        let mut slot = self.idle.remove(index);
+        if slot.limits != *limits
+            && let Err(error) = self.limit(&mut slot, limits)
+        {
+            // What an earlier task left in memory may not fit into the new limit.
+            self.remove(slot);
+            tracing::debug!(%error, "cannot reuse a cgroup");
+            return self.take_fresh(limits);
+        }
+        Ok(slot)
+    }
+
+    /// A cgroup with these limits that nobody used before.
+    pub(crate) fn take_fresh(&mut self, limits: &Limits) -> io::Result<Slot> {
+        let mut slot = self.make(limits)?;
+        self.limit(&mut slot, limits)?;
+        Ok(slot)
+    }
+
+    fn make(&mut self, limits: &Limits) -> io::Result<Slot> {
+        self.made += 1;
+        let name = PathBuf::from(format!("{}-{}", self.prefix, self.made));
+        let mut directories: BTreeSet<_> = self.hierarchy.trees().iter().map(|tree| tree.join(&name)).collect();
+        directories.iter().try_for_each(fs::create_dir_all)?;
+        let available = |made: io::Result<PathBuf>| {
+            made.inspect_err(|error| tracing::debug!(%error, "cpuset or cpuacct is not available")).ok()
+        };
+        let is_pinned = !limits.cores.is_empty();
+        let cpuset =
+            is_pinned.then(|| controllers::make_cpuset(&self.hierarchy, &name, &limits.cores)).and_then(available);
+        let account = limits.measured.then(|| controllers::make_account(&self.hierarchy, &name)).and_then(available);
+        let denied = (!limits.denied.is_empty()).then(|| self.hierarchy.deny_devices(&name, &limits.denied));
+        let devices =
+            denied.and_then(|made| made.inspect_err(|error| tracing::warn!(%error, "a task can open all GPUs")).ok());
+        directories.extend(cpuset.iter().chain(&account).chain(&devices).cloned());
+        let doors = directories.iter().map(|path| OpenOptions::new().write(true).open(path.join("cgroup.procs")));
+        let nursery = Nursery::raise(&doors.collect::<io::Result<Vec<_>>>()?)?;
+        let meter = limits.measured.then(|| Meter::new(&self.hierarchy, &name, account));
+        Ok(Slot {
+            name,
+            limits: limits.clone(),
+            cpuset,
+            meter,
+            is_clean: false,
+            is_restricted: devices.is_some(),
+            nursery,
+        })
+    }
+
+    fn limit(&self, slot: &mut Slot, limits: &Limits) -> io::Result<()> {
+        let Limits { cpus_milli, memory_bytes, pids_max, .. } = *limits;
+        self.hierarchy.set_limits(&slot.name, cgroup::Limits { cpus_milli, memory_bytes, pids_max })?;
+        if let Some(cpuset) = slot.cpuset.as_ref().filter(|_| slot.limits.cores != limits.cores) {
+            controllers::set_cores(cpuset, &limits.cores)?;
+        }
+        slot.limits.clone_from(limits);
+        Ok(())
+    }
+
+    /// The processes of the slot's task that were killed for lack of memory.
+    pub(crate) fn oom_kills(&self, slot: &mut Slot) -> OomKills {
+        let kills = self.hierarchy.oom_kills(&slot.name);
+        slot.is_clean = kills.count == 0;
+        kills
+    }
+
+    /// Samples the memory of the slot's task, if the task reports its usage.
+    pub(crate) fn sample(&self, slot: &mut Slot) {
+        if let Some(meter) = &mut slot.meter
+            && let Some((used, mapped)) = self.hierarchy.memory_bytes(&slot.name)
+        {
+            meter.note_memory(used, mapped);
+        }
+    }
+
+    /// The processes in the slot besides its nursery, whose end is noticed.
+    pub(crate) fn processes(&self, slot: &mut Slot) -> Vec<i32> {
+        let Some(tree) = self.hierarchy.trees().first().map(|tree| tree.join(&slot.name)) else { return Vec::new() };
+        let mut processes = cgroup_files::processes(&tree);
+        match processes.iter().position(|pid| slot.nursery.is(Pid::from_raw(*pid))) {
+            Some(own) => drop(processes.swap_remove(own)),
+            None => slot.nursery.on_gone(),
+        }
+        processes
+    }
+
+    /// Takes a slot back: one that is empty at once, another when its last process is gone.
+    pub(crate) fn give_back(&mut self, mut slot: Slot, empty: bool) {
+        if !empty {
+            slot.meter.iter_mut().for_each(Meter::on_leftovers);
+            slot.is_clean = false;
+            self.dying.push(slot);
+        } else if self.is_as_new(&mut slot) {
+            self.idle.push(slot);
+            if self.idle.len() > IDLE_MAX {
+                let oldest = self.idle.remove(0);
+                self.remove(oldest);
+            }
+        } else {
+            self.remove(slot);
+        }
+    }
+
+    /// Whether the next task will notice nothing of the last one.
+    fn is_as_new(&self, slot: &mut Slot) -> bool {
+        if !std::mem::take(&mut slot.is_clean) && self.hierarchy.oom_kills(&slot.name).count > 0 {
+            return false;
+        }
+        // A peak can only be reset if little memory is in use, and then files need not be asked for.
+        let is_clean = match &mut slot.meter {
+            Some(meter) if meter.has_peak() => meter.reset(),
+            meter => !cgroup_files::holds_files(&self.hierarchy, &slot.name) && meter.as_mut().is_none_or(Meter::reset),
+        };
+        slot.nursery.is_alive() && is_clean
+    }
+
+    /// Whether this ended child was the nursery of a slot that no task has. An idle one is not used again.
+    pub(crate) fn was_nursery(&mut self, pid: Pid) -> bool {
+        if let Some(slot) = self.dying.iter_mut().find(|slot| slot.nursery.is(pid)) {
+            slot.nursery.on_reaped();
+            return true;
+        }
+        let Some(index) = self.idle.iter().position(|slot| slot.nursery.is(pid)) else { return false };
+        let mut slot = self.idle.remove(index);
+        slot.nursery.on_reaped();
+        self.remove(slot);
+        true
+    }
+
+    fn collect_dead(&mut self) {
+        for mut slot in std::mem::take(&mut self.dying) {
+            let empty = self.processes(&mut slot).is_empty();
+            self.give_back(slot, empty);
+        }
+    }
+
+    fn remove(&self, slot: Slot) {
+        let Slot { name, nursery, .. } = slot;
+        nursery.end();
+        remove_everywhere(&self.hierarchy, &name);
+    }
+}
+
+impl Drop for Pool {
+    fn drop(&mut self) {
+        self.collect_dead();
+        for slot in std::mem::take(&mut self.idle) {
+            self.remove(slot);
+        }
+    }
+}

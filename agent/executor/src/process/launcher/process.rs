@@ -1,0 +1,72 @@
+//! The launcher's state of one running task.
+
+use super::{
+    pool::{Pool, Slot},
+    shim::Guardian,
+};
+use crate::host::procfs::Parents;
+use nix::{errno::Errno, sys::signal::killpg, unistd::Pid};
+use proffer_proto::storage::v1::ProcessExited;
+use std::os::fd::BorrowedFd;
+
+/// A task's processes.
+#[derive(Debug)]
+pub(crate) struct Process {
+    /// Its first; none until another process has started it.
+    pub(crate) pid: Option<Pid>,
+    /// Its cgroup, where there are any.
+    pub(crate) slot: Option<Slot>,
+    /// Its guardian, where there are no cgroups. None: somebody killed it.
+    pub(crate) guardian: Option<Guardian>,
+    pub(crate) memory_bytes: u64,
+    /// Whether it was asked to end.
+    pub(crate) asked: bool,
+    /// How the first one ended, while others still take the time that they have.
+    pub(crate) ended: Option<ProcessExited>,
+    /// How it ended, while its nursery copies the rest of its output.
+    pub(crate) flushing: Option<ProcessExited>,
+}
+
+impl Process {
+    /// One that is being started in its cgroup.
+    pub(crate) fn in_cgroup(slot: Slot, memory_bytes: u64) -> Self {
+        Self { pid: None, slot: Some(slot), guardian: None, memory_bytes, asked: false, ended: None, flushing: None }
+    }
+
+    /// One that its guardian is starting.
+    pub(crate) fn guarded(guardian: Guardian) -> Self {
+        Self {
+            pid: None,
+            slot: None,
+            guardian: Some(guardian),
+            memory_bytes: 0,
+            asked: false,
+            ended: None,
+            flushing: None,
+        }
+    }
+
+    /// Where news of it will come from; none if only the end of a child is still to come.
+    pub(crate) fn news(&self) -> Option<BorrowedFd<'_>> {
+        let slot = self.slot.as_ref().filter(|_| self.pid.is_none() || self.flushing.is_some());
+        slot.map(|slot| slot.nursery.stream()).or_else(|| self.guardian.as_ref().map(Guardian::stream))
+    }
+
+    /// Whether anything is left of it, once the first one has ended.
+    pub(crate) fn has_others(&mut self, pool: Option<&Pool>) -> bool {
+        match (pool, &mut self.slot) {
+            (Some(pool), Some(slot)) => !pool.processes(slot).is_empty(),
+            // A guardian ends after the last of them.
+            _ => self.guardian.is_some() || self.pid.is_some_and(|pid| killpg(pid, None) != Err(Errno::ESRCH)),
+        }
+    }
+
+    /// Its processes, as far as they can be told from those of others.
+    pub(crate) fn all(&mut self, pool: Option<&Pool>, parents: &Parents) -> Vec<i32> {
+        match (pool, &mut self.slot, &self.guardian) {
+            (Some(pool), Some(slot), _) => pool.processes(slot),
+            (_, _, Some(guardian)) => guardian.processes(parents),
+            _ => Vec::new(),
+        }
+    }
+}

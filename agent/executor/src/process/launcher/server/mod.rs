@@ -1,0 +1,409 @@
+//! The launcher's loop: requests in, records out, children waited for.
+
+mod batching;
+mod connection;
+mod memory;
+mod poll;
+
+use super::{
+    Error, SOCKET, children,
+    orphans::{Orphans, send, signal_others},
+    output::COPIER_KILLED,
+    pool::{Limits, Pool, Slot},
+    process::Process,
+    records::Records,
+    shim::Guardian,
+};
+use crate::host::procfs::Parents;
+use batching::Pace;
+use connection::Connection;
+use nix::{
+    sys::{
+        signal::{Signal, kill, killpg},
+        signalfd::SignalFd,
+    },
+    unistd::Pid,
+};
+use proffer_proto::storage::v1::{
+    LauncherRecord, LauncherRequest, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSpec, ProcessStarted,
+    launcher_record::Record, launcher_request::Request,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    io::ErrorKind,
+    os::unix::net::UnixListener,
+    time::{Duration, Instant},
+};
+
+/// How long a launcher without tasks and without an executor stays: an executor that is replaced comes back sooner.
+const LONELY_MAX: Duration = Duration::from_secs(60);
+
+pub(crate) struct Server {
+    listener: UnixListener,
+    children: SignalFd,
+    connection: Option<Connection>,
+    records: Records,
+    pool: Option<Pool>,
+    orphans: Orphans,
+    processes: BTreeMap<String, Process>,
+    by_pid: BTreeMap<Pid, String>,
+    /// Tasks that were asked to end, of which the first process did.
+    leaving: Vec<String>,
+    /// Children that ended before their nursery said whose they are.
+    unnamed: BTreeMap<Pid, ProcessExited>,
+    /// Guardians that have not been waited for.
+    guardians: BTreeSet<Pid>,
+    fresh: Vec<LauncherRecord>,
+    pace: Pace,
+    /// When the memory is sampled next. None: no task reports its usage.
+    sample_due: Option<Instant>,
+    lonely_since: Option<Instant>,
+    ending: bool,
+}
+
+impl Server {
+    pub(crate) fn new(pool: Option<Pool>, records: Records, orphans: Orphans) -> Result<Self, Error> {
+        match fs::remove_file(SOCKET) {
+            Err(error) if error.kind() != ErrorKind::NotFound => return Err(Error::Socket(error)),
+            _ => {}
+        }
+        let listener = UnixListener::bind(SOCKET).map_err(Error::Socket)?;
+        listener.set_nonblocking(true).map_err(Error::Socket)?;
+        Ok(Self {
+            listener,
+            children: children::watch().map_err(|error| Error::Wait(error.into()))?,
+            connection: None,
+            records,
+            pool,
+            orphans,
+            processes: BTreeMap::new(),
+            by_pid: BTreeMap::new(),
+            leaving: Vec::new(),
+            unnamed: BTreeMap::new(),
+            guardians: BTreeSet::new(),
+            fresh: Vec::new(),
+            pace: Pace::default(),
+            sample_due: None,
+            lonely_since: Some(Instant::now()),
+            ending: false,
+        })
+    }
+
+    pub(crate) fn run(mut self) -> Result<(), Error> {
+        while !self.is_over() {
+            let news = self.wait()?;
+            if news.executor {
+                self.accept();
+            }
+            if news.requests {
+                self.listen();
+            }
+            for task in news.answers {
+                self.hear_of(&task);
+            }
+            if news.children {
+                self.reap();
+            }
+            self.finish_left();
+            self.look_after_orphans();
+            self.tell();
+            self.sample_memory();
+        }
+        self.orphans.remove_cgroups();
+        Ok(())
+    }
+
+    fn is_over(&mut self) -> bool {
+        let lonely = self.connection.is_none() && self.processes.is_empty() && self.orphans.is_empty();
+        let since = if lonely {
+            *self.lonely_since.get_or_insert_with(Instant::now)
+        } else {
+            self.lonely_since = None;
+            return false;
+        };
+        self.ending || since.elapsed() > LONELY_MAX
+    }
+
+    /// Takes the newest executor; an older one is gone or should be. It hears first of all that is not done with: what
+    /// happened since it read the file would be lost to it.
+    fn accept(&mut self) {
+        while let Ok((stream, _)) = self.listener.accept() {
+            let Ok(mut connection) = Connection::new(stream) else { continue };
+            self.records.live().for_each(|record| connection.tell(&record));
+            self.connection = Some(connection);
+        }
+    }
+
+    fn listen(&mut self) {
+        let Some(connection) = &mut self.connection else { return };
+        let mut requests = Vec::new();
+        if connection.read(&mut requests).is_err() {
+            self.connection = None;
+        }
+        let parents = Parents::default();
+        for request in requests {
+            self.on_request(request, &parents);
+        }
+    }
+
+    fn on_request(&mut self, request: LauncherRequest, parents: &Parents) {
+        match request.request {
+            Some(Request::Start(spec)) => self.start(&spec),
+            Some(Request::Signal(signal)) => self.signal(&signal.task_id, signal.signal, parents),
+            Some(Request::Forget(forgotten)) => {
+                let record = Record::Forgotten(ProcessForgotten { task_id: forgotten.task_id });
+                self.fresh.push(LauncherRecord { record: Some(record) });
+            }
+            Some(Request::End(_)) => {
+                self.ending = true;
+                self.connection = None;
+            }
+            None => {}
+        }
+    }
+
+    fn start(&mut self, spec: &ProcessSpec) {
+        if self.processes.contains_key(&spec.task_id) || self.orphans.contains(&spec.task_id) {
+            return;
+        }
+        // What cannot be written down could not be found again.
+        if let Err(error) = self.records.put(&[]) {
+            self.failed(&spec.task_id, format!("cannot record its start: {error}"));
+            return;
+        }
+        let begun = if self.pool.is_some() { self.ask_nursery(spec) } else { self.raise_guardian(spec) };
+        if let Err(message) = begun {
+            self.failed(&spec.task_id, message);
+        }
+    }
+
+    fn ask_nursery(&mut self, spec: &ProcessSpec) -> Result<(), String> {
+        let limits = Limits::of(spec);
+        let Some(pool) = &mut self.pool else { return Ok(()) };
+        let unmade = |error| format!("cannot create its cgroup: {error}");
+        let mut slot = pool.take(&limits).map_err(unmade)?;
+        if slot.ask(spec).is_err() {
+            // It was killed while it had nothing to do, which is not this task's fault.
+            pool.give_back(slot, true);
+            slot = pool.take_fresh(&limits).map_err(unmade)?;
+            if let Err(error) = slot.ask(spec) {
+                pool.give_back(slot, true);
+                return Err(format!("cannot start it in its cgroup: {error}"));
+            }
+        }
+        self.processes.insert(spec.task_id.clone(), Process::in_cgroup(slot, spec.memory_bytes));
+        Ok(())
+    }
+
+    fn raise_guardian(&mut self, spec: &ProcessSpec) -> Result<(), String> {
+        let guardian = Guardian::raise(spec).map_err(|error| format!("cannot start a process: {error}"))?;
+        self.guardians.insert(guardian.pid);
+        self.processes.insert(spec.task_id.clone(), Process::guarded(guardian));
+        Ok(())
+    }
+
+    fn failed(&mut self, task: &str, message: String) {
+        let message = proto_types::weight::shortened(message, executor_core::MESSAGE_BYTES_MAX);
+        let failed = ProcessFailed { task_id: task.to_owned(), message };
+        self.fresh.push(LauncherRecord { record: Some(Record::Failed(failed)) });
+    }
+
+    fn signal(&mut self, task: &str, signal: i32, parents: &Parents) {
+        let Ok(signal) = Signal::try_from(signal) else { return };
+        self.orphans.signal(task, signal, parents);
+        let Some(process) = self.processes.get_mut(task) else { return };
+        let Some(pid) = process.pid else { return };
+        if process.flushing.is_some() {
+            return process.slot.iter().for_each(|slot| slot.nursery.resume());
+        }
+        process.asked |= signal == Signal::SIGTERM;
+        let all = process.all(self.pool.as_ref(), parents).into_iter().map(Pid::from_raw);
+        if process.ended.is_some() && (process.slot.is_some() || process.guardian.is_some()) {
+            // The first one's number may be another group's by now.
+            send(all, signal);
+        } else {
+            let _ = killpg(pid, signal);
+            signal_others(all, pid, signal);
+        }
+        if signal == Signal::SIGKILL
+            && let Some(ended) = process.ended.take()
+        {
+            self.flush(task, ended);
+        }
+    }
+
+    /// Takes in what a nursery or a guardian says of a task.
+    fn hear_of(&mut self, task: &str) {
+        let Some(process) = self.processes.get_mut(task) else { return };
+        if let Some(slot) = &mut process.slot {
+            if let Some(ended) = process.flushing.take() {
+                let output_error = slot.nursery.flushed();
+                return self.finish(task, ProcessExited { output_error, ..ended });
+            }
+            match slot.nursery.answer() {
+                Ok(started) => self.on_born(task, started),
+                Err(message) => self.on_unborn(task, message),
+            }
+            return;
+        }
+        let said = process.guardian.as_mut().map(Guardian::hear).unwrap_or_default();
+        if said.is_empty() {
+            // All of the task has ended; or somebody killed the guardian, and its children are the launcher's now.
+            process.guardian = None;
+            if process.pid.is_none() {
+                self.on_unborn(task, "the helper process ended before it started the task".to_owned());
+            }
+        }
+        for record in said {
+            match record {
+                Record::Started(started) => self.on_born(task, started),
+                Record::Failed(failed) => self.on_unborn(task, failed.message),
+                Record::Exited(ended) => self.on_ended(task, ended),
+                Record::Begun(_) | Record::Forgotten(_) => {}
+            }
+        }
+    }
+
+    /// A task's program does not run.
+    fn on_unborn(&mut self, task: &str, message: String) {
+        if let Some(process) = self.processes.remove(task) {
+            self.sweep(process.slot);
+        }
+        self.failed(task, message);
+    }
+
+    /// A task's first process runs.
+    fn on_born(&mut self, task: &str, started: ProcessStarted) {
+        let pid = Pid::from_raw(started.pid);
+        if let Some(process) = self.processes.get_mut(task) {
+            process.pid = Some(pid);
+        }
+        self.by_pid.insert(pid, task.to_owned());
+        self.fresh.push(LauncherRecord { record: Some(Record::Started(started)) });
+        if let Some(ended) = self.unnamed.remove(&pid) {
+            self.on_ended(task, ended);
+        }
+    }
+
+    /// Waits for every child that has ended.
+    fn reap(&mut self) {
+        // However many ended, the signal is pending once.
+        let _ = self.children.read_signal();
+        while let Some((pid, ended)) = children::next_ended() {
+            if let Some(task) = self.by_pid.get(&pid).cloned() {
+                self.on_ended(&task, ended);
+            } else if self.guardians.remove(&pid) {
+                tracing::trace!(%pid, "a guardian ended");
+            } else if self.was_nursery(pid) {
+                tracing::warn!(%pid, "a helper process that starts tasks in a cgroup was killed");
+            } else if self.processes.values().any(|process| process.pid.is_none()) {
+                self.unnamed.insert(pid, ended);
+            }
+        }
+        if !self.processes.values().any(|process| process.pid.is_none()) {
+            // What failed to execute in a nursery.
+            self.unnamed.clear();
+        }
+    }
+
+    /// Tells the end of those of which nothing is left.
+    fn finish_left(&mut self) {
+        for task in std::mem::take(&mut self.leaving) {
+            let Some(process) = self.processes.get_mut(&task) else { continue };
+            if process.has_others(self.pool.as_ref()) {
+                self.leaving.push(task);
+            } else if let Some(ended) = process.ended.take() {
+                self.flush(&task, ended);
+            }
+        }
+    }
+
+    /// Whether this ended child was a nursery, which is taken note of.
+    fn was_nursery(&mut self, pid: Pid) -> bool {
+        let mut slots = self.processes.values_mut().filter_map(|process| process.slot.as_mut());
+        if let Some(slot) = slots.find(|slot| slot.nursery.is(pid)) {
+            slot.nursery.on_reaped();
+            return true;
+        }
+        self.pool.as_mut().is_some_and(|pool| pool.was_nursery(pid))
+    }
+
+    /// A task's first process ended.
+    fn on_ended(&mut self, task: &str, ended: ProcessExited) {
+        let Some(process) = self.processes.get_mut(task) else { return };
+        let Some(pid) = process.pid else { return };
+        self.by_pid.remove(&pid);
+        if process.asked && !children::was_killed(&ended) {
+            // A shell ends at once when it is asked to; what it waited for has the same time as if there were no shell.
+            process.ended = Some(ended);
+            self.leaving.push(task.to_owned());
+            return;
+        }
+        if process.guardian.is_none() {
+            let _ = killpg(pid, Signal::SIGKILL);
+        }
+        self.flush(task, ended);
+    }
+
+    /// Finishes a task once its output is in its files: whoever hears of its end must find all of it.
+    fn flush(&mut self, task: &str, ended: ProcessExited) {
+        let Some(process) = self.processes.get_mut(task) else { return };
+        match process.slot.as_mut().map(|slot| slot.nursery.ask_to_flush()) {
+            Some(Ok(())) => process.flushing = Some(ended),
+            Some(Err(_)) => self.finish(task, ProcessExited { output_error: COPIER_KILLED.to_owned(), ..ended }),
+            None => self.finish(task, ended),
+        }
+    }
+
+    /// A task is over; whatever is left of it in its cgroup or with its guardian is killed.
+    fn finish(&mut self, task: &str, mut ended: ProcessExited) {
+        let Some(mut process) = self.processes.remove(task) else { return };
+        self.measure(&mut process, &mut ended);
+        self.sweep(process.slot);
+        let record = Record::Exited(children::exited(task.to_owned(), ended));
+        self.fresh.push(LauncherRecord { record: Some(record) });
+    }
+
+    /// Ends what is left in a task's cgroup.
+    fn sweep(&mut self, slot: Option<Slot>) {
+        let (Some(pool), Some(mut slot)) = (&mut self.pool, slot) else { return };
+        let left = pool.processes(&mut slot);
+        for pid in &left {
+            let _ = kill(Pid::from_raw(*pid), Signal::SIGKILL);
+        }
+        pool.give_back(slot, left.is_empty());
+    }
+
+    fn look_after_orphans(&mut self) {
+        if self.orphans.is_empty() {
+            return;
+        }
+        for task_id in self.orphans.take_ended() {
+            // Neither code nor signal: nobody saw how it ended.
+            let exited = ProcessExited { task_id, ..ProcessExited::default() };
+            self.fresh.push(LauncherRecord { record: Some(Record::Exited(exited)) });
+        }
+    }
+
+    /// Writes what happened, then tells the executor. On a full disk it is told all the same: its tasks go on, and what
+    /// could not be written is written when there is room.
+    fn tell(&mut self) {
+        let fresh = std::mem::take(&mut self.fresh);
+        let was_behind = self.records.is_behind();
+        if (was_behind || !fresh.is_empty())
+            && let Err(error) = self.records.put(&fresh)
+            && !was_behind
+        {
+            tracing::error!(%error, "cannot record the state of processes; no process starts until this works again");
+        }
+        let is_due = self.pace.is_due(&fresh, Instant::now());
+        let Some(connection) = &mut self.connection else { return };
+        fresh.iter().for_each(|record| connection.tell(record));
+        if is_due && connection.write().is_err() {
+            // An executor that has ended may have said before that the launcher should end too.
+            self.listen();
+            self.connection = None;
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Waits for requests, replies and ended children.
+
+use super::{Server, batching::PATIENCE_MS};
+use crate::process::launcher::Error;
+use nix::{
+    errno::Errno,
+    poll::{PollFd, PollFlags, PollTimeout, poll},
+};
+use std::os::fd::AsFd;
+
+/// Between looks at whether it is needed.
+const LONELY_INTERVAL_MS: u16 = 10_000;
+
+/// Between looks at processes that are nobody's children, tries to write what could not be written, and samples.
+const LOOK_INTERVAL_MS: u16 = 250;
+
+/// What happened while the launcher slept.
+pub(crate) struct News {
+    /// An executor wants to speak to it.
+    pub(crate) executor: bool,
+    /// The present one said something, or can be told something.
+    pub(crate) requests: bool,
+    /// A child ended.
+    pub(crate) children: bool,
+    /// Tasks of which a nursery or a guardian has something to say.
+    pub(crate) answers: Vec<String>,
+}
+
+impl Server {
+    /// Sleeps until there is something to do.
+    pub(crate) fn wait(&self) -> Result<News, Error> {
+        let (mut watched, mut tasks) = (Vec::new(), Vec::new());
+        for (task, process) in &self.processes {
+            if let Some(news) = process.news() {
+                watched.push(PollFd::new(news, PollFlags::POLLIN));
+                tasks.push(task);
+            }
+        }
+        watched.push(PollFd::new(self.listener.as_fd(), PollFlags::POLLIN));
+        watched.push(PollFd::new(self.children.as_fd(), PollFlags::POLLIN));
+        if let Some(connection) = &self.connection {
+            let mut interest = PollFlags::POLLIN;
+            interest.set(PollFlags::POLLOUT, connection.has_backlog() && !self.pace.is_holding());
+            watched.push(PollFd::new(connection.fd(), interest));
+        }
+        let timeout = if self.pace.is_holding() {
+            PollTimeout::from(PATIENCE_MS)
+        } else if !self.orphans.is_empty()
+            || !self.leaving.is_empty()
+            || self.records.is_behind()
+            || self.sample_due.is_some()
+        {
+            PollTimeout::from(LOOK_INTERVAL_MS)
+        } else if self.lonely_since.is_some() {
+            PollTimeout::from(LONELY_INTERVAL_MS)
+        } else {
+            PollTimeout::NONE
+        };
+        match poll(&mut watched, timeout) {
+            Ok(_) | Err(Errno::EINTR) => {}
+            Err(error) => return Err(Error::Wait(error.into())),
+        }
+        let mut happened = watched.iter().map(|watched| watched.any().unwrap_or(false));
+        let answered = happened.by_ref().take(tasks.len()).collect::<Vec<_>>().into_iter().zip(tasks);
+        let answers = answered.filter(|(answered, _)| *answered).map(|(_, task)| task.clone()).collect();
+        let mut next = || happened.next().unwrap_or(false);
+        Ok(News { answers, executor: next(), children: next(), requests: next() })
+    }
+}

@@ -1,0 +1,123 @@
+//! The shim: a process between the launcher and a task, on machines without cgroups.
+//!
+//! It adopts whatever the task starts, so that nothing of the task escapes. When the task's first process has ended, and
+//! the launcher wants no more of the task or is gone, it kills the rest and ends. It also copies the task's output.
+
+use super::{
+    Frames,
+    children::{self, exited},
+    fork_server::{only, receive, tell},
+    output,
+    spawn::{self, Parent},
+};
+use crate::host::{descendants, procfs::Parents};
+use nix::{
+    errno::Errno,
+    sys::{
+        prctl,
+        signal::{SigSet, Signal},
+    },
+    unistd::{ForkResult, Pid, fork, getpid, getppid},
+};
+use proffer_proto::storage::v1::{LauncherRecord, ProcessFailed, ProcessSpec, ProcessStarted, launcher_record::Record};
+use std::{
+    io,
+    os::{
+        fd::{AsFd, BorrowedFd},
+        unix::net::UnixStream,
+    },
+};
+
+/// A guardian, as its launcher sees it. Dropping this lets it end what is left of the task.
+#[derive(Debug)]
+pub(crate) struct Guardian {
+    pub(crate) pid: Pid,
+    stream: UnixStream,
+    frames: Frames,
+}
+
+impl Guardian {
+    /// Makes one, which starts the task at once.
+    pub(crate) fn raise(spec: &ProcessSpec) -> io::Result<Self> {
+        let (stream, inner) = UnixStream::pair()?;
+        let launcher = getpid();
+        // SAFETY: the launcher has one thread, so its copy may do whatever it may do itself.
+        #[expect(unsafe_code, reason = "a copy of this process is what is wanted")]
+        match unsafe { fork() }? {
+            ForkResult::Parent { child: pid } => Ok(Self { pid, stream, frames: Frames::default() }),
+            ForkResult::Child => {
+                drop(stream);
+                let code = i32::from(live(inner, spec, launcher).is_err());
+                // SAFETY: ends this process at once; nothing of the launcher's is to be dropped twice.
+                unsafe { nix::libc::_exit(code) }
+            }
+        }
+    }
+
+    pub(crate) fn stream(&self) -> BorrowedFd<'_> {
+        self.stream.as_fd()
+    }
+
+    /// Reads the guardian's reports once the stream is readable: whether the task runs, and how it ended. No report
+    /// means that the guardian is gone.
+    pub(crate) fn hear(&mut self) -> Vec<Record> {
+        let mut said: Vec<LauncherRecord> = receive(&mut self.stream, &mut self.frames).into_iter().collect();
+        // All that has arrived: nothing else would draw attention to it.
+        while let Ok(Some(more)) = self.frames.next() {
+            said.push(more);
+        }
+        said.into_iter().filter_map(|said| said.record).collect()
+    }
+
+    /// The processes of the task.
+    pub(crate) fn processes(&self, parents: &Parents) -> Vec<i32> {
+        parents.descendants(self.pid.as_raw())
+    }
+}
+
+/// The life of a guardian.
+fn live(stream: UnixStream, spec: &ProcessSpec, launcher: Pid) -> io::Result<()> {
+    // A task that the launcher did not note before its end must not begin.
+    prctl::set_pdeathsig(Signal::SIGKILL)?;
+    if getppid() != launcher {
+        return Err(Errno::ESRCH.into());
+    }
+    prctl::set_child_subreaper(true)?;
+    let mut stream = only(stream)?;
+    let children = children::watch()?;
+    // The task could not write any more if a signal ended this process.
+    SigSet::all().thread_block()?;
+    let (started, mut relay) = match spawn::start(spec, Parent::Starter) {
+        Ok((started, relay)) => (ProcessStarted { guardian_pid: getpid().as_raw(), ..started }, relay),
+        Err(message) => {
+            let failed = ProcessFailed { task_id: spec.task_id.clone(), message };
+            return tell(&mut stream, Record::Failed(failed));
+        }
+    };
+    let task = Pid::from_raw(started.pid);
+    // From here on the task outlives its launcher, and so does its guardian.
+    let told = tell(&mut stream, Record::Started(started));
+    prctl::set_pdeathsig(None::<Signal>)?;
+    let mut wanted = told.is_ok();
+    let mut runs = true;
+    while runs || (wanted && descendants::are_left()) {
+        let watched = [children.as_fd(), stream.as_fd()];
+        let ready = relay.copy(&watched[..if runs { 1 } else { 2 }])?;
+        // The launcher says nothing: what comes from it is the end of the stream.
+        wanted &= ready.get(1) != Some(&true);
+        if !ready[0] {
+            continue;
+        }
+        // However many ended, the signal is pending once.
+        let _ = children.read_signal();
+        while let Some((pid, mut ended)) = children::next_ended() {
+            if pid == task {
+                runs = false;
+                ended.output_error = output::flush(&mut relay);
+                wanted &= tell(&mut stream, Record::Exited(exited(spec.task_id.clone(), ended))).is_ok();
+            }
+        }
+    }
+    descendants::end_all();
+    relay.flush()
+}

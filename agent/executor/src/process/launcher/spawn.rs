@@ -1,0 +1,291 @@
+//! Starts a task's process with its user, limits, directory and output.
+
+use super::output;
+use crate::{
+    fetch::Owner,
+    host::procfs::{Stat, boot_ticks},
+    sandbox::{self, Access},
+};
+use nix::{
+    errno::Errno,
+    libc,
+    sched::{CpuSet, sched_setaffinity},
+    sys::signal::SigSet,
+    unistd::Pid,
+};
+use proffer_os::relay::Relay;
+use proffer_proto::storage::v1::{ProcessSpec, ProcessStarted};
+use std::{
+    ffi::{CString, NulError},
+    fs::File,
+    os::fd::AsRawFd,
+    path::Path,
+};
+
+/// Where a start got stuck.
+#[derive(Debug, Clone, Copy)]
+enum Stage {
+    Limits,
+    User,
+    Directory,
+    Execute,
+}
+
+/// Whose child a new process is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Parent {
+    /// Whoever starts it.
+    Starter,
+    /// The launcher, although a nursery starts it.
+    Launcher,
+}
+
+/// Everything that the child needs, made before it is there: until its program runs nothing may be allocated.
+struct Prepared {
+    candidates: Vec<CString>,
+    arguments: Vec<*const libc::c_char>,
+    environment: Vec<*const libc::c_char>,
+    directory: CString,
+    output: File,
+    errors: File,
+    input: File,
+    user: Option<(libc::uid_t, libc::gid_t, Vec<libc::gid_t>)>,
+    rlimits: Vec<(u32, libc::rlimit)>,
+    affinity: Option<CpuSet>,
+    // What the pointers above point into.
+    _texts: Vec<CString>,
+}
+
+/// What parent and child share while the parent waits for the child's program to run.
+struct Birth<'a> {
+    prepared: &'a Prepared,
+    failure: Option<(Stage, i32)>,
+}
+
+/// Between a look at the clock and the start that follows it at most, in hundredths of a second.
+pub(crate) const TICKS_APART: u64 = 2;
+
+/// The stack of a child until its program runs: a few frames of system calls need far less.
+const STACK_BYTES: usize = 64 * 1024;
+
+/// Gives every signal but SIGPIPE its default effect, once for all processes that this one starts. It takes 64 system calls.
+pub(crate) fn prepare_signals() {
+    let _ = proffer_os::signals::reset();
+    // SAFETY: no handler is installed.
+    #[expect(unsafe_code, reason = "ignoring a signal has no safe form")]
+    unsafe {
+        libc::signal(libc::SIGPIPE, libc::SIG_IGN);
+    }
+}
+
+/// Starts a process for the description; it runs its program when this returns. The caller runs the relay of its output.
+pub(crate) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarted, Relay), String> {
+    make_sandbox(spec)?;
+    let (relay, streams) = output::open(spec)?;
+    let prepared = prepare(spec, streams)?;
+    let mut birth = Birth { prepared: &prepared, failure: None };
+    let mut stack = Vec::<u8>::with_capacity(STACK_BYTES);
+    let parentage = if parent == Parent::Launcher { libc::CLONE_PARENT } else { 0 };
+    // Memory is shared instead of copied, and the parent waits meanwhile: a fork would copy page tables for nothing.
+    let flags = libc::CLONE_VM | libc::CLONE_VFORK | libc::SIGCHLD | parentage;
+    let shared = (&raw mut birth).cast::<libc::c_void>();
+    let before = boot_ticks();
+    // SAFETY: the stack and what is shared outlive the child's use of them, which ends with exec or exit, and this
+    // process is suspended until then; the child makes only plain system calls.
+    #[expect(unsafe_code, reason = "no safe form starts a process with a session, limits and a parent of choice")]
+    let pid = unsafe {
+        let top = stack.as_mut_ptr().add(STACK_BYTES);
+        let aligned = top.sub(top.align_offset(16) % 16);
+        libc::clone(live, aligned.cast(), flags, shared)
+    };
+    let pid = Errno::result(pid).map_err(|error| format!("cannot start a process: {}", error.desc()))?;
+    match birth.failure {
+        None => {
+            let start_ticks = started_at(pid, before);
+            Ok((ProcessStarted { task_id: spec.task_id.clone(), pid, start_ticks, ..ProcessStarted::default() }, relay))
+        }
+        Some((stage, error)) => {
+            if parent == Parent::Starter {
+                let _ = nix::sys::wait::waitpid(Pid::from_raw(pid), None);
+            }
+            Err(explain(spec, stage, Errno::from_raw(error)))
+        }
+    }
+}
+
+/// The child's first and last function.
+extern "C" fn live(shared: *mut libc::c_void) -> libc::c_int {
+    // SAFETY: it is the parent's `Birth`, and the parent is suspended.
+    #[expect(unsafe_code, reason = "what the kernel passes on is a bare pointer")]
+    unsafe {
+        let birth = &mut *shared.cast::<Birth<'_>>();
+        birth.failure = Some(become_program(birth.prepared));
+        libc::_exit(127)
+    }
+}
+
+fn explain(spec: &ProcessSpec, stage: Stage, error: Errno) -> String {
+    let name = spec.environment.get("LOGNAME").map_or("", String::as_str);
+    let what = match &spec.user {
+        Some(user) if error == Errno::EACCES => format!("{} for the user {name} (uid {})", error.desc(), user.uid),
+        _ => error.desc().to_owned(),
+    };
+    match stage {
+        Stage::Limits => format!("cannot set its limits: {what}"),
+        Stage::User => format!("cannot switch to its user: {what}; the agent must run as root for that"),
+        Stage::Directory => format!("cannot enter the working directory {:?}: {what}", spec.directory),
+        Stage::Execute => format!("cannot execute {:?}: {what}", spec.program),
+    }
+}
+
+fn prepare(spec: &ProcessSpec, [output, errors]: [File; 2]) -> Result<Prepared, String> {
+    let input = File::open("/dev/null").map_err(|error| format!("cannot read /dev/null: {error}"))?;
+    // The text itself may be a secret.
+    let text = |text: &str, what: &str| CString::new(text).map_err(|_: NulError| format!("{what} has a zero byte"));
+    let argument = |argument: &String| text(argument, "an argument");
+    let arguments = spec.arguments.iter().map(argument).collect::<Result<Vec<_>, _>>()?;
+    let variable =
+        |(name, value): (&String, &String)| text(&format!("{name}={value}"), &format!("the variable {name:?}"));
+    let variables = spec.environment.iter().map(variable).collect::<Result<Vec<_>, _>>()?;
+    let pointers = |texts: &[CString]| {
+        texts.iter().map(|text| text.as_ptr()).chain([std::ptr::null()]).collect::<Vec<*const libc::c_char>>()
+    };
+    let limit = |value: u64| if value == u64::MAX { libc::RLIM_INFINITY } else { value };
+    Ok(Prepared {
+        candidates: candidates(spec)?,
+        arguments: pointers(&arguments),
+        environment: pointers(&variables),
+        directory: text(&spec.directory, "its working directory")?,
+        output,
+        errors,
+        input,
+        user: spec.user.as_ref().map(|user| (user.uid, user.gid, user.groups.clone())),
+        rlimits: spec
+            .rlimits
+            .iter()
+            .map(|of| (of.resource, libc::rlimit { rlim_cur: limit(of.soft), rlim_max: limit(of.hard) }))
+            .collect(),
+        affinity: affinity(&spec.cores),
+        _texts: arguments.into_iter().chain(variables).collect(),
+    })
+}
+
+fn affinity(cores: &[u32]) -> Option<CpuSet> {
+    let mut set = CpuSet::new();
+    for core in cores {
+        set.set(usize::try_from(*core).ok()?).ok()?;
+    }
+    (!cores.is_empty()).then_some(set)
+}
+
+/// Makes the sandbox, if it is not there, as its user's.
+fn make_sandbox(spec: &ProcessSpec) -> Result<(), String> {
+    let owner = spec.user.as_ref().map(|user| Owner { uid: user.uid, gid: user.gid });
+    let made = sandbox::make(Path::new(&spec.sandbox), owner.map_or(Access::Own, Access::Of));
+    made.map_err(|error| format!("cannot create the sandbox {}: {error}", spec.sandbox))
+}
+
+/// The paths at which the program may be: itself, or its name in each directory of PATH.
+fn candidates(spec: &ProcessSpec) -> Result<Vec<CString>, String> {
+    let path = spec.environment.get("PATH").map_or("/usr/local/bin:/usr/bin:/bin", String::as_str);
+    let texts: Vec<String> = if spec.program.contains('/') {
+        vec![spec.program.clone()]
+    } else {
+        path.split(':').filter(|part| !part.is_empty()).map(|part| format!("{part}/{}", spec.program)).collect()
+    };
+    let texts = texts.into_iter().map(CString::new).collect::<Result<Vec<_>, _>>();
+    texts.map_err(|_| format!("{:?} has a zero byte", spec.program))
+}
+
+/// Turns the child into the program; returns only if that fails. Nothing here allocates or locks.
+#[expect(unsafe_code, reason = "before exec only plain system calls are allowed")]
+fn become_program(prepared: &Prepared) -> (Stage, i32) {
+    let failed = |stage: Stage| (stage, Errno::last_raw());
+    if let Some(affinity) = &prepared.affinity {
+        // Also needed in a cpuset, which the inherited affinity would narrow. If its cores are gone, the task runs on others.
+        let _ = sched_setaffinity(Pid::from_raw(0), affinity);
+    }
+    // SAFETY: every pointer is into `prepared`, which lives until exec; every descriptor is open.
+    unsafe {
+        libc::setsid();
+        for (resource, limit) in &prepared.rlimits {
+            if libc::setrlimit(*resource as libc::__rlimit_resource_t, limit) < 0 {
+                return failed(Stage::Limits);
+            }
+        }
+        libc::dup2(prepared.input.as_raw_fd(), 0);
+        libc::dup2(prepared.output.as_raw_fd(), 1);
+        libc::dup2(prepared.errors.as_raw_fd(), 2);
+        // The rest is done by `prepare_signals`.
+        libc::signal(libc::SIGPIPE, libc::SIG_DFL);
+        let _ = SigSet::empty().thread_set_mask();
+        if let Some((uid, gid, groups)) = &prepared.user {
+            // The kernel's own calls: those of the C library speak to the threads of the process whose memory this is.
+            let switched = libc::syscall(libc::SYS_setgroups, groups.len(), groups.as_ptr()) == 0
+                && libc::syscall(libc::SYS_setgid, *gid) == 0
+                && libc::syscall(libc::SYS_setuid, *uid) == 0;
+            if !switched {
+                return failed(Stage::User);
+            }
+        }
+        if libc::chdir(prepared.directory.as_ptr()) < 0 {
+            return failed(Stage::Directory);
+        }
+        let mut error = libc::ENOENT;
+        for candidate in &prepared.candidates {
+            libc::execve(candidate.as_ptr(), prepared.arguments.as_ptr(), prepared.environment.as_ptr());
+            match Errno::last_raw() {
+                libc::ENOENT | libc::ENOTDIR => {}
+                other => error = other,
+            }
+        }
+        (Stage::Execute, error)
+    }
+}
+
+/// When a process started that came to be between `before` and now, give or take [`TICKS_APART`]. The kernel is asked only
+/// if that is too long for the clock to tell.
+fn started_at(pid: i32, before: u64) -> u64 {
+    let asked = (boot_ticks() > before + TICKS_APART).then(|| Stat::of(pid)).flatten();
+    asked.map_or(before, |stat| stat.start_ticks)
+}
+
+/// Whether the process of this number is the one that started then, and has not ended.
+pub(crate) fn is_running(pid: i32, ticks: u64) -> bool {
+    Stat::of(pid).is_some_and(|stat| !stat.ended && stat.start_ticks.abs_diff(ticks) <= TICKS_APART)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use nix::sys::{
+        signal::{Signal, kill},
+        wait::waitpid,
+    };
+
+    #[test]
+    fn a_process_is_found_again_however_long_its_start_was_prepared() {
+        let sandbox = tempfile::tempdir().unwrap();
+        let sandbox = sandbox.path().display().to_string();
+        // So many arguments take longer to lay out than two looks at the clock may be apart.
+        let arguments = ["sh", "-c", "exec sleep 1000"].into_iter().chain(std::iter::repeat_n("x", 150_000));
+        let spec = ProcessSpec {
+            program: "/bin/sh".to_owned(),
+            arguments: arguments.map(str::to_owned).collect(),
+            directory: sandbox.clone(),
+            sandbox,
+            ..ProcessSpec::default()
+        };
+        let (started, _relay) = start(&spec, Parent::Starter).unwrap();
+        let found = is_running(started.pid, started.start_ticks);
+        kill(Pid::from_raw(started.pid), Signal::SIGKILL).unwrap();
+        waitpid(Pid::from_raw(started.pid), None).unwrap();
+        assert!(found);
+    }
+
+    #[test]
+    fn the_kernel_is_asked_when_the_clock_is_too_coarse() {
+        let own = i32::try_from(std::process::id()).unwrap();
+        assert!(is_running(own, started_at(own, 0)), "it started long after that look at the clock");
+    }
+}

@@ -1,0 +1,81 @@
+//! Builds the launcher's description of a process from a task.
+
+use super::{ipc::Entrance, mounts};
+use crate::{
+    environment::{Place, environment, with_machine},
+    host::{
+        gpus,
+        rlimits::{self, Limit},
+        users::{self, Account},
+    },
+    layout::Layout,
+};
+use proffer_proto::storage::v1::{ProcessRlimit, ProcessSpec, ProcessUser};
+use proto_types::{
+    ResourceName,
+    executing::TaskLaunch,
+    metering::{self, REPORT_USAGE},
+    task::Rlimit,
+};
+use std::path::Path;
+
+/// What the launcher needs to know, or why the task cannot be started.
+pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entrance>) -> Result<ProcessSpec, String> {
+    let (task, sandbox) = (&launch.task, launch.sandbox.as_path());
+    let command = &task.command;
+    if command.value.is_empty() {
+        return Err("the task has no command".to_owned());
+    }
+    let (program, arguments) = if command.shell {
+        let line = ["sh", "-c", &command.value].map(str::to_owned);
+        ("/bin/sh".to_owned(), line.into())
+    } else {
+        let arguments = [&command.value].into_iter().chain(&command.arguments).cloned().collect();
+        (command.value.clone(), arguments)
+    };
+    let user = match command.user.as_ref().or(launch.user.as_ref()) {
+        Some(name) => users::look_up_other(name.clone()).await?,
+        None => None,
+    };
+    let mut variables = users::variables(user.as_ref());
+    variables.extend(with_machine(environment(place, launch, sandbox), sandbox));
+    let is_confined = || user.is_some() && Layout::around(sandbox).is_secured();
+    let mut spec = ProcessSpec {
+        task_id: task.id.to_string(),
+        program,
+        arguments,
+        environment: variables,
+        directory: directory(sandbox, command.working_directory.as_deref()),
+        sandbox: sandbox.display().to_string(),
+        user: user.as_ref().map(to_process_user),
+        rlimits: command
+            .rlimits
+            .iter()
+            .map(|limit| to_process_rlimit(limit, is_confined()))
+            .collect::<Result<_, _>>()?,
+        cpus_milli: task.resources.scalar(&ResourceName::Cpus).milli(),
+        cores: metering::cores(task),
+        devices: gpus::restriction(&gpus::read(&Layout::around(sandbox)), &launch.gpus),
+        measured: metering::requests(task, REPORT_USAGE),
+        pids_max: Some(command.pids_max.unwrap_or(place.pids_max)),
+        memory_bytes: task.resources.scalar(&ResourceName::Mem).milli() * (1024 * 1024 / 8) / 125,
+    };
+    mounts::wrap(&mut spec, launch, ipc)?;
+    Ok(spec)
+}
+
+/// The working directory of a process task.
+pub(crate) fn directory(sandbox: &Path, relative: Option<&str>) -> String {
+    relative.map_or_else(|| sandbox.to_owned(), |relative| sandbox.join(relative)).display().to_string()
+}
+
+pub(crate) fn to_process_user(account: &Account) -> ProcessUser {
+    let groups = account.groups.iter().map(|group| group.as_raw()).collect();
+    ProcessUser { uid: account.user.as_raw(), gid: account.group.as_raw(), groups }
+}
+
+fn to_process_rlimit(limit: &Rlimit, is_confined: bool) -> Result<ProcessRlimit, String> {
+    let limit = rlimits::resolve(limit)?;
+    let Limit { resource, soft, hard } = if is_confined { limit.capped() } else { limit };
+    Ok(ProcessRlimit { resource: resource as u32, soft, hard })
+}

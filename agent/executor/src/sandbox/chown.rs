@@ -1,0 +1,86 @@
+//! Changes the owner of a volume's contents, while the previous owner may still modify them.
+
+use crate::{fetch::Owner, host::safe_path};
+use nix::{
+    errno::Errno,
+    fcntl::{AtFlags, OFlag, openat},
+    sys::stat::Mode,
+    unistd::{Gid, Uid, fchownat},
+};
+use std::{
+    collections::HashMap,
+    fs::{self, File, ReadDir},
+    io,
+    os::{fd::AsRawFd, unix::fs::MetadataExt},
+    path::Path,
+};
+
+/// Gives `owner` what the user `previous` has below a directory, or everything if that user is unknown.
+///
+/// It follows no link, and leaves out devices, mounts and files that also have a name elsewhere.
+pub(crate) fn give_contents(directory: &Path, previous: Option<u32>, owner: Owner) -> io::Result<()> {
+    let root = safe_path::root(directory)?;
+    let device = root.metadata()?.dev();
+    let mut names_seen = HashMap::<u64, u64>::new();
+    let mut way = vec![listed(root)?];
+    while let Some((parent, entries)) = way.last_mut() {
+        let Some(entry) = entries.next().transpose()? else {
+            way.pop();
+            continue;
+        };
+        let flags = OFlag::O_PATH | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
+        let file = match openat(&*parent, entry.file_name().as_os_str(), flags, Mode::empty()) {
+            Err(Errno::ENOENT) => continue,
+            opened => File::from(opened?),
+        };
+        let found = file.metadata()?;
+        if found.dev() != device || found.rdev() != 0 {
+            continue;
+        }
+        let is_only_here = found.is_dir()
+            || found.nlink() == 1
+            || *names_seen.entry(found.ino()).and_modify(|seen| *seen += 1).or_insert(1) == found.nlink();
+        if is_only_here && previous.is_none_or(|previous| previous == found.uid()) {
+            let (user, group) = (Uid::from_raw(owner.uid), Gid::from_raw(owner.gid));
+            fchownat(&file, "", Some(user), Some(group), AtFlags::AT_EMPTY_PATH | AtFlags::AT_SYMLINK_NOFOLLOW)?;
+        }
+        if found.is_dir() {
+            way.push(listed(file)?);
+        }
+    }
+    Ok(())
+}
+
+/// A directory with its entries.
+fn listed(directory: File) -> io::Result<(File, ReadDir)> {
+    let entries = fs::read_dir(format!("/proc/self/fd/{}", directory.as_raw_fd()))?;
+    Ok((directory, entries))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::{lchown, symlink};
+
+    #[test]
+    fn only_what_the_previous_user_has_inside_is_given() {
+        requirements::require!(Root);
+        let place = tempfile::tempdir().unwrap();
+        let at = |path: &str| place.path().join(path);
+        for directory in ["volume/inner", "outside"] {
+            fs::create_dir_all(at(directory)).unwrap();
+        }
+        for (file, user) in [("volume/inner/file", 1), ("volume/other", 2), ("outside/file", 1), ("outside/hard", 1)] {
+            fs::write(at(file), "").unwrap();
+            lchown(at(file), Some(user), None).unwrap();
+        }
+        symlink(at("outside"), at("volume/link")).unwrap();
+        lchown(at("volume/link"), Some(1), None).unwrap();
+        fs::hard_link(at("outside/hard"), at("volume/hard")).unwrap();
+        fs::hard_link(at("volume/inner/file"), at("volume/twin")).unwrap();
+        give_contents(&at("volume"), Some(1), Owner { uid: 3, gid: 3 }).unwrap();
+        let user = |path| at(path).symlink_metadata().unwrap().uid();
+        assert_eq!(["volume/inner/file", "volume/link", "volume/other"].map(user), [3, 3, 2]);
+        assert_eq!(["outside", "outside/file", "outside/hard"].map(user), [0, 1, 1]);
+    }
+}

@@ -1,0 +1,111 @@
+//! Prepares a sandbox before its task starts: creates it, and adds volumes, fetched files and secrets.
+
+use super::{secret_files, volumes};
+use crate::{
+    fetch,
+    sandbox::{self, Access},
+};
+use proto_types::executing::TaskLaunch;
+use std::{io, path::Path, sync::Arc};
+
+/// Fetches what a task needs into its sandbox. Until all is there nobody else gets at it; where something cannot be
+/// fetched, the rest may still be on its way, and the sandbox stays closed.
+pub(crate) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, cache: &Path) -> Result<(), String> {
+    let access = aside(launch, move |launch| make(launch, &group, |sandbox, _| sandbox::make_closed(sandbox))).await?;
+    let uris: Vec<_> = launch.task.command.uris.iter().filter(|uri| !uri.is_secret()).cloned().collect();
+    let fetched = fetch::fetch(&uris, &launch.sandbox, access.owner(), cache).await;
+    fetched.map_err(|error| proffer_client::exit::chain(&error))?;
+    let hand_over = move |launch: &TaskLaunch| {
+        secret_files::write(launch, access)?;
+        let given = sandbox::hand_over(&launch.sandbox, access);
+        given.map_err(|error| {
+            format!("cannot change the owner of the sandbox {} to the task's user: {error}", launch.sandbox.display())
+        })
+    };
+    aside(launch, hand_over).await
+}
+
+/// Makes a task's sandbox, if it is not there. The engine must not make it: it would be root's.
+pub(crate) async fn make_sandbox(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) -> Result<(), String> {
+    aside(launch, move |launch| make(launch, &group, sandbox::make)).await.map(drop)
+}
+
+/// Makes a sandbox in this way, with the directories that it has from elsewhere; says who gets at it.
+fn make(
+    launch: &TaskLaunch,
+    group: &[Arc<TaskLaunch>],
+    by: impl FnOnce(&Path, Access) -> io::Result<()>,
+) -> Result<Access, String> {
+    let access = Access::to(launch)?;
+    let made = by(&launch.sandbox, access).and_then(|()| volumes::prepare(launch, group, access));
+    made.map_err(|error| format!("cannot create the sandbox {}: {error}", launch.sandbox.display()))?;
+    Ok(access)
+}
+
+/// Does something that may take long, such as to look up a user, where it holds up nobody.
+async fn aside<T: Send + 'static>(
+    launch: &Arc<TaskLaunch>,
+    work: impl FnOnce(&TaskLaunch) -> Result<T, String> + Send + 'static,
+) -> Result<T, String> {
+    let launch = Arc::clone(launch);
+    tokio::task::spawn_blocking(move || work(&launch)).await.unwrap_or_else(|error| Err(error.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proto_types::{
+        KillPolicy, TaskInfo,
+        task::{Command, Uri},
+    };
+    use std::os::unix::fs::MetadataExt;
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpListener,
+    };
+
+    fn launch(sandbox: &Path, uri: String) -> Arc<TaskLaunch> {
+        let uri = Uri { value: uri, extract: false, executable: false, cache: false, output_file: None, sha256: None };
+        let user = nix::unistd::geteuid().is_root().then(|| "nobody".to_owned());
+        let task = TaskInfo {
+            id: "t".parse().unwrap(),
+            name: "t".to_owned(),
+            resources: "cpus:1".parse().unwrap(),
+            command: Command { uris: vec![uri], user, ..Command::default() },
+            container: None,
+            health_check: None,
+            kill_policy: KillPolicy::default(),
+            max_completion_time: None,
+            labels: Default::default(),
+            data: Vec::new(),
+            discovery: None,
+        };
+        Arc::new(TaskLaunch {
+            task: Arc::new(task),
+            sandbox: sandbox.to_owned(),
+            user: None,
+            adopt: false,
+            gpus: Vec::new(),
+        })
+    }
+
+    #[tokio::test]
+    async fn a_sandbox_is_its_users_only_once_it_is_filled() {
+        let place = tempfile::tempdir().unwrap();
+        let sandbox = place.path().join("sandboxes/f/t");
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let launch = launch(&sandbox, format!("http://{}/file", server.local_addr().unwrap()));
+        let (own, user) = (nix::unistd::geteuid().as_raw(), Access::to(&launch).unwrap().owner());
+        let state = || sandbox.metadata().map(|found| (found.uid(), found.mode() & 0o777)).unwrap();
+        let serve = async {
+            let (mut stream, _) = server.accept().await.unwrap();
+            let _ = stream.read(&mut [0; 4096]).await;
+            assert_eq!(state(), (own, 0o700), "while it is filled");
+            stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nhi").await.unwrap();
+        };
+        let (filled, ()) = tokio::join!(fill(&launch, Vec::new(), place.path()), serve);
+        filled.unwrap();
+        assert_eq!(state(), (user.map_or(own, |user| user.uid), 0o750));
+        assert_eq!(std::fs::read_to_string(sandbox.join("file")).unwrap(), "hi");
+    }
+}
