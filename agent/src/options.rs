@@ -89,7 +89,7 @@ pub struct Options {
     #[arg(long, value_enum, default_value_t)]
     pub isolation: Isolation,
     /// Maximum number of processes and threads per task, unless the task sets its own limit. 0: unlimited.
-    #[arg(long, value_name = "COUNT", env = "PROFFER_AGENT_TASK_PIDS_MAX", default_value_t = agent_executor::PIDS_MAX_DEFAULT)]
+    #[arg(long, value_name = "COUNT", env = "PROFFER_AGENT_TASK_PIDS_MAX", default_value_t = agent_executor::cgroup::PIDS_MAX_DEFAULT)]
     pub task_pids_max: u32,
     /// Socket of the Docker engine.
     #[arg(long, value_name = "PATH", env = "PROFFER_DOCKER_SOCKET", default_value = "/var/run/docker.sock")]

@@ -10,6 +10,7 @@ pub mod cgroup;
 pub mod docker;
 mod driver;
 mod environment;
+mod event;
 pub mod exec;
 pub mod fetch;
 mod health;
@@ -23,7 +24,7 @@ pub mod sandbox;
 
 pub use driver::run;
 pub use executor_core::oom_cause;
-pub use options::{DOCKER_CONFIG, DOCKER_SOCKET, Error, Options, PIDS_MAX, PIDS_MAX_DEFAULT, SECCOMP_CONFIG_DIR};
+pub use options::{DOCKER_CONFIG, DOCKER_SOCKET, Error, Options, PIDS_MAX, SECCOMP_CONFIG_DIR};
 pub use process::launcher::{Error as LauncherError, launcher};
 pub use process::mounts::{COMMAND as MOUNTED, mounted};
 

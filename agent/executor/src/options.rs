@@ -1,6 +1,7 @@
 //! What an agent tells the executor that it starts, in its environment.
 
 use crate::{
+    cgroup::PIDS_MAX_DEFAULT,
     docker,
     isolation::{self, Choice, ISOLATION},
     layout::Layout,
@@ -18,9 +19,6 @@ pub const DOCKER_CONFIG: &str = "PROFFER_DOCKER_CONFIG";
 
 /// The environment variable by which an agent tells its executors how many processes and threads a task may have.
 pub const PIDS_MAX: &str = "PROFFER_TASK_PIDS_MAX";
-
-/// The same if nobody says: enough for any honest task, and too few to exhaust the numbers of a machine.
-pub const PIDS_MAX_DEFAULT: u32 = 32_768;
 
 /// The environment variable that names the agent's directory of seccomp profiles.
 pub const SECCOMP_CONFIG_DIR: &str = "PROFFER_SECCOMP_CONFIG_DIR";

@@ -8,13 +8,10 @@ use super::{
     supervisor::Launcher,
 };
 use agent_core::journal::fact::ExecutorStart;
-use agent_executor::{
-    fetch::Owner,
-    host::{
-        rlimits::{self, Limit},
-        safe_path,
-        users::{self, Account},
-    },
+use agent_executor::host::{
+    rlimits::{self, Limit},
+    safe_path,
+    users::{self, Account, Owner},
 };
 use nix::unistd::{fchdir, setsid};
 use proffer_os::signals::UsualSignals;

@@ -2,7 +2,10 @@
 //! all is in it: a process of the executor's user, such as one that an earlier start left, can put nothing in the way of
 //! what the agent does as root.
 
-use agent_executor::{fetch::Owner, host::safe_path::open_regular, layout::Layout};
+use agent_executor::{
+    host::{safe_path::open_regular, users::Owner},
+    layout::Layout,
+};
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, Permissions},
     io,

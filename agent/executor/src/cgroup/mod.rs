@@ -8,7 +8,7 @@ mod limits;
 pub mod mounts;
 
 pub use containers::container_cgroup;
-pub use limits::{Limits, cpu_weight};
+pub use limits::{Limits, PIDS_MAX_DEFAULT, cpu_weight};
 
 use mounts::Tree;
 use nix::errno::Errno;

@@ -21,12 +21,12 @@ mod usage;
 mod version;
 
 pub(crate) use create::init::not_started;
-pub(crate) use create::user::owner;
+
 pub use create::{SANDBOX, SANDBOX_LABEL};
 pub use engine::{Engine, Settings, Spec, Started};
 pub use error::Error;
 pub use list::{Contained, Found};
-pub(crate) use logs::RECORD;
+
 pub use logs::{Output, RotatingFile};
 pub use state::Exit;
 pub use version::agree;

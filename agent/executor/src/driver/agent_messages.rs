@@ -1,6 +1,6 @@
 //! Converts the agent's messages to events. An unreadable task fails alone, and the connection stays open.
 
-use crate::driver::Event;
+use crate::event::Event;
 use executor_core::Input;
 use proffer_proto::{
     convert::Invalid,

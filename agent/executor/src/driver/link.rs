@@ -1,7 +1,7 @@
 //! The connection to the agent. It is retried without limit, because agents restart.
 
 use super::agent_messages;
-use crate::{driver::Event, options::Options};
+use crate::{event::Event, options::Options};
 use futures::StreamExt;
 use proffer_proto::v1::{ExecutorCall, executor_service_client::ExecutorServiceClient};
 use std::{os::unix::fs::MetadataExt, path::PathBuf, time::Duration};

@@ -5,7 +5,10 @@ mod link;
 mod oom_watch;
 mod runtimes;
 
-use crate::options::{Error, Options};
+use crate::{
+    event::Event,
+    options::{Error, Options},
+};
 use executor_core::{Effect, Executor, Input};
 use oom_watch::OomWatch;
 use proffer_proto::v1::ExecutorCall;
@@ -29,23 +32,6 @@ const FOREVER: Duration = Duration::from_secs(24 * 3600);
 
 /// How long the last message to the agent has to leave.
 const FAREWELL: Duration = Duration::from_secs(1);
-
-/// Something for the driver.
-#[derive(Debug)]
-pub(crate) enum Event {
-    /// The link stands.
-    Connected(mpsc::Sender<ExecutorCall>),
-    /// It is gone.
-    Disconnected,
-    /// The agent's directory was removed: nobody will ask for the tasks any more.
-    Abandoned,
-    /// Another start of this executor has its tasks: this one ends and leaves them alone.
-    Superseded,
-    /// The agent said something.
-    Agent(ToExecutor),
-    /// A task's work came to something.
-    Input(Input),
-}
 
 struct Driver {
     core: Executor,

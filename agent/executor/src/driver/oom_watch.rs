@@ -1,6 +1,6 @@
 //! Notices when the kernel kills processes of running tasks for lack of memory, and notes kills in the tasks' output.
 
-use crate::{cgroup::container_cgroup, driver::Event, host::safe_path::open_regular, options::Options};
+use crate::{cgroup::container_cgroup, event::Event, host::safe_path::open_regular, options::Options};
 use executor_core::{Adoption, Exit, Input};
 use proffer_os::memory::{OomKills, task_cgroup};
 use proto_types::{TaskId, status::ContainerStatus};

@@ -2,8 +2,8 @@
 
 use crate::{
     docker::{Engine, tasks::Containers},
-    driver::Event,
     environment::{Place, environment, with_machine},
+    event::Event,
     health::{Commands, Target, probe},
     options::Options,
     output::rotation::Rotations,

@@ -1,6 +1,7 @@
 //! Copies of fetched files that are kept for the next task.
 
-use super::{Owner, hex, sandbox::Temporary};
+use super::{hex, sandbox::Temporary};
+use crate::host::users::Owner;
 use proto_types::task::Uri;
 use sha2::{Digest, Sha256};
 use std::{

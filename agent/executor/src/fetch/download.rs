@@ -1,6 +1,7 @@
 //! From a URI to a file.
 
-use super::{Fault, Owner};
+use super::Fault;
+use crate::host::users::Owner;
 use futures::StreamExt;
 use proffer_os::signals::UsualSignals;
 use std::{

@@ -10,6 +10,7 @@ mod tests;
 
 pub(crate) use download::{plain, words};
 
+use crate::host::users::Owner;
 use download::Source;
 use futures::{StreamExt, TryStreamExt};
 use proto_types::task::Uri;
@@ -26,15 +27,6 @@ use std::{
 
 /// Fetches of one task at once. More only compete for the same line.
 const PARALLEL: usize = 8;
-
-/// Whose the files shall be.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Owner {
-    /// The user's number.
-    pub uid: u32,
-    /// The group's number.
-    pub gid: u32,
-}
 
 /// Something could not be fetched. Its text is one line with the cause in it: it becomes the message of a task.
 #[derive(Debug, thiserror::Error)]

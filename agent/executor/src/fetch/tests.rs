@@ -1,6 +1,7 @@
 //! Fetching into a sandbox.
 
-use super::{Owner, archive, fetch, sandbox::Sandbox};
+use super::{archive, fetch, sandbox::Sandbox};
+use crate::host::users::Owner;
 use bzip2::write::BzEncoder;
 use flate2::{Compression, write::GzEncoder};
 use lzma_rust2::{XzOptions, XzWriter};

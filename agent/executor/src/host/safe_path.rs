@@ -1,6 +1,6 @@
 //! Opens files below a directory that others can write to. No link and no `..` leads out, even if the tree changes meanwhile.
 
-use crate::fetch::Owner;
+use super::users::Owner;
 use nix::{
     errno::Errno,
     fcntl::{OFlag, OpenHow, ResolveFlag, openat, openat2},

@@ -1,6 +1,5 @@
 //! Looks up Unix users and their groups, and switches to them.
 
-use crate::fetch::Owner;
 use nix::{
     errno::Errno,
     unistd::{Gid, Uid, User, getgrouplist, setgid, setgroups, setuid},
@@ -9,6 +8,13 @@ use std::{collections::BTreeMap, ffi::CString, io, sync::LazyLock};
 
 /// The user that masters give to tasks which name none.
 const NOBODY: &str = "nobody";
+
+/// The owner of files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Owner {
+    pub uid: u32,
+    pub gid: u32,
+}
 
 /// A user with all groups.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,7 +86,7 @@ pub fn find(name: &str) -> Result<Account, String> {
 }
 
 /// The account that a lookup of `name` has found.
-pub(crate) fn account(name: &str, found: nix::Result<Option<User>>) -> Result<Option<Account>, String> {
+fn account(name: &str, found: nix::Result<Option<User>>) -> Result<Option<Account>, String> {
     let failed = |what: &str, error: Errno| {
         // This is how the modules for LDAP and SSSD say that their daemon does not run.
         let why =
@@ -91,6 +97,26 @@ pub(crate) fn account(name: &str, found: nix::Result<Option<User>>) -> Result<Op
     let text = CString::new(user.name.as_str()).unwrap_or_default();
     let groups = getgrouplist(&text, user.gid).map_err(|error| failed("the groups of the user", error))?;
     Ok(Some(Account { user: user.uid, group: user.gid, groups, variables: variables_of(&user) }))
+}
+
+/// The user of this machine with a container's user name. None: the image may know it.
+pub(crate) fn container_account(user: &str) -> Result<Option<Account>, String> {
+    if user.contains(':') || user.parse::<u32>().is_ok() {
+        return Ok(None);
+    }
+    match User::from_name(user) {
+        // Many machines list a service that they never run, and their images' users must keep working.
+        Err(Errno::ENOENT) => Ok(None),
+        found => account(user, found),
+    }
+}
+
+/// Whose the files are that a container makes as this user; none: only its image knows.
+pub(crate) fn container_owner(user: &str) -> Result<Option<Owner>, String> {
+    // Without a group the engine takes root's.
+    let (uid, gid) = user.split_once(':').unwrap_or((user, "0"));
+    let numbered = uid.parse().ok().zip(gid.parse().ok()).map(|(uid, gid)| Owner { uid, gid });
+    Ok(container_account(user)?.as_ref().map(Account::owner).or(numbered))
 }
 
 fn variables_of(user: &User) -> BTreeMap<String, String> {
@@ -156,5 +182,16 @@ mod tests {
             let message = account("ann", Err(error)).unwrap_err();
             assert!(message.starts_with("cannot look up the user \"ann\"") && message.contains(why), "{message}");
         }
+    }
+
+    #[test]
+    fn users_of_this_machine_and_numbers_own_what_they_make() {
+        let owner = |user| container_owner(user).unwrap();
+        let nobody = User::from_name("nobody").unwrap().unwrap();
+        let expected = Owner { uid: nobody.uid.as_raw(), gid: nobody.gid.as_raw() };
+        assert_eq!(owner("nobody"), Some(expected));
+        assert_eq!(owner("1234"), Some(Owner { uid: 1234, gid: 0 }));
+        assert_eq!(owner("1234:56"), Some(Owner { uid: 1234, gid: 56 }));
+        assert_eq!(owner("known-to-its-image"), None);
     }
 }

@@ -5,13 +5,16 @@
 //! can count bytes from the very first one, reads on while parts are moved, and notices what was removed.
 
 use super::retention::{Rotation, skip_missing};
-use crate::{docker::RECORD, host::safe_path::open_regular};
+use crate::host::safe_path::open_regular;
 use std::{
     fs::{self, File, OpenOptions},
     io::{self, ErrorKind, Read, Write},
     os::unix::fs::{FileExt, OpenOptionsExt},
     path::{Path, PathBuf},
 };
+
+/// The file in a container's sandbox that records how far its output is written.
+pub(crate) const RECORD: &str = ".output";
 
 /// Bytes of a note at most: six numbers.
 const NOTE_BYTES_MAX: u64 = 200;

@@ -4,7 +4,7 @@ use super::{
     adoption::{Reading, kill_strays},
     launcher::{Frames, SOCKET, read_records},
 };
-use crate::{driver::Event, isolation::Choice};
+use crate::{event::Event, isolation::Choice};
 use executor_core::{Exit, Input};
 use proffer_os::signals::UsualSignals;
 use proffer_proto::storage::v1::{

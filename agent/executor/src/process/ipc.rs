@@ -84,12 +84,19 @@ fn explain(error: &io::Error) -> String {
 fn create(shm_size: u32) -> io::Result<[File; 2]> {
     let thread = std::thread::Builder::new().spawn(move || {
         unshare(CloneFlags::CLONE_NEWIPC)?;
-        super::mounts::separate_mounts()?;
+        separate_mounts()?;
         let (flags, options) = (MsFlags::MS_NOSUID | MsFlags::MS_NODEV, format!("mode=1777,size={shm_size}m"));
         mount(Some("shm"), "/dev/shm", Some("tmpfs"), flags, Some(options.as_str()))?;
         Ok([File::open("/proc/thread-self/ns/ipc")?, File::open("/proc/thread-self/ns/mnt")?])
     })?;
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// Gives this thread a mount namespace of its own.
+pub(crate) fn separate_mounts() -> nix::Result<()> {
+    unshare(CloneFlags::CLONE_NEWNS)?;
+    // Later mounts of the machine are visible here too, but not the other way round.
+    mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_SLAVE, None::<&str>)
 }
 
 /// Moves this process, which must have a single thread, into the namespaces of an [`Entrance`].

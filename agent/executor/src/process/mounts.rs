@@ -12,7 +12,6 @@ use crate::{
 use nix::{
     fcntl::{OFlag, open},
     mount::{MsFlags, mount},
-    sched::{CloneFlags, unshare},
     sys::{prctl, stat::Mode},
     unistd::{Gid, Uid, execvpe, fchdir, setfsgid, setfsuid, setgroups},
 };
@@ -125,7 +124,7 @@ pub fn mounted(arguments: &[String]) -> io::Result<std::convert::Infallible> {
         }
         all => all,
     };
-    separate_mounts()?;
+    ipc::separate_mounts()?;
     let account = account(user).ok_or_else(wrong)?;
     account.as_ref().map_or(Ok(()), enter_again_as)?;
     mount_all(mounts)?;
@@ -175,13 +174,6 @@ fn bind(source: &str, target: &str, is_read_only: bool) -> nix::Result<()> {
     mount(Some(source), target, None::<&str>, MsFlags::MS_BIND | MsFlags::MS_REC, None::<&str>)?;
     let flags = MsFlags::MS_BIND | MsFlags::MS_REMOUNT | MsFlags::MS_RDONLY;
     if is_read_only { mount(None::<&str>, target, None::<&str>, flags, None::<&str>) } else { Ok(()) }
-}
-
-/// Gives this thread a mount namespace of its own.
-pub(crate) fn separate_mounts() -> nix::Result<()> {
-    unshare(CloneFlags::CLONE_NEWNS)?;
-    // Later mounts of the machine are visible here too, but not the other way round.
-    mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_SLAVE, None::<&str>)
 }
 
 /// `UID:GID:GROUP,GROUP`, or `-` for the current user.

@@ -1,6 +1,6 @@
 //! Changes the owner of a volume's contents, while the previous owner may still modify them.
 
-use crate::{fetch::Owner, host::safe_path};
+use crate::host::{safe_path, users::Owner};
 use nix::{
     errno::Errno,
     fcntl::{AtFlags, OFlag, openat},

@@ -5,7 +5,10 @@ pub(crate) mod prepare;
 pub(crate) mod secret_files;
 pub mod volumes;
 
-use crate::{docker, fetch::Owner, host::users, layout::Layout};
+use crate::{
+    host::users::{self, Owner},
+    layout::Layout,
+};
 use proto_types::executing::TaskLaunch;
 use std::{
     fs::{self, DirBuilder, Permissions},
@@ -41,7 +44,7 @@ impl Access {
             if substitute_in_container(launch).is_some() {
                 return Ok(Self::Own);
             }
-            let owner = docker::owner(named)?.filter(|_| users::own() == 0);
+            let owner = users::container_owner(named)?.filter(|_| users::own() == 0);
             return Ok(owner.map_or(Self::Anybody, Self::of));
         }
         let user = named.or(launch.user.as_deref()).map(users::find).transpose()?;

@@ -2,8 +2,10 @@
 
 use super::chown::give_contents;
 use crate::{
-    fetch::Owner,
-    host::{safe_path::make_directory, users},
+    host::{
+        safe_path::make_directory,
+        users::{self, Owner},
+    },
     layout::Layout,
     sandbox::{Access, make_way},
 };

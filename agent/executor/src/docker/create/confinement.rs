@@ -1,13 +1,15 @@
 //! On a secured cluster, keeps the container of an ordinary user from gaining more privileges than that user has.
 
-use super::user::owner;
-use crate::host::rlimits::{self, Limit};
+use crate::host::{
+    rlimits::{self, Limit},
+    users::container_owner,
+};
 use bollard::models::{HostConfig, ResourcesUlimits};
 use proto_types::task::Rlimit;
 
 /// Confines a container that runs as `user`, unless that is root or the container is privileged.
 pub(crate) fn confine(host: &mut HostConfig, user: &str) {
-    if host.privileged == Some(true) || owner(user).ok().flatten().is_some_and(|owner| owner.uid == 0) {
+    if host.privileged == Some(true) || container_owner(user).ok().flatten().is_some_and(|owner| owner.uid == 0) {
         return;
     }
     // A setuid program of the image could leave one in the sandbox, which is a directory of the machine.

@@ -6,11 +6,12 @@ pub(crate) mod gpus;
 pub(crate) mod init;
 mod options;
 mod seccomp;
-pub(crate) mod user;
+mod user;
 
 use super::{Error, Spec, version::Brand};
 use crate::{
-    PIDS_MAX_DEFAULT, host::safe_path::make_directory, layout::Layout, output::retention::KEEP_OUTPUT, sandbox::volumes,
+    cgroup::PIDS_MAX_DEFAULT, host::safe_path::make_directory, layout::Layout, output::retention::KEEP_OUTPUT,
+    sandbox::volumes,
 };
 use bollard::models::{
     ContainerCreateBody, HostConfig, HostConfigLogConfig, Mount, MountType, PortBinding, PortMap, ResourcesUlimits,

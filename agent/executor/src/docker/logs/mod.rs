@@ -7,7 +7,7 @@ use crate::{
     host::safe_path::open_regular,
     output::{
         retention::{Rotation, skip_missing},
-        segments::{self, Move, Place as InOutput},
+        segments::{self, Move, Place as InOutput, RECORD},
     },
 };
 use nix::fcntl::{Flock, FlockArg};
@@ -20,8 +20,7 @@ use std::{
     time::Duration,
 };
 
-/// Remembers how far the output is written. It is as long as one write that is whole or not at all.
-pub(crate) const RECORD: &str = ".output";
+/// The length of [`RECORD`]. It is as long as one write that is whole or not at all.
 const RECORD_LENGTH: usize = 256;
 /// Numbers in it for each of the two streams.
 const FIELDS: usize = 5;

@@ -6,8 +6,8 @@ mod orphans;
 
 use crate::{
     docker::{Engine, Exit as ContainerExit, SANDBOX, SANDBOX_LABEL, Spec, not_started},
-    driver::Event,
     environment::{Place, environment},
+    event::Event,
     fetch::hex,
     sandbox::{prepare::make_sandbox, substitute_in_container},
 };

@@ -1,8 +1,8 @@
 //! Connects a task's output to pipes, which its fork server or shim copies to the files in its sandbox.
 
-use crate::{
-    fetch::Owner,
-    host::{safe_path::open_regular, users},
+use crate::host::{
+    safe_path::open_regular,
+    users::{self, Owner},
 };
 use proffer_os::relay::Relay;
 use proffer_proto::storage::v1::ProcessSpec;

@@ -2,8 +2,10 @@
 
 use super::output;
 use crate::{
-    fetch::Owner,
-    host::procfs::{Stat, boot_ticks},
+    host::{
+        procfs::{Stat, boot_ticks},
+        users::Owner,
+    },
     sandbox::{self, Access},
 };
 use nix::{
