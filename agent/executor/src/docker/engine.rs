@@ -1,22 +1,13 @@
-//! The engine: starts, watches, signals and removes containers.
+//! The connection to a Docker engine. It waits for containers and signals them.
 
 use super::{
-    create::{self, SANDBOX, gpus, init::add_init},
-    error::{Error, has_ended, lacks_image, lacks_init, status},
-    logs::{Output, follow::Follow},
-    pull::{self, credentials},
-    shared_namespaces,
+    error::{Error, has_ended, status},
+    logs::follow::Follow,
     state::{self, Exit},
     version::{self, Brand},
 };
 use crate::output::retention::Rotation;
-use bollard::{
-    API_DEFAULT_VERSION, Docker,
-    models::{ContainerCreateBody, ContainerCreateResponse, ImageConfig},
-    query_parameters::{CreateContainerOptionsBuilder, KillContainerOptionsBuilder, RemoveContainerOptionsBuilder},
-};
-use proffer_server::shutdown::CancellationToken;
-use proto_types::{GpuDevice, TaskInfo, container};
+use bollard::{API_DEFAULT_VERSION, Docker, query_parameters::KillContainerOptionsBuilder};
 use std::{
     collections::HashMap,
     path::{Path, PathBuf},
@@ -24,7 +15,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
-    sync::{OnceCell, OwnedSemaphorePermit, Semaphore, oneshot},
+    sync::{OnceCell, Semaphore},
     time::{sleep, timeout},
 };
 
@@ -34,13 +25,8 @@ const SOCKET: &str = "/var/run/docker.sock";
 const STARTS: usize = 8;
 const PULLS: usize = 4;
 /// Creating and starting may take long on a busy machine.
-const SLOW: Duration = Duration::from_secs(120);
+pub(crate) const SLOW: Duration = Duration::from_secs(120);
 pub(crate) const QUICK: Duration = Duration::from_secs(30);
-/// Between tries to remove a container: soon at first, because the engine may be removing it already.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LAST_PAUSE: Duration = Duration::from_secs(30);
-
-const PULLED_IN_VAIN: &str = "the image is missing although it was pulled";
 
 /// A Docker engine. Clones are the same one.
 #[derive(Debug, Clone)]
@@ -69,55 +55,11 @@ pub(crate) struct Shared {
     docker: OnceCell<(Docker, Brand)>,
     /// The parent cgroup as this engine names it.
     pub(crate) cgroup_parent: OnceCell<Option<String>>,
-    starts: Arc<Semaphore>,
-    pulls: Arc<Semaphore>,
+    pub(crate) starts: Arc<Semaphore>,
+    pub(crate) pulls: Arc<Semaphore>,
     /// Searches for credentials.
-    searches: Arc<Semaphore>,
+    pub(crate) searches: Arc<Semaphore>,
     follows: Mutex<HashMap<String, Follow>>,
-}
-
-/// A container to start.
-#[derive(Debug, Clone)]
-pub struct Spec {
-    /// Its name, unique on this machine.
-    pub name: String,
-    /// The task that it is.
-    pub task: Arc<TaskInfo>,
-    /// What of the task concerns containers.
-    pub docker: container::Docker,
-    /// Its environment, the command's own included.
-    pub environment: Vec<(String, String)>,
-    /// The sandbox, by its absolute path.
-    pub sandbox: PathBuf,
-    /// As whom: one of this machine's users or of the image's. None: the image's choice.
-    pub user: Option<String>,
-    /// Labels by which the container is found again.
-    pub labels: Vec<(String, String)>,
-    /// The GPUs that the agent has assigned.
-    pub gpus: Vec<GpuDevice>,
-    /// The names of containers whose network or memory it shares. They may still have to be started.
-    pub joins: Vec<String>,
-}
-
-/// A container that was started.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Started {
-    /// Its id.
-    pub id: String,
-    /// Its main process; 0: not asked for.
-    pub pid: u32,
-    /// Its address, if it has one of its own.
-    pub ip_address: Option<String>,
-    /// What the engine has warned of, such as a limit that it cannot set.
-    pub warnings: Vec<String>,
-}
-
-/// Why a container was not launched.
-enum Failure {
-    /// Its image is not here.
-    LacksImage(String),
-    /// Anything else.
-    Other(Error),
 }
 
 impl Engine {
@@ -148,45 +90,6 @@ impl Engine {
         let socket = self.shared.settings.socket.as_deref().unwrap_or(Path::new(SOCKET)).to_string_lossy();
         Docker::connect_with_unix(&socket, SLOW.as_secs(), API_DEFAULT_VERSION)
             .map_err(|error| Error::of("be reached", &error))
-    }
-
-    /// Starts a container. The output goes to the sandbox from then on. Once it is unwanted it is not waited for its image
-    /// or its turn; what the engine has begun goes on, so that nothing runs of which nobody knows.
-    ///
-    /// # Errors
-    /// If it does not run afterwards; then nothing of it is left.
-    pub async fn start(
-        &self,
-        spec: &Spec,
-        progress: &(dyn Fn(String) + Send + Sync),
-        unwanted: &CancellationToken,
-    ) -> Result<Started, Error> {
-        let (docker, brand) = self.known().await?;
-        let mut body = self.prepare(spec, brand).await?;
-        unless(unwanted, Box::pin(self.set_cgroup_parent(&docker, brand, &mut body))).await?;
-        Box::pin(gpus::add(&docker, brand, spec, &mut body)).await?;
-        if spec.docker.force_pull {
-            unless(unwanted, self.pull(&docker, spec, false, progress)).await?;
-        }
-        // On the heap: what it waits for has room for every kind of answer.
-        unless(unwanted, Box::pin(shared_namespaces::wait(&docker, spec))).await?;
-        let mut launched = self.launch(&docker, spec, body.clone(), unwanted).await;
-        if let Err(Failure::LacksImage(_)) = launched {
-            unless(unwanted, self.pull(&docker, spec, true, progress)).await?;
-            launched = self.launch(&docker, spec, body, unwanted).await;
-        }
-        let ContainerCreateResponse { id, warnings } = launched.map_err(|failure| match failure {
-            Failure::LacksImage(reason) => Error::MissingImage { image: spec.docker.image.clone(), reason },
-            Failure::Other(error) => error,
-        })?;
-        self.follow(&docker, &id, spec.sandbox.clone(), self.rotation(&spec.task));
-        if matches!(spec.docker.network, container::Network::Host | container::Network::None) {
-            return Ok(Started { id, pid: 0, ip_address: None, warnings });
-        }
-        // It runs, address or not.
-        let state = state::state(&docker, &id).await.ok();
-        let (pid, ip_address) = state.map_or((0, None), |state| (state.pid, state.ip_address));
-        Ok(Started { id, pid, ip_address, warnings })
     }
 
     /// Waits until a container has ended and its output is in the files.
@@ -223,29 +126,12 @@ impl Engine {
         })
     }
 
-    /// Removes a container, ended or not, with its unnamed volumes. One that is gone is fine.
-    ///
-    /// # Errors
-    /// If the engine does not answer or cannot, or already removes it.
-    pub async fn remove(&self, id: &str) -> Result<(), Error> {
-        let docker = self.ready().await?;
-        remove(&docker, id).await?;
-        self.follows().remove(id);
-        Ok(())
-    }
-
-    /// Removes a container for as long as it takes: an engine that cannot now is asked again.
-    pub async fn remove_at_last(&self, id: &str) {
-        remove_at_last(&self.ready_at_last().await, id).await;
-        self.follows().remove(id);
-    }
-
     pub(crate) async fn ready(&self) -> Result<Docker, Error> {
         Ok(self.known().await?.0)
     }
 
     /// The client, and what it talks to.
-    async fn known(&self) -> Result<(Docker, Brand), Error> {
+    pub(crate) async fn known(&self) -> Result<(Docker, Brand), Error> {
         let agree = || async {
             let docker = self.docker()?;
             let agreed = call(QUICK, async {
@@ -258,7 +144,7 @@ impl Engine {
         self.shared.docker.get_or_try_init(agree).await.cloned()
     }
 
-    async fn ready_at_last(&self) -> Docker {
+    pub(crate) async fn ready_at_last(&self) -> Docker {
         loop {
             match self.ready().await {
                 Ok(docker) => return docker,
@@ -268,182 +154,14 @@ impl Engine {
         }
     }
 
-    /// Everything on disk that a container needs.
-    async fn prepare(&self, spec: &Spec, brand: Brand) -> Result<ContainerCreateBody, Error> {
-        let (owned, rotation) = (spec.clone(), self.rotation(&spec.task));
-        let work = move || {
-            // Made now, so that a sandbox that cannot be written fails the start and not the output.
-            Output::open(&owned.sandbox, rotation)
-                .map_err(|source| Error::Output { path: owned.sandbox.clone(), source })?;
-            create::body(&owned, brand)
-        };
-        let prepared = tokio::task::spawn_blocking(work).await;
-        prepared.unwrap_or_else(|error| {
-            Err(Error::Output { path: spec.sandbox.clone(), source: std::io::Error::other(error) })
-        })
-    }
-
-    /// Creates and starts, to the end even if the caller gives up: then the container is removed at once.
-    async fn launch(
-        &self,
-        docker: &Docker,
-        spec: &Spec,
-        mut body: ContainerCreateBody,
-        unwanted: &CancellationToken,
-    ) -> Result<ContainerCreateResponse, Failure> {
-        let image = inspect_image(docker, &spec.docker.image).await?;
-        if begins_in_sandbox(&image, spec) {
-            body.working_dir = Some(SANDBOX.to_owned());
-        }
-        add_init(&mut body, &image);
-        let permit = unless(unwanted, self.permit(&self.shared.starts)).await.map_err(Failure::Other)?;
-        let (answer, launched) = oneshot::channel();
-        let (docker, name) = (docker.clone(), spec.name.clone());
-        tokio::spawn(async move {
-            let launched = create_and_start(&docker, &name, body).await;
-            drop(permit);
-            if let Err(Ok(unwanted)) = answer.send(launched) {
-                discard(&docker, &unwanted.id).await;
-            }
-        });
-        launched.await.unwrap_or_else(|error| Err(Failure::Other(Error::Unreachable(error.to_string()))))
-    }
-
-    async fn pull(
-        &self,
-        docker: &Docker,
-        spec: &Spec,
-        missing: bool,
-        progress: &(dyn Fn(String) + Send + Sync),
-    ) -> Result<(), Error> {
-        let _permit = self.permit(&self.shared.pulls).await?;
-        let of_agent = self.shared.settings.credentials.clone();
-        let credentials = credentials::search(&self.shared.searches, spec, of_agent).await;
-        Box::pin(pull::pull(docker, &spec.docker.image, credentials, missing, progress)).await
-    }
-
-    async fn permit(&self, of: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Error> {
-        of.clone().acquire_owned().await.map_err(|error| Error::Unreachable(error.to_string()))
-    }
-
-    /// The amount of a task's output to keep. A task with an invalid amount was never started.
-    fn rotation(&self, task: &TaskInfo) -> Rotation {
-        let otherwise = self.shared.settings.rotation;
-        otherwise.of(task).unwrap_or(otherwise)
-    }
-
     pub(crate) fn follow(&self, docker: &Docker, id: &str, sandbox: PathBuf, rotation: Rotation) {
         let new = || Follow::new(docker.clone(), id.to_owned(), sandbox, rotation);
         self.follows().entry(id.to_owned()).or_insert_with(new);
     }
 
-    fn follows(&self) -> std::sync::MutexGuard<'_, HashMap<String, Follow>> {
+    pub(crate) fn follows(&self) -> std::sync::MutexGuard<'_, HashMap<String, Follow>> {
         self.shared.follows.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-async fn inspect_image(docker: &Docker, image: &str) -> Result<ImageConfig, Failure> {
-    match call(QUICK, docker.inspect_image(image)).await.map_err(Failure::Other)? {
-        Ok(image) => Ok(image.config.unwrap_or_default()),
-        Err(error) if lacks_image(&error) => Err(Failure::LacksImage(PULLED_IN_VAIN.to_owned())),
-        Err(error) => Err(Failure::Other(Error::of("inspect the image", &error))),
-    }
-}
-
-/// Whether a container begins in its sandbox: one that is given things there by relative paths looks for them where Mesos
-/// begins it, which is there unless the task or the image says otherwise.
-fn begins_in_sandbox(image: &ImageConfig, spec: &Spec) -> bool {
-    let command = &spec.task.command;
-    let volumes = spec.docker.volumes.iter().map(|volume| &volume.container_path);
-    let mut paths = command.directories.iter().map(|directory| &directory.path).chain(volumes);
-    command.working_directory.is_none()
-        && paths.any(|path| !path.starts_with('/'))
-        && image.working_dir.as_ref().is_none_or(String::is_empty)
-}
-
-/// Creates and starts a container. Without an init process if the engine has none to give: `docker-init` and `catatonit` are
-/// packages of their own.
-async fn create_and_start(
-    docker: &Docker,
-    name: &str,
-    mut body: ContainerCreateBody,
-) -> Result<ContainerCreateResponse, Failure> {
-    match Box::pin(try_to_start(docker, name, body.clone())).await {
-        Err(Failure::Other(Error::LacksInit(reason))) => {
-            tracing::warn!(reason, "containers get no init process, so they may ignore SIGTERM");
-            body.host_config.get_or_insert_default().init = Some(false);
-            Box::pin(try_to_start(docker, name, body)).await
-        }
-        started => started,
-    }
-}
-
-async fn try_to_start(
-    docker: &Docker,
-    name: &str,
-    body: ContainerCreateBody,
-) -> Result<ContainerCreateResponse, Failure> {
-    let options = CreateContainerOptionsBuilder::default().name(name).build();
-    let created = match call(SLOW, Box::pin(docker.create_container(Some(options), body))).await {
-        Ok(Ok(created)) => created,
-        Ok(Err(error)) if lacks_image(&error) => {
-            return Err(Failure::LacksImage(PULLED_IN_VAIN.to_owned()));
-        }
-        Ok(Err(error)) if lacks_init(&error) => return Err(Failure::Other(Error::LacksInit(error.to_string()))),
-        Ok(Err(error)) if status(&error).is_some() => {
-            return Err(Failure::Other(Error::of("create the container", &error)));
-        }
-        // Nobody knows whether it is there.
-        Ok(Err(error)) => {
-            discard(docker, name).await;
-            return Err(Failure::Other(Error::of("create the container", &error)));
-        }
-        Err(late) => {
-            discard(docker, name).await;
-            return Err(Failure::Other(late));
-        }
-    };
-    let started = call(SLOW, docker.start_container(&created.id, None)).await;
-    match started.and_then(|answer| answer.map_err(|error| Error::of_start(&error))) {
-        Ok(()) => Ok(created),
-        Err(error) => {
-            discard(docker, &created.id).await;
-            Err(Failure::Other(error))
-        }
-    }
-}
-
-/// Removes a container that nobody wants: now, or else when the engine can. What it was asked for it may still do later.
-async fn discard(docker: &Docker, id: &str) {
-    if let Err(error) = remove(docker, id).await {
-        tracing::warn!(container = id, %error, "cannot remove an unneeded container; retrying later");
-        let (docker, id) = (docker.clone(), id.to_owned());
-        tokio::spawn(async move { remove_at_last(&docker, &id).await });
-    }
-}
-
-async fn remove_at_last(docker: &Docker, id: &str) {
-    let mut pause = FIRST_PAUSE;
-    while let Err(error) = remove(docker, id).await {
-        tracing::warn!(container = id, %error, "cannot remove a container; retrying");
-        sleep(pause).await;
-        pause = (pause * 2).min(LAST_PAUSE);
-    }
-}
-
-async fn remove(docker: &Docker, id: &str) -> Result<(), Error> {
-    let options = RemoveContainerOptionsBuilder::default().force(true).v(true).build();
-    let answer = call(SLOW, docker.remove_container(id, Some(options))).await?;
-    answer.or_else(|error| match status(&error) {
-        // Gone already.
-        Some(404) => Ok(()),
-        _ => Err(Error::of("remove the container", &error)),
-    })
-}
-
-/// Does it as long as it is wanted.
-async fn unless<T>(unwanted: &CancellationToken, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    unwanted.run_until_cancelled(work).await.unwrap_or(Err(Error::Unwanted))
 }
 
 pub(crate) async fn call<T>(limit: Duration, answer: impl Future<Output = T>) -> Result<T, Error> {

@@ -13,7 +13,9 @@ mod error;
 mod list;
 mod logs;
 mod pull;
+mod remove;
 mod shared_namespaces;
+mod start;
 mod state;
 mod stop;
 pub(crate) mod tasks;
@@ -23,9 +25,10 @@ mod version;
 pub(crate) use create::init::not_started;
 
 pub use create::{SANDBOX, SANDBOX_LABEL};
-pub use engine::{Engine, Settings, Spec, Started};
+pub use engine::{Engine, Settings};
 pub use error::Error;
 pub use list::{Contained, Found};
+pub use start::{Spec, Started};
 
 pub use logs::{Output, RotatingFile};
 pub use state::Exit;

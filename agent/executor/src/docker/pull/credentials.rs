@@ -1,7 +1,7 @@
 //! Finds the credentials for an image's registry. The engine stores none, so each pull sends them.
 
 use super::config_file::{DOCKER_HUB, Logins};
-use crate::{docker::engine::Spec, host::safe_path::open_file};
+use crate::{docker::Spec, host::safe_path::open_file};
 use bollard::auth::DockerCredentials;
 use std::{
     fs::File,
