@@ -1,6 +1,7 @@
 //! What may go wrong with a container, in a line that a person understands.
 
 use bollard::errors::Error as Api;
+use proto_types::wording::span;
 use std::{error::Error as _, io, path::PathBuf, time::Duration};
 
 /// Why a container could not be handled.
@@ -82,7 +83,7 @@ impl Error {
     }
 
     pub(crate) fn late(limit: Duration) -> Self {
-        Self::Unreachable(format!("timed out after {} s", limit.as_secs()))
+        Self::Unreachable(format!("timed out after {}", span(limit)))
     }
 
     pub(crate) fn of(what: &'static str, error: &Api) -> Self {

@@ -5,12 +5,12 @@ use super::{
     error::{Error, status},
 };
 use bollard::{Docker, query_parameters::RemoveContainerOptionsBuilder};
+use proto_types::retry::Backoff;
 use std::time::Duration;
 use tokio::time::sleep;
 
 /// Between tries to remove a container: soon at first, because the engine may be removing it already.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LAST_PAUSE: Duration = Duration::from_secs(30);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30));
 
 impl Engine {
     /// Removes a container, ended or not, with its unnamed volumes. One that is gone is fine.
@@ -41,11 +41,10 @@ pub(super) async fn discard(docker: &Docker, id: &str) {
 }
 
 async fn remove_at_last(docker: &Docker, id: &str) {
-    let mut pause = FIRST_PAUSE;
+    let mut backoff = BACKOFF;
     while let Err(error) = remove(docker, id).await {
         tracing::warn!(container = id, %error, "cannot remove a container; retrying");
-        sleep(pause).await;
-        pause = (pause * 2).min(LAST_PAUSE);
+        sleep(backoff.next_pause()).await;
     }
 }
 

@@ -8,14 +8,14 @@ use bollard::{
     Docker, errors::Error as Api, models::ContainerInspectResponse, query_parameters::WaitContainerOptionsBuilder,
 };
 use futures::StreamExt;
+use proto_types::retry::Backoff;
 use std::time::{Duration, UNIX_EPOCH};
 use tokio::time::{sleep, timeout};
 
 /// An engine that forgot to tell of an end is asked after so long.
 const ASK_ANYWAY: Duration = Duration::from_secs(60);
 const ANSWER: Duration = Duration::from_secs(30);
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LAST_PAUSE: Duration = Duration::from_secs(5);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
 /// How a container ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,21 +93,20 @@ pub(crate) async fn inspect(docker: &Docker, id: &str) -> Result<ContainerInspec
 
 /// Waits for the end, for as long as it takes and through restarts of the engine.
 pub(crate) async fn exit(docker: &Docker, id: &str) -> Result<Exit, Error> {
-    let mut pause = FIRST_PAUSE;
+    let mut backoff = BACKOFF;
     loop {
         let told = told(docker, id).await;
         // Whether memory ran out is known only to those who ask, as is everything if nobody told.
         match state(docker, id).await {
             Ok(state) if !state.running => return Ok(state.exit),
-            Ok(_) => pause = FIRST_PAUSE,
+            Ok(_) => backoff.reset(),
             Err(error @ Error::Gone(_)) => return told.ok_or(error),
             // Podman describes containers that it has not cleaned up yet in its own words, so the earlier answer
             // counts.
             Err(error) if told.is_some() && !error.is_passing() => return told.ok_or(error),
             Err(error) => tracing::warn!(container = id, %error, "waiting for the Docker engine"),
         }
-        sleep(pause).await;
-        pause = (pause * 2).min(LAST_PAUSE);
+        sleep(backoff.next_pause()).await;
     }
 }
 

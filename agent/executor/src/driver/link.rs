@@ -4,6 +4,7 @@ use super::agent_messages;
 use crate::{event::Event, options::Options};
 use futures::StreamExt;
 use proffer_proto::v1::{ExecutorCall, executor_service_client::ExecutorServiceClient};
+use proto_types::retry::Backoff;
 use std::{os::unix::fs::MetadataExt, path::PathBuf, time::Duration};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -15,18 +16,15 @@ const CALLS_MAX: usize = 1024;
 /// sent again and refused for ever.
 const HEARD_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// Before the first try again. An agent that restarts is back within a second.
-const PAUSE_MIN: Duration = Duration::from_millis(50);
-
-/// Between tries while the agent stays away.
-const PAUSE_MAX: Duration = Duration::from_secs(2);
+/// Between attempts to connect. An agent that restarts is back within a second.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
 
 /// Connects to the agent and passes on what it says, until the driver is gone.
 pub(crate) async fn keep(options: Options, events: mpsc::Sender<Event>) {
-    let mut pause = PAUSE_MIN;
+    let mut backoff = BACKOFF;
     while !events.is_closed() {
         match converse(options.socket.clone(), &events).await {
-            Ok(()) => pause = PAUSE_MIN,
+            Ok(()) => backoff.reset(),
             Err(error) if is_superseded(&error) => {
                 tracing::warn!("a newer process of this executor has taken over its tasks");
                 let _ = events.send(Event::Superseded).await;
@@ -45,8 +43,7 @@ pub(crate) async fn keep(options: Options, events: mpsc::Sender<Event>) {
             let _ = events.send(Event::Abandoned).await;
             return;
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        tokio::time::sleep(backoff.next_pause()).await;
     }
 }
 

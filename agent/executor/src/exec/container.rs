@@ -22,15 +22,15 @@ use bollard::{
 };
 use futures::{Stream, StreamExt, stream};
 use proffer_proto::v1::{ExecCommand, ExecStart, exec_output::Output, exec_start::Action};
+use proto_types::retry::Backoff;
 use std::{path::Path, process::Stdio, time::Duration};
 use tokio::time::{sleep, timeout};
 
 /// How long the engine may take to answer, or to start a command.
 const ANSWER: Duration = Duration::from_secs(30);
 
-/// The first and the longest pause between questions about a command.
-const FIRST_PAUSE: Duration = Duration::from_millis(5);
-const LAST_PAUSE: Duration = Duration::from_millis(500);
+/// Between polls of a command's state.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(500));
 
 /// The engine's default, Ctrl-P and Ctrl-Q, would hold back a key that shells use.
 const DETACH_KEYS: &str = "ctrl-^,ctrl-_,ctrl-^,ctrl-_";
@@ -133,7 +133,7 @@ impl Container {
 
     /// Asks for the state of a command until it is as wanted.
     async fn wait(&self, id: &str, is_wanted: fn(&ExecInspectResponse) -> bool) -> Result<ExecInspectResponse, String> {
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = BACKOFF;
         loop {
             let state = match timeout(ANSWER, Box::pin(self.docker.inspect_exec(id))).await.map_err(late)? {
                 // The container has ended and was removed, and its end has killed the command.
@@ -145,8 +145,7 @@ impl Container {
             if is_wanted(&state) {
                 return Ok(state);
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(LAST_PAUSE);
+            sleep(backoff.next_pause()).await;
         }
     }
 }

@@ -11,6 +11,7 @@ use crate::{
 };
 use bollard::{Docker, container::LogOutput, query_parameters::LogsOptionsBuilder};
 use futures::StreamExt;
+use proto_types::retry::Backoff;
 use std::{
     fs::OpenOptions,
     io::{self, Write},
@@ -39,8 +40,7 @@ const ALL_OUTPUT: Duration = Duration::from_secs(600);
 /// The message that replaces missing output.
 const GIVEN_UP: &[u8] =
     b"proffer: the rest of the output is missing: the container engine did not pass it on in time\n";
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LAST_PAUSE: Duration = Duration::from_secs(5);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
 /// A container whose output is followed.
 #[derive(Debug)]
@@ -150,20 +150,19 @@ impl Resume {
 }
 
 async fn follow(docker: &Docker, id: &str, (sandbox, rotation): (&Path, Rotation), writes: &AtomicU64) {
-    let mut pause = FIRST_PAUSE;
+    let mut backoff = BACKOFF;
     let mut output = None;
     loop {
         match attempt(docker, id, (sandbox, rotation), &mut output, writes).await {
             Ok(true) => return,
-            Ok(false) => pause = FIRST_PAUSE,
+            Ok(false) => backoff.reset(),
             Err(Interrupted::Engine(error)) if status(&error) == Some(404) => return,
             Err(Interrupted::Engine(error)) => tracing::debug!(container = id, %error, "log interrupted"),
             Err(Interrupted::Files(error)) => {
                 tracing::warn!(container = id, sandbox = %sandbox.display(), %error, "cannot write the output");
             }
         }
-        sleep(pause).await;
-        pause = (pause * 2).min(LAST_PAUSE);
+        sleep(backoff.next_pause()).await;
     }
 }
 

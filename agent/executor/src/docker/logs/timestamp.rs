@@ -9,37 +9,7 @@ pub(crate) fn split(message: &[u8]) -> Option<(i64, &[u8])> {
 
 /// Nanoseconds since 1970 of a time as the engine writes it.
 pub(crate) fn nanoseconds(stamp: &str) -> Option<i64> {
-    let (date, time) = stamp.split_once('T')?;
-    let mut date = date.splitn(3, '-').map(|part| part.parse::<i64>().ok());
-    let days = days(date.next()??, date.next()??, date.next()??);
-    let zone = time.find(['Z', '+', '-'])?;
-    let (time, zone) = time.split_at(zone);
-    let (whole, fraction) = time.split_once('.').unwrap_or((time, ""));
-    if fraction.len() > 9 || !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    let nanoseconds: i64 = format!("{fraction:0<9}").parse().ok()?;
-    let mut whole = whole.splitn(3, ':').map(|part| part.parse::<i64>().ok());
-    let seconds = whole.next()?? * 3600 + whole.next()?? * 60 + whole.next()?? - offset(zone)?;
-    days.checked_mul(86_400)?.checked_add(seconds)?.checked_mul(1_000_000_000)?.checked_add(nanoseconds)
-}
-
-/// Seconds by which a zone's clock is ahead.
-fn offset(zone: &str) -> Option<i64> {
-    if zone == "Z" {
-        return Some(0);
-    }
-    let sign = if zone.starts_with('-') { -1 } else { 1 };
-    let (hours, minutes) = zone.get(1..)?.split_once(':')?;
-    Some(sign * (hours.parse::<i64>().ok()? * 3600 + minutes.parse::<i64>().ok()? * 60))
-}
-
-/// Days from 1970 to a day of the Gregorian calendar, counted in years that begin in March.
-fn days(year: i64, month: i64, day: i64) -> i64 {
-    let year = year.clamp(0, 9999) - i64::from(month <= 2);
-    let month = (month.clamp(1, 12) + 9) % 12;
-    year * 365 + year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400) + (month * 153 + 2) / 5 + day
-        - 719_469
+    i64::try_from(stamp.parse::<jiff::Timestamp>().ok()?.as_nanosecond()).ok()
 }
 
 #[cfg(test)]
