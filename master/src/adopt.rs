@@ -1,6 +1,6 @@
 //! `proffer master adopt`: begins a registry in the place of one that was lost.
 
-use crate::Error;
+use crate::error::Error;
 use clap::Args;
 use coordination::{Address, Candidate, Embedded, Store, ZooKeeper, restore::unreached_epoch};
 use proto_types::{ClusterId, Epoch};

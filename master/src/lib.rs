@@ -1,105 +1,51 @@
 //! The master's shell: everything around `master_core` that touches sockets, disks and clocks.
 //!
 //! ```text
-//!   rpc/  http/            many tasks; convert, authorise, ask
-//!      |      \
-//!   inputs    read_model   snapshots, pages, watchers
-//!      v      ^
-//!   driver (one task owns the core) -- outbox -- registry (one batch in flight)
+//!   rpc/  http/  console/            many tasks that convert and authorise requests
+//!   status/  usage/  events/         what they share over all terms, with transfers/ and security/
+//!   driver/                          one task that owns the core and writes the registry
+//!   read_model/                      snapshots, pages and watchers, updated by the driver
 //! ```
 //!
 //! **Architecture invariant:** only the driver touches the core; only the read model answers lists.
+//!
+//! **Architecture invariant:** imports point down this list, and the top-level modules have no cycle.
 
 mod adopt;
 mod console;
 mod driver;
+mod error;
 mod events;
-mod handle;
 mod http;
+mod leadership;
 mod lists;
 mod metrics;
-mod notices;
-mod office;
 mod options;
-mod outbox;
-mod queue;
 mod read_model;
-mod registry;
 mod restore;
 mod routes;
 mod rpc;
 mod security;
 mod shared;
 mod status;
+mod transfers;
 mod usage;
-mod weights;
 
 pub use adopt::{Adopt, adopt};
+pub use error::Error;
 pub use options::Options;
 pub use restore::{MasterRestore, RestoreError};
 pub use routes::routes;
 pub use security::Error as SecurityError;
 
 use coordination::{Address, Embedded, IdFile, Masters, Store, ZooKeeper};
-use handle::Handle;
+use driver::{handle::Handle, metrics::Metrics};
+use leadership::Office;
 use membership::{Member, Setup};
-use metrics::Metrics;
-use office::Office;
 use proffer_server::{guard::Guard, shutdown::CancellationToken};
 use security::{Policy, Security};
 use shared::Shared;
 use std::{net::SocketAddr, sync::Arc};
-
-/// Why a master cannot run.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// It cannot listen.
-    #[error(transparent)]
-    Listen(#[from] proffer_server::listen::Error),
-    /// Others could not reach it.
-    #[error(transparent)]
-    Advertise(#[from] proffer_server::advertise::Error),
-    /// It cannot join the cluster, or may not lead it.
-    #[error(transparent)]
-    Security(#[from] SecurityError),
-    /// Its log cannot be used.
-    #[error("{option}: the registry cannot be opened")]
-    Registry {
-        /// What says where it is.
-        option: &'static str,
-        /// Why.
-        #[source]
-        source: coordination::Error,
-    },
-    /// The registry is empty or another cluster's, and this master's directory knows a cluster.
-    #[error("{0}")]
-    RegistryMissing(String),
-    /// The term ended, and the log cannot be read again.
-    #[error("the registry cannot be opened again after this master lost the leadership")]
-    Lost(#[source] coordination::Error),
-    /// A registry cannot be begun in the place of a lost one.
-    #[error("nothing was adopted")]
-    Adoption(#[source] coordination::Error),
-    /// Others stand for election.
-    #[error(
-        "nothing was adopted, because the registry was still in use after {0} s; first stop the masters that use it"
-    )]
-    NoTurn(u64),
-    /// Its services cannot be described, which is a fault of the build.
-    #[error("cannot set up gRPC reflection")]
-    Reflection(#[source] proffer_server::web::ReflectionError),
-}
-
-impl Error {
-    /// Whether the command was asked for wrongly, rather than failing.
-    #[must_use]
-    pub fn is_usage(&self) -> bool {
-        matches!(
-            self,
-            Self::Listen(_) | Self::Advertise(_) | Self::Security(_) | Self::Registry { .. } | Self::RegistryMissing(_)
-        )
-    }
-}
 
 /// Runs a master until it is asked to stop: on the registry in its directory, or, if a ZooKeeper is named, in turn with
 /// others on the registry there. `ready` hears the address once it serves.
@@ -139,9 +85,9 @@ pub async fn run_on(
     let serving = stop.child_token();
     let ends_serving = serving.clone().drop_guard();
     let shared = Shared::start(&options, &handle, &security, &serving);
-    let metrics = Arc::new(Metrics::new(&shared));
+    let metrics = Arc::new(Metrics::new());
     let (services, names) = rpc::services(&shared);
-    let pages = http::router(&handle, metrics.registry()).merge(console::router(&shared));
+    let pages = http::router(&handle, metrics::registry(&shared, &metrics)).merge(console::router(&shared));
     let (router, health) = proffer_server::web::with_grpc(services, &names, pages).map_err(Error::Reflection)?;
     let gate = member.gate_with(routes(), format!("master {address}"), Arc::clone(&security) as _);
     let guard =

@@ -1,8 +1,10 @@
 //! Lists in pages, from the read model.
 
 use crate::{
-    read_model::{ListError, Page, PageRequest, ReadModel, Snapshot},
-    rpc::{agent_record, framework_record, role_record, task_record},
+    read_model::{
+        ListError, Page, PageRequest, ReadModel, Snapshot,
+        records::{agent_record, framework_record, role_record, task_record},
+    },
     security::Sight,
 };
 use imbl::OrdMap;

@@ -125,5 +125,5 @@ pub fn routes() -> Table {
         ]
         .concat(),
     );
-    Table { object: crate::rpc::refused::object, ..table }
+    Table { object: crate::rpc::denied::object, ..table }
 }

@@ -1,7 +1,8 @@
 //! The parts that a master's services and pages share, over all its terms.
 
 use crate::{
-    Options, events::Events, handle::Handle, rpc::Transfers, security::Security, status::Board, usage::Usages,
+    driver::handle::Handle, events::Events, options::Options, security::Security, status::Board, transfers::Transfers,
+    usage::Usages,
 };
 use proffer_server::shutdown::CancellationToken;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ impl Shared {
         stop: &CancellationToken,
     ) -> Self {
         let transfers = Arc::new(Transfers::default());
-        let usages = Usages::start(handle, security, stop);
+        let usages = Usages::start(handle, stop);
         let events = Events::start(handle, security, stop);
         transfers.consult(&events);
         let board = Board::start(options, handle, security, &usages, &events, stop);

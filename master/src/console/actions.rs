@@ -1,6 +1,6 @@
 //! The buttons that a viewer may use, and what pressing them does.
 
-use super::scene::Scene;
+use super::context::Scene;
 use access::Permission;
 use axum::{http::StatusCode, response::Response};
 use master_core::effect::{AgentStanding, AgentView, FrameworkView, TaskView};

@@ -1,8 +1,9 @@
 //! The list of agents, and the page of one agent.
 
 use super::{
-    actions, offers,
-    scene::Scene,
+    actions,
+    context::Scene,
+    offers,
     sections::{amounts, capacity, unless_empty},
     tasks,
 };

@@ -1,6 +1,6 @@
 //! The page before a drain: a dry run, and the button that starts the real one.
 
-use super::{actions, agents, scene::Scene};
+use super::{actions, agents, context::Scene};
 use crate::rpc::rehearse_without;
 use axum::{extract::Path, response::Response};
 use proffer_proto::v1;

@@ -2,10 +2,9 @@
 
 use super::{
     agents,
-    catalogue::{self, Catalogue},
-    frameworks,
-    scene::Scene,
-    tasks,
+    apps_and_jobs::{self, Catalogue},
+    context::Scene,
+    frameworks, tasks,
 };
 use axum::response::Response;
 use proto_types::subject::{Subject, SubjectKind};
@@ -25,7 +24,7 @@ pub(super) async fn page(scene: Scene) -> Response {
     };
     let filter = scene.visit.filter();
     let Catalogue { objects, gaps } =
-        if filter.is_empty() { Catalogue::default() } else { catalogue::read(&scene).await };
+        if filter.is_empty() { Catalogue::default() } else { apps_and_jobs::read(&scene).await };
     let found = if filter.is_empty() { Vec::new() } else { search(&scene, &filter, objects) };
     let list = List::new(&scene.visit, &["Name", "Kind", "State"], "Nothing was found.").of(found, |_, _| true, row);
     let query = format!("?q={}", encode(scene.visit.words()));

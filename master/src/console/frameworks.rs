@@ -2,7 +2,7 @@
 
 use super::{
     actions,
-    scene::Scene,
+    context::Scene,
     sections::{amounts, unless_empty},
     tasks,
 };

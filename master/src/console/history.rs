@@ -1,6 +1,6 @@
 //! The history of the cluster, or of one object.
 
-use super::scene::Scene;
+use super::context::Scene;
 use axum::response::Response;
 use proffer_proto::v1;
 use web_console::{Area, Body, Cell, Page, Section};

@@ -2,7 +2,8 @@
 
 mod actions;
 mod agents;
-mod catalogue;
+mod apps_and_jobs;
+mod context;
 mod drain;
 mod find;
 mod frameworks;
@@ -10,7 +11,6 @@ mod history;
 mod offers;
 mod overview;
 mod roles;
-mod scene;
 mod sections;
 mod task;
 mod tasks;

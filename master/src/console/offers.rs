@@ -1,6 +1,6 @@
 //! The list of outstanding offers.
 
-use super::{frameworks::TABS, scene::Scene};
+use super::{context::Scene, frameworks::TABS};
 use axum::response::Response;
 use master_core::effect::AgentView;
 use proto_types::Offer;

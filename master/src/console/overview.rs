@@ -1,6 +1,6 @@
 //! The first page: what is wrong, then the cluster as a whole.
 
-use super::{roles, scene::Scene, sections::capacity, tasks};
+use super::{context::Scene, roles, sections::capacity, tasks};
 use axum::response::Response;
 use master_core::effect::AgentStanding;
 use proffer_proto::v1;

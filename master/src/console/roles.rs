@@ -1,6 +1,6 @@
 //! The tree of roles with their shares, and the page of one role.
 
-use super::{scene::Scene, sections::unless_empty, tasks};
+use super::{context::Scene, sections::unless_empty, tasks};
 use axum::{extract::Path, response::Response};
 use master_core::effect::RoleView;
 use proffer_proto::v1::{self, explain_subject_request::Subject as Question};

@@ -1,6 +1,6 @@
 //! Sections that the pages of several kinds of objects have.
 
-use super::scene::Scene;
+use super::context::Scene;
 use proffer_proto::v1::{self, explain_subject_request::Subject as Question, operator_service_server::OperatorService};
 use proto_types::{ResourceName, Scalar, resources::Quantities, subject::Subject, wording};
 use web_console::{Body, Cell, Figure, Section};

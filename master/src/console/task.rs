@@ -1,6 +1,6 @@
 //! The page of one task, also of one that only the history knows, and its output.
 
-use super::{actions, history::TASK_ENDED, scene::Scene, sections::unless_empty, tasks};
+use super::{actions, context::Scene, history::TASK_ENDED, sections::unless_empty, tasks};
 use access::{Forbidden, Permission};
 use axum::{extract::Path, response::Response};
 use master_core::effect::TaskView;

@@ -1,6 +1,6 @@
 //! Lists of tasks.
 
-use super::{scene::Scene, sections::amounts};
+use super::{context::Scene, sections::amounts};
 use axum::response::Response;
 use master_core::effect::TaskView;
 use proto_types::{TaskKey, TaskState, subject::Subject, wording};

@@ -10,7 +10,7 @@ mod viewer;
 
 pub(crate) use recorder::restored;
 
-use crate::{handle::Handle, security::Security};
+use crate::{driver::handle::Handle, security::Security};
 use access::{Forbidden, Permission};
 use history::{Event, EventFilter, EventLog};
 use membership::wire;
@@ -103,7 +103,7 @@ impl Events {
         // A listed task may be somebody else's that has the same id.
         let snapshot = self.handle.model().map_err(|_| caller.lacks(&Permission::Operate))?.snapshot();
         if snapshot.tasks.contains_key(key) {
-            return Err(caller.lacks(&crate::rpc::to_control(&snapshot, key)));
+            return Err(caller.lacks(&crate::security::authorise::to_control(&snapshot, key)));
         }
         match self.task_end(key).await.map(wire::read_event) {
             Some(end) if Viewer(caller).owns(&end) => Ok(()),

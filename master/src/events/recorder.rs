@@ -6,7 +6,7 @@ use super::{
     tasks::Tasks,
 };
 use crate::{
-    handle::Handle,
+    driver::handle::Handle,
     read_model::{Occurrence, ReadModel, Reading},
 };
 use membership::{Member, RESTORED};

@@ -3,7 +3,7 @@
 mod state;
 
 use crate::{
-    handle::Handle,
+    driver::handle::Handle,
     lists,
     read_model::{ListError, PageRequest, ReadModel},
     security::Sight,

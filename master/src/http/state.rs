@@ -2,10 +2,12 @@
 
 use super::{model, problem, sight};
 use crate::{
-    handle::Handle,
+    driver::handle::Handle,
     lists,
-    read_model::Snapshot,
-    rpc::{agent_record, framework_record, role_record, task_record},
+    read_model::{
+        Snapshot,
+        records::{agent_record, framework_record, role_record, task_record},
+    },
 };
 use axum::{
     Extension,

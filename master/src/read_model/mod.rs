@@ -2,16 +2,17 @@
 //! version for the price of a pointer.
 
 mod counts;
-mod occurrences;
+mod diff;
+mod logging;
 mod pages;
-mod watching;
+pub(crate) mod records;
+mod transitions;
 
 pub(crate) use counts::Counts;
-pub(crate) use occurrences::{Occurrence, Reading};
+pub(crate) use diff::difference;
 pub(crate) use pages::{ListError, Page, PageRequest};
-pub(crate) use watching::difference;
+pub(crate) use transitions::{Occurrence, Reading};
 
-use crate::notices;
 
 use arc_swap::ArcSwap;
 use imbl::{OrdMap, OrdSet};
@@ -20,7 +21,6 @@ use master_core::{
     effect::{AgentView, FrameworkView, RoleView, TaskView},
     problems::StoredServers,
 };
-use occurrences::Occurrences;
 use pages::Pins;
 use proto_types::{AgentId, ClusterId, Epoch, FrameworkId, Offer, OfferId, Role, TaskKey};
 use std::{
@@ -28,6 +28,7 @@ use std::{
     time::SystemTime,
 };
 use tokio::sync::{broadcast, watch};
+use transitions::Occurrences;
 
 /// Batches of changes that a watcher may be behind. Further behind, it is cut off and has to begin anew.
 const WATCH_BATCHES_MAX: usize = 1024;
@@ -177,7 +178,7 @@ impl Snapshot {
         match change {
             Change::Agent(id, view) => {
                 let old = self.agents.insert(id.clone(), Arc::clone(view));
-                notices::agent(id, old.as_deref(), view);
+                logging::agent(id, old.as_deref(), view);
                 self.counts.agent(old.as_deref(), Some(view));
                 occurrence = Occurrence::of_agent(id, old, view);
             }
@@ -187,7 +188,7 @@ impl Snapshot {
             }
             Change::Framework(id, view) => {
                 let old = self.frameworks.insert(id.clone(), Arc::clone(view));
-                notices::framework(id, old.as_deref(), view);
+                logging::framework(id, old.as_deref(), view);
                 self.counts.framework(old.as_deref(), Some(view));
                 occurrence = Occurrence::of_framework(id, old, view);
             }

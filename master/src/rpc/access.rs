@@ -1,7 +1,10 @@
 //! The conversation about users, tokens, the certificate authority and the audit log.
 
-use super::authorise::{caller, forbidden};
-use crate::security::{Keeper, Security, new_token, refused};
+use crate::security::{
+    Keeper, Security,
+    authorise::{caller, forbidden},
+    new_token, refused,
+};
 use access::{
     Identity, Kind, Permission,
     directory::{AccountChange, Change, Directory, NewToken, Settings, StoredToken, token_id},
@@ -259,7 +262,7 @@ impl AccessService for Administrators {
 
     async fn explain_missing(&self, request: Request<v1::ExplainMissingRequest>) -> Answer<v1::ExplainMissingResponse> {
         let ((caller, _), keeper) = (caller(&request)?, self.security.keeper().await?);
-        super::refused::would_see(&caller, &keeper.model.snapshot(), request.get_ref()).map_err(forbidden)?;
+        super::denied::would_see(&caller, &keeper.model.snapshot(), request.get_ref()).map_err(forbidden)?;
         Ok(Response::new(v1::ExplainMissingResponse {}))
     }
 

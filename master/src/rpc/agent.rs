@@ -1,11 +1,10 @@
 //! The conversation with agents.
 
-use super::{authorise::caller, farewell::watched, files::Transfers};
+use super::disconnect::watched;
 use crate::{
-    driver::{LinkMessage, Message},
-    handle::Handle,
-    queue::queue,
-    security::{Keeper, Security},
+    driver::{LinkMessage, Message, handle::Handle, queue::queue},
+    security::{Keeper, Security, authorise::caller},
+    transfers::Transfers,
 };
 use futures::{Stream, StreamExt};
 use master_core::{Input, LinkId};

@@ -2,29 +2,22 @@
 
 mod access;
 mod agent;
-mod authorise;
 mod backup;
+pub(crate) mod denied;
+mod disconnect;
 mod discovery;
-mod farewell;
-mod files;
+mod dry_run;
+mod exec;
 mod history;
 mod membership;
 mod operator;
-mod records;
-pub(crate) mod refused;
-mod rehearsal;
 mod scheduler;
-mod shares;
 mod status;
-mod terminal;
 mod usage;
 mod watch;
 
-pub(crate) use authorise::to_control;
-pub(crate) use files::Transfers;
+pub(crate) use dry_run::without as rehearse_without;
 pub(crate) use operator::Operators;
-pub(crate) use records::{agent_record, framework_record, role_record, task_record};
-pub(crate) use rehearsal::without as rehearse_without;
 
 use crate::shared::Shared;
 use proffer_proto::{
@@ -61,7 +54,7 @@ pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
     });
     let names = [name(&schedulers), name(&agents), name(&operators), name(&administrators), name(&members)];
     let services = Routes::new(schedulers).add_service(agents).add_service(operators);
-    let further = [discovery::add, status::add, usage::add, history::add, rehearsal::add, terminal::add, backup::add];
+    let further = [discovery::add, status::add, usage::add, history::add, dry_run::add, exec::add, backup::add];
     let services = further.into_iter().fold(services, |services, add| add(services, shared));
     (services.add_service(administrators).add_service(members), names)
 }

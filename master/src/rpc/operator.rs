@@ -1,16 +1,16 @@
 //! The conversation with operators.
 
-use super::{
-    authorise::{Action, authorise, caller, forbidden},
-    files::{Chunks, Transfers},
-    watch::{self, Changes, Kinds},
-};
+use super::watch::{self, Changes, Kinds};
 use crate::{
-    handle::Handle,
+    driver::handle::Handle,
     lists,
     read_model::{ListError, PageRequest},
-    security::Sight,
+    security::{
+        Sight,
+        authorise::{Action, authorise, caller, forbidden},
+    },
     shared::Shared,
+    transfers::{Chunks, Transfers},
 };
 use access::Permission;
 use master_core::{OperatorCall, OperatorReply, RoleChange};

@@ -1,10 +1,13 @@
 //! The conversation with schedulers.
 
-use super::{
-    authorise::{Action, authorise, caller, leave_out_forbidden, name_user, name_users},
-    farewell::watched,
+use super::disconnect::watched;
+use crate::{
+    driver::{Message, handle::Handle, queue::queue},
+    security::{
+        Security,
+        authorise::{Action, authorise, caller, leave_out_forbidden, name_user, name_users},
+    },
 };
-use crate::{driver::Message, handle::Handle, queue::queue, security::Security};
 use futures::{Stream, StreamExt, stream};
 use master_core::Input;
 use proffer_proto::{

@@ -1,7 +1,6 @@
 //! The status for operators, and the announcements of servers.
 
-use super::authorise::caller;
-use crate::shared::Shared;
+use crate::{security::authorise::caller, shared::Shared};
 use proffer_proto::v1::{
     self,
     status_service_server::{StatusService, StatusServiceServer},

@@ -1,8 +1,10 @@
 //! The state as a stream: first all there is, then each change.
 
-use super::{agent_record, framework_record, role_record, task_record};
 use crate::{
-    read_model::{Batch, ReadModel, Snapshot, difference},
+    read_model::{
+        Batch, ReadModel, Snapshot, difference,
+        records::{agent_record, framework_record, role_record, task_record},
+    },
     security::Sight,
 };
 use futures::{Stream, StreamExt, stream};

@@ -2,8 +2,8 @@
 
 use super::{
     Keeper,
+    access_store::Turn,
     authority::{self, Holder, milliseconds},
-    keeper::Turn,
     refused,
 };
 use access::{

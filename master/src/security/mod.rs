@@ -4,21 +4,22 @@
 //! A cluster gets its certificate authority when a master leads that needs one, or when the first token is asked for.
 //! Until then the registry has nothing that a master of an earlier version could not read.
 
+mod access_store;
+pub(crate) mod authorise;
 mod authority;
-mod copy;
-mod founding;
+mod bootstrap;
 mod issuing;
-mod keeper;
 mod key;
-mod sight;
-mod upkeep;
+mod local_copy;
+mod renewal;
+mod visibility;
 mod warnings;
 
-pub(crate) use founding::new_token;
-pub(crate) use keeper::{Keeper, refused};
-pub(crate) use sight::Sight;
+pub(crate) use access_store::{Keeper, refused};
+pub(crate) use bootstrap::new_token;
+pub(crate) use visibility::Sight;
 
-use crate::{Options, handle::Handle};
+use crate::{driver::handle::Handle, options::Options};
 use access::directory::Refusal;
 use arc_swap::ArcSwapOption;
 use futures::{FutureExt, future::BoxFuture};

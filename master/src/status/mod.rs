@@ -10,10 +10,10 @@ mod servers;
 mod term;
 
 use crate::{
-    Options,
+    driver::handle::Handle,
     events::Events,
-    handle::Handle,
     lists,
+    options::Options,
     read_model::ReadModel,
     security::{Keeper, Security, Sight},
     usage::Usages,

@@ -3,17 +3,17 @@
 
 mod listing;
 mod metrics;
+mod object_usage;
 mod records;
 mod reports;
 mod series;
 mod sums;
 #[cfg(test)]
 mod tests;
-mod track;
 
 pub(crate) use listing::Selection;
 
-use crate::{handle::Handle, read_model::Snapshot, security::Security};
+use crate::{driver::handle::Handle, read_model::Snapshot};
 use master_core::problems::Setup;
 use proffer_proto::v1;
 use proffer_server::{gate::Caller, shutdown::CancellationToken};
@@ -58,7 +58,7 @@ pub(crate) struct Usages {
 
 impl Usages {
     /// Keeps the sums up to date until `stop`.
-    pub(crate) fn start(handle: &Arc<Handle>, _: &Arc<Security>, stop: &CancellationToken) -> Arc<Self> {
+    pub(crate) fn start(handle: &Arc<Handle>, stop: &CancellationToken) -> Arc<Self> {
         let usages = Arc::new(Self::new(handle));
         tokio::spawn(stop.clone().run_until_cancelled_owned(Arc::clone(&usages).keep_summing()));
         usages

@@ -103,7 +103,7 @@ fn framework_name<'a>(snapshot: &'a Snapshot, subject: &Subject) -> &'a str {
 }
 
 pub(super) fn sees_task(sight: &Sight, key: &TaskKey, task: &TaskView) -> bool {
-    sight.is_complete() || sight.task(&crate::rpc::task_record(key, task))
+    sight.is_complete() || sight.task(&crate::read_model::records::task_record(key, task))
 }
 
 /// An app or a job is visible to the callers who see its tasks.

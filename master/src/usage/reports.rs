@@ -1,6 +1,6 @@
 //! The usage of agents, executors and tasks, as agents have reported it.
 
-use super::track::{Latest, Track, forget_old};
+use super::object_usage::{Latest, Track, forget_old};
 use crate::read_model::Snapshot;
 use master_core::{
     effect::{AgentStanding, AgentView},

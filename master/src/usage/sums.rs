@@ -1,8 +1,8 @@
 //! The usage of apps, jobs, frameworks, roles and the cluster: sums over their tasks.
 
 use super::{
+    object_usage::{Latest, Track, forget_old},
     reports::Reports,
-    track::{Latest, Track, forget_old},
 };
 use crate::read_model::Snapshot;
 use master_core::effect::TaskView;

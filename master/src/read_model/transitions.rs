@@ -1,4 +1,4 @@
-//! Passes the changes that belong in the history from the driver to the task that records them.
+//! Passes state transitions from the driver to the task that records them in the history.
 //!
 //! The driver only compares two records and copies pointers. It never waits.
 

@@ -1,6 +1,6 @@
-//! `RehearsalService`: dry runs on a snapshot of the read model.
+//! Dry runs on a snapshot of the read model.
 
-use crate::{handle::Handle, read_model::Snapshot, shared::Shared};
+use crate::{driver::handle::Handle, read_model::Snapshot, shared::Shared};
 use master_core::dry_run::{self, Cluster, Imagined, Move, Proposal};
 use proffer_proto::{
     convert::{limits_to_wire, resources_from_wire, resources_to_wire, status},

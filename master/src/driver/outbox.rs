@@ -1,4 +1,4 @@
-//! Effects that wait for a write, and those that wait behind them.
+//! Holds effects back until the log entry that they depend on is stored.
 //!
 //! Effects to one recipient leave in the order made: one that waits holds up what comes after it to the same recipient,
 //! and nothing else.

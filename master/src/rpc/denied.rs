@@ -1,8 +1,7 @@
-//! Attempts that reach no handler of their own: those that the gate refuses, and those on objects that a caller cannot
-//! find in their lists.
+//! Names the objects of denied requests for the audit log, and explains objects that a caller may not see.
 
-use super::{access::id_of, to_control};
-use crate::read_model::Snapshot;
+use super::access::id_of;
+use crate::{read_model::Snapshot, security::authorise::to_control};
 use access::{Forbidden, Permission};
 use proffer_proto::v1;
 use proffer_server::gate::Caller;

@@ -1,5 +1,5 @@
-//! Each caller's share of the sessions and file streams of an agent. The agent only limits their total, because it does
-//! not know who asks.
+//! Limits each caller's `exec` and `cp` sessions and file streams on an agent. The agent only limits their total,
+//! because it does not know who asks.
 
 use access::{Identity, Kind};
 use proto_types::{AgentId, Principal};

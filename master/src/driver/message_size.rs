@@ -1,10 +1,11 @@
-//! How much of what waits for a reader weighs, so that it can be bounded.
+//! Estimates the size of queued messages, splits large ones and joins small ones.
 //!
 //! The core may send a whole backlog at once, before even a fast reader gets its turn. So content that the core holds
 //! anyway counts by number, not by size: task and agent descriptions, which the queue shares with the core, and
 //! unacknowledged updates, of which a session gets one copy and no more than its credit.
 
-use crate::{driver::LinkMessage, queue::Item};
+use super::queue::Item;
+use crate::driver::LinkMessage;
 use proto_types::{
     link::ToAgent,
     scheduling::{Event, NumberedEvent},

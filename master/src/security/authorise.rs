@@ -1,4 +1,4 @@
-//! Who calls, and whether they may do this to that object. Who may make a call at all is in [`crate::routes`].
+//! Checks whether a caller may act on a framework or task. The table of routes says who may make a call at all.
 
 use crate::{
     read_model::Snapshot,
@@ -16,7 +16,7 @@ const PRINCIPAL: &str = "proffer-principal";
 
 /// What somebody wants to do.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Action<'a> {
+pub(crate) enum Action<'a> {
     /// Run a framework with this description, in the cluster of this keeper.
     Schedule(&'a FrameworkInfo, &'a Keeper),
     /// Give their running framework this description.
@@ -33,7 +33,7 @@ pub(super) enum Action<'a> {
 ///
 /// # Errors
 /// If what a caller without a credential says is no principal.
-pub(super) fn caller<T>(request: &Request<T>) -> Result<(Caller, Principal), Status> {
+pub(crate) fn caller<T>(request: &Request<T>) -> Result<(Caller, Principal), Status> {
     let caller = Caller::of(request.extensions());
     let Some(value) = request.metadata().get(PRINCIPAL).filter(|_| caller.is_unchecked()) else {
         let principal = caller.principal.clone();
@@ -51,7 +51,7 @@ pub(super) fn caller<T>(request: &Request<T>) -> Result<(Caller, Principal), Sta
 ///
 /// # Errors
 /// The permission that is missing.
-pub(super) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>) -> Result<(), Status> {
+pub(crate) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>) -> Result<(), Status> {
     let sight = Sight::of(caller.identity());
     let is_own = match action {
         Action::Schedule(framework, keeper) => {
@@ -78,7 +78,7 @@ pub(crate) fn to_control(snapshot: &Snapshot, key: &TaskKey) -> Permission {
 }
 
 /// A refusal as a status.
-pub(super) fn forbidden(Forbidden(why): Forbidden) -> Status {
+pub(crate) fn forbidden(Forbidden(why): Forbidden) -> Status {
     Status::permission_denied(why)
 }
 
@@ -138,14 +138,14 @@ fn may_add_framework(caller: &Identity, snapshot: &Snapshot) -> Result<(), Forbi
 }
 
 /// Gives a framework that names no user that of its caller.
-pub(super) fn name_user(caller: &Identity, framework: &mut FrameworkInfo) {
+pub(crate) fn name_user(caller: &Identity, framework: &mut FrameworkInfo) {
     if framework.user.is_none() {
         framework.user.clone_from(&caller.unix_user);
     }
 }
 
 /// The same for containers, to which the user of their framework does not apply.
-pub(super) fn name_users(caller: &Identity, accept: &mut Accept) {
+pub(crate) fn name_users(caller: &Identity, accept: &mut Accept) {
     let launches = accept.acceptances.iter_mut().flat_map(|acceptance| &mut acceptance.launches);
     for task in launches.flat_map(|launch| &mut launch.tasks) {
         if caller.unix_user.is_some() && task.container.is_some() && task.command.user.is_none() {
@@ -155,7 +155,7 @@ pub(super) fn name_users(caller: &Identity, accept: &mut Accept) {
 }
 
 /// Leaves out the tasks that the caller may not launch. Their verdicts say why.
-pub(super) fn leave_out_forbidden(caller: &Caller, accept: &mut Accept, left_out: &mut LeftOut) {
+pub(crate) fn leave_out_forbidden(caller: &Caller, accept: &mut Accept, left_out: &mut LeftOut) {
     let (mut first, mut others) = (None, 0);
     left_out.forbid(accept, |task, executor| {
         let of_executor = || executor.map_or(Ok(()), |executor| tasks::authorise_command(caller, &executor.command));

@@ -1,4 +1,4 @@
-//! The way from the services to whoever leads now.
+//! The services' handle to the driver of the current term. It fails while this master does not lead.
 
 use crate::{driver::Message, read_model::ReadModel};
 use arc_swap::ArcSwapOption;

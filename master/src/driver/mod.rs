@@ -1,15 +1,18 @@
 //! The one task that owns the core: takes inputs in, many at a wakeup, and carries effects out.
 
-use crate::{
-    Options,
-    metrics::Metrics,
-    outbox::Outbox,
-    queue::{Stuck, Writer},
-    read_model::ReadModel,
-    registry::{Registry, Written},
-};
+pub(crate) mod handle;
+mod log_writer;
+mod message_size;
+pub(crate) mod metrics;
+mod outbox;
+pub(crate) mod queue;
+
+use crate::{options::Options, read_model::ReadModel};
 use coordination::{Fate, Tenure, Term};
+use log_writer::{Registry, Written};
 use master_core::{Absence, Body, CallId, ConnectionId, Effect, Input, LinkId, Master, OperatorReply};
+use metrics::Metrics;
+use outbox::Outbox;
 use proffer_proto::convert::status;
 use proffer_server::shutdown::CancellationToken;
 use proto_types::{
@@ -20,6 +23,7 @@ use proto_types::{
     scheduling::{NumberedEvent, Refusal, Reply},
     time::{Monotonic, Wall},
 };
+use queue::{Stuck, Writer};
 use std::{
     collections::BTreeMap,
     sync::Arc,

@@ -1,10 +1,15 @@
-//! Commands in running tasks, and copies of files: who may, and the way to the task's agent.
+//! Authorises `exec` and `cp` sessions, and passes them on to the task's agent.
 
-use super::{
-    authorise::{caller, forbidden},
-    files::{self, Transfers},
+use crate::{
+    driver::handle::Handle,
+    read_model::Snapshot,
+    security::{
+        Sight,
+        authorise::{caller, forbidden},
+    },
+    shared::Shared,
+    transfers::{self, Transfers},
 };
-use crate::{handle::Handle, read_model::Snapshot, security::Sight, shared::Shared};
 use access::{Forbidden, Permission, Permissions, tasks};
 use futures::{StreamExt, stream, stream::BoxStream};
 use proffer_proto::{
@@ -76,7 +81,8 @@ impl Terminals {
         };
         let what = check(start.action.as_ref())?;
         let place =
-            files::locate(&self.handle, principal, [start.framework_id.as_str(), start.task_id.as_str(), ""]).await?;
+            transfers::locate(&self.handle, principal, [start.framework_id.as_str(), start.task_id.as_str(), ""])
+                .await?;
         caller.concerns(format!("{}: {}", place.key, proffer_client::printable::line(&what, AUDITED_CHARACTERS_MAX)));
         let only_user = authorise(&caller, &self.handle.model()?.snapshot(), &place.key)?;
         let rest = inputs.scan((), |(), input| async { input.ok() });
@@ -145,7 +151,7 @@ fn authorise(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> Result<Opti
 
 /// All that the caller lacks for a session in somebody else's task, short of `operate` where less is enough.
 fn missing_for_session(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> Permissions {
-    let mut needed = vec![super::to_control(snapshot, key)];
+    let mut needed = vec![crate::security::authorise::to_control(snapshot, key)];
     let info = snapshot.tasks.get(key).and_then(|task| task.info.as_ref());
     if let Some(info) = info.filter(|_| needed != [Permission::Operate]) {
         let framework = snapshot.frameworks.get(&key.framework).filter(|_| info.container.is_none());

@@ -1,4 +1,4 @@
-//! What of the changes people read in the log. The core does not log; its changes say all.
+//! Logs the changes of agents and frameworks, because the core does not log.
 
 use master_core::effect::{AgentStanding, AgentView, FrameworkView};
 use proto_types::{AgentId, FrameworkId, agent::Duty};

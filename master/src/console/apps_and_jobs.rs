@@ -1,6 +1,6 @@
 //! Asks marathon-lite and the batch framework for their apps, pods and jobs. The master only knows those that have tasks.
 
-use super::scene::Scene;
+use super::context::Scene;
 use access::Permission;
 use axum::http::{HeaderMap, Method, header};
 use futures::future::join_all;

@@ -1,7 +1,7 @@
 //! The leader's copy of the encrypted records, in its own directory. With it, users, tokens and the certificate
 //! authority survive the loss of the registry.
 
-use super::keeper::Records;
+use super::access_store::Records;
 use std::{fmt::Write, io, path::Path};
 
 const NAME: &str = "records";

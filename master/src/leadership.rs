@@ -1,13 +1,12 @@
-//! One term after the other: standing by, taking office, leading and stepping down.
+//! The election loop: the master stands by, leads for a term and steps down.
 
 use crate::{
-    Error, Options, SecurityError,
-    driver::Driver,
+    driver::{Driver, handle::Handle, metrics::Metrics},
+    error::Error,
     events,
-    handle::Handle,
-    metrics::Metrics,
+    options::Options,
     read_model::ReadModel,
-    security::{Keeper, Security},
+    security::{Error as SecurityError, Keeper, Security},
 };
 use coordination::{Candidate, Fate, IdFile, Store, Term};
 use proffer_server::{shutdown::CancellationToken, web::Health};

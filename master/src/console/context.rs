@@ -1,8 +1,8 @@
-//! Everything that one page of the master is made from.
+//! The request and the cluster state from which one page is rendered.
 
 use crate::{
-    read_model::Snapshot,
-    rpc::{Operators, framework_record},
+    read_model::{Snapshot, records::framework_record},
+    rpc::Operators,
     security::Sight,
     shared::Shared,
 };

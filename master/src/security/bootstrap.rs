@@ -1,6 +1,6 @@
 //! Creates the cluster's certificate authority and its first administrator.
 
-use super::{Keeper, authority, keeper::OPEN, key::MasterKey, refused};
+use super::{Keeper, access_store::OPEN, authority, key::MasterKey, refused};
 use access::{
     Identity, Kind,
     directory::{AccountChange, Directory, NewToken, Settings},

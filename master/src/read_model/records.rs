@@ -1,4 +1,4 @@
-//! Views of the state as records of the contract.
+//! Converts the core's views into the records of the API.
 
 use master_core::effect::{AgentStanding, AgentView, FrameworkView, RoleView, TaskView};
 use proffer_proto::{

@@ -1,4 +1,4 @@
-//! What changed from one version to another, whether or not anybody noted it on the way.
+//! Computes the changes between two snapshots.
 
 use super::Snapshot;
 use imbl::{OrdMap, ordmap::DiffItem};

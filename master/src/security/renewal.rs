@@ -1,6 +1,7 @@
-//! What the leader does for security without being asked: at the start of its term, and again and again.
+//! The leader's background work for security: it renews its certificate, revokes those of gone agents and updates its
+//! local copy of the records.
 
-use super::{Error, Keeper, copy, founding::ADMINISTRATOR_FILE, keeper::Records};
+use super::{Error, Keeper, access_store::Records, bootstrap::ADMINISTRATOR_FILE, local_copy};
 use access::{
     directory::{Change, Directory, Settings},
     token::Token,
@@ -103,7 +104,7 @@ impl Keeper {
         if state.directory.settings.is_none() {
             return Ok(());
         }
-        let written = tokio::task::spawn_blocking(move || copy::write(&directory, &state.records)).await;
+        let written = tokio::task::spawn_blocking(move || local_copy::write(&directory, &state.records)).await;
         let written = written.unwrap_or_else(|error| Err(error.into()));
         written.map_err(|error| {
             Status::internal(format!("cannot write this master's copy of the users and certificates: {error}"))

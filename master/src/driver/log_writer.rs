@@ -1,4 +1,4 @@
-//! The writer of the registry's log: one batch in flight, everything that came meanwhile in the next.
+//! Writes the registry's log. One batch is in flight, and later changes wait for the next one.
 
 use coordination::{Fate, Log};
 use master_core::LogIndex;

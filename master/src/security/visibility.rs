@@ -1,4 +1,4 @@
-//! What a caller may see of the cluster, and which tasks are theirs.
+//! Decides what a caller may see of the cluster, and which tasks they own.
 
 use crate::read_model::Snapshot;
 use access::{Identity, Kind, Permission, tasks};

@@ -1,6 +1,6 @@
-//! Streams that tell the driver when nobody reads them any more.
+//! Notifies the driver when the reader of a stream disconnects.
 
-use crate::{driver::Message, queue::Reader};
+use crate::driver::{Message, queue::Reader};
 use futures::{Stream, StreamExt};
 use master_core::Input;
 use tokio::{runtime::Handle, sync::mpsc};

@@ -1,4 +1,4 @@
-//! One object's latest usage and its last hour.
+//! The latest usage of one object, and its last hour.
 
 use super::series::{SPAN_SECONDS, Series};
 use proffer_proto::v1;

@@ -1,10 +1,12 @@
-//! Files of sandboxes and sessions in tasks: a caller's stream and the stream that an agent opens for it, joined.
+//! Connects a caller's stream to the stream that an agent opens for it: for sandbox files, `exec` and `cp`.
 
-use super::{
-    authorise::{Action, authorise, forbidden},
-    shares::{Share, Shares},
+mod session_limits;
+
+use crate::{
+    driver::{Message, handle::Handle},
+    events::Events,
+    security::authorise::{Action, authorise, forbidden},
 };
-use crate::{driver::Message, events::Events, handle::Handle};
 use futures::{Stream, StreamExt, stream, stream::BoxStream};
 use master_core::{LinkId, OperatorCall, OperatorReply};
 use proffer_proto::{
@@ -16,6 +18,7 @@ use proto_types::{
     AgentId, FrameworkId, Principal, TaskId, TaskKey,
     files::{FileAction, FileRequest, OpenData},
 };
+use session_limits::{Share, Shares};
 use std::{
     collections::BTreeMap,
     fmt,
@@ -57,8 +60,8 @@ struct Answer {
 
 /// Where a task is or was.
 #[derive(Debug)]
-pub(super) struct Place {
-    pub(super) key: TaskKey,
+pub(crate) struct Place {
+    pub(crate) key: TaskKey,
     agent: AgentId,
     link: Option<LinkId>,
 }
@@ -110,7 +113,7 @@ impl Transfers {
     }
 
     /// Has the task's agent open a stream for a session, which must be authorised, and passes on what both sides send.
-    pub(super) async fn session(
+    pub(crate) async fn session(
         &self,
         handle: &Handle,
         caller: &Caller,
@@ -174,7 +177,7 @@ impl fmt::Debug for Transfers {
 }
 
 /// Finds a task by the ids of its framework, itself and its agent. The first and the last may be empty.
-pub(super) async fn locate(
+pub(crate) async fn locate(
     handle: &Handle,
     principal: Principal,
     [framework, task, agent]: [&str; 3],

@@ -1,10 +1,12 @@
-//! The directory of one term: read from the registry, changed one command at a time, and asked about credentials.
+//! The users, tokens and machines of one term. The store reads them from the registry, changes them one command at a
+//! time, and checks credentials.
 
 use super::{
-    Error, Policy, Security, copy, denied,
+    Error, Policy, Security, denied,
     key::{MasterKey, Sealed},
+    local_copy,
 };
-use crate::{handle::Handle, read_model::ReadModel};
+use crate::{driver::handle::Handle, read_model::ReadModel};
 use access::{
     Identity, Kind,
     directory::{Change, Directory, Refusal},
@@ -118,7 +120,7 @@ impl Keeper {
         let is_restored = records.is_empty() && member.has_joined();
         if is_restored {
             let missing = || Error::NoRecords(policy.directory.display().to_string());
-            records = copy::read(&policy.directory).ok_or_else(missing)?;
+            records = local_copy::read(&policy.directory).ok_or_else(missing)?;
             tracing::warn!("the registry has no users and certificates; restoring them from this master's copy");
         }
         let key = member.master_key()?.map(MasterKey::new);
