@@ -3,7 +3,7 @@
 use agent_executor::{isolation::Choice, output::retention::KEEP_OUTPUT_DEFAULT};
 use clap::{Args, ValueEnum};
 use coordination::Masters;
-use proffer_server::guard::GuardOptions;
+use proffer_server::origin_check::HostOptions;
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 /// What isolates the processes of tasks from each other.
@@ -75,7 +75,7 @@ pub struct Options {
     pub membership: membership::Options,
     /// The host names that browsers may use.
     #[command(flatten)]
-    pub guard: GuardOptions,
+    pub guard: HostOptions,
     /// Host name to report. Default: this machine's host name.
     #[arg(long, value_name = "NAME", env = "PROFFER_AGENT_HOSTNAME")]
     pub hostname: Option<String>,

@@ -37,7 +37,7 @@ use agent_executor::{
     output::retention::KEEP_OUTPUT,
 };
 use membership::Member;
-use proffer_server::{guard::Guard, shutdown::CancellationToken};
+use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use proto_types::{
     AgentInfo, ResourceName,
     resources::{InvalidText, parse_attributes},
@@ -250,7 +250,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let files = Files::new(layout, model.clone(), past.clone(), member.credential(), engine);
     let connector = Connector::new(options.masters, member.clone(), options.join_anew, events.clone(), files, past);
     tokio::spawn(link(joining, connector, stop.clone(), gone.clone()));
-    let guard = Guard::new(&options.guard);
+    let guard = OriginCheck::new(&options.guard);
     tokio::spawn(proffer_server::serve::serve(executors, guard.clone(), server::router(events.clone()), stop.clone()));
     let guard = guard.with_gate(member.gate(http::routes(), format!("agent {address}")));
     let router =

@@ -53,7 +53,7 @@ impl MasterOption {
     pub(crate) async fn await_leader(&self) -> Result<(), OperatorError> {
         let (operator, mut retry) = (self.operator(), Retry::new(Some(tell_wait)));
         while let Err(missing) = operator.discovery().connect().await {
-            let patience = if missing.is_rejection { Duration::ZERO } else { missing.patience.max(RESTART_TIME) };
+            let patience = if missing.is_rejection { Duration::ZERO } else { missing.retry_for.max(RESTART_TIME) };
             if !retry.pause(patience, &missing.to_string()).await {
                 return Err(OperatorError::Unreachable { master: missing.addresses(), message: missing.why() });
             }

@@ -3,7 +3,7 @@
 use access::Kind;
 use coordination::{InvalidMasters, Masters};
 use membership::{Member, Setup};
-use proffer_server::{guard::GuardOptions, shutdown::CancellationToken};
+use proffer_server::{origin_check::HostOptions, shutdown::CancellationToken};
 use std::{net::SocketAddr, path::Path};
 
 /// Stands in for a directory that cannot be entered: nothing is found below it, and nothing can be written.
@@ -30,7 +30,7 @@ pub(crate) struct Applicant<'a> {
     /// None: the operator has named none.
     pub(crate) master: Option<&'a str>,
     pub(crate) listen: SocketAddr,
-    pub(crate) guard: &'a GuardOptions,
+    pub(crate) guard: &'a HostOptions,
     pub(crate) is_insecure: bool,
 }
 
@@ -54,7 +54,7 @@ impl Applicant<'_> {
             listen: self.listen,
             advertise: None,
             framework: None,
-            guard: self.guard,
+            host_options: self.guard,
             is_insecure: self.is_insecure,
         };
         Ok(stop.run_until_cancelled(Box::pin(Member::start(setup, stop))).await.transpose()?)

@@ -43,7 +43,7 @@ use driver::{Driver, Parts};
 use membership::Member;
 use memory::Memory;
 use metrics::Metrics;
-use proffer_server::{guard::Guard, shutdown::CancellationToken};
+use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
 use source::SourceMetrics;
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
@@ -155,7 +155,7 @@ pub async fn run(mut options: Options, stop: CancellationToken, ready: impl FnOn
     }
     tracing::info!(%version, directory = %options.dir.display(), "managing HAProxy");
     let served = Box::pin(serve(&options, program, &member, stop, ready)).await;
-    member.history().flush().await;
+    member.audit_log().flush().await;
     served
 }
 
@@ -192,7 +192,7 @@ async fn serve(
     let (shown, stop_streams) = (Arc::clone(&board), serving.clone());
     let asked = Asked { board: shown, files: files.clone(), master: haproxy.master().clone(), stop: stop_streams };
     let ends_serving = serving.clone().drop_guard();
-    let guard = Guard::new(&options.guard).with_gate(member.gate(routes(), format!("haproxy-gen {own}")));
+    let guard = OriginCheck::new(&options.guard).with_gate(member.gate(routes(), format!("haproxy-gen {own}")));
     let cluster = (member.has_joined() || options.master.is_some()).then(|| Cluster::new(member.clone()));
     let pages = console::balancer::router(Console { role: ROLE, cluster, stop: serving.clone() }, Arc::clone(&board));
     let router = web::router(asked, Arc::new(registry)).merge(pages);

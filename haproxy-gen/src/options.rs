@@ -10,7 +10,7 @@ use haproxy_gen_core::{
     model,
     render::Params,
 };
-use proffer_server::guard::GuardOptions;
+use proffer_server::origin_check::HostOptions;
 use std::{
     collections::BTreeSet,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -77,7 +77,7 @@ pub struct Options {
     #[command(flatten)]
     membership: membership::Options,
     #[command(flatten)]
-    pub(crate) guard: GuardOptions,
+    pub(crate) guard: HostOptions,
     #[command(flatten)]
     services: ServiceOptions,
     #[command(flatten)]

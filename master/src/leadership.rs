@@ -8,7 +8,7 @@ use crate::{
     read_model::ReadModel,
     security::{Error as SecurityError, Keeper, Security},
 };
-use coordination::{Candidate, Fate, IdFile, Store, Term};
+use coordination::{Candidate, IdFile, Store, Term, TermError};
 use proffer_server::{shutdown::CancellationToken, web::Health};
 use proto_types::{ClusterId, wording::shell_word};
 use std::{sync::Arc, time::Duration};
@@ -61,7 +61,7 @@ impl Office {
             // From now on another cluster's log, or an empty one, is somebody's mistake.
             candidate.cluster = Some(term.cluster.clone());
             let Some(fate) = Box::pin(self.lead(term, &mut tell)).await? else { return Ok(()) };
-            if let Fate::Outranked(seen) = fate {
+            if let TermError::StaleEpoch(seen) = fate {
                 candidate.above = candidate.above.max(Some(seen));
                 let summary = format!("The registry was restored from a copy: it lacks changes of epoch {seen}");
                 self.security.member.record_event(events::restored(summary));
@@ -80,12 +80,12 @@ impl Office {
                 return SecurityError::NotJoined(format!(" at {leader}"));
             }
         }
-        member.clone().stay().await;
+        member.clone().run().await;
         std::future::pending().await
     }
 
     /// Leads for one term, and says why it ended. None: the master was asked to stop.
-    async fn lead(&self, term: Term, ready: &mut impl FnMut()) -> Result<Option<Fate>, SecurityError> {
+    async fn lead(&self, term: Term, ready: &mut impl FnMut()) -> Result<Option<TermError>, SecurityError> {
         let model = ReadModel::new(term.cluster.clone(), term.epoch, self.address.clone());
         let keeper = match Keeper::recover(&self.security, &term.changes, Arc::clone(&model)) {
             Ok(keeper) => Arc::new(keeper),

@@ -42,7 +42,7 @@ use coordination::{Address, Embedded, IdFile, Masters, Store, ZooKeeper};
 use driver::{handle::Handle, metrics::Metrics};
 use leadership::Office;
 use membership::{Member, Setup};
-use proffer_server::{guard::Guard, shutdown::CancellationToken};
+use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use security::{Policy, Security};
 use shared::Shared;
 use std::{net::SocketAddr, sync::Arc};
@@ -91,7 +91,7 @@ pub async fn run_on(
     let (router, health) = proffer_server::web::with_grpc(services, &names, pages).map_err(Error::Reflection)?;
     let gate = member.gate_with(routes(), format!("master {address}"), Arc::clone(&security) as _);
     let guard =
-        Guard::new(&options.guard).known_as(&address).with_gate(gate).with_error_pages(web_console::error_pages);
+        OriginCheck::new(&options.guard).known_as(&address).with_gate(gate).with_error_pages(web_console::error_pages);
     tokio::spawn(serving.clone().run_until_cancelled_owned(member.clone().reload()));
     let server = tokio::spawn(proffer_server::serve::serve(listener, guard, router, serving));
     let office = Office { options, address, handle, security, metrics, health, stop };
@@ -112,7 +112,7 @@ async fn join(options: &Options, address: &str) -> Result<Member, membership::Er
         listen: options.listen,
         advertise: Some(address),
         framework: None,
-        guard: &options.guard,
+        host_options: &options.guard,
         is_insecure: options.insecure,
     })?;
     // One that has joined renews its certificate later: it may be the only master that is left.

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use coordination::Address;
-use proffer_server::guard::GuardOptions;
+use proffer_server::origin_check::HostOptions;
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 /// How a master runs.
@@ -25,7 +25,7 @@ pub struct Options {
     pub certificate_lifetime: Duration,
     /// The host names that browsers may use.
     #[command(flatten)]
-    pub guard: GuardOptions,
+    pub guard: HostOptions,
     /// Address to advertise to other machines. Default: the listening address. If the master listens on all
     /// addresses, the default is the local address from which it reaches ZooKeeper.
     #[arg(long, env = "PROFFER_MASTER_ADVERTISE", value_name = "HOST:PORT")]

@@ -7,7 +7,7 @@ use coordination::{
 };
 use membership::{Member, Setup, wire};
 use proffer_proto::v1::{BackupChunk, BackupCluster};
-use proffer_server::guard::GuardOptions;
+use proffer_server::origin_check::HostOptions;
 use proto_types::{
     AgentId, ClusterId, Epoch, Principal,
     registry::{Fact, RegistryChange},
@@ -40,7 +40,7 @@ pub enum RestoreError {
     Store(#[from] coordination::Error),
     /// The registry cannot be written.
     #[error(transparent)]
-    Write(#[from] coordination::Fate),
+    Write(#[from] coordination::TermError),
     /// The key cannot be read or written.
     #[error(transparent)]
     Key(#[from] membership::Error),
@@ -112,7 +112,7 @@ impl MasterRestore {
     /// # Errors
     /// A database cannot be written.
     pub async fn add_history(&self, chunk: BackupChunk) -> Result<(), RestoreError> {
-        self.member.history().receive(SOURCE, chunk.audit.into_iter().map(wire::read_entry).collect()).await?;
+        self.member.audit_log().receive(SOURCE, chunk.audit.into_iter().map(wire::read_entry).collect()).await?;
         self.member.events().receive(SOURCE, chunk.events.into_iter().map(wire::read_event).collect()).await?;
         Ok(())
     }
@@ -164,7 +164,7 @@ fn open(directory: &Path) -> Result<Member, membership::Error> {
         listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
         advertise: None,
         framework: None,
-        guard: &GuardOptions::default(),
+        host_options: &HostOptions::default(),
         is_insecure: false,
     })
 }

@@ -6,7 +6,7 @@ use proffer_proto::v1::{
     ExecutorCall, ExecutorEvent,
     executor_service_server::{ExecutorService, ExecutorServiceServer},
 };
-use proffer_server::{guard::Guard, shutdown::CancellationToken};
+use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use proto_types::{ExecutorId, FrameworkId};
 use std::time::Duration;
 use tokio_stream::wrappers::ReceiverStream;
@@ -33,7 +33,7 @@ async fn a_superseded_executor_ends() {
     let socket = directory.path().join("agent.sock");
     let listener = proffer_server::listen::unix(&socket).unwrap();
     let router = tonic::service::Routes::new(ExecutorServiceServer::new(Agent)).prepare().into_axum_router();
-    tokio::spawn(proffer_server::serve::serve(listener, Guard::default(), router, CancellationToken::new()));
+    tokio::spawn(proffer_server::serve::serve(listener, OriginCheck::default(), router, CancellationToken::new()));
     let options = Options {
         identity: Identity {
             framework: FrameworkId::new("f").unwrap(),

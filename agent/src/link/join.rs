@@ -35,7 +35,7 @@ impl Joining {
             listen: options.listen,
             advertise: options.hostname.as_deref(),
             framework: None,
-            guard: &options.guard,
+            host_options: &options.guard,
             is_insecure: options.insecure,
         })?;
         let applicant = member.clone();
@@ -69,7 +69,7 @@ impl Joining {
         }
         mark(&self.layout, !self.member.is_open());
         tokio::spawn(stop.clone().run_until_cancelled_owned(keep_marking(self.member.clone(), self.layout)));
-        tokio::spawn(stop.clone().run_until_cancelled_owned(self.member.stay()));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(self.member.run()));
     }
 }
 
@@ -116,7 +116,7 @@ fn has_executors(layout: &Layout) -> bool {
 mod tests {
     use super::*;
     use futures::FutureExt;
-    use proffer_server::guard::GuardOptions;
+    use proffer_server::origin_check::HostOptions;
 
     #[tokio::test]
     async fn an_agent_that_is_refused_late_only_links_if_it_is_insecure() {
@@ -130,7 +130,7 @@ mod tests {
                 listen: ([127, 0, 0, 1], 0).into(),
                 advertise: None,
                 framework: None,
-                guard: &GuardOptions::default(),
+                host_options: &HostOptions::default(),
                 is_insecure,
             });
             let pending = Some(async { Err(Error::Refused("the token is unknown".to_owned())) }.boxed());

@@ -113,7 +113,7 @@ impl Connector {
     ) -> Self {
         let finder = match masters {
             Masters::Listed(_) => Finder::Masters(member.discovery().expect("an agent has masters")),
-            Masters::Elected(address) => Finder::Election(Detector::sparing(address)),
+            Masters::Elected(address) => Finder::Election(Detector::on_demand(address)),
         };
         Self { finder, member, join_anew, events, files, past }
     }
@@ -187,7 +187,7 @@ impl Connector {
     /// The master may not lead any more.
     fn doubt(&self) {
         if let Finder::Election(detector) = &self.finder {
-            detector.doubt();
+            detector.recheck();
         }
     }
 

@@ -15,7 +15,7 @@ use proffer_proto::{
         master_message,
     },
 };
-use proffer_server::{guard::Guard, shutdown::CancellationToken};
+use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
@@ -104,7 +104,7 @@ impl Master {
         let service = AgentServiceServer::new(Service { links, data, leader });
         let router = tonic::service::Routes::new(service).prepare().into_axum_router();
         let stop = CancellationToken::new();
-        tokio::spawn(proffer_server::serve::serve(listener, Guard::default(), router, stop.clone()));
+        tokio::spawn(proffer_server::serve::serve(listener, OriginCheck::default(), router, stop.clone()));
         Self { address: address.to_string(), links: opened, data: chunks, stop }
     }
 

@@ -12,7 +12,7 @@ pub(crate) use hidden_objects::{missing, purpose};
 
 use crate::master_option::MasterOption;
 use access::{Permission, Permissions};
-use proffer_client::credentials::Ways;
+use proffer_client::credentials::AuthMethods;
 use proffer_framework::operator::{Operator, OperatorError, v1};
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ pub(crate) async fn role_or_own(named: Option<String>, master: &MasterOption) ->
         return named;
     }
     // Without a credential there is nothing to ask.
-    Ways::to("localhost").ok()?.credentials.first()?;
+    AuthMethods::for_host("localhost").ok()?.credentials.first()?;
     let identity = call!(Operator::of(master.masters.to_vec()), who_am_i, v1::WhoAmIRequest {}).ok()?.identity?;
     let permissions = identity.permissions.parse::<Permissions>().ok()?;
     if !permissions.include_a_framework() {

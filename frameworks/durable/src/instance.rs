@@ -11,7 +11,7 @@ use coordination::{Address, Embedded, IdFile, ObjectChange, Store, ZooKeeper};
 use membership::{Member, Setup};
 use proffer_client::discovery::Description;
 use proffer_framework::{Builder, Framework};
-use proffer_server::{gate::Table, guard::Guard, listen::Listener, shutdown::CancellationToken};
+use proffer_server::{gate::Table, listen::Listener, origin_check::OriginCheck, shutdown::CancellationToken};
 use std::{net::SocketAddr, sync::Arc};
 
 /// Where the framework's id is kept: in the directory, or below the path in ZooKeeper.
@@ -42,7 +42,7 @@ pub struct Service {
     /// Its sockets.
     pub listeners: Vec<Listener>,
     /// What checks every request.
-    pub guard: Guard,
+    pub guard: OriginCheck,
     /// Its routes.
     pub router: Router,
 }
@@ -93,10 +93,10 @@ impl<T> Instance<T> {
 
     /// Checks requests against this table of routes.
     #[must_use]
-    pub fn guard<D: Defaults>(&self, options: &Options<D>, routes: Table) -> Guard {
+    pub fn guard<D: Defaults>(&self, options: &Options<D>, routes: Table) -> OriginCheck {
         let address = self.seat.address();
         let gate = self.member.gate(routes, format!("{} {address}", self.role));
-        Guard::new(&options.guard).known_as(address).with_gate(gate)
+        OriginCheck::new(&options.guard).known_as(address).with_gate(gate)
     }
 
     /// The framework of a term, still without roles. The epoch is its incarnation, so only a later leader can take over.
@@ -178,7 +178,7 @@ fn setup<D: Defaults>(options: &Options<D>) -> Setup<'_> {
         listen: options.listen,
         advertise: options.advertise.as_deref(),
         framework: Some(&options.framework_name),
-        guard: &options.guard,
+        host_options: &options.guard,
         is_insecure: options.insecure,
     }
 }

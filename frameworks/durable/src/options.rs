@@ -2,7 +2,7 @@
 
 use clap::Args;
 use coordination::Address;
-use proffer_server::guard::GuardOptions;
+use proffer_server::origin_check::HostOptions;
 use std::{marker::PhantomData, net::SocketAddr, path::PathBuf, time::Duration};
 
 /// What differs between the [`Options`] of frameworks.
@@ -32,7 +32,7 @@ pub struct Options<D: Defaults> {
     pub membership: membership::Options,
     /// The host names that browsers may use.
     #[command(flatten)]
-    pub guard: GuardOptions,
+    pub guard: HostOptions,
     /// Address to advertise to other machines. Default: the listening address. When listening on all addresses, the
     /// default is the address that this machine uses to reach ZooKeeper.
     #[arg(long, env = variable::<D>("ADVERTISE"), value_name = "HOST:PORT")]

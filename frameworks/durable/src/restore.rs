@@ -24,7 +24,7 @@ pub enum RestoreError {
     Store(#[from] coordination::Error),
     /// The store cannot be written.
     #[error(transparent)]
-    Write(#[from] coordination::Fate),
+    Write(#[from] coordination::TermError),
     /// The framework's id cannot be written.
     #[error("cannot write the framework's id: {0}")]
     Identity(String),

@@ -1,7 +1,7 @@
 //! Who leads, for everybody who answers.
 
 use arc_swap::ArcSwapOption;
-use coordination::Sighting;
+use coordination::LeaderState;
 use std::{future::pending, sync::Arc};
 use tokio::sync::watch;
 
@@ -10,7 +10,7 @@ use tokio::sync::watch;
 pub struct Seat<T> {
     address: String,
     /// Who leads if others may.
-    elected: Option<watch::Receiver<Sighting>>,
+    elected: Option<watch::Receiver<LeaderState>>,
     term: ArcSwapOption<T>,
     /// Counts new terms, views and problems.
     pub(crate) changes: watch::Sender<u64>,
@@ -19,7 +19,7 @@ pub struct Seat<T> {
 impl<T> Seat<T> {
     /// Nobody leads yet.
     #[must_use]
-    pub fn new(address: String, elected: Option<watch::Receiver<Sighting>>) -> Self {
+    pub fn new(address: String, elected: Option<watch::Receiver<LeaderState>>) -> Self {
         Self { address, elected, term: ArcSwapOption::empty(), changes: watch::Sender::new(0) }
     }
 
@@ -50,7 +50,7 @@ impl<T> Seat<T> {
 
     /// Waits until somebody else leads than this one did.
     pub async fn replaced(&self, leader: &str) {
-        let is_other = |sighting: &Sighting| sighting.leader.as_ref().is_some_and(|known| known.address != leader);
+        let is_other = |sighting: &LeaderState| sighting.leader.as_ref().is_some_and(|known| known.address != leader);
         let seen = match self.elected.clone() {
             Some(mut elected) => elected.wait_for(is_other).await.is_ok(),
             None => false,

@@ -2,7 +2,7 @@
 
 use crate::{Error, Instance, Office, Shell, TermOf, driver::Driver, restore::restored_now};
 use coordination::{
-    Candidate, Fate, IdFile, Objects, Tenure,
+    Candidate, IdFile, LeaderLease, Objects, TermError,
     objects::{CommitError, Expected, Operation},
     restore::UNFINISHED_KEY,
 };
@@ -24,7 +24,7 @@ enum Ended {
     /// Somebody asked this instance to lead no more.
     Abdicated,
     /// Another leads, or may.
-    Deposed(Fate),
+    Deposed(TermError),
     /// What had to be stored was not, or nobody knows.
     Unstored(CommitError),
     /// The framework ended.
@@ -165,7 +165,7 @@ fn judge(ended: Ended, elected: bool) -> Result<After, Error> {
 async fn lead<S: Shell>(
     mut driver: Driver<S>,
     framework: Framework,
-    mut tenure: Tenure,
+    mut tenure: LeaderLease,
     stop: CancellationToken,
 ) -> (Driver<S>, Ended) {
     let leading = Box::pin(async move {
@@ -184,7 +184,7 @@ async fn lead<S: Shell>(
 
 async fn work(
     running: impl Future<Output = Result<(), proffer_framework::Error>>,
-    tenure: &mut Tenure,
+    tenure: &mut LeaderLease,
     unstored: oneshot::Receiver<CommitError>,
     abdicated: &CancellationToken,
     stop: &CancellationToken,
@@ -195,7 +195,7 @@ async fn work(
         // A process that stood still may be here before it is told that its term is over, so this comes first.
         if !tenure.holds() {
             let why = "the lease was not renewed in time: ZooKeeper did not answer, or this process was paused";
-            return Poll::Ready(Ended::Deposed(Fate::Lost(why.into())));
+            return Poll::Ready(Ended::Deposed(TermError::Lost(why.into())));
         }
         if stopped.as_mut().poll(context).is_ready() {
             return Poll::Ready(Ended::Stopped);
@@ -213,7 +213,7 @@ async fn work(
         }
         match unstored.as_mut().poll(context) {
             Poll::Ready(Ok(error)) => Poll::Ready(Ended::Unstored(error)),
-            Poll::Ready(Err(_)) => Poll::Ready(Ended::Unstored(CommitError::Ended(Fate::Ended))),
+            Poll::Ready(Err(_)) => Poll::Ready(Ended::Unstored(CommitError::Ended(TermError::Ended))),
             Poll::Pending => Poll::Pending,
         }
     })

@@ -338,7 +338,7 @@ async fn find(discovery: &Discovery, stream: StreamId, inputs: &mpsc::Sender<Inp
             Err(missing) => missing,
         };
         let message = missing.why();
-        if !retry.pause(missing.patience.min(DETECTION_PATIENCE), &message).await {
+        if !retry.pause(missing.retry_for.min(DETECTION_PATIENCE), &message).await {
             return Err(message);
         }
         if !std::mem::replace(&mut is_told, true) {

@@ -10,7 +10,7 @@ use proto_types::{
     wording::count,
 };
 use std::{net::SocketAddr, sync::Arc};
-use web_console::{Area, Body, Cell, Filter, List, Page, Places, Section, Tone, Visit};
+use web_console::{Area, Body, Cell, Filter, List, Page, PageRequest, Places, Section, Tone};
 
 /// The path of the list of servers.
 pub(crate) const SERVERS: &str = "/ui/servers";
@@ -32,7 +32,7 @@ pub(crate) fn router(console: Console, board: Arc<Board>) -> Router {
     pages.merge(web_console::router()).with_state((console, board))
 }
 
-async fn services(State((console, board)): Shared, visit: Visit) -> Response {
+async fn services(State((console, board)): Shared, visit: PageRequest) -> Response {
     let (frame, status) = (console.frame(&visit).await, board.read());
     let columns = ["App", "Servers", "Service port", "Host names", "Backend"];
     let passes = |filter: &Filter, service: &&Service| {
@@ -61,7 +61,7 @@ async fn services(State((console, board)): Shared, visit: Visit) -> Response {
     page.render(&frame, Area::Other, &visit)
 }
 
-async fn servers(State((console, board)): Shared, visit: Visit) -> Response {
+async fn servers(State((console, board)): Shared, visit: PageRequest) -> Response {
     let (frame, status) = (console.frame(&visit).await, board.read());
     let servers = status.services.iter().flat_map(|service| service.servers.iter().map(move |one| (service, one)));
     let address = |server: &Server| SocketAddr::new(server.address, server.port).to_string();

@@ -10,7 +10,7 @@ use proto_types::{
     problem::{Problem, Severity},
     wording::count,
 };
-use web_console::{Body, Cell, Cluster, Frame, Page, Places, Section, Ticks, Tone, Visit};
+use web_console::{Body, Cell, Cluster, Frame, Page, PageRequest, Places, Section, Ticks, Tone};
 
 /// The surroundings of a server's pages. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -25,7 +25,7 @@ pub(crate) struct Console {
 
 impl Console {
     /// The navigation, which leads to the master's pages if there is a master.
-    pub(crate) async fn frame(&self, visit: &Visit) -> Frame {
+    pub(crate) async fn frame(&self, visit: &PageRequest) -> Frame {
         match &self.cluster {
             Some(cluster) => cluster.frame(self.role, visit).await,
             None => Frame::new(self.role, Places::default()),

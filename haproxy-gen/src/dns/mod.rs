@@ -40,7 +40,7 @@ use hickory_server::{Server, net::NetError};
 use metrics::Metrics;
 use names::Names;
 use proffer_framework::MasterAddress;
-use proffer_server::{guard::Guard, shutdown::CancellationToken};
+use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
 use publisher::Publisher;
 use server::Handler;
@@ -131,7 +131,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
         framework: options.framework_name.as_str().into(),
     };
     let serving = stop.child_token();
-    let guard = Guard::new(&options.guard).with_gate(member.gate(routes(), format!("dns {http}")));
+    let guard = OriginCheck::new(&options.guard).with_gate(member.gate(routes(), format!("dns {http}")));
     let console = Console { role: ROLE, cluster: Some(Cluster::new(member.clone())), stop: serving.clone() };
     let router = web::router(asked, Arc::new(registry)).merge(page::router(page::Parts { console, board, dns: own }));
     let guard = guard.with_error_pages(web_console::error_pages);
@@ -150,6 +150,6 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     // Whoever still waits for an answer asks another name server.
     let _ = server.shutdown_gracefully().await;
     let _ = web.await;
-    member.history().flush().await;
+    member.audit_log().flush().await;
     ended
 }

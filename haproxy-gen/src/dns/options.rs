@@ -4,7 +4,7 @@ use super::Forward;
 use crate::{joining::Applicant, source::SourceOptions};
 use clap::Args;
 use haproxy_gen_core::dns::DnsOptions;
-use proffer_server::guard::GuardOptions;
+use proffer_server::origin_check::HostOptions;
 use serde_json::{Value, json};
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
@@ -37,7 +37,7 @@ pub struct Options {
     #[command(flatten)]
     membership: membership::Options,
     #[command(flatten)]
-    pub(crate) guard: GuardOptions,
+    pub(crate) guard: HostOptions,
     /// Port of the web page, of metrics and of Mesos-DNS's HTTP API. Port 0 picks a free port.
     #[arg(long, env = "PROFFER_DNS_HTTP_PORT", default_value_t = 8123, value_name = "PORT")]
     pub(crate) http_port: u16,

@@ -5,7 +5,7 @@ use crate::console::{self, Console};
 use axum::{Router, extract::State, response::Response, routing::get};
 use haproxy_gen_core::dns::{Name, Record};
 use std::{collections::BTreeSet, net::SocketAddr};
-use web_console::{Area, Body, Cell, Filter, List, Section, Visit};
+use web_console::{Area, Body, Cell, Filter, List, PageRequest, Section};
 
 /// The most addresses that are shown of one name. SRV records are long, so only one is shown.
 const ADDRESSES_MAX: usize = 4;
@@ -29,7 +29,7 @@ pub(super) fn router(parts: Parts) -> Router {
         .with_state(parts)
 }
 
-async fn page(State(parts): State<Parts>, visit: Visit) -> Response {
+async fn page(State(parts): State<Parts>, visit: PageRequest) -> Response {
     let (frame, names) = (parts.console.frame(&visit).await, parts.board.read());
     let source = names.snapshot.findings();
     let facts = Body::facts([
@@ -43,7 +43,7 @@ async fn page(State(parts): State<Parts>, visit: Visit) -> Response {
         .render(&frame, Area::Other, &visit)
 }
 
-fn list(names: &Names, visit: &Visit) -> Body {
+fn list(names: &Names, visit: &PageRequest) -> Body {
     let passes = |filter: &Filter, (name, records): &(&Name, BTreeSet<&Record>)| {
         filter.admits(&[&name.to_string(), &kinds(records), &answers(records, usize::MAX)])
     };

@@ -88,7 +88,7 @@ pub struct Forbidden(pub String);
 impl Identity {
     /// A caller without a credential where one is needed. It may do nothing.
     #[must_use]
-    pub fn stranger() -> Self {
+    pub fn anonymous() -> Self {
         Self {
             principal: Principal::anonymous(),
             kind: Kind::Anonymous,
@@ -103,7 +103,7 @@ impl Identity {
     /// A caller without a credential where none is needed. It may do everything.
     #[must_use]
     pub fn unchecked() -> Self {
-        Self { permissions: Permissions::all(), unix_user: None, ..Self::stranger() }
+        Self { permissions: Permissions::all(), unix_user: None, ..Self::anonymous() }
     }
 
     /// A principal of this kind and name, without permissions. A name that is too long for a principal is cut.
@@ -111,7 +111,7 @@ impl Identity {
     pub fn new(kind: Kind, name: &str) -> Self {
         let text = format!("{kind}:{name}");
         let text = &text[..text.floor_char_boundary(proto_types::ids::ID_BYTES_MAX)];
-        Self { principal: Principal::new(text).unwrap_or_else(|_| Principal::anonymous()), kind, ..Self::stranger() }
+        Self { principal: Principal::new(text).unwrap_or_else(|_| Principal::anonymous()), kind, ..Self::anonymous() }
     }
 
     /// The holder of a task's credential.

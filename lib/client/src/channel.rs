@@ -1,7 +1,7 @@
 //! Channels to other processes.
 
 use crate::{
-    credentials::{Credential, Ways},
+    credentials::{AuthMethods, Credential},
     tls::{self, Expected},
 };
 use hyper_util::rt::TokioIo;
@@ -67,7 +67,7 @@ pub async fn tcp(address: &str) -> Result<Channel, Error> {
 }
 
 /// A channel to a master that is opened when it is first used. Without a credential, it takes that of the process: see
-/// [`Ways::to`].
+/// [`AuthMethods::for_host`].
 #[must_use]
 pub fn lazy_to_master(endpoint: &Endpoint, credential: Option<Credential>) -> Channel {
     endpoint.connect_with_connector_lazy(tower::service_fn(move |address| open(address, credential.clone())))
@@ -88,20 +88,21 @@ type Stream = TokioIo<Either<TcpStream, tls::Closing<tokio_rustls::client::TlsSt
 
 async fn open(address: http::Uri, credential: Option<Credential>) -> io::Result<Stream> {
     let host = address.host().unwrap_or_default();
-    let ways =
-        credential.map_or_else(|| Ways::to(host), |credential| Ok(credential.ways())).map_err(io::Error::other)?;
+    let auth_methods = credential
+        .map_or_else(|| AuthMethods::for_host(host), |credential| Ok(credential.auth_methods()))
+        .map_err(io::Error::other)?;
     let connect = async || {
         let stream = TcpStream::connect((host.trim_matches(['[', ']']), address.port_u16().unwrap_or(80))).await?;
         stream.set_nodelay(true).map(|()| stream)
     };
     let mut first_error = None;
-    for credential in &ways.credentials {
+    for credential in &auth_methods.credentials {
         match Box::pin(tls::connect(connect().await?, host, credential, Expected::Master)).await {
             Ok(stream) => return Ok(TokioIo::new(Either::Right(tls::Closing(Box::new(stream))))),
             Err(error) => drop(first_error.get_or_insert(error)),
         }
     }
-    match first_error.filter(|_| !ways.may_be_plain) {
+    match first_error.filter(|_| !auth_methods.may_be_plain) {
         Some(error) => Err(error),
         None => Ok(TokioIo::new(Either::Left(connect().await?))),
     }

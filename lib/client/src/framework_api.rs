@@ -39,7 +39,7 @@ pub struct Servers {
     /// The clients of the Unix sockets that were found, by `host:port`. None: only TCP is used.
     sockets: Option<Arc<Mutex<HashMap<String, Client>>>>,
     /// Whether requests wait for a restart or a failover.
-    is_patient: bool,
+    retries: bool,
     on_wait: Option<fn(&str)>,
 }
 
@@ -98,19 +98,19 @@ impl From<NotFound> for Unanswered {
 impl Servers {
     /// Those at these addresses. Requests fail at once if none of them answers.
     pub fn at(addresses: Vec<ApiAddress>) -> Result<Self, Unanswered> {
-        Ok(Self { is_patient: false, ..Self::of(Instances::at(addresses)) })
+        Ok(Self { retries: false, ..Self::of(Instances::at(addresses)) })
     }
 
     /// These instances. Requests wait for a restart or a failover.
     #[must_use]
     pub fn of(instances: Instances) -> Self {
-        Self { sender: Sender::new(builder), instances, sockets: None, is_patient: true, on_wait: None }
+        Self { sender: Sender::new(builder), instances, sockets: None, retries: true, on_wait: None }
     }
 
     /// Sets a callback that gets the reason when a request has to wait noticeably.
     #[must_use]
-    pub fn on_wait(self, tell: fn(&str)) -> Self {
-        Self { on_wait: Some(tell), ..self }
+    pub fn on_wait(self, notify: fn(&str)) -> Self {
+        Self { on_wait: Some(notify), ..self }
     }
 
     /// Shows this credential, not that of the process.
@@ -146,7 +146,7 @@ impl Servers {
         url: impl Fn(&ApiAddress) -> Url,
         body: Option<&Value>,
     ) -> Result<Answer, Unanswered> {
-        Box::pin(self.insist(method, url, body, method == Method::GET)).await
+        Box::pin(self.send_with_retries(method, url, body, method == Method::GET)).await
     }
 
     /// The same for a request that does no harm if it is carried out twice.
@@ -156,10 +156,10 @@ impl Servers {
         url: impl Fn(&ApiAddress) -> Url,
         body: Option<&Value>,
     ) -> Result<Answer, Unanswered> {
-        Box::pin(self.insist(method, url, body, true)).await
+        Box::pin(self.send_with_retries(method, url, body, true)).await
     }
 
-    async fn insist(
+    async fn send_with_retries(
         &self,
         method: &Method,
         url: impl Fn(&ApiAddress) -> Url,
@@ -168,11 +168,11 @@ impl Servers {
     ) -> Result<Answer, Unanswered> {
         let (mut retry, mut is_repeated, mut unsent) = (Retry::new(self.on_wait), false, NotFound::default());
         loop {
-            let (outcome, patience) = match self.instances.find().await {
+            let (outcome, retry_for) = match self.instances.find().await {
                 Err(missing) => {
                     // An instance that was there a moment ago has died.
                     unsent.failures.clear();
-                    (Err(missing.clone().into()), missing.patience)
+                    (Err(missing.clone().into()), missing.retry_for)
                 }
                 // One failure may have been a restart. After two, waiting does not help.
                 Ok(server)
@@ -205,7 +205,7 @@ impl Servers {
                 Ok(answer) => answer.json()["message"].as_str().unwrap_or("it is unavailable").to_owned(),
                 Err(unanswered) => unanswered.to_string(),
             };
-            if !self.is_patient || !retry.pause(patience, &why).await {
+            if !self.retries || !retry.pause(retry_for, &why).await {
                 return match outcome {
                     Err(Unanswered::Unreachable { .. }) if is_repeated && method != Method::GET => {
                         Err(Unanswered::Broken(why))
@@ -261,11 +261,11 @@ impl Servers {
             Some(purpose) => complete(request.header(crate::purpose::HEADER, purpose)),
             None => complete(request),
         };
-        let ways = self.sender.ways(url)?;
-        let tokens = || ways.credentials.iter().filter_map(Credential::token);
+        let auth_methods = self.sender.auth_methods(url)?;
+        let tokens = || auth_methods.credentials.iter().filter_map(Credential::token);
         let of_task = tokens().find(|token| token.kind == Kind::Task);
         let has_other = tokens().any(|token| token.kind != Kind::Task);
-        let local = if ways.may_be_plain || !has_other { self.local_client(server).await } else { None };
+        let local = if auth_methods.may_be_plain || !has_other { self.local_client(server).await } else { None };
         if let Some(client) = local {
             let request = client.request(method.clone(), url.clone());
             let token = of_task.filter(|_| !has_other).into_iter();

@@ -1,7 +1,7 @@
 //! HTTP requests to the servers of a cluster, with TLS and a credential if the process has one.
 
 use crate::{
-    credentials::{Credential, Ways},
+    credentials::{AuthMethods, Credential},
     tls::{self, Expected},
 };
 use access::token::Token;
@@ -53,7 +53,7 @@ impl fmt::Debug for Sender {
 }
 
 impl Sender {
-    /// Sends to marathon-lite or the batch framework with the credential of the process: see [`Ways::to`]. The builder
+    /// Sends to marathon-lite or the batch framework with the credential of the process: see [`AuthMethods::for_host`]. The builder
     /// gives the settings other than TLS.
     pub fn new(builder: impl Fn() -> ClientBuilder + Send + Sync + 'static) -> Self {
         // That there is one already is no harm.
@@ -73,31 +73,31 @@ impl Sender {
         Self { expected, clients: Arc::default(), ..self }
     }
 
-    /// The ways to an address. Its password may be a token.
+    /// The authentication methods for an address. Its password may be a token.
     ///
     /// # Errors
     /// A variable is set and has no token.
-    pub fn ways(&self, url: &Url) -> Result<Ways, Failure> {
+    pub fn auth_methods(&self, url: &Url) -> Result<AuthMethods, Failure> {
         match (url.password().and_then(|password| password.parse().ok()), &self.credential) {
-            (Some(token), _) => Ok(Credential::of_token(token, "with the token in the address").ways()),
-            (None, Some(credential)) => Ok(credential.ways()),
-            (None, None) => Ways::to(url.host_str().unwrap_or_default()).map_err(Failure::Unsent),
+            (Some(token), _) => Ok(Credential::of_token(token, "with the token in the address").auth_methods()),
+            (None, Some(credential)) => Ok(credential.auth_methods()),
+            (None, None) => AuthMethods::for_host(url.host_str().unwrap_or_default()).map_err(Failure::Unsent),
         }
     }
 
-    /// Sends a request. `complete` adds headers and the body; it is called again for each way that is tried.
+    /// Sends a request. `complete` adds headers and the body; it is called again for each method that is tried.
     ///
     /// # Errors
-    /// No way led to the server, or the connection broke.
+    /// No method led to the server, or the connection broke.
     pub async fn send(
         &self,
         method: &Method,
         url: &Url,
         mut complete: impl FnMut(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, Failure> {
-        let ways = self.ways(url)?;
+        let auth_methods = self.auth_methods(url)?;
         let mut first_why = None;
-        for credential in &ways.credentials {
+        for credential in &auth_methods.credentials {
             let request = self.request(Some(credential), method, url)?;
             match complete(request).send().await {
                 Err(error) if error.is_connect() => {
@@ -107,13 +107,13 @@ impl Sender {
             }
         }
         // A proxy or a real Marathon may have a certificate that the machine trusts. It is shown no token.
-        if let Some(why) = first_why.clone().filter(|_| !ways.may_be_plain && url.scheme() == "http") {
+        if let Some(why) = first_why.clone().filter(|_| !auth_methods.may_be_plain && url.scheme() == "http") {
             return Err(Failure::Unsent(why));
         }
         match complete(self.request(None, method, url)?).send().await {
-            Err(error) if error.is_connect() => {
-                Err(Failure::Unsent(first_why.filter(|_| !ways.may_be_plain).unwrap_or_else(|| last_cause(&error))))
-            }
+            Err(error) if error.is_connect() => Err(Failure::Unsent(
+                first_why.filter(|_| !auth_methods.may_be_plain).unwrap_or_else(|| last_cause(&error)),
+            )),
             sent => sent.map_err(Failure::Broken),
         }
     }

@@ -1,11 +1,12 @@
 //! A log in a directory, for one process: redb.
 
 use crate::{
-    Candidate, Damage, Error, Fate, IdFile, Log, ObjectChange, Pending, Record, Sighting, Store, Tenure, Term,
+    Candidate, Damage, Error, IdFile, LeaderLease, LeaderState, Log, ObjectChange, Pending, Record, Store, Term,
+    TermError,
+    compaction::Growth,
     entry::{Author, CONTENT_BYTES_MAX, Stamp, batches, check, new_cluster, pieces},
-    growth::Growth,
+    epoch::{first, next_author},
     replay::{Read, Replay},
-    succession::{first, succeed},
 };
 use proffer_proto::storage::v1::log_entry::Content;
 use proto_types::registry::RegistryChange;
@@ -82,7 +83,7 @@ impl<R: Record> Store<R> for Embedded<R> {
         })
     }
 
-    fn leader(&self) -> Option<watch::Receiver<Sighting>> {
+    fn leader(&self) -> Option<watch::Receiver<LeaderState>> {
         None
     }
 }
@@ -93,8 +94,8 @@ impl<R: Record> Embedded<R> {
         self.make_directory().map_err(|source| Error::Directory { path: self.directory.clone(), source })?;
         let database = self.open()?;
         let read = self.read(&database)?;
-        let author = succeed(read.author.as_ref(), &candidate, new_cluster());
-        let author = author.map_err(|mistake| mistake.at(self.file.clone()))?;
+        let author = next_author(read.author.as_ref(), &candidate, new_cluster());
+        let author = author.map_err(|unusable| unusable.at(self.file.clone()))?;
         let (cluster, epoch) = (author.cluster.clone(), author.epoch);
         let entry = author.seal(first::<R>(&candidate), Stamp::draw()).bytes;
         write(&database, read.next, &[entry], None).map_err(|error| self.storage(error.into()))?;
@@ -108,7 +109,7 @@ impl<R: Record> Embedded<R> {
             growth: read.growth,
             ended: false,
         };
-        Ok(Term { cluster, epoch, changes: read.changes, log: Box::new(log), tenure: Tenure::unlimited() })
+        Ok(Term { cluster, epoch, changes: read.changes, log: Box::new(log), lease: LeaderLease::unlimited() })
     }
 
     fn make_directory(&self) -> io::Result<()> {
@@ -183,7 +184,7 @@ struct EmbeddedLog {
 }
 
 impl<R: Record> Log<R> for EmbeddedLog {
-    fn append(&mut self, changes: Vec<R>) -> Pending<'_, Result<(), Fate>> {
+    fn append(&mut self, changes: Vec<R>) -> Pending<'_, Result<(), TermError>> {
         Box::pin(async move {
             let bytes = self.write(move || batches(&changes, CONTENT_BYTES_MAX), None).await?;
             self.growth.append(bytes);
@@ -191,7 +192,7 @@ impl<R: Record> Log<R> for EmbeddedLog {
         })
     }
 
-    fn compact(&mut self, snapshot: Vec<R>) -> Pending<'_, Result<(), Fate>> {
+    fn compact(&mut self, snapshot: Vec<R>) -> Pending<'_, Result<(), TermError>> {
         Box::pin(async move {
             let bytes = self.write(move || pieces(&snapshot, CONTENT_BYTES_MAX), Some(self.beginning)).await?;
             self.growth.compact(bytes);
@@ -215,9 +216,9 @@ impl EmbeddedLog {
         &mut self,
         contents: impl FnOnce() -> Vec<Content> + Send + 'static,
         keep: Option<u64>,
-    ) -> Result<usize, Fate> {
+    ) -> Result<usize, TermError> {
         if self.ended {
-            return Err(Fate::Ended);
+            return Err(TermError::Ended);
         }
         // Should the caller give up waiting, nobody knows what was written: the term has ended unless this says not.
         self.ended = true;
@@ -231,9 +232,9 @@ impl EmbeddedLog {
             let seal = |content| author.seal(content, Stamp::draw()).bytes;
             let entries: Vec<Vec<u8>> = contents.into_iter().map(seal).collect();
             write(&database, next, &entries, keep)?;
-            Ok::<_, Fate>((entries.len() as u64, entries.iter().map(Vec::len).sum()))
+            Ok::<_, TermError>((entries.len() as u64, entries.iter().map(Vec::len).sum()))
         });
-        let (count, bytes) = written.await.unwrap_or_else(|error| Err(Fate::Unknown(Box::new(error))))?;
+        let (count, bytes) = written.await.unwrap_or_else(|error| Err(TermError::Unknown(Box::new(error))))?;
         self.next += count;
         self.ended = false;
         Ok(bytes)
@@ -246,7 +247,7 @@ enum WriteError {
     Commit(redb::Error),
 }
 
-impl From<WriteError> for Fate {
+impl From<WriteError> for TermError {
     fn from(error: WriteError) -> Self {
         match error {
             WriteError::Before(error) => Self::Unwritten(Box::new(error)),

@@ -3,7 +3,7 @@
 //! An entry is a CRC-32 of its encoding, then its encoding. The checksum is ours because storage that checks itself
 //! checks rarely, and some of it not at all.
 
-use crate::{Damage, Fate, Record};
+use crate::{Damage, Record, TermError};
 use coordination_core::Sealed;
 use proffer_proto::storage::v1::{EpochBegun, Header, LogEntry, SnapshotPiece, log_entry::Content};
 use prost::Message;
@@ -100,10 +100,10 @@ pub(crate) fn open(index: u64, bytes: &[u8]) -> Result<LogEntry, Damage> {
 }
 
 /// Checks that all of these can be written. Nothing of them is written otherwise.
-pub(crate) fn check(contents: &[Content]) -> Result<(), Fate> {
+pub(crate) fn check(contents: &[Content]) -> Result<(), TermError> {
     let largest = contents.iter().map(Content::encoded_len).max().unwrap_or_default();
     if largest > STORABLE_BYTES_MAX {
-        return Err(Fate::Unwritten(Box::new(TooLarge(largest))));
+        return Err(TermError::Unwritten(Box::new(TooLarge(largest))));
     }
     Ok(())
 }

@@ -153,9 +153,9 @@ pub enum Damage {
     },
 }
 
-/// What became of changes whose append did not succeed. Whichever it is, the term has ended.
+/// Why a term has ended, and whether the changes of its last append were written.
 #[derive(Debug, thiserror::Error)]
-pub enum Fate {
+pub enum TermError {
     /// They were certainly not written.
     #[error("the changes were not written")]
     Unwritten(#[source] Box<dyn std::error::Error + Send + Sync>),
@@ -173,7 +173,7 @@ pub enum Fate {
         "agents or schedulers have seen epoch {0}, but the registry has not. It was probably restored from a backup. \
          The next term begins above that epoch, and accepts the agents and tasks that the registry has lost"
     )]
-    Outranked(Epoch),
+    StaleEpoch(Epoch),
     /// The term ended before.
     #[error("the term has ended")]
     Ended,

@@ -9,31 +9,31 @@
 //! answered, is shown to anybody.
 
 mod address;
+mod compaction;
 pub mod embedded;
 pub mod entry;
+pub mod epoch;
 mod error;
-mod growth;
 mod id_file;
+mod lease;
 mod masters;
 pub mod objects;
 mod record;
 pub mod replay;
 pub mod restore;
-pub mod succession;
-mod tenure;
 pub mod zookeeper;
 
 pub use address::{Address, InvalidAddress};
 pub use coordination_core::Leader;
 pub use embedded::Embedded;
 pub use entry::{FORMAT, MINIMUM_READER};
-pub use error::{Damage, Error, Fate};
+pub use error::{Damage, Error, TermError};
 pub use id_file::IdFile;
+pub use lease::LeaderLease;
 pub use masters::{InvalidMasters, Masters};
 pub use objects::{ObjectChange, Objects};
 pub use record::Record;
-pub use tenure::Tenure;
-pub use zookeeper::{Detector, Node, NodeError, Sighting, ZooKeeper};
+pub use zookeeper::{Detector, LeaderState, Node, NodeError, ZooKeeper};
 
 use proto_types::{ClusterId, Epoch, registry::RegistryChange};
 use std::pin::Pin;
@@ -52,7 +52,7 @@ pub trait Store<R: Record = RegistryChange>: Send + Sync {
 
     /// The leader, for instances that don't lead. None if no other instance can lead. It is followed while a term
     /// begins and lasts.
-    fn leader(&self) -> Option<watch::Receiver<Sighting>>;
+    fn leader(&self) -> Option<watch::Receiver<LeaderState>>;
 }
 
 /// Whoever wants to lead.
@@ -80,7 +80,7 @@ pub struct Term<R: Record = RegistryChange> {
     /// Where this term's changes go.
     pub log: Box<dyn Log<R>>,
     /// Says when the term ends although nothing is written.
-    pub tenure: Tenure,
+    pub lease: LeaderLease,
 }
 
 /// A leader's log. Dropping it ends the term too, a little later.
@@ -89,13 +89,13 @@ pub trait Log<R: Record = RegistryChange>: Send {
     ///
     /// # Errors
     /// What became of the changes. The term has ended then, and every later call says so.
-    fn append(&mut self, changes: Vec<R>) -> Pending<'_, Result<(), Fate>>;
+    fn append(&mut self, changes: Vec<R>) -> Pending<'_, Result<(), TermError>>;
 
     /// Replaces everything so far by the changes that rebuild it.
     ///
     /// # Errors
     /// As for [`Log::append`].
-    fn compact(&mut self, snapshot: Vec<R>) -> Pending<'_, Result<(), Fate>>;
+    fn compact(&mut self, snapshot: Vec<R>) -> Pending<'_, Result<(), TermError>>;
 
     /// Whether so much was appended since the last snapshot that another is worth its cost.
     fn wants_compaction(&self) -> bool;

@@ -2,8 +2,8 @@
 
 use crate::{
     Damage, Record,
+    compaction::Growth,
     entry::{Author, open},
-    growth::Growth,
 };
 use proffer_proto::storage::v1::{LogEntry, SnapshotPiece, log_entry::Content};
 use proto_types::{ClusterId, Epoch, registry::RegistryChange, release::Newer};

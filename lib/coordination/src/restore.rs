@@ -1,6 +1,6 @@
 //! Replaces everything in a log with a snapshot from a backup.
 
-use crate::{Candidate, Error, Fate, Log, Record, Store};
+use crate::{Candidate, Error, Log, Record, Store, TermError};
 use proto_types::{ClusterId, Epoch};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -57,7 +57,7 @@ impl<R: Record> Restore<R> {
     ///
     /// # Errors
     /// The log has either its earlier content or the snapshot.
-    pub async fn replace(&mut self, snapshot: Vec<R>) -> Result<(), Fate> {
+    pub async fn replace(&mut self, snapshot: Vec<R>) -> Result<(), TermError> {
         self.log.compact(snapshot).await
     }
 

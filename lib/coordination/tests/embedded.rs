@@ -1,7 +1,7 @@
 //! The log in a directory: what was answered is there after a restart, and what cannot be read is refused.
 
 use coordination::{
-    Candidate, Embedded, Error, Fate, IdFile, Objects, Store, Term,
+    Candidate, Embedded, Error, IdFile, Objects, Store, Term, TermError,
     restore::{Restore, UNFINISHED_KEY},
 };
 use proto_types::{
@@ -149,7 +149,7 @@ async fn a_change_that_no_store_takes_is_refused_before_anything_is_written() {
     let directory = TempDir::new().unwrap();
     let mut term = begin(directory.path()).await.unwrap();
     let refused = term.log.append(vec![gone(1), admitted(2, 1_200_000)]).await;
-    let Err(Fate::Unwritten(why)) = refused else { panic!("{refused:?}") };
+    let Err(TermError::Unwritten(why)) = refused else { panic!("{refused:?}") };
     assert!(why.to_string().contains("at most 1024000"), "{why}");
     drop(term);
     let mut term = begin(directory.path()).await.unwrap();
@@ -214,8 +214,8 @@ async fn an_abandoned_append_ends_the_term() {
     let pending = polled.await;
     drop(append);
     if pending {
-        assert!(matches!(term.log.append(vec![gone(2)]).await, Err(Fate::Ended)));
-        assert!(matches!(term.log.compact(Vec::new()).await, Err(Fate::Ended)));
+        assert!(matches!(term.log.append(vec![gone(2)]).await, Err(TermError::Ended)));
+        assert!(matches!(term.log.compact(Vec::new()).await, Err(TermError::Ended)));
     }
 }
 

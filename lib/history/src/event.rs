@@ -7,8 +7,7 @@ mod table;
 use std::collections::BTreeMap;
 
 pub use self::filter::{Audience, EventFilter};
-use crate::record::fit;
-use crate::{MESSAGE_BYTES_MAX, OBJECT_BYTES_MAX, TEXT_BYTES_MAX};
+use crate::{MESSAGE_BYTES_MAX, OBJECT_BYTES_MAX, TEXT_BYTES_MAX, sql::record::fit};
 
 const SUBJECTS_MAX: usize = 64;
 const DETAILS_MAX: usize = 32;
@@ -69,7 +68,7 @@ impl Event {
         let detail = |(name, value)| (fit(name, TEXT_BYTES_MAX), fit(value, OBJECT_BYTES_MAX));
         Self {
             id: fit(self.id, TEXT_BYTES_MAX),
-            time_ms: crate::record::signed(self.time_ms).unsigned_abs(),
+            time_ms: crate::sql::record::signed(self.time_ms).unsigned_abs(),
             kind: fit(self.kind, TEXT_BYTES_MAX),
             subjects: self.subjects.into_iter().take(SUBJECTS_MAX).map(Subject::fitted).collect(),
             summary: fit(self.summary, MESSAGE_BYTES_MAX),

@@ -2,13 +2,14 @@
 //!
 //! A cursor advances only after the entries are stored, so a failure repeats entries but never skips any.
 
-use std::convert::Infallible;
-use std::time::Duration;
+use std::{convert::Infallible, time::Duration};
 
-use crate::local::{Cursor, File};
-use crate::record::Record;
-use crate::shared::{Shared, lock};
-use crate::{Entry, Error};
+use crate::{
+    Entry, Error,
+    shared::{Shared, lock},
+    sql::record::Record,
+    sqlite::{Cursor, File},
+};
 
 pub(crate) const BATCH_ENTRIES_MAX: usize = 1000;
 /// A batch ends with the entry that reaches this size.

@@ -4,28 +4,24 @@
 //! [`Log::push`] and [`Log::pull`]. If PostgreSQL is configured, a background task copies the file there too.
 //! Copying is safe to repeat, because every entry has a unique id and a database ignores ids that it already has.
 
-mod database;
-mod entry;
+mod audit;
 mod error;
 mod event;
 mod exchange;
-mod history;
-mod local;
+mod log;
+mod outage;
 mod postgres;
 mod queue;
-mod record;
 mod retention;
-mod schema;
-mod search;
 mod settings;
 mod shared;
-mod spool;
-mod trouble;
+mod sql;
+mod sqlite;
 mod writer;
 
-pub use entry::{Entry, Filter, MESSAGE_BYTES_MAX, OBJECT_BYTES_MAX, TEXT_BYTES_MAX};
+pub use audit::{Entry, Filter, MESSAGE_BYTES_MAX, OBJECT_BYTES_MAX, TEXT_BYTES_MAX};
 pub use error::Error;
 pub use event::{Audience, Event, EventFilter, Subject};
 pub use exchange::{Batch, Peer};
-pub use history::{EventLog, History, Log};
+pub use log::{AuditLog, EventLog, Log};
 pub use settings::Settings;

@@ -1,15 +1,21 @@
 //! Entries in memory, on their way to the local file.
 
-use std::collections::VecDeque;
-use std::mem;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::{
+    collections::VecDeque,
+    mem,
+    sync::{
+        Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
 use tokio::sync::{Notify, oneshot, watch};
 
-use crate::Error;
-use crate::record::{Record, now_ms, without_nul};
-use crate::shared::lock;
+use crate::{
+    Error,
+    shared::lock,
+    sql::record::{Record, now_ms, without_nul},
+};
 
 const WAITING_MAX: usize = 100_000;
 /// Limits the texts of the process's own entries, and separately those of other databases.

@@ -1,15 +1,15 @@
 //! Removes entries by age and by size.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use tokio::time::sleep;
 
-use crate::Error;
-use crate::database::REMOVAL_STEP;
-use crate::local::{Cursor, File};
-use crate::record::Record;
-use crate::shared::Shared;
+use crate::{
+    Error,
+    shared::Shared,
+    sql::{dialect::REMOVAL_STEP, record::Record},
+    sqlite::{Cursor, File},
+};
 
 /// Leaves the database to the writers between two steps.
 const STEP_PAUSE: Duration = Duration::from_millis(50);
@@ -56,7 +56,7 @@ async fn trim_local<R: Record>(shared: &Shared<R>) -> Result<bool, Error> {
     in_steps(|| file.remove_old(shared.settings.oldest_ms())).await?;
     let last = if shared.postgres.is_some() { file.cursor(Cursor::Postgres).await? } else { u64::MAX };
     in_steps(|| file.remove_excess(size_max, last)).await?;
-    if shared.postgres_trouble.is_active() {
+    if shared.postgres_outage.is_active() {
         limit_spool(shared, file).await?;
     }
     Ok(file.size().await? > size_max)

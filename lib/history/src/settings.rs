@@ -1,10 +1,8 @@
 //! Where a log is stored, and for how long.
 
-use std::fmt;
-use std::path::PathBuf;
-use std::time::Duration;
+use std::{fmt, path::PathBuf, time::Duration};
 
-use crate::record::now_ms;
+use crate::sql::record::now_ms;
 
 /// Configuration of a [`Log`](crate::Log).
 #[derive(Clone)]

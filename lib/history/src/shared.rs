@@ -4,12 +4,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::watch;
 
-use crate::local::Local;
-use crate::postgres::Postgres;
-use crate::queue::Queue;
-use crate::record::Record;
-use crate::trouble::Trouble;
-use crate::{Error, Settings};
+use crate::{Error, Settings, outage::Outage, postgres::Postgres, queue::Queue, sql::record::Record, sqlite::Local};
 
 pub(crate) struct Shared<R> {
     pub(crate) settings: Settings,
@@ -18,8 +13,8 @@ pub(crate) struct Shared<R> {
     pub(crate) queue: Queue<R>,
     /// Number of entries added to the local file since the start.
     pub(crate) added: watch::Sender<u64>,
-    pub(crate) local_trouble: Trouble,
-    pub(crate) postgres_trouble: Trouble,
+    pub(crate) local_outage: Outage,
+    pub(crate) postgres_outage: Outage,
     /// Number of entries that PostgreSQL lacked at its last failure.
     pub(crate) postgres_backlog: Mutex<u64>,
     /// The store that answered the last pull. It will most likely answer the next one too.
@@ -33,8 +28,8 @@ impl<R: Record> Shared<R> {
             postgres: settings.postgres.as_deref().map(Postgres::new).transpose()?,
             queue: Queue::new(),
             added: watch::Sender::new(0),
-            local_trouble: Trouble::new::<R>("the local file"),
-            postgres_trouble: Trouble::new::<R>("PostgreSQL"),
+            local_outage: Outage::new::<R>("the local file"),
+            postgres_outage: Outage::new::<R>("PostgreSQL"),
             postgres_backlog: Mutex::default(),
             last_pulled: Mutex::default(),
             settings,
@@ -59,9 +54,9 @@ impl<R: Record> Shared<R> {
         }
     }
 
-    pub(crate) fn trouble(&self) -> Option<String> {
-        let local = self.local_trouble.describe(self.queue.waiting(), self.queue.lost());
-        let postgres = self.postgres_trouble.describe(*lock(&self.postgres_backlog), 0);
+    pub(crate) fn outage(&self) -> Option<String> {
+        let local = self.local_outage.describe(self.queue.waiting(), self.queue.lost());
+        let postgres = self.postgres_outage.describe(*lock(&self.postgres_backlog), 0);
         [local, postgres].into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
     }
 }

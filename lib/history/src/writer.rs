@@ -1,15 +1,10 @@
 //! The task that moves entries from the queue to the local file.
 
-use std::iter;
-use std::sync::Arc;
-use std::time::Duration;
+use std::{iter, sync::Arc, time::Duration};
 
 use tokio::time::{sleep, timeout};
 
-use crate::Error;
-use crate::queue::Attempt;
-use crate::record::Record;
-use crate::shared::Shared;
+use crate::{Error, queue::Attempt, shared::Shared, sql::record::Record};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -40,7 +35,7 @@ async fn attempt<R: Record>(shared: &Shared<R>, is_opening: bool) -> bool {
         Ok(added) => {
             // A transaction without new entries succeeds even on a full disk.
             if *added > 0 || is_opening {
-                shared.local_trouble.clear();
+                shared.local_outage.clear();
             }
             if *added > 0 {
                 shared.added.send_modify(|total| *total += added);
@@ -48,7 +43,7 @@ async fn attempt<R: Record>(shared: &Shared<R>, is_opening: bool) -> bool {
             shared.queue.written(attempt.entries.len());
         }
         Err(error) => {
-            shared.local_trouble.report(error);
+            shared.local_outage.report(error);
             shared.queue.failed(attempt.number);
         }
     }

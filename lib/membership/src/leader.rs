@@ -18,10 +18,10 @@ use tokio::time::timeout;
 use tonic::{Code, Response, Status, transport::Channel};
 
 /// How long it is waited for ZooKeeper to name a leader.
-const ELECTION_PATIENCE: Duration = Duration::from_secs(2);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long an answer may take. Thousands of machines may ask for certificates at once.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Masters that point at each other are followed only so far.
 const REDIRECTS_MAX: usize = 3;
@@ -47,7 +47,7 @@ impl Leader {
                 let (name, shared) = (address.to_string(), OnceLock::new());
                 let election = move || {
                     let detector = Arc::clone(shared.get_or_init(|| Detector::shared(address.clone())));
-                    async move { Ok(detector.leader(ELECTION_PATIENCE).await?.address) }.boxed()
+                    async move { Ok(detector.leader(ELECTION_TIMEOUT).await?.address) }.boxed()
                 };
                 Discovery::elected(name, Arc::new(election), store)
             }
@@ -56,7 +56,7 @@ impl Leader {
     }
 
     /// The same masters, to be reached over a new connection with this credential.
-    pub(crate) fn anew(&self, credential: Credential) -> Self {
+    pub(crate) fn with_credential(&self, credential: Credential) -> Self {
         let discovery = self.discovery.as_ref().map(|discovery| discovery.with_credential(credential));
         Self { discovery, linked: Mutex::default() }
     }
@@ -95,7 +95,7 @@ impl Leader {
         F: Future<Output = Result<Response<T>, Status>>,
     {
         let attempt = |channel: Channel| {
-            let answer = timeout(PATIENCE, call(channel));
+            let answer = timeout(TIMEOUT, call(channel));
             async { answer.await.unwrap_or_else(|_| Err(Status::deadline_exceeded("the master does not answer"))) }
         };
         let is_final = |status: &Status| FINAL.contains(&status.code()) || is_unknown_call(status);

@@ -4,27 +4,21 @@
 //! A role that has not joined works too. It has no certificate and shows no credential, so it only listens on loopback
 //! or with `--insecure`.
 
-mod actions;
-mod announce;
-mod audit;
-mod enrol;
-mod events;
-mod follow;
-mod hosts;
+mod certificate;
 mod leader;
 mod member;
-mod operators;
 mod options;
+mod reporting;
+mod security_updates;
 mod server_id;
-mod stored;
 mod verifier;
 pub mod wire;
 
-pub use events::RESTORED;
-pub use hosts::is_shared_host;
+pub use certificate::files::{DIRECTORY, credential_in};
+pub use certificate::hosts::is_shared_host;
 pub use member::{Member, Setup};
 pub use options::Options;
-pub use stored::{DIRECTORY, credential_in};
+pub use reporting::events::RESTORED;
 
 use std::path::PathBuf;
 

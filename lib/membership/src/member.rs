@@ -1,16 +1,19 @@
 //! One role's membership.
 
 use crate::{
-    Error, Options, hosts,
+    Error, Options,
+    certificate::{
+        files::{Files, State},
+        hosts,
+        operator::OperatorCertificate,
+    },
     leader::Leader,
-    operators::Given,
     server_id::ServerId,
-    stored::{Files, State},
     verifier::Answers,
 };
 use access::Kind;
 use coordination::Masters;
-use history::{EventLog, History};
+use history::{AuditLog, EventLog};
 use proffer_client::{
     credentials::Credential,
     discovery::{Discovery, Store},
@@ -18,7 +21,7 @@ use proffer_client::{
 };
 use proffer_server::{
     gate::{Gate, Parts, Table, Verifier},
-    guard::GuardOptions,
+    origin_check::HostOptions,
     shutdown::CancellationToken,
 };
 use std::{
@@ -52,7 +55,7 @@ pub struct Setup<'a> {
     /// The name of the framework that it runs, if any.
     pub framework: Option<&'a str>,
     /// Further names of it.
-    pub guard: &'a GuardOptions,
+    pub host_options: &'a HostOptions,
     /// Whether callers without a credential may do everything.
     pub is_insecure: bool,
 }
@@ -75,7 +78,7 @@ pub(crate) struct Inner {
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) leader: Leader,
     addresses: Store,
-    pub(crate) history: History,
+    pub(crate) audit_log: AuditLog,
     pub(crate) events: EventLog,
     pub(crate) answers: Answers,
     /// Wakes the renewal before its time.
@@ -85,16 +88,16 @@ pub(crate) struct Inner {
     /// Says that the operator's certificate has changed, of which the master has to hear.
     pub(crate) reloaded: Notify,
     pub(crate) is_insecure: bool,
-    held: Mutex<Held>,
+    current: Mutex<Current>,
 }
 
 /// What changes.
 #[derive(Clone, Default)]
-pub(crate) struct Held {
+pub(crate) struct Current {
     pub(crate) state: State,
     /// The certificate from the cluster's authority.
     pub(crate) issued: Option<Arc<CertifiedKey>>,
-    pub(crate) given: Option<Given>,
+    pub(crate) given: Option<OperatorCertificate>,
     /// Whether a master has refused the certificate since it was issued.
     pub(crate) is_refused: bool,
     /// The id of the framework that this server runs. Empty: none, or not known yet.
@@ -107,7 +110,7 @@ fn credential_of(keyring: &Arc<Keyring>) -> Credential {
 
 impl fmt::Debug for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Member({})", self.held().state.principal)
+        write!(f, "Member({})", self.current().state.principal)
     }
 }
 
@@ -124,7 +127,7 @@ impl Member {
             member.0.addresses.clone().adopt();
         }
         Box::pin(member.join()).await?;
-        tokio::spawn(stop.clone().run_until_cancelled_owned(member.clone().stay()));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(member.clone().run()));
         tokio::spawn(stop.clone().run_until_cancelled_owned(member.clone().reload()));
         Ok(member)
     }
@@ -142,11 +145,11 @@ impl Member {
             }
             read => read?,
         };
-        let given = Given::read(&options, setup.kind)?;
+        let given = OperatorCertificate::read(&options, setup.kind)?;
         let (file, postgres) = (setup.directory.join("history/history.sqlite"), options.history.clone());
-        let history =
-            History::start(history::Settings { file, postgres, keep: options.keep(), size_max: ENTRIES_MAX })?;
-        let events = crate::events::start(setup.kind, &options, setup.directory)?;
+        let audit_log =
+            AuditLog::start(history::Settings { file, postgres, keep: options.keep(), size_max: ENTRIES_MAX })?;
+        let events = crate::reporting::events::start(setup.kind, &options, setup.directory)?;
         if setup.is_insecure {
             tracing::warn!(
                 "--insecure: everybody who can reach {} may do everything without a credential",
@@ -159,28 +162,28 @@ impl Member {
             options,
             hosts: hosts::of(setup),
             address: setup.advertise.unwrap_or_default().to_owned(),
-            console_url: setup.guard.console_url.as_ref().map(ToString::to_string).unwrap_or_default(),
+            console_url: setup.host_options.console_url.as_ref().map(ToString::to_string).unwrap_or_default(),
             files,
             server_id: ServerId::below(setup.directory),
             started_ms: proffer_client::datetime::now(),
             leader: Leader::new(setup.masters.clone(), addresses.clone(), credential_of(&keyring)),
             keyring,
             addresses,
-            history,
+            audit_log,
             events,
             answers: Answers::default(),
             renewal: Notify::new(),
             reloaded: Notify::new(),
             linked: watch::Sender::default(),
             is_insecure: setup.is_insecure,
-            held: Mutex::default(),
+            current: Mutex::default(),
         }));
-        member.change(|held| *held = Held { state, issued, given, ..Held::default() });
+        member.change(|current| *current = Current { state, issued, given, ..Current::default() });
         Ok(member)
     }
 
     /// Renews the certificate, follows the cluster and hands the audit log and events over, for ever.
-    pub async fn stay(self) {
+    pub async fn run(self) {
         tokio::join!(
             Box::pin(self.keep_renewing()),
             Box::pin(self.follow()),
@@ -200,7 +203,7 @@ impl Member {
     /// Finds the leading master with this role's credential, over a connection of its own. None: no master is named.
     #[must_use]
     pub fn discovery(&self) -> Option<Discovery> {
-        self.0.leader.anew(self.credential()).discovery
+        self.0.leader.with_credential(self.credential()).discovery
     }
 
     /// The id of the cluster whose masters it has reached last. Empty: none.
@@ -212,13 +215,13 @@ impl Member {
     /// Whether it has joined a cluster.
     #[must_use]
     pub fn has_joined(&self) -> bool {
-        !self.held().state.principal.is_empty()
+        !self.current().state.principal.is_empty()
     }
 
     /// Its principal. Empty: it has not joined.
     #[must_use]
     pub fn principal(&self) -> String {
-        self.held().state.principal.clone()
+        self.current().state.principal.clone()
     }
 
     /// Whether it may listen where other machines reach it.
@@ -230,8 +233,8 @@ impl Member {
     /// Whether programs on its machine need no credential.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        let held = self.held();
-        held.state.principal.is_empty() || held.state.is_open
+        let current = self.current();
+        current.state.principal.is_empty() || current.state.is_open
     }
 
     /// `https` if its clients need a credential, otherwise `http`. For addresses that are shown to people.
@@ -250,7 +253,7 @@ impl Member {
     /// no framework.
     #[must_use]
     pub fn framework_key(&self) -> Option<Vec<u8>> {
-        hex::decode(&self.held().state.framework_key).ok().filter(|key| !key.is_empty())
+        hex::decode(&self.current().state.framework_key).ok().filter(|key| !key.is_empty())
     }
 
     /// Makes a call at the leading master with this role's credential. `call` may run more than once.
@@ -266,8 +269,8 @@ impl Member {
 
     /// Its audit log.
     #[must_use]
-    pub fn history(&self) -> &History {
-        &self.0.history
+    pub fn audit_log(&self) -> &AuditLog {
+        &self.0.audit_log
     }
 
     /// The gate for a server with these routes. `server` names it in the audit log, such as `batch 10.0.0.5:8081`.
@@ -281,14 +284,14 @@ impl Member {
     pub fn gate_with(&self, table: Table, server: String, verifier: Arc<dyn Verifier>) -> Gate {
         let (keyring, member) = (Arc::clone(&self.0.keyring), self.clone());
         let record = Box::new(move |seen| {
-            if let Some(mut action) = crate::actions::event(member.0.kind, &seen) {
-                let framework = member.held().framework.clone();
+            if let Some(mut action) = crate::reporting::actions::event(member.0.kind, &seen) {
+                let framework = member.current().framework.clone();
                 for subject in action.subjects.iter_mut().filter(|subject| subject.framework_id.is_empty()) {
                     subject.framework_id.clone_from(&framework);
                 }
                 member.record_event(action);
             }
-            member.0.history.record(crate::audit::entry(&server, seen));
+            member.0.audit_log.record(crate::reporting::audit::entry(&server, seen));
         });
         Gate::new(Parts { keyring, verifier, table, is_insecure: self.0.is_insecure, record })
     }
@@ -302,33 +305,33 @@ impl Member {
 
     /// Says that this server runs a framework. Its apps and jobs may have the same ids as those of another one.
     pub fn runs(&self, framework: &str) {
-        framework.clone_into(&mut self.held().framework);
+        framework.clone_into(&mut self.current().framework);
     }
 
     /// Says that a master has refused the certificate. It asks for a new one, with its token if it has to.
     pub fn refused(&self) {
-        if !std::mem::replace(&mut self.held().is_refused, true) {
+        if !std::mem::replace(&mut self.current().is_refused, true) {
             self.0.renewal.notify_one();
         }
     }
 
-    pub(crate) fn held(&self) -> MutexGuard<'_, Held> {
-        self.0.held.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn current(&self) -> MutexGuard<'_, Current> {
+        self.0.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Changes what it holds, and puts that into the keyring.
-    pub(crate) fn change(&self, change: impl FnOnce(&mut Held)) {
-        let mut held = self.held();
-        change(&mut held);
-        let role = held.given.as_ref().filter(|given| given.names_role());
-        let mut trusted = held.state.fingerprints.clone();
+    pub(crate) fn change(&self, change: impl FnOnce(&mut Current)) {
+        let mut current = self.current();
+        change(&mut current);
+        let role = current.given.as_ref().filter(|given| given.names_role());
+        let mut trusted = current.state.fingerprints.clone();
         let added =
-            role.iter().flat_map(|given| &given.fingerprints).filter(|one| !held.state.fingerprints.contains(one));
+            role.iter().flat_map(|given| &given.fingerprints).filter(|one| !current.state.fingerprints.contains(one));
         trusted.extend(added.cloned());
-        let certificate = |given: &Given| Arc::clone(&given.certificate);
+        let certificate = |given: &OperatorCertificate| Arc::clone(&given.certificate);
         self.0
             .keyring
-            .hold(role.map(certificate).or_else(|| held.issued.clone()), held.given.as_ref().map(certificate));
+            .hold(role.map(certificate).or_else(|| current.issued.clone()), current.given.as_ref().map(certificate));
         self.0.keyring.trust(trusted);
     }
 }

@@ -20,8 +20,8 @@ const TASK_FRESHNESS: Duration = Duration::from_secs(1);
 const TASK_STALENESS_MAX: Duration = Duration::from_secs(600);
 
 /// How long the master may take for a credential that is new here, and for one whose last answer can stand in.
-const PATIENCE: Duration = Duration::from_secs(10);
-const PATIENCE_IF_KNOWN: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT_IF_KNOWN: Duration = Duration::from_secs(1);
 
 /// With so many answers, those about tasks are forgotten.
 const ANSWERS_MAX: usize = 50_000;
@@ -61,7 +61,7 @@ impl Answers {
     }
 
     /// The master's announcements no longer arrive. If that is because it refuses this member, no answer counts any more.
-    pub(crate) fn lose_touch(&self, is_refused: bool) {
+    pub(crate) fn disconnected(&self, is_refused: bool) {
         self.known().is_following = false;
         if is_refused {
             self.generation.send_modify(|generation| *generation += 1);
@@ -84,7 +84,7 @@ impl Answers {
         }
         let is_fresh = known.is_following && (!is_task || given.elapsed() < TASK_FRESHNESS);
         // While no master answers, not every request should wait for one.
-        Some((verified, is_fresh || known.failed.is_some_and(|failed| failed.elapsed() < PATIENCE)))
+        Some((verified, is_fresh || known.failed.is_some_and(|failed| failed.elapsed() < TIMEOUT)))
     }
 
     fn keep(&self, key: String, answer: Option<Answer>) {
@@ -109,8 +109,8 @@ impl Member {
             recalled => recalled.map(|(verified, _)| verified),
         };
         let generation = *answers.generation.borrow();
-        let patience = if recalled.is_some() { PATIENCE_IF_KNOWN } else { PATIENCE };
-        let asked = timeout(patience, self.identify_at_leader(credential)).await;
+        let time_limit = if recalled.is_some() { TIMEOUT_IF_KNOWN } else { TIMEOUT };
+        let asked = timeout(time_limit, self.identify_at_leader(credential)).await;
         match asked.unwrap_or_else(|_| Err(Denial::Unavailable("no answer in time".to_owned()))) {
             Err(Denial::Unavailable(why)) => {
                 // A task of an agent that has not returned to a new leader says nothing about the leader.

@@ -100,7 +100,7 @@ impl http_body::Body for Counted {
 #[cfg(test)]
 mod tests {
     use super::CALLS_MAX;
-    use crate::{guard::Guard, listen, serve::serve, shutdown::CancellationToken};
+    use crate::{listen, origin_check::OriginCheck, serve::serve, shutdown::CancellationToken};
     use std::time::Duration;
     use tonic::{Code, service::Routes, transport::Endpoint};
     use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
@@ -111,7 +111,7 @@ mod tests {
         let (_reporter, health) = tonic_health::server::health_reporter();
         tokio::spawn(serve(
             listener,
-            Guard::default(),
+            OriginCheck::default(),
             Routes::new(health).into_axum_router(),
             CancellationToken::new(),
         ));

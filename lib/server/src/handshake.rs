@@ -29,23 +29,23 @@ pub(crate) struct Acceptor {
     keyring: Arc<Keyring>,
 }
 
-/// What a client showed when it connected.
+/// The credentials of a TLS connection.
 #[derive(Debug, Default)]
-pub(crate) struct Shown {
+pub(crate) struct TlsCredentials {
     /// Its certificate, if a trusted authority signed it. It may have expired.
     pub(crate) certified: Option<Certified>,
     /// Why its certificate does not identify it.
-    pub(crate) flaw: Option<String>,
+    pub(crate) certificate_error: Option<String>,
     /// The token for all calls of the connection.
     pub(crate) token: Option<Result<token::Token, token::InvalidToken>>,
 }
 
-/// Only checks that a client has the key of its certificate. The certificate is judged after the handshake, when the
+/// Only checks that a client has the key of its certificate. The certificate is checked after the handshake, when the
 /// client can be told what is wrong with it.
 #[derive(Debug)]
-struct Possession([DistinguishedName; 1]);
+struct KeyOwnershipVerifier([DistinguishedName; 1]);
 
-impl ClientCertVerifier for Possession {
+impl ClientCertVerifier for KeyOwnershipVerifier {
     fn client_auth_mandatory(&self) -> bool {
         false
     }
@@ -91,7 +91,7 @@ impl Acceptor {
         let mut configuration = ServerConfig::builder_with_provider(Arc::clone(&PROVIDER))
             .with_protocol_versions(&[&rustls::version::TLS13])
             .expect("ring has TLS 1.3")
-            .with_client_cert_verifier(Arc::new(Possession([HINT.to_vec().into()])))
+            .with_client_cert_verifier(Arc::new(KeyOwnershipVerifier([HINT.to_vec().into()])))
             .with_cert_resolver(Arc::clone(&keyring) as _);
         configuration.alpn_protocols = vec![WITH_TOKEN.to_vec(), b"h2".to_vec(), b"http/1.1".to_vec()];
         configuration.session_storage = Arc::new(NoServerSessionStorage {});
@@ -99,12 +99,12 @@ impl Acceptor {
         Self { acceptor: TlsAcceptor::from(Arc::new(configuration)), keyring }
     }
 
-    pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, Shown)> {
+    pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, TlsCredentials)> {
         if !self.keyring.can_serve() {
             return Err(io::Error::other("a client wants TLS, and this server has no certificate"));
         }
         let mut stream = self.acceptor.accept(stream).await?;
-        let mut shown = self.judge(stream.get_ref().1.peer_certificates().unwrap_or_default());
+        let mut tls_credentials = self.check_certificate(stream.get_ref().1.peer_certificates().unwrap_or_default());
         if stream.get_ref().1.alpn_protocol() == Some(WITH_TOKEN) {
             let length = usize::from(stream.read_u16().await?);
             if length > token::BYTES_MAX {
@@ -112,36 +112,40 @@ impl Acceptor {
             }
             let mut text = vec![0; length];
             stream.read_exact(&mut text).await?;
-            shown.token = Some(String::from_utf8_lossy(&text).parse());
+            tls_credentials.token = Some(String::from_utf8_lossy(&text).parse());
         }
-        Ok((stream, shown))
+        Ok((stream, tls_credentials))
     }
 
-    fn judge(&self, chain: &[CertificateDer<'_>]) -> Shown {
-        let Some((own, others)) = chain.split_first() else { return Shown::default() };
-        let flawed = |flaw: &dyn std::fmt::Display| Some(format!("the client's certificate {flaw}"));
+    fn check_certificate(&self, chain: &[CertificateDer<'_>]) -> TlsCredentials {
+        let Some((own, others)) = chain.split_first() else { return TlsCredentials::default() };
+        let flawed =
+            |certificate_error: &dyn std::fmt::Display| Some(format!("the client's certificate {certificate_error}"));
         let signed = match Signed::check(own, others, &self.keyring.trusted().borrow()) {
             Ok(signed) => signed,
-            Err(flaw) => return Shown { flaw: flawed(&flaw), ..Shown::default() },
+            Err(certificate_error) => {
+                return TlsCredentials { certificate_error: flawed(&certificate_error), ..TlsCredentials::default() };
+            }
         };
-        let flaw = signed.check_time().err().and_then(|flaw| flawed(&flaw));
+        let certificate_error = signed.check_time().err().and_then(|certificate_error| flawed(&certificate_error));
         let Signed { details, authority } = signed;
         let is_name = |name: &str| {
             (1..=200).contains(&name.len()) && name.bytes().all(|one| one.is_ascii_graphic() && !b"/\\".contains(&one))
         };
         let Some(unit) = details.unit.filter(|_| is_name(&details.name)) else {
-            let flaw = flawed(&"needs a role, such as OU=proffer-agent, and a common name without spaces or slashes");
-            return Shown { flaw, ..Shown::default() };
+            let certificate_error =
+                flawed(&"needs a role, such as OU=proffer-agent, and a common name without spaces or slashes");
+            return TlsCredentials { certificate_error, ..TlsCredentials::default() };
         };
         let is_observer = unit == Unit::Observer;
         let certified =
             Certified { kind: unit.kind(), is_observer, name: details.name, authority, expires_ms: details.expires_ms };
-        Shown { certified: Some(certified), flaw, token: None }
+        TlsCredentials { certified: Some(certified), certificate_error, token: None }
     }
 
     /// Waits until the authority that signed a client's certificate is no longer trusted.
-    pub(crate) async fn distrusted(&self, shown: &Shown) {
-        let Some(certified) = &shown.certified else { return std::future::pending().await };
+    pub(crate) async fn distrusted(&self, tls_credentials: &TlsCredentials) {
+        let Some(certified) = &tls_credentials.certified else { return std::future::pending().await };
         // The sender lives in the keyring, which is held here.
         let _ = self.keyring.trusted().wait_for(|trusted| !trusted.contains(&certified.authority)).await;
     }

@@ -3,11 +3,11 @@
 use crate::{
     call_limit::{HTTP2_STREAMS_MAX, Limited},
     gate::{self, Caller},
-    guard::{self, ArrivedAt, Guard},
-    handshake::{Acceptor, FIRST_BYTE, Shown},
+    handshake::{Acceptor, FIRST_BYTE, TlsCredentials},
     listen::{Connection, Listener},
+    origin_check::{self, ArrivedAt, OriginCheck},
     shutdown::CancellationToken,
-    unix_authority::Renamed,
+    unix_authority::AuthorityRewriter,
 };
 use axum::{Extension, Router, extract::Request, middleware};
 use hyper_util::{
@@ -34,16 +34,16 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long connections have to finish what they do when the server stops.
-const FAREWELL: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Before the next try when a connection could not be accepted: for want of descriptors trying at once only spins.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// How long a client may be silent before its first byte.
-const SILENCE_MAX: Duration = Duration::from_secs(120);
+const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long a TLS handshake may take.
-const HANDSHAKE_MAX: Duration = Duration::from_secs(20);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Who is connected, among the extensions of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,22 +55,22 @@ pub struct PeerUser(pub u32);
 
 /// What is known about the ends of a connection.
 #[derive(Debug, Clone)]
-enum Ends {
+enum Endpoints {
     Tcp(Peer, ArrivedAt),
-    Tls(Peer, ArrivedAt, Arc<Shown>),
+    Tls(Peer, ArrivedAt, Arc<TlsCredentials>),
     Unix(PeerUser),
 }
 
-/// Serves the router until the token is cancelled, then lets connections finish for a short while. The guard refuses
+/// Serves the router until the token is cancelled, then lets connections finish for a short while. The origin check refuses
 /// requests that a web page of another site sends, and its gate those of callers who lack a permission. With a gate,
 /// clients may speak TLS on the same port.
-pub async fn serve(listener: Listener, guard: Guard, router: Router, stop: CancellationToken) {
-    let acceptor = guard.gate().map(|gate| Acceptor::new(Arc::clone(gate.keyring())));
-    let router = match guard.gate() {
+pub async fn serve(listener: Listener, origin_check: OriginCheck, router: Router, stop: CancellationToken) {
+    let acceptor = origin_check.gate().map(|gate| Acceptor::new(Arc::clone(gate.keyring())));
+    let router = match origin_check.gate() {
         Some(gate) => router.layer(middleware::from_fn_with_state(gate.clone(), gate::check)),
         None => router.layer(Extension(Caller::unchecked())),
     };
-    let router = router.layer(middleware::from_fn_with_state(guard, guard::check));
+    let router = router.layer(middleware::from_fn_with_state(origin_check, origin_check::check));
     let connections = TaskTracker::new();
     loop {
         let accepted = tokio::select! {
@@ -79,12 +79,17 @@ pub async fn serve(listener: Listener, guard: Guard, router: Router, stop: Cance
         };
         match accepted {
             Ok(Connection::Tcp(stream)) => {
-                connections.spawn(greet(stream, acceptor.clone(), router.clone(), stop.clone()));
+                connections.spawn(serve_tcp(stream, acceptor.clone(), router.clone(), stop.clone()));
             }
             Ok(Connection::Unix(stream)) => {
                 if let Ok(peer) = stream.peer_cred() {
-                    let ends = Ends::Unix(PeerUser(peer.uid()));
-                    connections.spawn(converse(Renamed::new(stream), ends, router.clone(), stop.clone()));
+                    let endpoints = Endpoints::Unix(PeerUser(peer.uid()));
+                    connections.spawn(serve_connection(
+                        AuthorityRewriter::new(stream),
+                        endpoints,
+                        router.clone(),
+                        stop.clone(),
+                    ));
                 }
             }
             Err(error) => {
@@ -94,29 +99,36 @@ pub async fn serve(listener: Listener, guard: Guard, router: Router, stop: Cance
         }
     }
     connections.close();
-    let _ = timeout(FAREWELL, connections.wait()).await;
+    let _ = timeout(SHUTDOWN_TIMEOUT, connections.wait()).await;
 }
 
 /// Serves a TCP connection, with TLS if it begins so.
-async fn greet(stream: TcpStream, acceptor: Option<Acceptor>, router: Router, stop: CancellationToken) -> Option<()> {
-    // A connection without them is closed already. The guard needs to know where requests arrive.
+async fn serve_tcp(
+    stream: TcpStream,
+    acceptor: Option<Acceptor>,
+    router: Router,
+    stop: CancellationToken,
+) -> Option<()> {
+    // A connection without them is closed already. The origin check needs to know where requests arrive.
     let (peer, here) = (Peer(stream.peer_addr().ok()?), ArrivedAt(stream.local_addr().ok()?.ip()));
     let mut first = [0];
-    stop.run_until_cancelled(timeout(SILENCE_MAX, stream.peek(&mut first))).await?.ok()?.ok()?;
+    stop.run_until_cancelled(timeout(FIRST_BYTE_TIMEOUT, stream.peek(&mut first))).await?.ok()?.ok()?;
     let Some(acceptor) = acceptor.filter(|_| first == [FIRST_BYTE]) else {
-        Box::pin(converse(stream, Ends::Tcp(peer, here), router, stop)).await;
+        Box::pin(serve_connection(stream, Endpoints::Tcp(peer, here), router, stop)).await;
         return Some(());
     };
-    let accepted = Box::pin(stop.run_until_cancelled(timeout(HANDSHAKE_MAX, acceptor.accept(stream)))).await?.ok()?;
-    let (stream, shown) = accepted.inspect_err(|error| tracing::debug!(%error, ?peer, "a handshake failed")).ok()?;
-    let shown = Arc::new(shown);
+    let accepted =
+        Box::pin(stop.run_until_cancelled(timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)))).await?.ok()?;
+    let (stream, tls_credentials) =
+        accepted.inspect_err(|error| tracing::debug!(%error, ?peer, "a handshake failed")).ok()?;
+    let tls_credentials = Arc::new(tls_credentials);
     tokio::select! {
-        () = Box::pin(converse(stream, Ends::Tls(peer, here, Arc::clone(&shown)), router, stop)) => Some(()),
-        () = acceptor.distrusted(&shown) => None,
+        () = Box::pin(serve_connection(stream, Endpoints::Tls(peer, here, Arc::clone(&tls_credentials)), router, stop)) => Some(()),
+        () = acceptor.distrusted(&tls_credentials) => None,
     }
 }
 
-async fn converse<S>(stream: S, ends: Ends, router: Router, stop: CancellationToken)
+async fn serve_connection<S>(stream: S, endpoints: Endpoints, router: Router, stop: CancellationToken)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
@@ -131,14 +143,14 @@ where
         .adaptive_window(false);
     let service = TowerToHyperService::new(MapRequest::new(Limited::new(router), move |mut request: Request<_>| {
         let extensions = request.extensions_mut();
-        if let Ends::Tcp(peer, arrived_at) | Ends::Tls(peer, arrived_at, _) = ends {
+        if let Endpoints::Tcp(peer, arrived_at) | Endpoints::Tls(peer, arrived_at, _) = endpoints {
             extensions.insert(peer);
             extensions.insert(arrived_at);
         }
-        match &ends {
-            Ends::Tcp(..) => {}
-            Ends::Tls(.., shown) => drop(extensions.insert(Arc::clone(shown))),
-            Ends::Unix(user) => drop(extensions.insert(*user)),
+        match &endpoints {
+            Endpoints::Tcp(..) => {}
+            Endpoints::Tls(.., tls_credentials) => drop(extensions.insert(Arc::clone(tls_credentials))),
+            Endpoints::Unix(user) => drop(extensions.insert(*user)),
         }
         request
     }));
@@ -148,7 +160,7 @@ where
         ended = &mut connection => ended,
         () = stop.cancelled() => {
             connection.as_mut().graceful_shutdown();
-            timeout(FAREWELL, connection).await.unwrap_or(Ok(()))
+            timeout(SHUTDOWN_TIMEOUT, connection).await.unwrap_or(Ok(()))
         }
     };
     if let Err(error) = ended {

@@ -14,7 +14,7 @@ pub const GRACE: Duration = Duration::from_secs(10);
 const INTERRUPTED: i32 = 130;
 
 /// The same Ctrl-C may arrive twice: from the terminal, and from the program that started this one.
-const ECHO: Duration = Duration::from_millis(200);
+const DUPLICATE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A signal that asks a process to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub enum Request {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum SecondInterrupt {
     /// The user doesn't want to wait.
-    Hurries,
+    EndsAtOnce,
     /// Nothing, until [`GRACE`] is over.
     Waits,
 }
@@ -53,7 +53,7 @@ impl Requests {
     /// # Errors
     /// If signals cannot be listened for.
     pub fn of_user() -> std::io::Result<Self> {
-        Self::listen(SecondInterrupt::Hurries)
+        Self::listen(SecondInterrupt::EndsAtOnce)
     }
 
     /// For a role of the cluster, which others rely on.
@@ -89,8 +89,8 @@ impl Requests {
 
 /// Whether a repeated request counts this long after the first.
 fn counts(request: Request, second: SecondInterrupt, since: Duration) -> bool {
-    let patience = if second == SecondInterrupt::Hurries { ECHO } else { GRACE };
-    request == Request::Interrupt && since >= patience
+    let time_limit = if second == SecondInterrupt::EndsAtOnce { DUPLICATE_INTERVAL } else { GRACE };
+    request == Request::Interrupt && since >= time_limit
 }
 
 async fn hung_up(hangup: &mut Option<Signal>) {
@@ -134,14 +134,14 @@ mod tests {
     #[test]
     fn only_a_second_interrupt_hurries_and_a_role_only_when_it_had_time() {
         let (soon, later) = (Duration::from_secs(1), GRACE);
-        for second in [SecondInterrupt::Hurries, SecondInterrupt::Waits] {
+        for second in [SecondInterrupt::EndsAtOnce, SecondInterrupt::Waits] {
             for request in [Request::Terminate, Request::Hangup] {
                 assert!(!counts(request, second, later * 100), "{request:?}");
             }
             assert!(counts(Request::Interrupt, second, later));
-            assert_eq!(counts(Request::Interrupt, second, soon), second == SecondInterrupt::Hurries);
+            assert_eq!(counts(Request::Interrupt, second, soon), second == SecondInterrupt::EndsAtOnce);
         }
-        assert!(!counts(Request::Interrupt, SecondInterrupt::Hurries, Duration::ZERO), "it is the same one");
+        assert!(!counts(Request::Interrupt, SecondInterrupt::EndsAtOnce, Duration::ZERO), "it is the same one");
     }
 
     #[tokio::test]

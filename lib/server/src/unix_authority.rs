@@ -2,7 +2,7 @@
 //!
 //! Clients based on gRPC's C core (Python, Ruby, PHP, C++) and some others name the socket's path as the server that they
 //! ask for. That is no valid host name, and the HTTP/2 library refuses such requests before anybody sees them. On a Unix
-//! socket the name means nothing, so [`Renamed`] replaces it in the bytes that arrive. For that it has to read all header
+//! socket the name means nothing, so [`AuthorityRewriter`] replaces it in the bytes that arrive. For that it has to read all header
 //! blocks and write them anew, because later ones refer to earlier ones.
 
 use axum::http::uri;
@@ -41,22 +41,22 @@ const PADDED: u8 = 0x8;
 const PRIORITY: u8 = 0x20;
 
 /// A connection whose requests all name a valid server.
-pub(crate) struct Renamed<S> {
+pub(crate) struct AuthorityRewriter<S> {
     stream: S,
     /// Bytes from the stream that are not looked at yet.
     arrived: BytesMut,
     /// Bytes for the reader.
     ready: BytesMut,
-    renamer: Renamer,
+    rewriter: HeaderRewriter,
 }
 
-impl<S> Renamed<S> {
+impl<S> AuthorityRewriter<S> {
     pub(crate) fn new(stream: S) -> Self {
-        Self { stream, arrived: BytesMut::new(), ready: BytesMut::new(), renamer: Renamer::default() }
+        Self { stream, arrived: BytesMut::new(), ready: BytesMut::new(), rewriter: HeaderRewriter::default() }
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Renamed<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for AuthorityRewriter<S> {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = &mut *self;
         while this.ready.is_empty() {
@@ -72,7 +72,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Renamed<S> {
                 this.ready = this.arrived.split();
                 break;
             }
-            this.renamer.take(&mut this.arrived, &mut this.ready)?;
+            this.rewriter.take(&mut this.arrived, &mut this.ready)?;
         }
         let count = into.remaining().min(this.ready.len());
         into.put_slice(&this.ready[..count]);
@@ -81,7 +81,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Renamed<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Renamed<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for AuthorityRewriter<S> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }
@@ -109,7 +109,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Renamed<S> {
 
 /// How far the incoming bytes are understood.
 #[derive(Default)]
-enum Place {
+enum Position {
     /// Before the preface.
     #[default]
     Start,
@@ -128,41 +128,41 @@ struct Block {
     bytes: BytesMut,
 }
 
-struct Renamer {
-    place: Place,
+struct HeaderRewriter {
+    position: Position,
     decoder: Decoder<'static>,
     encoder: Encoder<'static>,
 }
 
-impl Default for Renamer {
+impl Default for HeaderRewriter {
     fn default() -> Self {
         let mut decoder = Decoder::new();
         decoder.set_max_allowed_table_size(TABLE_BYTES_MAX);
-        Self { place: Place::default(), decoder, encoder: Encoder::new() }
+        Self { position: Position::default(), decoder, encoder: Encoder::new() }
     }
 }
 
-impl Renamer {
+impl HeaderRewriter {
     /// Moves whatever is complete from `arrived` to `ready`.
     fn take(&mut self, arrived: &mut BytesMut, ready: &mut BytesMut) -> io::Result<()> {
         loop {
-            match &mut self.place {
-                Place::Other => {
+            match &mut self.position {
+                Position::Other => {
                     ready.unsplit(arrived.split());
                     return Ok(());
                 }
-                Place::Start => {
+                Position::Start => {
                     let known = arrived.len().min(PREFACE.len());
                     if arrived[..known] != PREFACE[..known] {
-                        self.place = Place::Other;
+                        self.position = Position::Other;
                     } else if known < PREFACE.len() {
                         return Ok(());
                     } else {
                         ready.unsplit(arrived.split_to(known));
-                        self.place = Place::Frame(0);
+                        self.position = Position::Frame(0);
                     }
                 }
-                Place::Frame(rest) if *rest > 0 => {
+                Position::Frame(rest) if *rest > 0 => {
                     let count = arrived.len().min(*rest);
                     ready.unsplit(arrived.split_to(count));
                     *rest -= count;
@@ -170,7 +170,7 @@ impl Renamer {
                         return Ok(());
                     }
                 }
-                Place::Frame(_) | Place::Block(_) => {
+                Position::Frame(_) | Position::Block(_) => {
                     if !self.frame(arrived, ready)? {
                         return Ok(());
                     }
@@ -186,21 +186,21 @@ impl Renamer {
         }
         let length = usize::from(arrived[0]) << 16 | usize::from(arrived[1]) << 8 | usize::from(arrived[2]);
         let (kind, flags) = (arrived[3], arrived[4]);
-        let begun = match std::mem::replace(&mut self.place, Place::Frame(0)) {
-            Place::Block(block) => Some(block),
+        let begun = match std::mem::replace(&mut self.position, Position::Frame(0)) {
+            Position::Block(block) => Some(block),
             _ => None,
         };
         let expected = if begun.is_some() { CONTINUATION } else { HEADERS };
         if kind != expected {
             // The server refuses a block that is interrupted.
-            self.place = Place::Frame(FRAME_HEADER_BYTES + length);
+            self.position = Position::Frame(FRAME_HEADER_BYTES + length);
             return Ok(true);
         }
         if length > FRAME_BYTES_MAX {
             return Err(invalid("a header frame is too large"));
         }
         if arrived.len() < FRAME_HEADER_BYTES + length {
-            self.place = begun.map_or(Place::Frame(0), Place::Block);
+            self.position = begun.map_or(Position::Frame(0), Position::Block);
             return Ok(false);
         }
         let mut frame = arrived.split_to(FRAME_HEADER_BYTES + length);
@@ -218,7 +218,7 @@ impl Renamer {
             return Err(invalid("the headers are too large"));
         }
         if flags & END_HEADERS == 0 {
-            self.place = Place::Block(block);
+            self.position = Position::Block(block);
         } else {
             self.rewrite(&block, ready)?;
         }
@@ -298,7 +298,7 @@ mod tests {
         let bytes = bytes.to_vec();
         let sent = tokio::spawn(async move { client.write_all(&bytes).await });
         let mut read = Vec::new();
-        let result = Renamed::new(server).read_to_end(&mut read).await;
+        let result = AuthorityRewriter::new(server).read_to_end(&mut read).await;
         let _ = sent.await.unwrap();
         result.map(|_| read)
     }

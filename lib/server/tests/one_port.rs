@@ -1,6 +1,6 @@
 //! gRPC and HTTP on one listener.
 
-use proffer_server::{guard::Guard, listen::Listener, shutdown::CancellationToken};
+use proffer_server::{listen::Listener, origin_check::OriginCheck, shutdown::CancellationToken};
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
 use std::{net::SocketAddr, sync::Arc};
 use tokio::{
@@ -31,7 +31,7 @@ fn serve(listener: Listener) -> Served {
     let routes = proffer_server::web::router(Arc::new(registry));
     let (router, health) = proffer_server::web::with_grpc(Routes::default(), &[SERVICE], routes).unwrap();
     let stop = CancellationToken::new();
-    let ended = tokio::spawn(proffer_server::serve::serve(listener, Guard::default(), router, stop.clone()));
+    let ended = tokio::spawn(proffer_server::serve::serve(listener, OriginCheck::default(), router, stop.clone()));
     Served { stop, health, ended }
 }
 

@@ -3,7 +3,7 @@
 //! The server asks with its own credential. So it must check itself that the viewer may see the object.
 
 use crate::{
-    Body, Frame, Places, Section, Visit,
+    Body, Frame, PageRequest, Places, Section,
     output::{Chunks, Source},
     places::encode,
 };
@@ -28,7 +28,7 @@ use tokio::sync::Mutex;
 use tonic::{Code, Response, Status, transport::Channel};
 
 /// How long a page waits for one answer of the master.
-const PATIENCE: Duration = Duration::from_millis(1500);
+const TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// How long the master's status, or its absence, is remembered.
 const STATUS_KEPT: Duration = Duration::from_secs(2);
@@ -57,11 +57,11 @@ impl Cluster {
     }
 
     /// The frame of a server's pages. A framework then applies [`Places::seen_from`] to its places.
-    pub async fn frame(&self, server: &str, visit: &Visit) -> Frame {
+    pub async fn frame(&self, server: &str, request: &PageRequest) -> Frame {
         match self.status().await {
             Ok(status) => {
-                let problems = if visit.caller.may(&Permission::View) { status.problems.len() } else { 0 };
-                Frame { problems, ..Frame::new(server, Places::of(&status.console_url, &status.servers, visit)) }
+                let problems = if request.caller.may(&Permission::View) { status.problems.len() } else { 0 };
+                Frame { problems, ..Frame::new(server, Places::of(&status.console_url, &status.servers, request)) }
             }
             Err(why) => Frame { master_down: Some(why), ..Frame::new(server, Places::default()) },
         }
@@ -148,7 +148,7 @@ impl Cluster {
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        let answer = tokio::time::timeout(PATIENCE, Box::pin(self.member.ask(call))).await;
+        let answer = tokio::time::timeout(TIMEOUT, Box::pin(self.member.ask(call))).await;
         answer.map_err(|_| "The master does not answer.".to_owned())?.map_err(|status| match status.code() {
             _ if is_unknown_call(&status) => "The master runs an earlier release, which has no console.".to_owned(),
             Code::Unavailable => format!("The master cannot be reached: {}.", status.message()),

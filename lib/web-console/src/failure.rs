@@ -2,10 +2,10 @@
 
 use crate::{
     Body, Cell, Page, Section,
-    frame::Shown,
+    components::text::Text,
+    frame::Navigation,
     login,
-    render::{self, Life},
-    text::Text,
+    render::{self, Refresh},
 };
 use access::Forbidden;
 use axum::{
@@ -13,7 +13,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures::future::BoxFuture;
-use proffer_server::guard::Asked;
+use proffer_server::origin_check::RequestedPage;
 use serde_json::Value;
 use tonic::{Code, Status};
 
@@ -67,8 +67,8 @@ impl IntoResponse for Failure {
     }
 }
 
-/// Turns the console's JSON errors into pages for browsers. For `proffer_server::guard::Guard::with_error_pages`.
-pub fn error_pages(asked: Asked, error: Response) -> BoxFuture<'static, Response> {
+/// Turns the console's JSON errors into pages for browsers. For `proffer_server::origin_check::OriginCheck::with_error_pages`.
+pub fn error_pages(asked: RequestedPage, error: Response) -> BoxFuture<'static, Response> {
     Box::pin(async move {
         let path = asked.uri.path();
         let is_console = ["/", "/ui", login::PATH].contains(&path) || path.starts_with("/ui/");
@@ -80,15 +80,18 @@ pub fn error_pages(asked: Asked, error: Response) -> BoxFuture<'static, Response
         let (error, body) = error.into_parts();
         let message = message(&axum::body::to_bytes(body, ERROR_BYTES_MAX).await.unwrap_or_default());
         let is_action = path.starts_with("/ui/actions/");
-        let life =
-            if error.status == StatusCode::SERVICE_UNAVAILABLE && !is_action { Life::Retried } else { Life::Still };
+        let refresh = if error.status == StatusCode::SERVICE_UNAVAILABLE && !is_action {
+            Refresh::Retried
+        } else {
+            Refresh::Still
+        };
         let address = asked.uri.path_and_query().filter(|_| !is_action).map_or("/", |address| address.as_str());
         let page = match (error.status, &asked.plain_host) {
             (StatusCode::UNAUTHORIZED, Some(host)) => login::page_without_tls(host, address, &message),
             (StatusCode::UNAUTHORIZED, None) => login::page(address, &message),
             (status, _) => page(status, &message),
         };
-        let mut response = render::answer(&page, Shown::default(), life, Text::default(), &asked.root);
+        let mut response = render::answer(&page, Navigation::default(), refresh, Text::default(), &asked.root);
         *response.status_mut() = error.status;
         if let Some(challenge) = error.headers.get(header::WWW_AUTHENTICATE) {
             // Browsers do not know this scheme, so they show the explanation before they ask for a password.
@@ -123,7 +126,7 @@ mod tests {
     /// The challenge and the page that a stranger gets.
     async fn refusal(address: &str, plain_host: Option<&str>) -> (HeaderValue, String) {
         let (uri, root) = (address.parse().unwrap(), String::new());
-        let asked = Asked { uri, plain_host: plain_host.map(str::to_owned), root };
+        let asked = RequestedPage { uri, plain_host: plain_host.map(str::to_owned), root };
         let error =
             (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, "Basic")], proffer_server::gate::NO_CREDENTIAL);
         let (head, body) = error_pages(asked, error.into_response()).await.into_parts();

@@ -2,8 +2,8 @@
 
 use crate::{
     Places,
+    components::text::Text,
     places::{BATCH, MARATHON},
-    text::Text,
 };
 use serde::Serialize;
 
@@ -53,7 +53,7 @@ pub(crate) struct Entry {
 }
 
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Shown {
+pub(crate) struct Navigation {
     server: Text,
     entries: Vec<Entry>,
     find: Option<String>,
@@ -67,7 +67,7 @@ impl Frame {
         Self { server: server.into(), places, ..Self::default() }
     }
 
-    pub(crate) fn shown(&self, current: Area) -> Shown {
+    pub(crate) fn navigation(&self, current: Area) -> Navigation {
         let on_master = |path| self.places.on_master(path).filter(|_| self.master_down.is_none());
         let entries = [
             (Area::Overview, "Overview", on_master("/")),
@@ -86,7 +86,7 @@ impl Frame {
             let problems = if area == Area::Overview { self.problems } else { 0 };
             Entry { label, href, is_current: area == current, problems }
         };
-        Shown {
+        Navigation {
             server: Text::name(&self.server),
             entries: entries.into_iter().filter(is_shown).map(entry).collect(),
             find: on_master("/ui/find"),

@@ -16,46 +16,39 @@
 //!     .section(Section::new("Definition", Body::facts([("Image", Cell::code("web:2.14"))])));
 //! ```
 //!
-//! A handler takes a [`Visit`], and answers with [`Page::render`] or a [`Failure`]. To serve pages, a role also
+//! A handler takes a [`PageRequest`], and answers with [`Page::render`] or a [`Failure`]. To serve pages, a role also
 //! - adds [`ROUTES`] to its table of routes, and [`router`] to its router,
-//! - gives [`error_pages`] to its guard,
+//! - gives [`error_pages`] to its origin check,
 //! - answers `GET /ui/changes` with [`changes`], and `GET /ui/output` with [`output::follow`] if it shows output.
 //!
 //! Frameworks get the navigation, history, usage and output from the master through a [`Cluster`].
 
-mod action;
 mod assets;
-mod body;
-mod cell;
 mod changes;
-mod chart;
 pub mod clock;
 mod cluster;
+mod components;
 mod failure;
-mod figure;
 mod frame;
 mod login;
 pub mod output;
 mod page;
 pub mod places;
 mod render;
-mod story;
-mod table;
-mod text;
-mod visit;
+mod request;
 
-pub use action::Action;
-pub use body::Body;
-pub use cell::{Cell, Tone};
 pub use changes::{Ticks, changes, ticks};
 pub use cluster::Cluster;
+pub use components::action::Action;
+pub use components::body::Body;
+pub use components::cell::{Cell, Tone};
+pub use components::figure::Figure;
+pub use components::table::{Filter, List};
 pub use failure::{Failure, error_pages};
-pub use figure::Figure;
 pub use frame::{Area, Frame};
 pub use page::{Page, Section};
 pub use places::Places;
-pub use table::{Filter, List};
-pub use visit::{Fields, Visit, go_to, is_loopback};
+pub use request::{Fields, PageRequest, go_to, is_loopback};
 
 use axum::{Router, routing::get};
 use proffer_server::gate::{Need, Route};

@@ -3,7 +3,7 @@
 //! There is no cookie, because browsers send cookies to every port of a host, and tasks listen on those ports. A
 //! password only goes to the server that asked for it.
 
-use crate::{Action, Body, Page, Section, Visit, go_to, places::encode};
+use crate::{Action, Body, Page, PageRequest, Section, go_to, places::encode};
 use axum::response::Response;
 
 /// Only this page makes the browser ask for a password. It is at the top, so that the browser then sends the password
@@ -11,11 +11,11 @@ use axum::response::Response;
 pub(crate) const PATH: &str = "/login";
 
 /// The gate has accepted the password. Returns to the page that the visitor wanted.
-pub(crate) async fn enter(visit: Visit) -> Response {
+pub(crate) async fn enter(request: PageRequest) -> Response {
     let is_own = |path: &&str| {
         (path.starts_with("/ui/") || path.starts_with("/?")) && path.bytes().all(|byte| byte.is_ascii_graphic())
     };
-    go_to(visit.query.get("next").filter(is_own).unwrap_or("/"))
+    go_to(request.query.get("next").filter(is_own).unwrap_or("/"))
 }
 
 /// What a stranger sees instead of the page at `address`, a path with its parameters. `refusal` is the gate's message.
@@ -50,7 +50,7 @@ mod tests {
     #[tokio::test]
     async fn a_login_never_leads_to_another_site() {
         for (next, wanted) in [("/ui/tasks", "/ui/tasks"), ("//example.com", "/"), ("/ui/%0Ax", "/"), ("", "/")] {
-            assert_eq!(enter(Visit::at(&format!("/login?next={next}"))).await.headers()["location"], wanted);
+            assert_eq!(enter(PageRequest::at(&format!("/login?next={next}"))).await.headers()["location"], wanted);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! A page: what it is about and its state at the top, then sections.
 
-use crate::{Action, Area, Body, Cell, Frame, Tone, Visit, render, text::Text};
+use crate::{Action, Area, Body, Cell, Frame, PageRequest, Tone, components::text::Text, render};
 use axum::response::Response;
 use serde::Serialize;
 
@@ -103,10 +103,10 @@ impl Page {
         self
     }
 
-    /// The answer to a visit. `area` is highlighted in the navigation.
+    /// The answer to a request. `area` is highlighted in the navigation.
     #[must_use]
-    pub fn render(&self, frame: &Frame, area: Area, visit: &Visit) -> Response {
-        let viewer = Text::name(if visit.caller.is_unchecked() { "" } else { visit.caller.principal.as_str() });
-        render::answer(self, frame.shown(area), render::Life::Live, viewer, &visit.root)
+    pub fn render(&self, frame: &Frame, area: Area, request: &PageRequest) -> Response {
+        let viewer = Text::name(if request.caller.is_unchecked() { "" } else { request.caller.principal.as_str() });
+        render::answer(self, frame.navigation(area), render::Refresh::Live, viewer, &request.root)
     }
 }

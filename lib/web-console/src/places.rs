@@ -1,6 +1,6 @@
 //! The one address of every object's page, on whichever server has it.
 
-use crate::{Cell, Visit, text::abridged};
+use crate::{Cell, PageRequest, components::text::abridged};
 use proffer_proto::v1;
 use proto_types::subject::SubjectKind;
 use std::fmt::Write;
@@ -65,10 +65,10 @@ pub fn path(kind: SubjectKind, framework: &str, id: &str) -> Option<String> {
 
 /// Where a visitor finds the pages of a server. None: it has none that they can reach.
 #[must_use]
-pub fn pages_of<'a>(server: &'a v1::ServerRecord, visit: &Visit) -> Option<&'a str> {
-    let said = server.announcement.as_ref()?;
-    match said.console_url.as_str() {
-        "" => Some(said.url.as_str()).filter(|url| visit.can_follow(url, &server.machine)),
+pub fn pages_of<'a>(server: &'a v1::ServerRecord, request: &PageRequest) -> Option<&'a str> {
+    let announced = server.announcement.as_ref()?;
+    match announced.console_url.as_str() {
+        "" => Some(announced.url.as_str()).filter(|url| request.can_follow(url, &server.machine)),
         given => Some(given),
     }
     .filter(|url| is_safe(url))
@@ -83,16 +83,16 @@ impl Places {
 
     /// The pages of the master at this address, and of the frameworks that have announced themselves to it.
     #[must_use]
-    pub fn of(master_url: &str, servers: &[v1::ServerRecord], visit: &Visit) -> Self {
-        let servers = servers.iter().filter_map(|one| Some((one, one.announcement.as_ref()?, pages_of(one, visit)?)));
+    pub fn of(master_url: &str, servers: &[v1::ServerRecord], request: &PageRequest) -> Self {
+        let servers = servers.iter().filter_map(|one| Some((one, one.announcement.as_ref()?, pages_of(one, request)?)));
         let mut servers: Vec<_> = servers.collect();
-        servers.sort_by_key(|(server, said, _)| (!server.down.is_empty(), said.is_standby));
-        let place = |(_, said, url): (_, &v1::Announcement, &str)| Place {
-            role: said.role.clone(),
-            framework: said.framework_id.clone(),
+        servers.sort_by_key(|(server, announced, _)| (!server.down.is_empty(), announced.is_standby));
+        let place = |(_, announced, url): (_, &v1::Announcement, &str)| Place {
+            role: announced.role.clone(),
+            framework: announced.framework_id.clone(),
             url: url.trim_end_matches('/').to_owned(),
         };
-        let master = visit.can_follow(master_url, "").then(|| master_url.trim_end_matches('/').to_owned());
+        let master = request.can_follow(master_url, "").then(|| master_url.trim_end_matches('/').to_owned());
         Self { master, frameworks: servers.into_iter().map(place).collect() }
     }
 
@@ -142,15 +142,15 @@ mod tests {
 
     fn server(url: &str, framework: &str, is_standby: bool) -> v1::ServerRecord {
         let (role, url, framework_id) = (MARATHON.to_owned(), url.to_owned(), framework.to_owned());
-        let said = v1::Announcement { role, url, framework_id, is_standby, ..v1::Announcement::default() };
-        v1::ServerRecord { announcement: Some(said), ..v1::ServerRecord::default() }
+        let announced = v1::Announcement { role, url, framework_id, is_standby, ..v1::Announcement::default() };
+        v1::ServerRecord { announcement: Some(announced), ..v1::ServerRecord::default() }
     }
 
     #[test]
     fn objects_are_found_on_the_leader_of_their_own_framework() {
         let servers =
             [server("http://b", "F", true), server("http://a/", "F", false), server("javascript:x", "G", false)];
-        let places = Places::of("https://m", &servers, &Visit::at("/"));
+        let places = Places::of("https://m", &servers, &PageRequest::at("/"));
         let page =
             |kind, id, framework| places.page(&Subject::new(kind, id).of(&FrameworkId::new(framework).unwrap()).into());
         assert_eq!(page(SubjectKind::App, "/shop/web", "F").unwrap(), "http://a/ui/apps/shop/web");
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn no_link_leads_to_the_visitors_own_machine() {
-        let (local, remote) = (Visit::at("http://localhost:5050/"), Visit::at("http://m1:5050/"));
+        let (local, remote) = (PageRequest::at("http://localhost:5050/"), PageRequest::at("http://m1:5050/"));
         let on = |machine: &str| v1::ServerRecord {
             machine: machine.to_owned(),
             ..server("http://127.0.0.1:9092", "", false)

@@ -1,6 +1,6 @@
 //! From a page to HTML.
 
-use crate::{Failure, Page, assets, clock, frame::Shown, text::Text};
+use crate::{Failure, Page, assets, clock, components::text::Text, frame::Navigation};
 use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
@@ -34,7 +34,7 @@ static ENGINE: LazyLock<Result<Environment<'static>, minijinja::Error>> = LazyLo
 /// Whether and how a page stays current.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Life {
+pub(crate) enum Refresh {
     /// The script updates it.
     Live,
     /// The browser loads it again after a few seconds.
@@ -46,8 +46,8 @@ pub(crate) enum Life {
 #[derive(Serialize)]
 struct Context<'a> {
     page: &'a Page,
-    frame: Shown,
-    life: Life,
+    frame: Navigation,
+    refresh: Refresh,
     viewer: Text,
     now: String,
     zone: String,
@@ -58,7 +58,7 @@ struct Context<'a> {
 }
 
 /// The page as an answer with the status 200.
-pub(crate) fn answer(page: &Page, frame: Shown, life: Life, viewer: Text, root: &str) -> Response {
+pub(crate) fn answer(page: &Page, frame: Navigation, refresh: Refresh, viewer: Text, root: &str) -> Response {
     let (now, zone, version) =
         (clock::second(proffer_client::datetime::now()), clock::zone(), env!("CARGO_PKG_VERSION"));
     let headers = [
@@ -68,7 +68,7 @@ pub(crate) fn answer(page: &Page, frame: Shown, life: Life, viewer: Text, root: 
         (header::REFERRER_POLICY, "same-origin"),
         (header::CACHE_CONTROL, "no-store"),
     ];
-    match html(&Context { page, frame, life, viewer, now, zone, root, assets: &assets::STAMP, version }) {
+    match html(&Context { page, frame, refresh, viewer, now, zone, root, assets: &assets::STAMP, version }) {
         Ok(html) => (headers, html).into_response(),
         Err(why) => {
             Failure::new(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot render the page: {why}")).into_response()

@@ -173,7 +173,7 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
         Leader::At(address) => {
             // The clients of a reverse proxy may not reach the leader's own address.
             let is_redirected = call.segments.get(1).is_some_and(|name| name == "events")
-                && !proffer_server::guard::proxy::is_passed_on(&parts.headers);
+                && !proffer_server::origin_check::proxy::is_passed_on(&parts.headers);
             return Ok(api.proxy.pass_on(&api.seat, &address, is_redirected, parts, body).await?);
         }
     };

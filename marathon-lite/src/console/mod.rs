@@ -41,7 +41,7 @@ use proto_types::{
 };
 use std::sync::Arc;
 use web_console::{
-    Area, Body, Cell, Cluster, Failure, Fields, Frame, Page, Section, Visit,
+    Area, Body, Cell, Cluster, Failure, Fields, Frame, Page, PageRequest, Section,
     places::{self, MARATHON},
 };
 
@@ -61,7 +61,7 @@ pub(crate) struct Console {
 
 /// One visit, with everything that its page needs.
 struct Scene<'a> {
-    visit: &'a Visit,
+    visit: &'a PageRequest,
     view: Seen,
     now: Timestamp,
     frame: Frame,
@@ -91,7 +91,7 @@ async fn intercept(State(console): State<Console>, request: Request, next: Next)
         return next.run(Request::from_parts(parts, body)).await;
     }
     let answered = match who(&console.seat).await {
-        Ok(Leader::Here(term)) => Box::pin(console.answer(&term, &call, &Visit::of(&parts), body)).await,
+        Ok(Leader::Here(term)) => Box::pin(console.answer(&term, &call, &PageRequest::of(&parts), body)).await,
         // Streams are passed on too, because a page may only connect to its own server.
         Ok(Leader::At(leader)) => {
             console.proxy.pass_on(&console.seat, &leader, false, parts, body).await.map_err(unanswered)
@@ -110,7 +110,7 @@ impl Console {
         &self,
         term: &Term,
         call: &Call,
-        visit: &Visit,
+        visit: &PageRequest,
         body: axum::body::Body,
     ) -> Result<Response, Failure> {
         let parts = call.parts();
@@ -136,7 +136,7 @@ impl Console {
         }
     }
 
-    async fn scene<'a>(&'a self, term: &Term, call: &Call, visit: &'a Visit) -> Scene<'a> {
+    async fn scene<'a>(&'a self, term: &Term, call: &Call, visit: &'a PageRequest) -> Scene<'a> {
         let mut frame = self.cluster.frame("marathon-lite", visit).await;
         let view = call.view(term);
         frame.places = frame.places.seen_from(MARATHON, view.framework.as_ref().map_or("", |id| id.as_str()));

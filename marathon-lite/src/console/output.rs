@@ -7,7 +7,7 @@ use marathon_lite_core::{app::PathId, instances::app_of, run_spec::RunSpec};
 use proffer_proto::v1;
 use proto_types::{TaskId, subject::SubjectKind};
 use web_console::{
-    Body, Cluster, Failure, Section, Visit, clock,
+    Body, Cluster, Failure, PageRequest, Section, clock,
     output::{self, Task},
 };
 
@@ -74,7 +74,7 @@ fn named(event: &v1::HistoryEvent, kind: SubjectKind) -> Option<&String> {
 ///
 /// # Errors
 /// The task is not of this framework, or the viewer may not read it.
-pub(super) async fn follow(cluster: &Cluster, view: &Seen, visit: &Visit) -> Result<Response, Failure> {
+pub(super) async fn follow(cluster: &Cluster, view: &Seen, visit: &PageRequest) -> Result<Response, Failure> {
     let task = Task::of(visit)?;
     let is_own = view.framework.as_ref().is_some_and(|own| own.as_str() == task.framework);
     let app = TaskId::new(task.id.as_str()).ok().and_then(|id| app_of(&id)).filter(|_| is_own);

@@ -14,12 +14,12 @@ use proto_types::{
     subject::{Subject, SubjectKind},
 };
 use std::sync::Arc;
-use web_console::{Area, Cell, Failure, Frame, Page, Places, Visit};
+use web_console::{Area, Cell, Failure, Frame, Page, PageRequest, Places};
 
 /// A visit, and the state at that moment. An extractor, which fails if this master does not lead.
 pub(super) struct Scene {
     pub(super) shared: Shared,
-    pub(super) visit: Visit,
+    pub(super) visit: PageRequest,
     pub(super) sight: Sight,
     pub(super) snapshot: Arc<Snapshot>,
     pub(super) status: Arc<v1::ClusterStatus>,
@@ -31,7 +31,7 @@ impl FromRequestParts<Shared> for Scene {
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, shared: &Shared) -> Result<Self, Failure> {
-        let (visit, model, status) = (Visit::of(parts), shared.handle.model()?, shared.board.status()?);
+        let (visit, model, status) = (PageRequest::of(parts), shared.handle.model()?, shared.board.status()?);
         Ok(Self {
             shared: shared.clone(),
             sight: Sight::of(visit.caller.identity()),

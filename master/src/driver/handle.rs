@@ -2,7 +2,7 @@
 
 use crate::{driver::Message, read_model::ReadModel};
 use arc_swap::ArcSwapOption;
-use coordination::Sighting;
+use coordination::LeaderState;
 use master_core::{CallId, ConnectionId, Input, LinkId, OperatorCall, OperatorReply};
 use proffer_proto::convert::status;
 use proto_types::{
@@ -30,7 +30,7 @@ const TAKING_OFFICE_MAX: Duration = Duration::from_secs(5);
 pub(crate) struct Handle {
     term: ArcSwapOption<Term>,
     /// Who leads if this master does not; none: nobody else can.
-    leader: Option<watch::Receiver<Sighting>>,
+    leader: Option<watch::Receiver<LeaderState>>,
     /// Where this master is.
     address: String,
     /// The last epoch in which this master led.
@@ -45,7 +45,7 @@ struct Term {
 }
 
 impl Handle {
-    pub(crate) fn new(leader: Option<watch::Receiver<Sighting>>, address: String) -> Self {
+    pub(crate) fn new(leader: Option<watch::Receiver<LeaderState>>, address: String) -> Self {
         let led = watch::Sender::new(Epoch(0));
         Self { term: ArcSwapOption::empty(), leader, address, led, numbers: AtomicU64::new(0) }
     }
@@ -157,8 +157,8 @@ mod tests {
     use coordination::Leader;
     use proto_types::ClusterId;
 
-    fn shown(address: &str, epoch: u64) -> Sighting {
-        Sighting { leader: Some(Leader { address: address.to_owned(), epoch: Epoch(epoch) }), trouble: None }
+    fn shown(address: &str, epoch: u64) -> LeaderState {
+        LeaderState { leader: Some(Leader { address: address.to_owned(), epoch: Epoch(epoch) }), error: None }
     }
 
     fn lead(handle: &Handle, epoch: u64) {

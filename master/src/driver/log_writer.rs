@@ -1,6 +1,6 @@
 //! Writes the registry's log. One batch is in flight, and later changes wait for the next one.
 
-use coordination::{Fate, Log};
+use coordination::{Log, TermError};
 use master_core::LogIndex;
 use proto_types::registry::RegistryChange;
 use std::time::{Duration, Instant};
@@ -26,7 +26,7 @@ pub(crate) enum Written {
         wants_compaction: bool,
     },
     /// The term is over.
-    Failed(Fate),
+    Failed(TermError),
 }
 
 /// The driver's end of the writer.
@@ -93,7 +93,7 @@ impl Registry {
 
     /// What became of the batch in flight.
     pub(crate) async fn written(&mut self) -> Written {
-        let written = self.results.recv().await.unwrap_or(Written::Failed(Fate::Ended));
+        let written = self.results.recv().await.unwrap_or(Written::Failed(TermError::Ended));
         self.busy = false;
         written
     }
@@ -133,12 +133,12 @@ mod tests {
     }
 
     impl Log for Recorded {
-        fn append(&mut self, changes: Vec<RegistryChange>) -> Pending<'_, Result<(), Fate>> {
+        fn append(&mut self, changes: Vec<RegistryChange>) -> Pending<'_, Result<(), TermError>> {
             self.book.lock().unwrap().extend(changes.iter().map(|_| "appended"));
             Box::pin(async { Ok(()) })
         }
 
-        fn compact(&mut self, _snapshot: Vec<RegistryChange>) -> Pending<'_, Result<(), Fate>> {
+        fn compact(&mut self, _snapshot: Vec<RegistryChange>) -> Pending<'_, Result<(), TermError>> {
             self.book.lock().unwrap().push("compacted");
             self.due = false;
             Box::pin(async { Ok(()) })

@@ -8,7 +8,7 @@ mod outbox;
 pub(crate) mod queue;
 
 use crate::{options::Options, read_model::ReadModel};
-use coordination::{Fate, Tenure, Term};
+use coordination::{LeaderLease, Term, TermError};
 use log_writer::{Registry, Written};
 use master_core::{Absence, Body, CallId, ConnectionId, Effect, Input, LinkId, Master, OperatorReply};
 use metrics::Metrics;
@@ -109,7 +109,7 @@ pub(crate) struct Driver {
     core: Master,
     inputs: mpsc::Receiver<Message>,
     registry: Registry,
-    tenure: Tenure,
+    tenure: LeaderLease,
     outbox: Outbox,
     model: Arc<ReadModel>,
     metrics: Arc<Metrics>,
@@ -144,7 +144,7 @@ impl Driver {
             core,
             inputs,
             registry: Registry::new(term.log),
-            tenure: term.tenure,
+            tenure: term.lease,
             outbox: Outbox::new(),
             model,
             metrics,
@@ -168,7 +168,7 @@ impl Driver {
 
     /// Works until asked to stop, or until a write ends the term. When this returns, the log is closed, everybody who
     /// waits for an answer is told that this master leads no more, and so is every stream.
-    pub(crate) async fn run(mut self, stop: &CancellationToken) -> Result<(), Fate> {
+    pub(crate) async fn run(mut self, stop: &CancellationToken) -> Result<(), TermError> {
         let ended = self.work(stop).await;
         let Self { registry, inputs, links, connections, calls, operator_calls, .. } = self;
         drop((inputs, links, connections, calls, operator_calls));
@@ -176,7 +176,7 @@ impl Driver {
         ended
     }
 
-    async fn work(&mut self, stop: &CancellationToken) -> Result<(), Fate> {
+    async fn work(&mut self, stop: &CancellationToken) -> Result<(), TermError> {
         let mut ticks = tokio::time::interval(master_core::config::TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut batch = Vec::with_capacity(BATCH_MAX);
@@ -203,7 +203,7 @@ impl Driver {
             if !self.tenure.holds() {
                 // Another may lead: what waits is not for this master any more. The term ends here whatever ZooKeeper
                 // answers late.
-                return Err(Fate::Lost(why_over(asleep.elapsed()).into()));
+                return Err(TermError::Lost(why_over(asleep.elapsed()).into()));
             }
             batch.drain(..).for_each(|message| self.on_message(message));
             if self.core.wants_allocation() && Instant::now() >= self.next_round {
@@ -211,7 +211,7 @@ impl Driver {
             }
             self.carry_out();
             if let Some(seen) = self.outranked {
-                return Err(Fate::Outranked(seen));
+                return Err(TermError::StaleEpoch(seen));
             }
         }
     }
@@ -286,7 +286,7 @@ impl Driver {
         self.next_round = begin + pause;
     }
 
-    fn on_written(&mut self, written: Written) -> Result<(), Fate> {
+    fn on_written(&mut self, written: Written) -> Result<(), TermError> {
         match written {
             Written::Failed(fate) => return Err(fate),
             Written::Stored { index, took, wants_compaction } => {

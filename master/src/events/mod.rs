@@ -84,7 +84,7 @@ impl Events {
 
     /// Says how many events are waiting and why, while a database fails.
     pub(crate) fn trouble(&self) -> Option<String> {
-        self.log.trouble()
+        self.log.outage()
     }
 
     /// The latest end of a task with its output, whoever asks. None: the history has none, or cannot be read.

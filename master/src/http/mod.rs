@@ -42,7 +42,9 @@ pub(crate) fn router(handle: &Arc<Handle>, metrics: Arc<Registry>) -> Router {
 /// its visitors may not reach the leader's own address.
 pub(crate) async fn redirect(State(handle): State<Arc<Handle>>, request: Request, next: Next) -> Response {
     match handle.leader() {
-        Some(leader) if !handle.leads() && request.headers().contains_key(proffer_server::guard::proxy::PREFIX) => {
+        Some(leader)
+            if !handle.leads() && request.headers().contains_key(proffer_server::origin_check::proxy::PREFIX) =>
+        {
             let why = format!("this master does not lead; the proxy must pass the request to {leader}");
             problem(StatusCode::SERVICE_UNAVAILABLE, None, why).into_response()
         }

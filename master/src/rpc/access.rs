@@ -280,7 +280,7 @@ impl AccessService for Administrators {
             newest_first: request.newest_first,
             limit: if request.limit == 0 { AUDIT_PAGE_MAX } else { request.limit.min(AUDIT_PAGE_MAX) },
         };
-        let entries = self.security.member.history().query(&filter).await;
+        let entries = self.security.member.audit_log().query(&filter).await;
         let entries = entries.map_err(|error| Status::internal(proffer_client::exit::chain(&error)))?;
         Ok(Response::new(v1::ListAuditResponse { entries: entries.into_iter().map(wire::entry).collect() }))
     }

@@ -75,7 +75,7 @@ async fn send_all(chunks: &Chunks, cluster: BackupCluster, registry: &[u8], memb
     // A busy cluster adds entries all the time, so each log ends with the first batch that is newer than the backup.
     let (mut store, mut after, mut goes_on) = (String::new(), 0, true);
     while goes_on {
-        let batch = member.history().read(READER, &store, after).await.map_err(|error| failed(&error))?;
+        let batch = member.audit_log().read(READER, &store, after).await.map_err(|error| failed(&error))?;
         goes_on = batch.entries.iter().any(|entry| entry.time_ms <= created_ms);
         (store, after) = (batch.store, batch.position);
         let audit = batch.entries.into_iter().map(wire::entry).collect();

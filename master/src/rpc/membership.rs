@@ -156,15 +156,20 @@ impl MembershipService for Members {
         };
         let entries = request.entries.into_iter().map(read).collect();
         let store =
-            self.security.member.history().receive(&request.store, entries).await.map_err(|error| failed(&error))?;
+            self.security.member.audit_log().receive(&request.store, entries).await.map_err(|error| failed(&error))?;
         Ok(Response::new(v1::ReportResponse { store }))
     }
 
     async fn replicate(&self, request: Request<v1::ReplicateRequest>) -> Answer<v1::ReplicateResponse> {
         self.security.keeper().await?;
         let v1::ReplicateRequest { store, positions_of, after } = request.into_inner();
-        let batch =
-            self.security.member.history().read(&store, &positions_of, after).await.map_err(|error| failed(&error))?;
+        let batch = self
+            .security
+            .member
+            .audit_log()
+            .read(&store, &positions_of, after)
+            .await
+            .map_err(|error| failed(&error))?;
         let entries = batch.entries.into_iter().map(wire::entry).collect();
         Ok(Response::new(v1::ReplicateResponse { store: batch.store, entries, position: batch.position }))
     }

@@ -215,7 +215,7 @@ impl Keeper {
         self.state.store(Arc::new(state));
         self.changes.send_replace(());
         if is_news {
-            self.member.hear(self.standing());
+            self.member.update_security(self.standing());
         }
     }
 

@@ -46,7 +46,7 @@ impl Keeper {
     /// comes back.
     pub(super) async fn certify_itself(self: &Arc<Self>, turn: Turn) -> Result<(), Status> {
         let failed = |error: membership::Error| Status::internal(error.to_string());
-        let (request, key) = self.member.application().map_err(failed)?;
+        let (request, key) = self.member.certificate_request().map_err(failed)?;
         let (directory, principal) = (self.directory(), self.member.principal());
         let name = self
             .member

@@ -43,7 +43,7 @@ impl Keeper {
         if is_needed && let Some(token) = self.found(&self.principal()).await? {
             self.welcome(token);
         }
-        self.member.hear(self.standing());
+        self.member.update_security(self.standing());
         self.keep_current().await
     }
 

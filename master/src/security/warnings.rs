@@ -153,7 +153,7 @@ impl Keeper {
     }
 
     fn findings(&self) -> impl Iterator<Item = Finding> {
-        let history = AUDIT_BEHIND.about(self.member.history().trouble().into_iter());
+        let history = AUDIT_BEHIND.about(self.member.audit_log().outage().into_iter());
         let all = self.of_openness().into_iter().chain(of_expiry(&self.directory(), datetime::now()));
         all.chain([self.of_operator_certificates(), history]).flatten()
     }

@@ -55,7 +55,7 @@ impl Board {
             role: own.role.clone(),
             address: own.address.clone(),
             principal: principal.unwrap_or_else(|| Principal::anonymous().to_string()),
-            machine: proffer_server::guard::host_of(&own.address).to_owned(),
+            machine: proffer_server::origin_check::host_of(&own.address).to_owned(),
         };
         self.with_term(model, |term| term.hear_leader(key, announcement::report(&own, None)));
     }

@@ -7,7 +7,7 @@ use crate::{
     world::World,
     zookeeper::{FromZooKeeper, ToZooKeeper},
 };
-use coordination_core::{Detection, Leader, Lease, Noticed, Request, Ticket};
+use coordination_core::{Detected, Detection, Leader, Lease, Request, Ticket};
 use std::time::Duration;
 
 /// How often a follower looks at its clock.
@@ -164,10 +164,10 @@ impl World {
         }
     }
 
-    fn notice(&mut self, host: Host, noticed: Noticed) {
+    fn notice(&mut self, host: Host, noticed: Detected) {
         let leader = match noticed {
-            Noticed::Leader(leader) => Some(leader),
-            Noticed::Nobody | Noticed::Trouble(_) => None,
+            Detected::Leader(leader) => Some(leader),
+            Detected::Nobody | Detected::Error(_) => None,
         };
         let Some(follower) = self.followers.get_mut(&host) else { return };
         if follower.leader == leader {

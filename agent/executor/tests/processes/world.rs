@@ -10,7 +10,7 @@ use proffer_proto::v1::{
     ExecutorCall, ExecutorEvent, ExecutorLaunch, executor_event,
     executor_service_server::{ExecutorService, ExecutorServiceServer},
 };
-use proffer_server::guard::Guard;
+use proffer_server::origin_check::OriginCheck;
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, KillPolicy, TaskId, TaskInfo, TaskState, TaskStatus,
     executing::{FromExecutor, NumberedStatus, TaskLaunch, ToExecutor},
@@ -131,7 +131,7 @@ impl World {
         let stop = proffer_server::shutdown::CancellationToken::new();
         tokio::spawn(proffer_server::serve::serve(
             listener,
-            Guard::default(),
+            OriginCheck::default(),
             routes.prepare().into_axum_router(),
             stop,
         ));

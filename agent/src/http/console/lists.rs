@@ -10,13 +10,13 @@ use proto_types::{
     subject::{Subject, SubjectKind},
     wording::{bytes, cpus},
 };
-use web_console::{Body, Cell, Filter, List, Places, Section, Tone, Visit};
+use web_console::{Body, Cell, Filter, List, PageRequest, Places, Section, Tone};
 
 /// The most executors that are shown. The filter finds the others.
 const EXECUTORS_MAX: usize = 100;
 
 /// The tasks that have not ended. The master's pages have the others.
-pub(super) fn tasks(model: &Model, current: &Current, places: &Places, visit: &Visit) -> Section {
+pub(super) fn tasks(model: &Model, current: &Current, places: &Places, visit: &PageRequest) -> Section {
     let shown = model.read();
     let tasks = current.tasks.iter().filter_map(|(key, amounts)| Some((key, &**shown.tasks.get(key)?, amounts)));
     let passes = |filter: &Filter, (key, task, _): &(&TaskKey, &TaskView, &Amounts)| {
@@ -41,7 +41,7 @@ pub(super) fn tasks(model: &Model, current: &Current, places: &Places, visit: &V
 }
 
 /// The filter of the tasks also applies here.
-pub(super) fn executors(model: &Model, current: &Current, places: &Places, visit: &Visit) -> Section {
+pub(super) fn executors(model: &Model, current: &Current, places: &Places, visit: &PageRequest) -> Section {
     let (shown, filter) = (model.read(), visit.filter());
     let row = |(key, view): (&(FrameworkId, ExecutorId), &ExecutorView)| {
         let used = current.executors.get(key).map(|amounts| amounts.used).unwrap_or_default();

@@ -7,7 +7,7 @@ use crate::{model::Model, usage::Usages};
 use axum::{Router, extract::State, response::Response, routing::get};
 use membership::Member;
 use proffer_server::gate::{Need, Route};
-use web_console::{Area, Frame, Places, Section, Visit, ticks};
+use web_console::{Area, Frame, PageRequest, Places, Section, ticks};
 
 /// The routes of the page.
 pub(crate) const ROUTES: [Route; 1] = [Route::new("GET", "/", Need::View)];
@@ -25,7 +25,7 @@ pub(crate) fn router(model: Model, usages: Usages, member: Member) -> Router {
     web_console::router().route("/", get(page)).route("/ui/changes", get(changes)).with_state(console)
 }
 
-async fn page(State(Console { model, usages, member }): State<Console>, visit: Visit) -> Response {
+async fn page(State(Console { model, usages, member }): State<Console>, visit: PageRequest) -> Response {
     let (agent, master) = {
         let shown = model.read();
         (shown.agent.clone(), shown.master.clone())

@@ -4,7 +4,7 @@ use batch_core::{JobId, Progress, Recognition, Submitted, Update, listing::Node,
 use clap::Args;
 use proffer_client::{
     api_address::ApiAddress,
-    credentials::{Ways, logins},
+    credentials::{AuthMethods, logins},
     discovery::{Instances, Wanted},
     framework_api::{Answer, Servers, Unanswered},
 };
@@ -196,7 +196,7 @@ impl BatchClient {
     fn of(remote: Servers, given: &[ApiAddress]) -> Self {
         // Every login may be shown to this machine.
         let has_credential = given.iter().any(|address| address.url().password().is_some())
-            || Ways::to("localhost").is_ok_and(|ways| !ways.credentials.is_empty());
+            || AuthMethods::for_host("localhost").is_ok_and(|ways| !ways.credentials.is_empty());
         Self { local: remote.clone().with_local_sockets(), remote, has_credential, recognition: Arc::default() }
     }
 

@@ -299,9 +299,9 @@ impl Operator {
 
     /// The error, and how long it is worth trying again.
     fn unreachable(&self, missing: &NotFound) -> (OperatorError, Duration) {
-        let waits = self.on_wait.is_some() || missing.patience > RESTART_TIME;
+        let waits = self.on_wait.is_some() || missing.retry_for > RESTART_TIME;
         let error = OperatorError::Unreachable { master: missing.addresses(), message: missing.why() };
-        (error, if waits { missing.patience } else { Duration::ZERO })
+        (error, if waits { missing.retry_for } else { Duration::ZERO })
     }
 
     /// Sorts a failed call. `Ok`: another master may do. `Err`: it is final.

@@ -30,7 +30,7 @@ impl Directory {
     }
 
     /// Whether this is or was an authority of the cluster.
-    pub(super) fn has_known(&self, fingerprint: &str) -> bool {
+    pub(super) fn is_known_authority(&self, fingerprint: &str) -> bool {
         self.settings.as_ref().is_some_and(|settings| {
             settings.authorities.iter().any(|authority| authority.fingerprint == fingerprint)
                 || settings.operator_fingerprints.iter().any(|own| own == fingerprint)
@@ -51,7 +51,7 @@ impl Directory {
     /// # Errors
     /// The caller is no administrator, or the last replacement is not finished.
     pub fn replace_authority(&self, caller: &Identity, new: Authority) -> Result<Vec<Change>, Refusal> {
-        let mut settings = self.administered(caller)?;
+        let mut settings = self.settings_for_administrator(caller)?;
         if settings.authorities.iter().filter(|authority| !authority.is_retired).count() > 1 {
             let why = "the previous certificate authority is still trusted; finish with `proffer ca retire` first";
             return Err(Refusal::Invalid(why.to_owned()));
@@ -67,7 +67,7 @@ impl Directory {
     /// # Errors
     /// The caller is no administrator, or machines would be locked out.
     pub fn retire_authorities(&self, caller: &Identity, force: bool) -> Result<Vec<Change>, Refusal> {
-        let mut settings = self.administered(caller)?;
+        let mut settings = self.settings_for_administrator(caller)?;
         let outdated: Vec<_> = self.outdated_machines().collect();
         if let Some((first, _)) = outdated.first().filter(|_| !force) {
             return Err(Refusal::Invalid(format!(
@@ -86,10 +86,10 @@ impl Directory {
     /// # Errors
     /// The caller is no administrator.
     pub fn recover(&self, caller: &Identity, until_ms: u64) -> Result<Vec<Change>, Refusal> {
-        Ok(vec![Change::Settings(Settings { recover_until_ms: until_ms, ..self.administered(caller)? })])
+        Ok(vec![Change::Settings(Settings { recover_until_ms: until_ms, ..self.settings_for_administrator(caller)? })])
     }
 
-    fn administered(&self, caller: &Identity) -> Result<Settings, Refusal> {
+    fn settings_for_administrator(&self, caller: &Identity) -> Result<Settings, Refusal> {
         require_administrator(caller)?;
         self.settings.clone().ok_or_else(|| Refusal::Invalid("this cluster has no certificate authority".to_owned()))
     }

@@ -208,7 +208,7 @@ impl Directory {
     pub(super) fn valid_token(&self, token: &Token, hash: &str, now_ms: u64) -> Result<&StoredToken, Refusal> {
         let refused = |why: &str| Err(Refusal::Unauthenticated(why.to_owned()));
         match self.tokens.get(token_id(hash)).filter(|stored| stored.hash == hash) {
-            None if !token.fingerprints.iter().any(|fingerprint| self.has_known(fingerprint)) => {
+            None if !token.fingerprints.iter().any(|fingerprint| self.is_known_authority(fingerprint)) => {
                 refused("the token belongs to another cluster; check the address, or ask for a token of this cluster")
             }
             None => refused("the token was withdrawn, or never existed; ask an operator for a new one"),

@@ -24,9 +24,9 @@ pub struct Credential {
     origin: Arc<str>,
 }
 
-/// The ways in which a client tries to reach a server, in order.
+/// The authentication methods that a client tries, in order.
 #[derive(Debug, Clone, Default)]
-pub struct Ways {
+pub struct AuthMethods {
     /// With TLS and each of these.
     pub credentials: Vec<Credential>,
     /// Then without TLS and without a credential, if this is true.
@@ -68,13 +68,13 @@ impl Credential {
         &self.origin
     }
 
-    /// The only way for a client that has this credential.
+    /// The only method for a client that has this credential.
     #[must_use]
-    pub fn ways(&self) -> Ways {
+    pub fn auth_methods(&self) -> AuthMethods {
         if self.keyring.is_empty() {
-            Ways::plain()
+            AuthMethods::plain()
         } else {
-            Ways { credentials: vec![self.clone()], may_be_plain: self.is_optional() }
+            AuthMethods { credentials: vec![self.clone()], may_be_plain: self.is_optional() }
         }
     }
 
@@ -89,23 +89,23 @@ impl Credential {
     }
 }
 
-impl Ways {
+impl AuthMethods {
     /// Without TLS and without a credential.
     #[must_use]
     pub fn plain() -> Self {
         Self { credentials: Vec::new(), may_be_plain: true }
     }
 
-    /// The ways to a host: with the credential of this process's role, `PROFFER_TOKEN` or `PROFFER_TOKEN_FILE`; or else
+    /// The methods for a host: with the credential of this process's role, `PROFFER_TOKEN` or `PROFFER_TOKEN_FILE`; or else
     /// with the user's logins, and then with the credential of the task.
     ///
     /// Whoever has a credential talks to other machines only with TLS, so that nobody in between can turn it off.
     ///
     /// # Errors
     /// A variable is set and has no token.
-    pub fn to(host: &str) -> Result<Self, String> {
+    pub fn for_host(host: &str) -> Result<Self, String> {
         if let Some(own) = &*OWN.read().unwrap_or_else(PoisonError::into_inner) {
-            return Ok(own.ways());
+            return Ok(own.auth_methods());
         }
         if let Some(given) = Self::given()? {
             return Ok(given);
@@ -124,7 +124,7 @@ impl Ways {
             (None, None) => return Ok(None),
         };
         let token = text.parse().map_err(|error| format!("{origin}: {error}"))?;
-        Ok(Some(Credential::of_token(token, &format!("with the token in {origin}")).ways()))
+        Ok(Some(Credential::of_token(token, &format!("with the token in {origin}")).auth_methods()))
     }
 }
 

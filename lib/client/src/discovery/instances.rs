@@ -2,9 +2,9 @@
 
 use super::{
     Description, Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, distinct,
-    known::{Framework, Known},
+    known::{Framework, KnownCluster},
     lock,
-    race::{HEAD_START, Race},
+    race::{Race, STAGGER_DELAY},
 };
 use crate::api_address::ApiAddress;
 use futures::{
@@ -19,7 +19,7 @@ use std::{
 use tokio::time::{sleep, timeout};
 
 /// How long the masters may take before the addresses that are already known are tried without them.
-const MASTERS_PATIENCE: Duration = Duration::from_millis(700);
+const MASTERS_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// How often an instance is checked while a client waits for it, and how long it may take to answer.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -158,15 +158,15 @@ impl Instances {
             }
             let masters = self.masters();
             if let Some(masters) = &masters {
-                let _ = timeout(MASTERS_PATIENCE, masters.connect()).await;
+                let _ = timeout(MASTERS_TIMEOUT, masters.connect()).await;
             }
             let listing = self.listing(masters.as_ref());
             let mut others = self.candidates(&listing);
             others.retain(|other| other.authority() != silent.authority());
             let answers = join_all(others.iter().map(|other| timeout(CHECK_INTERVAL, Description::ask(other)))).await;
             for (other, answer) in others.into_iter().zip(answers) {
-                if let Ok(Ok(Some(said @ Description { is_leader: true, .. }))) = answer
-                    && self.check(&other, Some(&said), &listing).is_ok()
+                if let Ok(Ok(Some(description @ Description { is_leader: true, .. }))) = answer
+                    && self.check(&other, Some(&description), &listing).is_ok()
                 {
                     lock(&self.state).current = Some(other);
                     return;
@@ -187,7 +187,7 @@ impl Instances {
         Some(of_given.map_or_else(|| masters.clone(), |known| masters.only_of(known.cluster)))
     }
 
-    fn framework_among<'a>(&self, known: &'a Known, addresses: &[ApiAddress]) -> Option<&'a Framework> {
+    fn framework_among<'a>(&self, known: &'a KnownCluster, addresses: &[ApiAddress]) -> Option<&'a Framework> {
         addresses.iter().find_map(|address| known.framework_at(self.wanted.role, &address.authority()))
     }
 
@@ -198,7 +198,7 @@ impl Instances {
         self.remember_listed(&stored);
         let can_begin =
             !(self.wanted.given.is_empty() && self.wanted.of_login.is_empty() && stored.instances.is_empty());
-        if can_begin && timeout(MASTERS_PATIENCE, &mut asking).await.is_err() {
+        if can_begin && timeout(MASTERS_TIMEOUT, &mut asking).await.is_err() {
             tokio::select! {
                 Ok(found) = self.race(&stored) => return Ok(found),
                 () = &mut asking => {}
@@ -206,10 +206,11 @@ impl Instances {
         }
         (&mut asking).await;
         let leader = asking.take_output().expect("it was awaited");
-        leader.iter().for_each(|leader| masters.learn(leader, &leader.told));
-        let told = leader.as_ref().ok().map(|leader| &leader.told).filter(|told| !told.masters.is_empty());
-        let mut listing = Listing { is_fresh: told.is_some(), ..self.listing(Some(&masters)) };
-        let is_incomplete = told.is_some_and(|told| !told.is_complete);
+        leader.iter().for_each(|leader| masters.learn(leader, &leader.reported));
+        let reported =
+            leader.as_ref().ok().map(|leader| &leader.reported).filter(|reported| !reported.masters.is_empty());
+        let mut listing = Listing { is_fresh: reported.is_some(), ..self.listing(Some(&masters)) };
+        let is_incomplete = reported.is_some_and(|reported| !reported.is_complete);
         if let ([only], None, false) = (&listing.names[..], &listing.name, is_incomplete)
             && self.wanted.given.is_empty()
             && self.wanted.name == self.wanted.role
@@ -222,10 +223,10 @@ impl Instances {
             Err(missing) => missing,
         };
         let is_meant = listing.name.is_some() || self.wanted.given.is_empty();
-        missing.patience = match &leader {
+        missing.retry_for = match &leader {
             Ok(_) if listing.name.is_some() || is_meant && is_incomplete => FAILOVER_TIME,
-            Err(masters) if listing.name.is_some() => masters.patience.max(RESTART_TIME),
-            Err(masters) if is_meant => masters.patience,
+            Err(masters) if listing.name.is_some() => masters.retry_for.max(RESTART_TIME),
+            Err(masters) if is_meant => masters.retry_for,
             _ => Duration::ZERO,
         };
         match leader {
@@ -276,11 +277,13 @@ impl Instances {
         let mut others = self.candidates(listing);
         let first = others.drain(..others.len().min(1)).collect();
         let ask = |address: ApiAddress| async move { Description::ask(&address).await }.boxed();
-        let mut race = Race::new([first, others], HEAD_START, ask);
+        let mut race = Race::new([first, others], STAGGER_DELAY, ask);
         while let Some((address, answer)) = race.next().await {
-            match answer.and_then(|said| self.check(&address, said.as_ref(), listing).map(|()| said)) {
-                Ok(said) => {
-                    self.remember(&address, said, listing);
+            match answer
+                .and_then(|description| self.check(&address, description.as_ref(), listing).map(|()| description))
+            {
+                Ok(description) => {
+                    self.remember(&address, description, listing);
                     return Ok(address);
                 }
                 Err(why) => race.fail(address, why),
@@ -291,22 +294,28 @@ impl Instances {
     }
 
     /// Checks that a server is an instance of the wanted framework, unless the user gave its address.
-    fn check(&self, address: &ApiAddress, said: Option<&Description>, listing: &Listing) -> Result<(), String> {
+    fn check(&self, address: &ApiAddress, description: Option<&Description>, listing: &Listing) -> Result<(), String> {
         let Wanted { role, given, of_login, .. } = &*self.wanted;
         let is_listed = listing.instances.contains(address) && !of_login.contains(address);
-        let differs = |wanted: &Option<String>, said: &String| wanted.as_ref().is_some_and(|wanted| wanted != said);
-        let why = match said {
+        let differs =
+            |wanted: &Option<String>, description: &String| wanted.as_ref().is_some_and(|wanted| wanted != description);
+        let why = match description {
             _ if given.contains(address) => return Ok(()),
             _ if self.wanted.needs_cluster && listing.cluster.is_none() => {
                 "no master confirms that it is of this cluster"
             }
-            Some(said) if !said.cluster.is_empty() && differs(&listing.cluster, &said.cluster) => {
+            Some(description) if !description.cluster.is_empty() && differs(&listing.cluster, &description.cluster) => {
                 "it belongs to another cluster"
             }
-            Some(said) if is_listed && (said.role != *role || differs(&listing.name, &said.name)) => {
+            Some(description)
+                if is_listed && (description.role != *role || differs(&listing.name, &description.name)) =>
+            {
                 "it is another framework"
             }
-            _ if is_listed && !listing.is_fresh && said.is_none_or(|said| said.cluster.is_empty()) => {
+            _ if is_listed
+                && !listing.is_fresh
+                && description.is_none_or(|description| description.cluster.is_empty()) =>
+            {
                 "it does not name its cluster, and no master confirms its address"
             }
             _ => return Ok(()),
@@ -315,12 +324,14 @@ impl Instances {
     }
 
     /// Stores which framework the named addresses stand for, since the masters stop listing an instance that is gone.
-    fn remember(&self, address: &ApiAddress, said: Option<Description>, listing: &Listing) {
+    fn remember(&self, address: &ApiAddress, description: Option<Description>, listing: &Listing) {
         let (Some(masters), Wanted { role, given, of_login, .. }) = (&self.masters, &*self.wanted) else { return };
-        let said = said.filter(|said| said.role == *role && !said.cluster.is_empty());
-        if let Some(said) = said.filter(|_| given.contains(address) || of_login.contains(address)) {
-            let note = |known: &mut Known| known.add_framework_contact(role, &said.name, &address.authority());
-            return masters.store.change(&said.cluster, note);
+        let description =
+            description.filter(|description| description.role == *role && !description.cluster.is_empty());
+        if let Some(description) = description.filter(|_| given.contains(address) || of_login.contains(address)) {
+            let note =
+                |known: &mut KnownCluster| known.add_framework_contact(role, &description.name, &address.authority());
+            return masters.store.change(&description.cluster, note);
         }
         self.remember_listed(listing);
     }
@@ -346,11 +357,11 @@ mod tests {
     #[test]
     fn the_default_address_only_counts_for_the_cluster_of_the_named_masters() {
         let address: ApiAddress = "127.0.0.1:8081".parse().unwrap();
-        let said = Description { cluster: "local".to_owned(), ..Description::default() };
+        let description = Description { cluster: "local".to_owned(), ..Description::default() };
         let counts = |needs_cluster: bool, cluster: Option<&str>| {
             let wanted = Wanted { needs_cluster, ..Wanted::usual("batch", Vec::new(), "127.0.0.1:8081") };
             let listing = Listing { cluster: cluster.map(str::to_owned), ..Listing::default() };
-            Instances::new(wanted, None).check(&address, Some(&said), &listing).is_ok()
+            Instances::new(wanted, None).check(&address, Some(&description), &listing).is_ok()
         };
         assert!(counts(false, None) && counts(true, Some("local")));
         assert!(!counts(true, None) && !counts(true, Some("other")));

@@ -10,7 +10,7 @@ const ENTRIES_MAX: usize = 32;
 /// The addresses of a cluster, each as `host:port`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Known {
+pub(super) struct KnownCluster {
     pub(super) cluster: String,
     pub(super) masters: Vec<String>,
     /// Masters' addresses that users gave. They keep naming the cluster after their machine is gone.
@@ -32,7 +32,7 @@ pub(super) struct Framework {
     pub(super) instances: Vec<String>,
 }
 
-impl Known {
+impl KnownCluster {
     /// Whether a master's address names this cluster.
     pub(super) fn has_master(&self, address: &String) -> bool {
         self.contacts.contains(address) || self.masters.contains(address)
@@ -45,15 +45,15 @@ impl Known {
     }
 
     /// Takes over the leader's lists. The incomplete lists of a new leader only add addresses.
-    pub(super) fn update(&mut self, told: &ClusterAddresses) {
+    pub(super) fn update(&mut self, reported: &ClusterAddresses) {
         let mut masters = std::mem::take(&mut self.masters);
         let mut frameworks = std::mem::take(&mut self.frameworks);
-        if told.is_complete {
+        if reported.is_complete {
             masters.clear();
             frameworks.clear();
         }
-        self.masters = latest(told.masters.iter().cloned().chain(masters));
-        for framework in &told.frameworks {
+        self.masters = latest(reported.masters.iter().cloned().chain(masters));
+        for framework in &reported.frameworks {
             let before = take(&mut frameworks, &framework.role, &framework.name);
             self.frameworks.push(Framework {
                 instances: latest([&framework.instances[..], &before.instances].concat()),
@@ -119,7 +119,7 @@ mod tests {
     use super::*;
     use proffer_proto::v1::FrameworkAddresses;
 
-    fn told(host: &str, is_complete: bool) -> ClusterAddresses {
+    fn reported(host: &str, is_complete: bool) -> ClusterAddresses {
         let [role, name] = ["batch"; 2].map(str::to_owned);
         let frameworks = vec![FrameworkAddresses { role, name, instances: vec![format!("{host}:8081")] }];
         ClusterAddresses { masters: vec![format!("{host}:5050")], frameworks, is_complete, ..Default::default() }
@@ -127,30 +127,30 @@ mod tests {
 
     #[test]
     fn a_new_leader_adds_addresses_and_later_removes_those_that_are_gone() {
-        let mut known = Known::default();
-        known.update(&told("a", true));
-        known.update(&told("b", false));
+        let mut known = KnownCluster::default();
+        known.update(&reported("a", true));
+        known.update(&reported("b", false));
         assert_eq!(known.masters, ["b:5050", "a:5050"]);
         assert_eq!(known.frameworks[0].instances, ["b:8081", "a:8081"]);
-        known.update(&told("b", true));
+        known.update(&reported("b", true));
         assert_eq!([known.masters, known.frameworks[0].instances.clone()], [["b:5050"], ["b:8081"]]);
     }
 
     #[test]
     fn a_job_knows_its_framework_after_the_masters_have_dropped_the_address() {
-        let (mut of_user, mut of_job, first) = (Known::default(), Known::default(), "a:8081".to_owned());
-        of_user.update(&told("b", true));
+        let (mut of_user, mut of_job, first) = (KnownCluster::default(), KnownCluster::default(), "a:8081".to_owned());
+        of_user.update(&reported("b", true));
         of_job.add_framework_contact("batch", "batch", &first);
         of_user.merge(of_job);
-        of_user.update(&told("b", true));
+        of_user.update(&reported("b", true));
         assert_eq!(of_user.framework_at("batch", &first).map(|framework| &*framework.name), Some("batch"));
     }
 
     #[test]
     fn addresses_do_not_pile_up() {
-        let mut known = Known::default();
+        let mut known = KnownCluster::default();
         for host in 0..100 {
-            known.update(&told(&host.to_string(), false));
+            known.update(&reported(&host.to_string(), false));
             known.add_contact(&host.to_string());
             known.add_framework_contact("batch", "batch", &host.to_string());
         }

@@ -2,10 +2,10 @@
 
 use super::{
     Leader, NotFound, Store, distinct,
-    known::{Framework, Known},
+    known::{Framework, KnownCluster},
     lock,
     probe::discover,
-    race::HEAD_START,
+    race::STAGGER_DELAY,
     search::Search,
 };
 use crate::credentials::{Credential, is_loopback};
@@ -118,8 +118,8 @@ impl Discovery {
         let search = Search::new(self);
         let leader = Box::pin(search.run()).await?;
         // A server forgets its cluster only once it works with the new one: see `replaced`.
-        if !search.is_foreign(&leader.told) {
-            self.learn(&leader, &leader.told);
+        if !search.is_foreign(&leader.reported) {
+            self.learn(&leader, &leader.reported);
         }
         let mut state = lock(&self.state);
         (state.leader, state.first) = (Some(leader.clone()), Some((leader.address.clone(), false)));
@@ -134,7 +134,7 @@ impl Discovery {
             let begun = Instant::now();
             Box::pin(self.listen(&watched)).await;
             // New connections would only add to the load of a leader that is late again and again.
-            if begun.elapsed() > (heartbeat(&watched.told) + LATENESS_MAX) * 3 {
+            if begun.elapsed() > (heartbeat(&watched.reported) + LATENESS_MAX) * 3 {
                 backoff = Duration::ZERO;
             }
             sleep(backoff).await;
@@ -146,9 +146,9 @@ impl Discovery {
                     break found;
                 }
             };
-            let term = |told: &ClusterAddresses| (told.cluster_id.clone(), told.epoch);
+            let term = |reported: &ClusterAddresses| (reported.cluster_id.clone(), reported.epoch);
             let is_same_address = watched.address == leader.address;
-            if term(&watched.told) != term(&leader.told) || leader.told.epoch == 0 && !is_same_address {
+            if term(&watched.reported) != term(&leader.reported) || leader.reported.epoch == 0 && !is_same_address {
                 return watched;
             }
         }
@@ -193,13 +193,19 @@ impl Discovery {
     /// The value of [`super::VARIABLE`] for the jobs of the framework instance at this address.
     #[must_use]
     pub fn for_jobs(&self, role: &str, name: &str, address: &str) -> Option<String> {
-        let Known { cluster, masters, .. } = self.known()?;
+        let KnownCluster { cluster, masters, .. } = self.known()?;
         let own = Framework { role: role.to_owned(), name: name.to_owned(), instances: vec![address.to_owned()] };
-        serde_json::to_string(&Known { cluster, masters, framework_contacts: vec![own], ..Known::default() }).ok()
+        serde_json::to_string(&KnownCluster {
+            cluster,
+            masters,
+            framework_contacts: vec![own],
+            ..KnownCluster::default()
+        })
+        .ok()
     }
 
     /// The stored addresses of this client's cluster.
-    pub(super) fn known(&self) -> Option<Known> {
+    pub(super) fn known(&self) -> Option<KnownCluster> {
         let cluster = lock(&self.state).cluster.clone();
         match cluster {
             Some(cluster) => self.store.find(|known| known.cluster == cluster),
@@ -213,59 +219,59 @@ impl Discovery {
 
     /// The time between two questions to the same master.
     pub(super) fn pause(&self) -> Duration {
-        HEAD_START.max(lock(&self.state).heartbeat / 4)
+        STAGGER_DELAY.max(lock(&self.state).heartbeat / 4)
     }
 
     /// Learns from the leader's messages. Returns when they are late or end.
     async fn listen(&self, leader: &Leader) {
-        if leader.told.heartbeat_interval_ms == 0 {
+        if leader.reported.heartbeat_interval_ms == 0 {
             return poll_health(leader).await;
         }
-        let mut silence = heartbeat(&leader.told) + LATENESS_MAX;
+        let mut silence = heartbeat(&leader.reported) + LATENESS_MAX;
         // The leader ends a stream from time to time, to check the credential again. This connection's may have expired.
-        let is_as_before = |told: &ClusterAddresses| {
-            told.epoch == leader.told.epoch && told.masters.is_empty() == leader.told.masters.is_empty()
+        let is_as_before = |reported: &ClusterAddresses| {
+            reported.epoch == leader.reported.epoch && reported.masters.is_empty() == leader.reported.masters.is_empty()
         };
         while let Ok(Ok(mut stream)) = timeout(silence, discover(&leader.channel, true)).await {
-            let mut has_spoken = false;
+            let mut has_received = false;
             loop {
                 match timeout(silence, stream.message()).await {
-                    Ok(Ok(Some(told))) if is_as_before(&told) => {
-                        self.learn(leader, &told);
-                        (silence, has_spoken) = (heartbeat(&told) + LATENESS_MAX, true);
+                    Ok(Ok(Some(reported))) if is_as_before(&reported) => {
+                        self.learn(leader, &reported);
+                        (silence, has_received) = (heartbeat(&reported) + LATENESS_MAX, true);
                     }
-                    Ok(Ok(None)) if has_spoken => break,
+                    Ok(Ok(None)) if has_received => break,
                     _ => return,
                 }
             }
         }
     }
 
-    pub(super) fn learn(&self, leader: &Leader, told: &ClusterAddresses) {
-        if told.cluster_id.is_empty() {
+    pub(super) fn learn(&self, leader: &Leader, reported: &ClusterAddresses) {
+        if reported.cluster_id.is_empty() {
             return;
         }
         {
             let mut state = lock(&self.state);
-            (state.cluster, state.heartbeat) = (Some(told.cluster_id.clone()), heartbeat(told));
+            (state.cluster, state.heartbeat) = (Some(reported.cluster_id.clone()), heartbeat(reported));
         }
-        if told.masters.is_empty() {
+        if reported.masters.is_empty() {
             return;
         }
-        let told = as_seen_from_here(told.clone(), &leader.address);
-        self.store.change(&told.cluster_id, |known| {
+        let reported = as_seen_from_here(reported.clone(), &leader.address);
+        self.store.change(&reported.cluster_id, |known| {
             let listed =
-                self.given.iter().filter(|address| told.masters.contains(address) || known.has_master(address));
+                self.given.iter().filter(|address| reported.masters.contains(address) || known.has_master(address));
             for address in distinct(listed.chain(&leader.contact)) {
                 known.add_contact(address);
             }
-            known.update(&told);
+            known.update(&reported);
         });
     }
 }
 
-fn heartbeat(told: &ClusterAddresses) -> Duration {
-    Duration::from_millis(told.heartbeat_interval_ms.into())
+fn heartbeat(reported: &ClusterAddresses) -> Duration {
+    Duration::from_millis(reported.heartbeat_interval_ms.into())
 }
 
 /// Returns when a master of an earlier release is late or no longer leads.
@@ -282,18 +288,20 @@ async fn poll_health(leader: &Leader) {
 }
 
 /// Leaves out the loopback addresses of another machine.
-fn as_seen_from_here(mut told: ClusterAddresses, leader: &str) -> ClusterAddresses {
+fn as_seen_from_here(mut reported: ClusterAddresses, leader: &str) -> ClusterAddresses {
     fn host(address: &str) -> &str {
         address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
     }
     let is_here =
         |address: &str| is_loopback(host(address)) || host(address).parse().is_ok_and(crate::own_address::is_here);
     if !is_here(leader) {
-        for list in told.frameworks.iter_mut().map(|framework| &mut framework.instances).chain([&mut told.masters]) {
+        for list in
+            reported.frameworks.iter_mut().map(|framework| &mut framework.instances).chain([&mut reported.masters])
+        {
             list.retain(|address| !is_loopback(host(address)));
         }
     }
-    told
+    reported
 }
 
 #[cfg(test)]
@@ -302,8 +310,8 @@ mod tests {
 
     #[test]
     fn loopback_addresses_only_count_on_the_leaders_machine() {
-        let told = ClusterAddresses { masters: vec!["127.0.0.1:1".into(), "m2:1".into()], ..Default::default() };
-        assert_eq!(as_seen_from_here(told.clone(), "m1:1").masters, ["m2:1"]);
-        assert_eq!(as_seen_from_here(told.clone(), "localhost:1"), told);
+        let reported = ClusterAddresses { masters: vec!["127.0.0.1:1".into(), "m2:1".into()], ..Default::default() };
+        assert_eq!(as_seen_from_here(reported.clone(), "m1:1").masters, ["m2:1"]);
+        assert_eq!(as_seen_from_here(reported.clone(), "localhost:1"), reported);
     }
 }

@@ -24,7 +24,7 @@ pub struct Leader {
     /// The given address that led to it. None: a stored one did.
     pub(super) contact: Option<String>,
     /// Its answer. Masters of earlier releases list nothing, and may not even name their cluster.
-    pub(super) told: ClusterAddresses,
+    pub(super) reported: ClusterAddresses,
 }
 
 /// What an address has answered.
@@ -49,7 +49,7 @@ pub(super) async fn probe(address: &str, credential: Option<Credential>) -> Repl
         Err(error) => return Reply::Failed(error.to_string()),
     };
     let status = match ask(&channel).await {
-        Ok(told) => return Reply::Leads(channel, Box::new(told)),
+        Ok(reported) => return Reply::Leads(channel, Box::new(reported)),
         Err(status) => status,
     };
     match read(&status) {
@@ -66,7 +66,7 @@ pub(super) async fn probe(address: &str, credential: Option<Credential>) -> Repl
 async fn ask(channel: &Channel) -> Result<ClusterAddresses, Status> {
     // An HTTP error only shows when the first message is read.
     match async { discover(channel, false).await?.message().await }.await {
-        Ok(told) => told.ok_or_else(|| Status::unavailable("the master is stopping")),
+        Ok(reported) => reported.ok_or_else(|| Status::unavailable("the master is stopping")),
         Err(status) if is_unknown_call(&status) => {
             let cluster = OperatorServiceClient::new(channel.clone()).get_cluster(GetClusterRequest {}).await?;
             let cluster = cluster.into_inner();

@@ -5,7 +5,7 @@ use std::{collections::VecDeque, time::Duration};
 use tokio::time::{Instant, sleep_until};
 
 /// How long a group of addresses may take before the next group is asked too.
-pub(super) const HEAD_START: Duration = Duration::from_millis(250);
+pub(super) const STAGGER_DELAY: Duration = Duration::from_millis(250);
 
 /// How long a race lasts at most. A busy server may need several seconds.
 const TIME_LIMIT: Duration = Duration::from_secs(8);
@@ -92,7 +92,7 @@ impl<'a, A: Clone + PartialEq + Send + 'a, T: 'a> Race<'a, A, T> {
     fn start_group(&mut self, group: Vec<A>) {
         for address in group {
             if self.add(address) {
-                self.next_start = Instant::now() + HEAD_START;
+                self.next_start = Instant::now() + STAGGER_DELAY;
             }
         }
     }

@@ -22,7 +22,7 @@ pub struct NotFound {
     /// Each address that was tried, and why it did not do.
     pub failures: Vec<(String, String)>,
     /// How long it is worth trying again. Zero: nothing shows that there is such a server.
-    pub patience: Duration,
+    pub retry_for: Duration,
     /// Whether a server's certificate was not accepted.
     pub is_rejection: bool,
 }
@@ -57,7 +57,7 @@ impl fmt::Display for NotFound {
 #[derive(Debug)]
 pub struct Retry {
     begun: Instant,
-    patience: Duration,
+    retry_for: Duration,
     on_wait: Option<fn(&str)>,
 }
 
@@ -65,17 +65,17 @@ impl Retry {
     /// `on_wait` gets the reason once, if the request has to wait noticeably.
     #[must_use]
     pub fn new(on_wait: Option<fn(&str)>) -> Self {
-        Self { begun: Instant::now(), patience: Duration::ZERO, on_wait }
+        Self { begun: Instant::now(), retry_for: Duration::ZERO, on_wait }
     }
 
-    /// Pauses after a failure. Returns false if the longest patience of all failures so far has run out.
-    pub async fn pause(&mut self, patience: Duration, why: &str) -> bool {
-        self.patience = self.patience.max(patience);
-        if self.begun.elapsed() >= self.patience {
+    /// Pauses after a failure. Returns false if the longest `retry_for` of all failures so far has run out.
+    pub async fn pause(&mut self, retry_for: Duration, why: &str) -> bool {
+        self.retry_for = self.retry_for.max(retry_for);
+        if self.begun.elapsed() >= self.retry_for {
             return false;
         }
-        if let Some(tell) = self.on_wait.take_if(|_| self.begun.elapsed() >= NOTICE_DELAY) {
-            tell(why);
+        if let Some(notify) = self.on_wait.take_if(|_| self.begun.elapsed() >= NOTICE_DELAY) {
+            notify(why);
         }
         sleep(PAUSE).await;
         true

@@ -2,7 +2,7 @@
 
 use super::{
     Discovery, FAILOVER_TIME, Leader, NotFound, RESTART_TIME,
-    known::Known,
+    known::KnownCluster,
     probe::{Reply, probe},
     race::Race,
 };
@@ -15,7 +15,7 @@ const REDIRECTS_MAX: usize = 8;
 
 pub(super) struct Search<'a> {
     discovery: &'a Discovery,
-    known: Option<Known>,
+    known: Option<KnownCluster>,
     /// The cluster that the stored addresses must belong to.
     cluster: Option<String>,
     /// Whether that cluster is preferred to another one at a given address. A user who names an address means the
@@ -26,7 +26,7 @@ pub(super) struct Search<'a> {
 
 /// What the masters have said so far.
 #[derive(Default)]
-struct Findings {
+struct Replies {
     /// For each standby: the leader that it has named.
     standbys: BTreeMap<String, Option<String>>,
     /// A leader of another cluster, which a given address has led to.
@@ -43,30 +43,30 @@ impl<'a> Search<'a> {
     }
 
     /// Whether a leader is not of the cluster that this client prefers.
-    pub(super) fn is_foreign(&self, told: &ClusterAddresses) -> bool {
-        let is_other = |cluster: &String| *cluster != told.cluster_id;
-        self.prefers_known && !told.cluster_id.is_empty() && self.cluster.as_ref().is_some_and(is_other)
+    pub(super) fn is_foreign(&self, reported: &ClusterAddresses) -> bool {
+        let is_other = |cluster: &String| *cluster != reported.cluster_id;
+        self.prefers_known && !reported.cluster_id.is_empty() && self.cluster.as_ref().is_some_and(is_other)
     }
 
     pub(super) async fn run(&self) -> Result<Leader, NotFound> {
         let mut race = Race::new(self.groups(), self.discovery.pause(), |address| self.ask(address).boxed());
-        let (mut findings, mut redirects) = (Findings::default(), 0);
+        let (mut replies, mut redirects) = (Replies::default(), 0);
         while let Some((address, reply)) = race.next().await {
-            findings.standbys.remove(&address);
+            replies.standbys.remove(&address);
             let why = match reply {
-                Reply::Leads(channel, told) => {
-                    let contact = self.contact(&address, &findings);
+                Reply::Leads(channel, reported) => {
+                    let contact = self.contact(&address, &replies);
                     let is_named = contact.is_some() || self.is_redirect(&address);
-                    let leader = Leader { address: address.clone(), channel, contact, told: *told };
+                    let leader = Leader { address: address.clone(), channel, contact, reported: *reported };
                     let is_usable = is_named && !self.discovery.is_strict;
-                    if self.is_of_cluster(&leader.told) || is_usable && !self.is_foreign(&leader.told) {
+                    if self.is_of_cluster(&leader.reported) || is_usable && !self.is_foreign(&leader.reported) {
                         return Ok(leader);
                     }
-                    findings.foreign = findings.foreign.or(is_usable.then_some(leader));
+                    replies.foreign = replies.foreign.or(is_usable.then_some(leader));
                     "it belongs to another cluster".to_owned()
                 }
                 Reply::Standby(leader) => {
-                    findings.standbys.insert(address.clone(), leader.clone());
+                    replies.standbys.insert(address.clone(), leader.clone());
                     let why = leader.as_ref().map_or_else(
                         || "it does not lead, and knows of no leader".to_owned(),
                         |leader| format!("it names {leader} as the leader"),
@@ -77,14 +77,14 @@ impl<'a> Search<'a> {
                     why
                 }
                 Reply::Rejected(why) => {
-                    findings.is_rejection |= self.contact(&address, &findings).is_some() || self.is_redirect(&address);
+                    replies.is_rejection |= self.contact(&address, &replies).is_some() || self.is_redirect(&address);
                     why
                 }
                 Reply::Failed(why) => why,
             };
             race.fail(address, why);
         }
-        self.conclude(findings, race.failures().collect())
+        self.conclude(replies, race.failures().collect())
     }
 
     /// The addresses in the order in which they are asked.
@@ -104,9 +104,9 @@ impl<'a> Search<'a> {
     }
 
     /// The given address that is this leader's, or that has named it.
-    fn contact(&self, leader: &String, findings: &Findings) -> Option<String> {
+    fn contact(&self, leader: &String, replies: &Replies) -> Option<String> {
         let leads_there = |given: &&String| {
-            let named = std::iter::successors(Some(*given), |standby| findings.standbys.get(*standby)?.as_ref());
+            let named = std::iter::successors(Some(*given), |standby| replies.standbys.get(*standby)?.as_ref());
             named.take(REDIRECTS_MAX).any(|address| address == leader)
         };
         self.discovery.given.iter().find(leads_there).cloned()
@@ -116,15 +116,15 @@ impl<'a> Search<'a> {
         matches!(&self.first, Some((first, true)) if first == address)
     }
 
-    fn is_of_cluster(&self, told: &ClusterAddresses) -> bool {
+    fn is_of_cluster(&self, reported: &ClusterAddresses) -> bool {
         // A master of an earlier release tells an agent nothing, but the agent's own authority has signed its certificate.
-        let is_verified = self.discovery.credential.as_ref().is_some_and(|own| !own.ways().may_be_plain);
-        self.cluster.as_ref() == Some(&told.cluster_id) || told.cluster_id.is_empty() && is_verified
+        let is_verified = self.discovery.credential.as_ref().is_some_and(|own| !own.auth_methods().may_be_plain);
+        self.cluster.as_ref() == Some(&reported.cluster_id) || reported.cluster_id.is_empty() && is_verified
     }
 
     /// No leader of the preferred cluster has answered.
-    fn conclude(&self, findings: Findings, failures: Vec<(String, String)>) -> Result<Leader, NotFound> {
-        let Findings { standbys, foreign, is_rejection } = findings;
+    fn conclude(&self, replies: Replies, failures: Vec<(String, String)>) -> Result<Leader, NotFound> {
+        let Replies { standbys, foreign, is_rejection } = replies;
         // Any other standby may be electing the leader of the preferred cluster.
         let is_unopposed = |foreign: &Leader| {
             let names_it = |leader: &Option<String>| leader.as_ref() == Some(&foreign.address);
@@ -134,12 +134,12 @@ impl<'a> Search<'a> {
             return Ok(leader);
         }
         let is_rejection = is_rejection && standbys.keys().all(|address| self.discovery.given.contains(address));
-        let patience = match () {
+        let retry_for = match () {
             () if is_rejection => Duration::ZERO,
             () if !standbys.is_empty() || self.discovery.election.is_some() => FAILOVER_TIME,
             () if self.known.is_some() => RESTART_TIME,
             () => Duration::ZERO,
         };
-        Err(NotFound { failures, patience, is_rejection })
+        Err(NotFound { failures, retry_for, is_rejection })
     }
 }

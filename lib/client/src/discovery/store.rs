@@ -1,6 +1,6 @@
 //! The addresses that a process has learned, in memory and in a file.
 
-use super::{known::Known, lock};
+use super::{known::KnownCluster, lock};
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -38,7 +38,7 @@ pub struct Store(Arc<Inner>);
 struct Inner {
     file: Option<PathBuf>,
     is_of_server: bool,
-    clusters: Mutex<Vec<Known>>,
+    clusters: Mutex<Vec<KnownCluster>>,
 }
 
 impl Store {
@@ -81,15 +81,16 @@ impl Store {
         self.0.is_of_server
     }
 
-    pub(super) fn find(&self, is_wanted: impl Fn(&Known) -> bool) -> Option<Known> {
+    pub(super) fn find(&self, is_wanted: impl Fn(&KnownCluster) -> bool) -> Option<KnownCluster> {
         lock(&self.0.clusters).iter().find(|known| is_wanted(known)).cloned()
     }
 
     /// Changes what is known about a cluster, and writes the file if that is news.
-    pub(super) fn change(&self, cluster: &str, change: impl FnOnce(&mut Known)) {
+    pub(super) fn change(&self, cluster: &str, change: impl FnOnce(&mut KnownCluster)) {
         let mut clusters = lock(&self.0.clusters);
         let before = clusters.iter().find(|known| known.cluster == cluster);
-        let mut known = before.cloned().unwrap_or_else(|| Known { cluster: cluster.to_owned(), ..Known::default() });
+        let mut known =
+            before.cloned().unwrap_or_else(|| KnownCluster { cluster: cluster.to_owned(), ..KnownCluster::default() });
         change(&mut known);
         if before == Some(&known) {
             return;
@@ -109,15 +110,15 @@ impl Store {
     }
 }
 
-fn of_job() -> Option<Known> {
+fn of_job() -> Option<KnownCluster> {
     serde_json::from_str(&std::env::var(VARIABLE).ok()?).ok()
 }
 
-fn read(file: &Path) -> Vec<Known> {
+fn read(file: &Path) -> Vec<KnownCluster> {
     fs::read(file).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
 }
 
-fn put(clusters: &mut Vec<Known>, known: Known) {
+fn put(clusters: &mut Vec<KnownCluster>, known: KnownCluster) {
     clusters.retain(|other| other.cluster != known.cluster);
     clusters.iter_mut().for_each(|other| other.yield_to(&known));
     clusters.insert(0, known);

@@ -1,6 +1,6 @@
 //! The client's side of a handshake.
 
-use super::{Flaw, Keyring, OWN_CLIENT, PROVIDER, WITH_TOKEN, certificate::Unit, trust::Signed};
+use super::{InvalidCertificate, Keyring, OWN_CLIENT, PROVIDER, WITH_TOKEN, certificate::Unit, trust::Signed};
 use crate::credentials::Credential;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, OtherError, SignatureScheme,
@@ -30,7 +30,7 @@ pub enum Expected {
 #[derive(Debug, Clone, thiserror::Error)]
 enum Rejection {
     #[error("the server's certificate {0}")]
-    Flawed(Flaw),
+    Invalid(InvalidCertificate),
     #[error("the server's certificate has the role {}, not {}; check the address", .0.name(), .1.name())]
     OtherRole(Unit, Unit),
     #[error("the server's certificate names no role, such as OU=proffer-master")]
@@ -45,8 +45,8 @@ struct Verifier {
 
 impl Verifier {
     fn check(&self, own: &CertificateDer<'_>, others: &[CertificateDer<'_>]) -> Result<(), Rejection> {
-        let signed = Signed::check(own, others, &self.keyring.trusted().borrow()).map_err(Rejection::Flawed)?;
-        signed.check_time().map_err(Rejection::Flawed)?;
+        let signed = Signed::check(own, others, &self.keyring.trusted().borrow()).map_err(Rejection::Invalid)?;
+        signed.check_time().map_err(Rejection::Invalid)?;
         match (signed.details.unit, self.expected) {
             (Some(Unit::Master), _) | (Some(Unit::Service), Expected::Framework) | (Some(_), Expected::Anybody) => {
                 Ok(())

@@ -12,7 +12,7 @@ mod trust;
 pub use client::{Expected, connect, is_rejection};
 pub use keyring::Keyring;
 pub use rustls::{pki_types::CertificateDer, sign::CertifiedKey};
-pub use trust::{Flaw, Signed, check};
+pub use trust::{InvalidCertificate, Signed, check};
 
 pub(crate) use client::configuration as client_configuration;
 pub use closing::Closing;

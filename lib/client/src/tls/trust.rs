@@ -18,7 +18,7 @@ const CHAIN_MAX: usize = 10;
 
 /// What is wrong with a certificate. It reads after "the certificate".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Flaw {
+pub enum InvalidCertificate {
     /// It cannot be read.
     #[error("is damaged")]
     Damaged,
@@ -67,8 +67,8 @@ pub enum Flaw {
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn check(chain: &[CertificateDer<'_>], trusted: &[String]) -> Result<(), Flaw> {
-    let (own, others) = chain.split_first().ok_or(Flaw::Damaged)?;
+pub fn check(chain: &[CertificateDer<'_>], trusted: &[String]) -> Result<(), InvalidCertificate> {
+    let (own, others) = chain.split_first().ok_or(InvalidCertificate::Damaged)?;
     Signed::check(own, others, trusted)?.check_time()
 }
 
@@ -82,38 +82,43 @@ pub struct Signed {
 
 impl Signed {
     /// Checks that one of the other certificates is that of a trusted authority, and that the chain leads to it.
-    pub fn check(own: &CertificateDer<'_>, others: &[CertificateDer<'_>], trusted: &[String]) -> Result<Self, Flaw> {
-        let details = details(own).ok_or(Flaw::Damaged)?;
-        let parsed = ParsedCertificate::try_from(own).map_err(|error| Flaw::Invalid(error.to_string()))?;
+    pub fn check(
+        own: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        trusted: &[String],
+    ) -> Result<Self, InvalidCertificate> {
+        let details = details(own).ok_or(InvalidCertificate::Damaged)?;
+        let parsed =
+            ParsedCertificate::try_from(own).map_err(|error| InvalidCertificate::Invalid(error.to_string()))?;
         // The times are checked separately, because an expired certificate can still be renewed.
         let valid = datetime::now().min(details.expires_ms).max(details.begins_ms);
         let valid = UnixTime::since_unix_epoch(Duration::from_millis(valid));
         let algorithms = PROVIDER.signature_verification_algorithms.all;
-        let mut flaw = Flaw::Foreign;
+        let mut invalid = InvalidCertificate::Foreign;
         for anchor in others.iter().take(CHAIN_MAX) {
             let Some(authority) = fingerprint(anchor).filter(|one| trusted.contains(one)) else { continue };
             let mut roots = RootCertStore::empty();
-            roots.add(anchor.clone()).map_err(|_| Flaw::Damaged)?;
+            roots.add(anchor.clone()).map_err(|_| InvalidCertificate::Damaged)?;
             match verify_server_cert_signed_by_trust_anchor(&parsed, &roots, others, valid, algorithms) {
                 Ok(()) => return Ok(Self { details, authority }),
                 Err(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {}
-                Err(_) if is_authority(own) => flaw = Flaw::Authority,
+                Err(_) if is_authority(own) => invalid = InvalidCertificate::Authority,
                 Err(rustls::Error::InvalidCertificate(
                     CertificateError::UnsupportedSignatureAlgorithmContext { .. }
                     | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
-                )) => flaw = Flaw::Signature,
-                Err(error) => flaw = Flaw::Invalid(error.to_string()),
+                )) => invalid = InvalidCertificate::Signature,
+                Err(error) => invalid = InvalidCertificate::Invalid(error.to_string()),
             }
         }
-        Err(flaw)
+        Err(invalid)
     }
 
     /// Checks that it is valid now.
-    pub fn check_time(&self) -> Result<(), Flaw> {
+    pub fn check_time(&self) -> Result<(), InvalidCertificate> {
         let Details { begins_ms, expires_ms, .. } = self.details;
         match datetime::now() {
-            now_ms if now_ms < begins_ms => Err(Flaw::Early { begins_ms, now_ms }),
-            now_ms if now_ms >= expires_ms => Err(Flaw::Expired { expires_ms, now_ms }),
+            now_ms if now_ms < begins_ms => Err(InvalidCertificate::Early { begins_ms, now_ms }),
+            now_ms if now_ms >= expires_ms => Err(InvalidCertificate::Expired { expires_ms, now_ms }),
             _ => Ok(()),
         }
     }
@@ -121,7 +126,7 @@ impl Signed {
 
 #[cfg(test)]
 mod tests {
-    use super::{Flaw, check, fingerprint};
+    use super::{InvalidCertificate, check, fingerprint};
     use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 
     fn parameters(name: &str, is_ca: IsCa) -> CertificateParams {
@@ -142,6 +147,6 @@ mod tests {
             check(&[own.der().clone(), root.clone()], &trusted)
         };
         assert_eq!(checked(IsCa::ExplicitNoCa), Ok(()));
-        assert_eq!(checked(IsCa::Ca(BasicConstraints::Unconstrained)), Err(Flaw::Authority));
+        assert_eq!(checked(IsCa::Ca(BasicConstraints::Unconstrained)), Err(InvalidCertificate::Authority));
     }
 }

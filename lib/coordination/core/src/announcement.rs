@@ -1,6 +1,6 @@
 //! The leader says who it is, for those who look for it.
 
-use crate::{Answer, Mode, Request, asks::Asks, candidacy::Purpose, request::Paths};
+use crate::{Answer, Mode, Request, candidacy::Purpose, pending::PendingRequests, request::Paths};
 
 /// What a leader shows while its session lives.
 #[derive(Debug)]
@@ -26,27 +26,27 @@ impl Announcement {
         Self { data, shown: false, refused: None }
     }
 
-    pub(crate) fn resume(&self, paths: &Paths, asks: &mut Asks<Purpose>) {
+    pub(crate) fn resume(&self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
         if !self.shown {
             let (path, data) = (paths.leader(), self.data.clone());
-            asks.ask(Purpose::Announce, Request::Create { path, data, mode: Mode::Ephemeral });
+            pending.ask(Purpose::Announce, Request::Create { path, data, mode: Mode::Ephemeral });
         }
     }
 
     /// Looks whether it is still shown.
-    pub(crate) fn check(&mut self, paths: &Paths, asks: &mut Asks<Purpose>) {
+    pub(crate) fn check(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
         self.shown = false;
-        asks.ask(Purpose::Announce, Request::Get { path: paths.leader(), watch: false });
+        pending.ask(Purpose::Announce, Request::Get { path: paths.leader(), watch: false });
     }
 
-    pub(crate) fn on_answer(&mut self, answer: Answer, paths: &Paths, asks: &mut Asks<Purpose>) -> Step {
+    pub(crate) fn on_answer(&mut self, answer: Answer, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
         match answer {
             Answer::Created(_) => self.is_shown(),
             // Its own, the answer to whose creation was lost, or that of an older leader whose session is still counted.
-            Answer::Taken => asks.ask(Purpose::Announce, Request::Get { path: paths.leader(), watch: false }),
+            Answer::Taken => pending.ask(Purpose::Announce, Request::Get { path: paths.leader(), watch: false }),
             Answer::Data(data) if data == self.data => self.is_shown(),
-            Answer::Data(_) => asks.ask(Purpose::Announce, Request::Delete { path: paths.leader() }),
-            Answer::Deleted | Answer::Missing => self.resume(paths, asks),
+            Answer::Data(_) => pending.ask(Purpose::Announce, Request::Delete { path: paths.leader() }),
+            Answer::Deleted | Answer::Missing => self.resume(paths, pending),
             Answer::Refused(why) if self.refused.as_ref() == Some(&why) => {}
             Answer::Refused(why) => {
                 self.refused = Some(why.clone());

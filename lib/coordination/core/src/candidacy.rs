@@ -3,9 +3,9 @@
 use crate::{
     Answer, Author, Lease, Request, Sealed, Ticket,
     announcement::{self, Announcement},
-    asks::Asks,
     election::{self, Election},
     log::{self, Log},
+    pending::PendingRequests,
     request::Paths,
 };
 use proto_types::{Epoch, time::Monotonic};
@@ -57,7 +57,7 @@ pub enum Effect {
     /// All is read: [`Input::Begin`] is next.
     Read,
     /// The epoch stands: it leads.
-    Standing,
+    Leading,
     /// The entry with this number is written.
     Written(u64),
     /// It leads, and may not show who it is to those who look for the leader. Said once for each reason.
@@ -139,13 +139,13 @@ pub(crate) enum Purpose {
 #[derive(Debug)]
 pub struct Candidacy {
     paths: Paths,
-    asks: Asks<Purpose>,
+    pending: PendingRequests<Purpose>,
     election: Election,
     log: Log,
     announcement: Option<Announcement>,
     lease: Lease,
     link: Link,
-    standing: bool,
+    is_leading: bool,
     over: bool,
     stalled: bool,
     /// Time of the next attempt for delayed requests.
@@ -159,8 +159,8 @@ pub struct Candidacy {
 enum Link {
     Broken,
     /// Connected, but perhaps with another session.
-    Doubtful,
-    Sure,
+    Unconfirmed,
+    Confirmed,
 }
 
 impl Candidacy {
@@ -168,13 +168,13 @@ impl Candidacy {
     #[must_use]
     pub fn new(config: Config, now: Monotonic) -> Self {
         Self {
-            asks: Asks::new(now),
+            pending: PendingRequests::new(now),
             election: Election::new(&config.nonce),
             log: Log::new(config.peek),
             announcement: None,
             lease: Lease::new(config.session_timeout, now),
             link: Link::Broken,
-            standing: false,
+            is_leading: false,
             over: false,
             stalled: false,
             resumes: now,
@@ -195,7 +195,7 @@ impl Candidacy {
         if self.over {
             return Vec::new();
         }
-        self.asks.now = now;
+        self.pending.now = now;
         if self.lease.is_over(now) {
             // No late answer makes it good again: whoever looked at the lease has stepped down.
             self.end(End::LeaseOver);
@@ -205,11 +205,11 @@ impl Candidacy {
             Input::Connected => self.on_connected(),
             Input::Disconnected => {
                 self.link = Link::Broken;
-                self.asks.disconnect();
+                self.pending.disconnect();
             }
             Input::Answered(ticket, answer) => self.on_answered(ticket, answer),
-            Input::Changed(path) if self.link == Link::Sure => {
-                self.election.on_changed(&path, &self.paths, &mut self.asks);
+            Input::Changed(path) if self.link == Link::Confirmed => {
+                self.election.on_changed(&path, &self.paths, &mut self.pending);
             }
             Input::Changed(_) => {}
             Input::Tick => self.on_tick(),
@@ -218,11 +218,13 @@ impl Candidacy {
                 self.write(entry);
             }
             Input::Write(entry) => self.write(entry),
-            Input::Prune(before) if self.link == Link::Sure => self.log.prune(before, &self.paths, &mut self.asks),
+            Input::Prune(before) if self.link == Link::Confirmed => {
+                self.log.prune(before, &self.paths, &mut self.pending)
+            }
             // The next snapshot removes them too.
             Input::Prune(_) => {}
         }
-        let asked = self.asks.new.drain(..).map(|(ticket, request)| Effect::Ask(ticket, request));
+        let asked = self.pending.new.drain(..).map(|(ticket, request)| Effect::Ask(ticket, request));
         self.effects.extend(asked);
         std::mem::take(&mut self.effects)
     }
@@ -234,28 +236,28 @@ impl Candidacy {
     }
 
     fn on_connected(&mut self) {
-        self.asks.disconnect();
+        self.pending.disconnect();
         self.stalled = false;
         match self.election.name() {
             Some(name) => {
-                self.link = Link::Doubtful;
+                self.link = Link::Unconfirmed;
                 let path = self.paths.candidate(name);
-                self.asks.ask(Purpose::Identity, Request::Watch { path });
+                self.pending.ask(Purpose::Identity, Request::Watch { path });
             }
-            None => self.be_sure(),
+            None => self.confirm_session(),
         }
     }
 
     /// A backup of ZooKeeper contains the sessions too. A leader that continued after a restore would leave a gap in the log.
     fn look_for_last_entry(&mut self) {
         match self.log.next().checked_sub(1) {
-            Some(last) => self.asks.ask(Purpose::LastEntry, Request::Watch { path: self.paths.entry(last) }),
-            None => self.be_sure(),
+            Some(last) => self.pending.ask(Purpose::LastEntry, Request::Watch { path: self.paths.entry(last) }),
+            None => self.confirm_session(),
         }
     }
 
-    fn be_sure(&mut self) {
-        self.link = Link::Sure;
+    fn confirm_session(&mut self) {
+        self.link = Link::Confirmed;
         self.resume();
     }
 
@@ -263,41 +265,41 @@ impl Candidacy {
     fn resume(&mut self) {
         self.stalled = false;
         if !self.election.is_won() {
-            return self.election.resume(&self.paths, &mut self.asks);
+            return self.election.resume(&self.paths, &mut self.pending);
         }
-        self.log.resume(&self.paths, &mut self.asks);
-        if let Some(announcement) = self.announcement.as_ref().filter(|_| self.standing) {
-            announcement.resume(&self.paths, &mut self.asks);
+        self.log.resume(&self.paths, &mut self.pending);
+        if let Some(announcement) = self.announcement.as_ref().filter(|_| self.is_leading) {
+            announcement.resume(&self.paths, &mut self.pending);
         }
     }
 
     fn write(&mut self, entry: Sealed) {
         self.log.take(entry);
         // Else it is asked for when the connection is back.
-        if self.link == Link::Sure {
-            self.log.create(&self.paths, &mut self.asks);
+        if self.link == Link::Confirmed {
+            self.log.create(&self.paths, &mut self.pending);
         }
     }
 
     fn on_tick(&mut self) {
-        if self.stalled && self.asks.now >= self.resumes {
+        if self.stalled && self.pending.now >= self.resumes {
             match self.link {
                 Link::Broken => {}
-                Link::Doubtful => self.on_connected(),
-                Link::Sure => self.resume(),
+                Link::Unconfirmed => self.on_connected(),
+                Link::Confirmed => self.resume(),
             }
         }
-        if self.link == Link::Sure
+        if self.link == Link::Confirmed
             && let Some(name) = self.election.name()
-            && self.lease.wants_request(self.asks.now)
+            && self.lease.wants_request(self.pending.now)
         {
             let path = self.paths.candidate(name);
-            self.asks.ask(Purpose::Lease, Request::Watch { path });
+            self.pending.ask(Purpose::Lease, Request::Watch { path });
         }
     }
 
     fn on_answered(&mut self, ticket: Ticket, answer: Answer) {
-        let Some((purpose, sent, answer)) = self.asks.take(ticket, answer) else { return };
+        let Some((purpose, sent, answer)) = self.pending.take(ticket, answer) else { return };
         if !matches!(answer, Answer::Lost) {
             self.lease.renew(sent);
         }
@@ -316,36 +318,36 @@ impl Candidacy {
                 _ => self.stalled = true,
             },
             Purpose::LastEntry => match answer {
-                Answer::Found => self.be_sure(),
+                Answer::Found => self.confirm_session(),
                 Answer::Missing => self.end(End::Restored),
                 Answer::Refused(why) => self.end(End::Refused { path: self.paths.log(), why }),
                 _ => self.stalled = true,
             },
             Purpose::Lease => self.on_lease(&answer),
             Purpose::Election => {
-                let step = self.election.on_answer(answer, &self.paths, &mut self.asks);
+                let step = self.election.on_answer(answer, &self.paths, &mut self.pending);
                 self.on_election(step);
             }
             Purpose::List => {
-                let step = self.log.on_list(answer, &self.paths, &mut self.asks);
+                let step = self.log.on_list(answer, &self.paths, &mut self.pending);
                 self.on_log(step);
             }
             Purpose::Entry(index) => {
-                let step = self.log.on_entry(index, answer, &self.paths, &mut self.asks);
+                let step = self.log.on_entry(index, answer, &self.paths, &mut self.pending);
                 self.on_log(step);
             }
             Purpose::Write(index) => {
-                let step = self.log.on_written(index, answer, &self.paths, &mut self.asks);
+                let step = self.log.on_written(index, answer, &self.paths, &mut self.pending);
                 self.on_log(step);
             }
-            Purpose::Prune(index) => self.log.on_removed(index, &answer, &self.paths, &mut self.asks),
+            Purpose::Prune(index) => self.log.on_removed(index, &answer, &self.paths, &mut self.pending),
             Purpose::Announce => self.on_announce(answer),
         }
     }
 
     /// A request was not done, for a reason that may pass.
     fn on_delayed(&mut self, why: String) {
-        let now = self.asks.now;
+        let now = self.pending.now;
         self.resumes = now + DELAY_PAUSE;
         if self.delay.as_ref().is_none_or(|(said, when)| *said != why || now >= *when + DELAY_REPORT) {
             self.delay = Some((why.clone(), now));
@@ -355,7 +357,7 @@ impl Candidacy {
 
     fn on_announce(&mut self, answer: Answer) {
         let Some(announcement) = &mut self.announcement else { return };
-        match announcement.on_answer(answer, &self.paths, &mut self.asks) {
+        match announcement.on_answer(answer, &self.paths, &mut self.pending) {
             announcement::Step::Nothing => {}
             announcement::Step::Stalled => self.stalled = true,
             announcement::Step::Refused(why) => {
@@ -368,10 +370,10 @@ impl Candidacy {
     fn on_lease(&mut self, answer: &Answer) {
         match answer {
             Answer::Missing => self.end(End::SessionLost),
-            Answer::Found if !self.election.is_won() => self.election.resume(&self.paths, &mut self.asks),
+            Answer::Found if !self.election.is_won() => self.election.resume(&self.paths, &mut self.pending),
             Answer::Found => {
-                if let Some(announcement) = self.announcement.as_mut().filter(|_| self.standing) {
-                    announcement.check(&self.paths, &mut self.asks);
+                if let Some(announcement) = self.announcement.as_mut().filter(|_| self.is_leading) {
+                    announcement.check(&self.paths, &mut self.pending);
                 }
             }
             _ => {}
@@ -383,7 +385,7 @@ impl Candidacy {
             election::Step::Nothing => {}
             election::Step::Elected => {
                 self.effects.push(Effect::Elected);
-                self.log.resume(&self.paths, &mut self.asks);
+                self.log.resume(&self.paths, &mut self.pending);
             }
             election::Step::Stalled => self.stalled = true,
             election::Step::Ended(end) => self.end(end),
@@ -399,12 +401,12 @@ impl Candidacy {
                     self.effects.push(Effect::Read);
                 }
             }
-            log::Step::Written if self.standing => self.effects.push(Effect::Written(self.log.next() - 1)),
+            log::Step::Written if self.is_leading => self.effects.push(Effect::Written(self.log.next() - 1)),
             log::Step::Written => {
-                self.standing = true;
-                self.effects.push(Effect::Standing);
+                self.is_leading = true;
+                self.effects.push(Effect::Leading);
                 if let Some(announcement) = &self.announcement {
-                    announcement.resume(&self.paths, &mut self.asks);
+                    announcement.resume(&self.paths, &mut self.pending);
                 }
             }
             log::Step::Stalled => self.stalled = true,
@@ -414,7 +416,7 @@ impl Candidacy {
 
     fn end(&mut self, end: End) {
         self.over = true;
-        self.asks.new.clear();
+        self.pending.new.clear();
         self.effects.push(Effect::Ended(end));
     }
 }

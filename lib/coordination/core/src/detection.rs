@@ -1,6 +1,6 @@
 //! Finding the leader by what it says of itself.
 
-use crate::{Answer, Request, Ticket, asks::Asks, request::Paths};
+use crate::{Answer, Request, Ticket, pending::PendingRequests, request::Paths};
 use proto_types::{Epoch, time::Monotonic};
 use std::time::Duration;
 
@@ -18,13 +18,13 @@ pub struct Leader {
 
 /// What is found out.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Noticed {
+pub enum Detected {
     /// Somebody leads.
     Leader(Leader),
     /// Nobody does.
     Nobody,
     /// It cannot be found out; why, for people.
-    Trouble(String),
+    Error(String),
 }
 
 /// What a request is to find out.
@@ -41,7 +41,7 @@ enum Question {
 pub struct Detection {
     paths: Paths,
     read: fn(&[u8]) -> Option<Leader>,
-    asks: Asks<Question>,
+    pending: PendingRequests<Question>,
     connected: bool,
     asked: Monotonic,
     /// The highest epoch seen: a server that lags behind may show an older leader.
@@ -52,7 +52,7 @@ impl Detection {
     /// Begins to look; `read` reads what a leader says of itself.
     #[must_use]
     pub fn new(paths: Paths, read: fn(&[u8]) -> Option<Leader>, now: Monotonic) -> Self {
-        Self { paths, read, asks: Asks::new(now), connected: false, asked: now, seen: Epoch(0) }
+        Self { paths, read, pending: PendingRequests::new(now), connected: false, asked: now, seen: Epoch(0) }
     }
 
     /// The same where somebody has led in this epoch already.
@@ -65,14 +65,14 @@ impl Detection {
     /// The connection is there, for the first time or again.
     pub fn connected(&mut self, now: Monotonic) -> Vec<(Ticket, Request)> {
         self.connected = true;
-        self.asks.disconnect();
+        self.pending.disconnect();
         self.look(now)
     }
 
     /// The connection broke. Who led then may still.
     pub fn disconnected(&mut self) {
         self.connected = false;
-        self.asks.disconnect();
+        self.pending.disconnect();
     }
 
     /// The watched node changed.
@@ -91,37 +91,37 @@ impl Detection {
         ticket: Ticket,
         answer: Answer,
         now: Monotonic,
-    ) -> (Option<Noticed>, Vec<(Ticket, Request)>) {
-        let Some((question, _, answer)) = self.asks.take(ticket, answer) else { return (None, Vec::new()) };
-        let noticed = match answer {
+    ) -> (Option<Detected>, Vec<(Ticket, Request)>) {
+        let Some((question, _, answer)) = self.pending.take(ticket, answer) else { return (None, Vec::new()) };
+        let detected = match answer {
             Answer::Data(data) => match (self.read)(&data) {
                 Some(leader) if leader.epoch < self.seen => return (None, Vec::new()),
                 Some(leader) => {
                     self.seen = leader.epoch;
-                    Noticed::Leader(leader)
+                    Detected::Leader(leader)
                 }
-                None => Noticed::Trouble(format!("{} holds data that this version cannot read", self.paths.leader())),
+                None => Detected::Error(format!("{} holds data that this version cannot read", self.paths.leader())),
             },
             Answer::Missing if question == Question::Who => {
-                self.asks.ask(Question::When, Request::Watch { path: self.paths.leader() });
-                return (Some(Noticed::Nobody), std::mem::take(&mut self.asks.new));
+                self.pending.ask(Question::When, Request::Watch { path: self.paths.leader() });
+                return (Some(Detected::Nobody), std::mem::take(&mut self.pending.new));
             }
             // It came between the two questions.
             Answer::Found => return (None, self.look(now)),
             Answer::Refused(why) => {
-                Noticed::Trouble(format!("ZooKeeper refuses a request for {}: {why}", self.paths.leader()))
+                Detected::Error(format!("ZooKeeper refuses a request for {}: {why}", self.paths.leader()))
             }
             // Still nobody, and the watch is set; or nobody knows, and it is looked again soon.
             _ => return (None, Vec::new()),
         };
-        (Some(noticed), Vec::new())
+        (Some(detected), Vec::new())
     }
 
     fn look(&mut self, now: Monotonic) -> Vec<(Ticket, Request)> {
         self.asked = now;
-        self.asks.now = now;
-        self.asks.ask(Question::Who, Request::Get { path: self.paths.leader(), watch: true });
-        std::mem::take(&mut self.asks.new)
+        self.pending.now = now;
+        self.pending.ask(Question::Who, Request::Get { path: self.paths.leader(), watch: true });
+        std::mem::take(&mut self.pending.new)
     }
 }
 
@@ -135,17 +135,17 @@ mod tests {
         let now = Monotonic(Duration::from_secs(1));
         let mut detection = Detection::new(Paths::new("/p"), read, now);
         let asked = detection.connected(now);
-        let (noticed, asked) = detection.answered(asked[0].0, Answer::Missing, now);
-        assert_eq!(noticed, Some(Noticed::Nobody));
+        let (detected, asked) = detection.answered(asked[0].0, Answer::Missing, now);
+        assert_eq!(detected, Some(Detected::Nobody));
         assert_eq!(asked[0].1, Request::Watch { path: "/p/leader".to_owned() });
         let asked = detection.changed("/p/leader", now);
-        let (noticed, _) = detection.answered(asked[0].0, Answer::Data(vec![3]), now);
-        assert_eq!(noticed, Some(Noticed::Leader(Leader { address: "a".to_owned(), epoch: Epoch(3) })));
+        let (detected, _) = detection.answered(asked[0].0, Answer::Data(vec![3]), now);
+        assert_eq!(detected, Some(Detected::Leader(Leader { address: "a".to_owned(), epoch: Epoch(3) })));
         detection.disconnected();
         assert!(detection.tick(now + Duration::from_secs(9)).is_empty());
         let asked = detection.connected(now);
-        let (noticed, _) = detection.answered(asked[0].0, Answer::Data(vec![2]), now);
-        assert_eq!(noticed, None, "a server that lags behind");
+        let (detected, _) = detection.answered(asked[0].0, Answer::Data(vec![2]), now);
+        assert_eq!(detected, None, "a server that lags behind");
         assert_eq!(detection.tick(now + Duration::from_secs(9)).len(), 1, "a watch may be lost");
     }
 
@@ -154,8 +154,8 @@ mod tests {
         let now = Monotonic(Duration::from_secs(1));
         let mut detection = Detection::new(Paths::new("/p"), |_| None, now);
         let asked = detection.connected(now);
-        let (noticed, asked) = detection.answered(asked[0].0, Answer::Missing, now);
-        assert_eq!(noticed, Some(Noticed::Nobody));
+        let (detected, asked) = detection.answered(asked[0].0, Answer::Missing, now);
+        assert_eq!(detected, Some(Detected::Nobody));
         assert_eq!(detection.answered(asked[0].0, Answer::Missing, now), (None, Vec::new()));
         assert_eq!(detection.changed("/p/leader", now).len(), 1);
     }

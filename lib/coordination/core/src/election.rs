@@ -1,9 +1,9 @@
-//! Standing in line: the first candidate leads, and each watches the one before it.
+//! Leader election: the first candidate leads, and each watches the one before it.
 
 use crate::{
     Answer, Mode, Request,
-    asks::Asks,
     candidacy::{End, Purpose},
+    pending::PendingRequests,
     request::Paths,
 };
 
@@ -22,7 +22,7 @@ enum State {
     /// No answer yet to the node's creation.
     Creating,
     /// The answer was lost: the node may be there.
-    Doubting,
+    CreationUnknown,
     Listing,
     /// This one is before it.
     Watching(String),
@@ -54,44 +54,46 @@ impl Election {
     }
 
     /// Asks for what it needs next, at the beginning and whenever it is not sure that it would hear of a change.
-    pub(crate) fn resume(&mut self, paths: &Paths, asks: &mut Asks<Purpose>) {
+    pub(crate) fn resume(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
         match self.state {
             State::Beginning => {
                 self.state = State::Creating;
                 let (path, data) = (paths.candidate(&self.prefix), Vec::new());
-                asks.ask(Purpose::Election, Request::Create { path, data, mode: Mode::EphemeralSequential });
+                pending.ask(Purpose::Election, Request::Create { path, data, mode: Mode::EphemeralSequential });
             }
             // Its creation was asked for, and the answer did not come: the node may be there.
-            State::Creating | State::Doubting => {
-                self.state = State::Doubting;
-                asks.ask(Purpose::Election, Request::List { path: paths.election() });
+            State::Creating | State::CreationUnknown => {
+                self.state = State::CreationUnknown;
+                pending.ask(Purpose::Election, Request::List { path: paths.election() });
             }
-            State::Listing | State::Watching(_) => self.list(paths, asks),
+            State::Listing | State::Watching(_) => self.list(paths, pending),
             State::Elected => {}
         }
     }
 
-    pub(crate) fn on_answer(&mut self, answer: Answer, paths: &Paths, asks: &mut Asks<Purpose>) -> Step {
+    pub(crate) fn on_answer(&mut self, answer: Answer, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
         match (self.state.clone(), answer) {
             (State::Elected, _) => Step::Nothing,
             (_, Answer::Refused(why)) => Step::Ended(End::Refused { path: paths.election(), why }),
             (State::Creating, Answer::Created(path)) => {
                 self.name = path.rsplit('/').next().map(str::to_owned);
-                self.list(paths, asks);
+                self.list(paths, pending);
                 Step::Nothing
             }
             (State::Creating, Answer::Lost) => {
-                self.state = State::Doubting;
+                self.state = State::CreationUnknown;
                 Step::Stalled
             }
             (State::Watching(_), Answer::Found) => Step::Nothing,
             // It went between the list and the watch.
             (State::Watching(_), Answer::Missing) => {
-                self.list(paths, asks);
+                self.list(paths, pending);
                 Step::Nothing
             }
             (_, Answer::Missing) => Step::Ended(End::Wiped { path: paths.election() }),
-            (State::Doubting | State::Listing, Answer::Names(names)) => self.take_place(names, paths, asks),
+            (State::CreationUnknown | State::Listing, Answer::Names(names)) => {
+                self.find_position(names, paths, pending)
+            }
             (_, Answer::Lost) => Step::Stalled,
             // The answer to what was asked before something else became more urgent.
             _ => Step::Nothing,
@@ -99,18 +101,18 @@ impl Election {
     }
 
     /// The watched node changed.
-    pub(crate) fn on_changed(&mut self, path: &str, paths: &Paths, asks: &mut Asks<Purpose>) {
+    pub(crate) fn on_changed(&mut self, path: &str, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
         if matches!(&self.state, State::Watching(before) if paths.candidate(before) == path) {
-            self.list(paths, asks);
+            self.list(paths, pending);
         }
     }
 
-    fn list(&mut self, paths: &Paths, asks: &mut Asks<Purpose>) {
+    fn list(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
         self.state = State::Listing;
-        asks.ask(Purpose::Election, Request::List { path: paths.election() });
+        pending.ask(Purpose::Election, Request::List { path: paths.election() });
     }
 
-    fn take_place(&mut self, mut names: Vec<String>, paths: &Paths, asks: &mut Asks<Purpose>) -> Step {
+    fn find_position(&mut self, mut names: Vec<String>, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
         names.retain(|name| sequence(name).is_some());
         names.sort_by_key(|name| sequence(name));
         let Some(place) = names.iter().position(|name| name.starts_with(&self.prefix)) else {
@@ -119,7 +121,7 @@ impl Election {
                 return Step::Ended(End::SessionLost);
             }
             self.state = State::Beginning;
-            self.resume(paths, asks);
+            self.resume(paths, pending);
             return Step::Nothing;
         };
         self.name = Some(names[place].clone());
@@ -128,7 +130,7 @@ impl Election {
             return Step::Elected;
         }
         let before = names.swap_remove(place - 1);
-        asks.ask(Purpose::Election, Request::Watch { path: paths.candidate(&before) });
+        pending.ask(Purpose::Election, Request::Watch { path: paths.candidate(&before) });
         self.state = State::Watching(before);
         Step::Nothing
     }

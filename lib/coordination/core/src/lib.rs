@@ -4,7 +4,7 @@
 //! ```text
 //!   Connected, Disconnected        ┌───────────┐  Ask
 //!   Answered, Changed, Tick       ►│ Candidacy │►──────────► ZooKeeper
-//!   Begin, Write, Prune            └───────────┘  Elected, Entry, Read, Standing, Written, Ended
+//!   Begin, Write, Prune            └───────────┘  Elected, Entry, Read, Leading, Written, Ended
 //!                                    election, log, announcement, lease
 //! ```
 //!
@@ -16,18 +16,18 @@
 //! read by a function that is given.
 
 mod announcement;
-mod asks;
 mod candidacy;
 mod detection;
 mod election;
 mod lease;
 mod log;
+mod pending;
 mod request;
 #[cfg(test)]
 mod tests;
 
 pub use candidacy::{Candidacy, Config, Effect, End, Input};
-pub use detection::{Detection, Leader, Noticed};
+pub use detection::{Detected, Detection, Leader};
 pub use lease::Lease;
 pub use log::{Author, PIPELINE_MAX, Sealed};
 pub use request::{Answer, Mode, Paths, Request, Ticket};

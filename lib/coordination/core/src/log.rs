@@ -2,8 +2,8 @@
 
 use crate::{
     Answer, Mode, Request,
-    asks::Asks,
     candidacy::{End, Purpose},
+    pending::PendingRequests,
     request::{Paths, index_of},
 };
 use proto_types::Epoch;
@@ -103,23 +103,23 @@ impl Log {
     }
 
     /// Asks for what it needs next; what was asked before is not answered any more.
-    pub(crate) fn resume(&mut self, paths: &Paths, asks: &mut Asks<Purpose>) {
+    pub(crate) fn resume(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
         match &mut self.state {
-            State::Listing | State::Verifying => asks.ask(Purpose::List, Request::List { path: paths.log() }),
+            State::Listing | State::Verifying => pending.ask(Purpose::List, Request::List { path: paths.log() }),
             State::Reading => {
                 let again = std::mem::take(&mut self.reading);
                 again.into_iter().rev().for_each(|index| self.unread.push_front(index));
-                self.read_more(paths, asks);
+                self.read_more(paths, pending);
             }
             State::Writing { ask, .. } => {
                 *ask = Ask::Inspect;
-                asks.ask(Purpose::Write(self.next), Request::Get { path: paths.entry(self.next), watch: false });
+                pending.ask(Purpose::Write(self.next), Request::Get { path: paths.entry(self.next), watch: false });
             }
             State::Ready => {}
         }
         let again = std::mem::take(&mut self.removing);
         self.unwanted.extend(again);
-        self.remove_more(paths, asks);
+        self.remove_more(paths, pending);
     }
 
     /// Takes an entry that is to be written; the first is that of a new epoch.
@@ -128,13 +128,13 @@ impl Log {
     }
 
     /// Removes entries before this one, except the fence.
-    pub(crate) fn prune(&mut self, before: u64, paths: &Paths, asks: &mut Asks<Purpose>) {
+    pub(crate) fn prune(&mut self, before: u64, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
         let old: Vec<u64> = self.present.range(..before).copied().filter(|index| Some(*index) != self.fence).collect();
         for index in old {
             self.present.remove(&index);
             self.unwanted.push_back(index);
         }
-        self.remove_more(paths, asks);
+        self.remove_more(paths, pending);
     }
 
     /// Where the next entry goes.
@@ -142,7 +142,7 @@ impl Log {
         self.next
     }
 
-    pub(crate) fn on_list(&mut self, answer: Answer, paths: &Paths, asks: &mut Asks<Purpose>) -> Step {
+    pub(crate) fn on_list(&mut self, answer: Answer, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
         if !matches!(self.state, State::Listing | State::Verifying) {
             // It was asked for twice.
             return Step::Nothing;
@@ -166,11 +166,17 @@ impl Log {
         self.unread = listed.iter().copied().collect();
         self.present = listed;
         self.state = State::Reading;
-        self.read_more(paths, asks);
+        self.read_more(paths, pending);
         self.take_early()
     }
 
-    pub(crate) fn on_entry(&mut self, index: u64, answer: Answer, paths: &Paths, asks: &mut Asks<Purpose>) -> Step {
+    pub(crate) fn on_entry(
+        &mut self,
+        index: u64,
+        answer: Answer,
+        paths: &Paths,
+        pending: &mut PendingRequests<Purpose>,
+    ) -> Step {
         if !self.reading.contains(&index) {
             return Step::Nothing;
         }
@@ -178,7 +184,7 @@ impl Log {
             Answer::Data(bytes) => {
                 self.reading.remove(&index);
                 self.early.insert(index, bytes);
-                self.read_more(paths, asks);
+                self.read_more(paths, pending);
                 self.take_early()
             }
             // A leader removes entries; so there is one, and it is not this candidate.
@@ -188,7 +194,13 @@ impl Log {
         }
     }
 
-    pub(crate) fn on_written(&mut self, index: u64, answer: Answer, paths: &Paths, asks: &mut Asks<Purpose>) -> Step {
+    pub(crate) fn on_written(
+        &mut self,
+        index: u64,
+        answer: Answer,
+        paths: &Paths,
+        pending: &mut PendingRequests<Purpose>,
+    ) -> Step {
         let next = self.next;
         let State::Writing { entry, ask } = &mut self.state else { return Step::Nothing };
         if index != next {
@@ -196,22 +208,24 @@ impl Log {
             return Step::Nothing;
         }
         match (*ask, answer) {
-            (_, Answer::Created(_)) => self.stands(paths, asks),
+            (_, Answer::Created(_)) => self.on_stored(paths, pending),
             (Ask::Create, Answer::Taken) => {
                 *ask = Ask::Inspect;
-                asks.ask(Purpose::Write(self.next), Request::Get { path: paths.entry(self.next), watch: false });
+                pending.ask(Purpose::Write(self.next), Request::Get { path: paths.entry(self.next), watch: false });
                 Step::Nothing
             }
             (Ask::Inspect, Answer::Missing) => {
                 *ask = Ask::Create;
-                self.create(paths, asks);
+                self.create(paths, pending);
                 Step::Nothing
             }
             (Ask::Inspect, Answer::Data(bytes)) => {
                 let own = entry.author;
                 match (self.peek)(&bytes) {
-                    Some(author) if author == own => self.stands(paths, asks),
-                    Some(author) if author.epoch < own.epoch && self.fence.is_none() => self.absorb(bytes, paths, asks),
+                    Some(author) if author == own => self.on_stored(paths, pending),
+                    Some(author) if author.epoch < own.epoch && self.fence.is_none() => {
+                        self.absorb(bytes, paths, pending)
+                    }
                     Some(author) => Step::Ended(End::Deposed(author.epoch)),
                     None => Step::Ended(End::Overtaken),
                 }
@@ -223,23 +237,29 @@ impl Log {
         }
     }
 
-    pub(crate) fn on_removed(&mut self, index: u64, answer: &Answer, paths: &Paths, asks: &mut Asks<Purpose>) {
+    pub(crate) fn on_removed(
+        &mut self,
+        index: u64,
+        answer: &Answer,
+        paths: &Paths,
+        pending: &mut PendingRequests<Purpose>,
+    ) {
         if self.removing.remove(&index) && *answer == Answer::Lost {
             self.unwanted.push_back(index);
         } else {
-            self.remove_more(paths, asks);
+            self.remove_more(paths, pending);
         }
     }
 
     /// The entry is written. The first of an epoch counts once it is known to be the last of the log.
-    fn stands(&mut self, paths: &Paths, asks: &mut Asks<Purpose>) -> Step {
+    fn on_stored(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
         self.present.insert(self.next);
         let first = self.fence.is_none();
         self.fence = self.fence.or(Some(self.next));
         self.next += 1;
         if first {
             self.state = State::Verifying;
-            asks.ask(Purpose::List, Request::List { path: paths.log() });
+            pending.ask(Purpose::List, Request::List { path: paths.log() });
             return Step::Nothing;
         }
         self.state = State::Ready;
@@ -247,31 +267,31 @@ impl Log {
     }
 
     /// A leader of an earlier epoch wrote one more than was read.
-    fn absorb(&mut self, bytes: Vec<u8>, paths: &Paths, asks: &mut Asks<Purpose>) -> Step {
+    fn absorb(&mut self, bytes: Vec<u8>, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
         let index = self.next;
         self.present.insert(index);
         self.next += 1;
         if let State::Writing { ask, .. } = &mut self.state {
             *ask = Ask::Create;
         }
-        self.create(paths, asks);
+        self.create(paths, pending);
         Step::Entries(vec![(index, bytes)], false)
     }
 
     /// Asks for the entry that was taken.
-    pub(crate) fn create(&self, paths: &Paths, asks: &mut Asks<Purpose>) {
+    pub(crate) fn create(&self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
         if let State::Writing { entry, .. } = &self.state {
             let (path, data) = (paths.entry(self.next), entry.bytes.clone());
-            asks.ask(Purpose::Write(self.next), Request::Create { path, data, mode: Mode::Persistent });
+            pending.ask(Purpose::Write(self.next), Request::Create { path, data, mode: Mode::Persistent });
         }
     }
 
-    fn read_more(&mut self, paths: &Paths, asks: &mut Asks<Purpose>) {
+    fn read_more(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
         while self.reading.len() < PIPELINE_MAX
             && let Some(index) = self.unread.pop_front()
         {
             self.reading.insert(index);
-            asks.ask(Purpose::Entry(index), Request::Get { path: paths.entry(index), watch: false });
+            pending.ask(Purpose::Entry(index), Request::Get { path: paths.entry(index), watch: false });
         }
     }
 
@@ -286,12 +306,12 @@ impl Log {
         if entries.is_empty() && !all { Step::Nothing } else { Step::Entries(entries, all) }
     }
 
-    fn remove_more(&mut self, paths: &Paths, asks: &mut Asks<Purpose>) {
+    fn remove_more(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
         while self.removing.len() < PIPELINE_MAX
             && let Some(index) = self.unwanted.pop_front()
         {
             self.removing.insert(index);
-            asks.ask(Purpose::Prune(index), Request::Delete { path: paths.entry(index) });
+            pending.ask(Purpose::Prune(index), Request::Delete { path: paths.entry(index) });
         }
     }
 }

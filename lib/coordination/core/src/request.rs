@@ -131,11 +131,11 @@ impl Paths {
 
     /// The nodes that have to be there before anybody can stand in line, parents first.
     #[must_use]
-    pub fn foundations(&self) -> Vec<String> {
-        let mut foundations: Vec<String> =
+    pub fn base_nodes(&self) -> Vec<String> {
+        let mut base_nodes: Vec<String> =
             self.root.match_indices('/').skip(1).map(|(at, _)| self.root[..at].to_owned()).collect();
-        foundations.extend([self.root.clone(), self.election(), self.log()]);
-        foundations
+        base_nodes.extend([self.root.clone(), self.election(), self.log()]);
+        base_nodes
     }
 }
 

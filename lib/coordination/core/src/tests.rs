@@ -138,7 +138,7 @@ impl Member {
         assert!(self.told.contains(&Effect::Read), "{:?}", self.told);
         self.give(Input::Begin(sealed(epoch, self.session * 1000), vec![7]));
         self.settle(tree);
-        assert!(self.told.contains(&Effect::Standing), "{:?}", self.told);
+        assert!(self.told.contains(&Effect::Leading), "{:?}", self.told);
         self.told.clear();
     }
 
@@ -291,7 +291,7 @@ fn an_entry_of_an_older_leader_is_absorbed_before_the_epoch_stands() {
     assert_eq!(old.told, [Effect::Written(1)]);
     new.give(Input::Begin(sealed(2, 2000), Vec::new()));
     new.settle(&mut tree);
-    assert!(new.told.ends_with(&[Effect::Entry(1, sealed(1, 5).bytes), Effect::Standing]), "{:?}", new.told);
+    assert!(new.told.ends_with(&[Effect::Entry(1, sealed(1, 5).bytes), Effect::Leading]), "{:?}", new.told);
     old.give(Input::Write(sealed(1, 6)));
     old.settle(&mut tree);
     assert_eq!(old.ended(), Some(&End::Deposed(Epoch(2))));
@@ -391,7 +391,7 @@ fn a_refused_announcement_is_reported_once_for_each_reason_and_made_when_it_may_
     leader.give(Input::Begin(sealed(1, 1000), vec![7]));
     leader.settle(&mut tree);
     let refused = |why: &str| Effect::Unannounced { path: "/p/leader".to_owned(), why: why.to_owned() };
-    assert!(leader.told.ends_with(&[Effect::Standing, refused("no permission")]), "{:?}", leader.told);
+    assert!(leader.told.ends_with(&[Effect::Leading, refused("no permission")]), "{:?}", leader.told);
     leader.told.clear();
     let wait = |leader: &mut Member, tree: &mut Tree| {
         let mut asked = 0;
@@ -518,7 +518,7 @@ fn live_through(choices: Vec<(usize, u8)>) -> Result<(), TestCaseError> {
                     member.give(Input::Begin(sealed(highest + 1, nonce), Vec::new()));
                     pending.insert(which, Author { epoch: Epoch(highest + 1), nonce });
                 }
-                Effect::Standing | Effect::Written(_) => {
+                Effect::Leading | Effect::Written(_) => {
                     let author = pending[&which];
                     written.push((member.core.next_index() - 1, author));
                     let entry = sealed(author.epoch.0, nonce);

@@ -7,7 +7,7 @@ mod change;
 
 pub use change::ObjectChange;
 
-use crate::{Candidate, Error, Fate, Log, Store, Tenure};
+use crate::{Candidate, Error, LeaderLease, Log, Store, TermError};
 use proto_types::{ClusterId, Epoch};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -96,7 +96,7 @@ pub enum CommitError {
     },
     /// The log failed, and with it the term.
     #[error(transparent)]
-    Ended(#[from] Fate),
+    Ended(#[from] TermError),
 }
 
 /// A version, for people.
@@ -107,7 +107,7 @@ impl Objects {
     ///
     /// # Errors
     /// Why it cannot begin.
-    pub async fn begin(store: &dyn Store<ObjectChange>, candidate: Candidate) -> Result<(Self, Tenure), Error> {
+    pub async fn begin(store: &dyn Store<ObjectChange>, candidate: Candidate) -> Result<(Self, LeaderLease), Error> {
         let term = store.begin(candidate).await?;
         let mut objects = BTreeMap::new();
         let mut version = 0;
@@ -116,7 +116,7 @@ impl Objects {
             apply(&mut objects, change);
         }
         let (cluster, epoch, log) = (term.cluster, term.epoch, term.log);
-        Ok((Self { cluster, epoch, objects, version, log }, term.tenure))
+        Ok((Self { cluster, epoch, objects, version, log }, term.lease))
     }
 
     /// Drawn at random when the store was begun.

@@ -3,10 +3,10 @@
 use super::{
     TICK,
     client::{Client, Event, NoSession},
+    leader_state::{LeaderPublisher, LeaderWatcher, Requests},
     now,
-    sightings::{Lookout, Requests, Sightings},
 };
-use crate::{Address, entry::author, tenure::SharedLease};
+use crate::{Address, entry::author, lease::SharedLease};
 use coordination_core::{Answer, Candidacy, Config, Effect, End, Input, Paths, Ticket};
 use std::{collections::VecDeque, time::Duration};
 use tokio::{task::JoinSet, time::Interval};
@@ -22,7 +22,7 @@ pub(super) struct Campaign {
     effects: VecDeque<Effect>,
     lease: SharedLease,
     /// Finds out who leads meanwhile, with the same session.
-    lookout: Lookout,
+    watcher: LeaderWatcher,
     looked: JoinSet<(Ticket, Answer)>,
 }
 
@@ -30,7 +30,7 @@ impl Campaign {
     pub(super) async fn begin(
         address: &Address,
         session_timeout: Duration,
-        sightings: Sightings,
+        leader_state: LeaderPublisher,
     ) -> Result<Self, NoSession> {
         let client = Client::begin(address, session_timeout).await?;
         let granted = client.session_timeout();
@@ -42,15 +42,15 @@ impl Campaign {
             );
         }
         let paths = Paths::new(address.path());
-        client.lay_foundations(&paths).await?;
-        Ok(Self::stand(client, paths, granted, sightings))
+        client.create_base_nodes(&paths).await?;
+        Ok(Self::with_client(client, paths, granted, leader_state))
     }
 
-    fn stand(client: Client, paths: Paths, session_timeout: Duration, sightings: Sightings) -> Self {
+    fn with_client(client: Client, paths: Paths, session_timeout: Duration, leader_state: LeaderPublisher) -> Self {
         let nonce = Uuid::new_v4().simple().to_string();
         let mut campaign = Self {
             client,
-            lookout: Lookout::new(paths.root(), sightings),
+            watcher: LeaderWatcher::new(paths.root(), leader_state),
             looked: JoinSet::new(),
             core: Candidacy::new(Config { paths, nonce, session_timeout, peek: author }, now()),
             asked: JoinSet::new(),
@@ -60,12 +60,12 @@ impl Campaign {
         };
         // The client is connected: it has answered.
         campaign.give(Input::Connected);
-        let requests = campaign.lookout.connected();
+        let requests = campaign.watcher.connected();
         campaign.look(requests);
         campaign
     }
 
-    /// Asks what the lookout wants to know.
+    /// Asks what the watcher wants to know.
     fn look(&mut self, requests: Requests) {
         for (ticket, request) in requests {
             let answer = self.client.ask(request);
@@ -102,16 +102,16 @@ impl Campaign {
                 biased;
                 event = self.client.next_event() => match event {
                     Event::Connected => {
-                        let requests = self.lookout.connected();
+                        let requests = self.watcher.connected();
                         self.look(requests);
                         Input::Connected
                     }
                     Event::Disconnected => {
-                        self.lookout.disconnected();
+                        self.watcher.disconnected();
                         Input::Disconnected
                     }
                     Event::Changed(path) => {
-                        let requests = self.lookout.changed(&path);
+                        let requests = self.watcher.changed(&path);
                         self.look(requests);
                         Input::Changed(path)
                     }
@@ -123,13 +123,13 @@ impl Campaign {
                 },
                 Some(answered) = self.looked.join_next() => {
                     if let Ok((ticket, answer)) = answered {
-                        let requests = self.lookout.answered(ticket, answer);
+                        let requests = self.watcher.answered(ticket, answer);
                         self.look(requests);
                     }
                     continue;
                 }
                 _ = self.ticks.tick() => {
-                    let requests = self.lookout.tick();
+                    let requests = self.watcher.tick();
                     self.look(requests);
                     Input::Tick
                 }
@@ -147,7 +147,7 @@ impl Campaign {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::zookeeper::{SESSION_TIMEOUT, server::Server};
+    use crate::zookeeper::{SESSION_TIMEOUT, test_server::Server};
 
     #[tokio::test]
     async fn that_it_ended_with_what_it_was_given_comes_next() {
@@ -155,7 +155,8 @@ mod tests {
         let address = server.address();
         let client = server.serve(Client::begin(&address, SESSION_TIMEOUT)).await.unwrap();
         // A lease of no length is over when it is looked at first.
-        let mut campaign = Campaign::stand(client, Paths::new(address.path()), Duration::ZERO, Sightings::default());
+        let mut campaign =
+            Campaign::with_client(client, Paths::new(address.path()), Duration::ZERO, LeaderPublisher::default());
         let next = tokio::time::timeout(SESSION_TIMEOUT, campaign.next()).await;
         assert_eq!(next, Ok(Effect::Ended(End::LeaseOver)));
     }

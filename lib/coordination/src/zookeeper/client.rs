@@ -1,6 +1,6 @@
 //! One session's client.
 
-use super::{answers, diagnosis, tunnel::Tunnels, watches::Watches};
+use super::{diagnosis, error_codes, tunnel::Tunnels, watches::Watches};
 use crate::{Address, address::Login};
 use coordination_core::{Answer, Mode, Paths, Request};
 use futures::FutureExt;
@@ -84,7 +84,7 @@ impl Client {
         let zookeeper = match timeout(BEGIN_TIMEOUT, connector.connect(&servers)).await {
             Ok(Ok(zookeeper)) => zookeeper,
             Ok(Err(Error::AuthFailed)) => {
-                let (path, why) = (address.path().to_owned(), answers::LOGIN_REJECTED.to_owned());
+                let (path, why) = (address.path().to_owned(), error_codes::LOGIN_REJECTED.to_owned());
                 return Err(NoSession::Refused { path, why });
             }
             Ok(Err(_)) | Err(_) => return Err(NoSession::Unreachable(diagnosis::why(address).await)),
@@ -110,8 +110,8 @@ impl Client {
     }
 
     /// Makes the nodes that everything is below, unless they exist.
-    pub(super) async fn lay_foundations(&self, paths: &Paths) -> Result<(), NoSession> {
-        for path in paths.foundations() {
+    pub(super) async fn create_base_nodes(&self, paths: &Paths) -> Result<(), NoSession> {
+        for path in paths.base_nodes() {
             // What is above the cluster's own node belongs to nobody.
             let own = path.len() >= paths.root().len();
             let acls = if own { self.acls } else { Acls::anyone_all() };
@@ -129,13 +129,13 @@ impl Client {
     /// anything to make, so a path that was prepared below a read-only node must not be created again.
     async fn make(&self, path: &str, data: Vec<u8>, acls: Acls<'static>) -> Answer {
         let looked = self.zookeeper.check_stat(path);
-        let looked = looked.map(|stat| stat.map_or_else(answers::from_error, |stat| found(stat.is_some())));
-        match patiently(looked).await {
+        let looked = looked.map(|stat| stat.map_or_else(error_codes::from_error, |stat| found(stat.is_some())));
+        match with_timeout(looked).await {
             Answer::Missing => {}
             other => return other,
         }
         let request = Request::Create { path: path.to_owned(), data, mode: Mode::Persistent };
-        patiently(self.ask_as(request, acls)).await
+        with_timeout(self.ask_as(request, acls)).await
     }
 
     /// Has a node keep this; it and what is above it are made if they are not there.
@@ -160,7 +160,7 @@ impl Client {
 
     async fn set(&self, path: &str, data: &[u8]) -> Answer {
         let set = self.zookeeper.set_data(path, data, None);
-        patiently(set.map(|set| set.map_or_else(answers::from_error, |_| Answer::Found))).await
+        with_timeout(set.map(|set| set.map_or_else(error_codes::from_error, |_| Answer::Found))).await
     }
 
     /// The next thing that happens. Safe to cancel.
@@ -211,7 +211,7 @@ impl Drop for Client {
 }
 
 /// Waits for an answer, but not for ever.
-async fn patiently(asked: impl Future<Output = Answer>) -> Answer {
+async fn with_timeout(asked: impl Future<Output = Answer>) -> Answer {
     timeout(BEGIN_TIMEOUT, asked).await.unwrap_or(Answer::Lost)
 }
 
@@ -248,7 +248,7 @@ async fn ask(
         Request::List { path } => zookeeper.list_children(&path).await.map(Answer::Names),
         Request::Delete { path } => zookeeper.delete(&path, None).await.map(|()| Answer::Deleted),
     };
-    answered.unwrap_or_else(answers::from_error)
+    answered.unwrap_or_else(error_codes::from_error)
 }
 
 const fn found(is_there: bool) -> Answer {
@@ -276,7 +276,7 @@ fn follow(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::zookeeper::{SESSION_TIMEOUT, server::Server};
+    use crate::zookeeper::{SESSION_TIMEOUT, test_server::Server};
     use std::{pin::pin, task::Poll};
 
     /// Gives something up after it was looked at so often; none: it was not done.
@@ -333,7 +333,7 @@ mod tests {
         let address = server.address();
         let refusing = async {
             loop {
-                server.turn_away().await;
+                server.reject().await;
             }
         };
         let begun = tokio::select! {

@@ -1,14 +1,14 @@
 //! Following who leads.
 //!
 //! ZooKeeper allows each address only so many connections, and on some machines many programs look for the leader. So
-//! these ([`Detector::sparing`]) give their session back as soon as somebody leads. They begin another one when they doubt
+//! these ([`Detector::on_demand`]) give their session back as soon as somebody leads. They begin another one when they doubt
 //! that this is still so.
 
 use super::{
     SESSION_TIMEOUT, TICK,
     client::{Client, Event},
+    leader_state::{LeaderPublisher, LeaderState, LeaderWatcher},
     now,
-    sightings::{Lookout, Sighting, Sightings},
 };
 use crate::{Address, Leader};
 use coordination_core::{Answer, Lease, Ticket};
@@ -26,7 +26,7 @@ use tokio::{
 const RETRY: Duration = Duration::from_secs(1);
 
 /// How long a doubted leader is watched. A leader that died is shown until its session ends.
-const DOUBT: Duration = Duration::from_secs(20);
+const RECHECK_TIME: Duration = Duration::from_secs(20);
 
 /// Between two looks of those who wait for another leader although nothing makes them doubt the present one: one that
 /// stands still, or is cut off, does not say that it leads no more.
@@ -35,14 +35,14 @@ const LOOK_AGAIN: Duration = Duration::from_secs(10);
 /// Follows who leads, until it is dropped.
 #[derive(Debug)]
 pub struct Detector {
-    sightings: watch::Receiver<Sighting>,
-    interest: watch::Sender<Interest>,
+    leader_state: watch::Receiver<LeaderState>,
+    interest: watch::Sender<WatchPeriod>,
     task: AbortHandle,
 }
 
 /// How closely the leader is followed.
 #[derive(Debug, Clone, Copy)]
-struct Interest {
+struct WatchPeriod {
     /// Time of the last request for the leader.
     since: Instant,
     /// Until then, or until another leads, the session is kept. None: it is always kept.
@@ -53,17 +53,17 @@ impl Detector {
     /// Begins to follow, with a session that is kept: for those who are asked at any time who leads.
     #[must_use]
     pub fn new(address: Address) -> Self {
-        Self::begin(address, Interest { since: Instant::now(), until: None })
+        Self::begin(address, WatchPeriod { since: Instant::now(), until: None })
     }
 
     /// Finds the leader, and needs no session from then on until somebody doubts it.
     #[must_use]
-    pub fn sparing(address: Address) -> Self {
+    pub fn on_demand(address: Address) -> Self {
         let now = Instant::now();
-        Self::begin(address, Interest { since: now, until: Some(now) })
+        Self::begin(address, WatchPeriod { since: now, until: Some(now) })
     }
 
-    /// The sparing detector that all parts of this process share for an address, so that they need one session together.
+    /// The on-demand detector that all parts of this process share for an address, so that they need one session together.
     #[must_use]
     pub fn shared(address: Address) -> Arc<Self> {
         static SHARED: Mutex<Vec<(Address, Weak<Detector>)>> = Mutex::new(Vec::new());
@@ -75,28 +75,28 @@ impl Detector {
         {
             return detector;
         }
-        let detector = Arc::new(Self::sparing(address.clone()));
+        let detector = Arc::new(Self::on_demand(address.clone()));
         shared.push((address, Arc::downgrade(&detector)));
         detector
     }
 
-    fn begin(address: Address, interest: Interest) -> Self {
-        let published = Sightings::default();
-        let sightings = published.subscribe();
+    fn begin(address: Address, interest: WatchPeriod) -> Self {
+        let published = LeaderPublisher::default();
+        let leader_state = published.subscribe();
         let (interest, interested) = watch::channel(interest);
         let task = tokio::spawn(follow(address, published, interested)).abort_handle();
-        Self { sightings, interest, task }
+        Self { leader_state, interest, task }
     }
 
-    /// The present state, and every change. A sparing detector learns of changes only while somebody doubts the leader.
+    /// The present state, and every change. An on-demand detector learns of changes only while somebody doubts the leader.
     #[must_use]
-    pub fn sightings(&self) -> watch::Receiver<Sighting> {
-        self.sightings.clone()
+    pub fn subscribe(&self) -> watch::Receiver<LeaderState> {
+        self.leader_state.clone()
     }
 
     /// Says that the leader may have changed, for example because it does not answer. It is watched for a while.
-    pub fn doubt(&self) {
-        self.look(DOUBT);
+    pub fn recheck(&self) {
+        self.look(RECHECK_TIME);
     }
 
     fn look(&self, longer: Duration) {
@@ -113,19 +113,19 @@ impl Detector {
     ///
     /// # Errors
     /// Why nobody is known to lead.
-    pub async fn leader(&self, patience: Duration) -> Result<Leader, String> {
-        let mut sightings = self.sightings();
-        if sightings.borrow().leader.is_some() {
-            self.doubt();
+    pub async fn leader(&self, time_limit: Duration) -> Result<Leader, String> {
+        let mut leader_state = self.subscribe();
+        if leader_state.borrow().leader.is_some() {
+            self.recheck();
         }
-        let found = tokio::time::timeout(patience, sightings.wait_for(|sighting| sighting.leader.is_some())).await;
-        if let Ok(Ok(sighting)) = found
-            && let Some(leader) = sighting.leader.clone()
+        let found = tokio::time::timeout(time_limit, leader_state.wait_for(|state| state.leader.is_some())).await;
+        if let Ok(Ok(state)) = found
+            && let Some(leader) = state.leader.clone()
         {
             return Ok(leader);
         }
-        let trouble = self.sightings.borrow().trouble.clone();
-        Err(trouble.unwrap_or_else(|| "no master leads there".to_owned()))
+        let error = self.leader_state.borrow().error.clone();
+        Err(error.unwrap_or_else(|| "no master leads there".to_owned()))
     }
 
     /// Waits until another master leads than the one at this address. Looks from time to time.
@@ -142,8 +142,8 @@ impl Detector {
 
     /// Waits until another master is known to lead than the one at this address. Does not look by itself.
     pub async fn replaced(&self, address: &str) -> Leader {
-        let mut sightings = self.sightings();
-        let other = sightings.wait_for(|seen| seen.leader.as_ref().is_some_and(|leader| leader.address != address));
+        let mut leader_state = self.subscribe();
+        let other = leader_state.wait_for(|seen| seen.leader.as_ref().is_some_and(|leader| leader.address != address));
         match other.await.ok().and_then(|seen| seen.leader.clone()) {
             Some(leader) => leader,
             None => std::future::pending().await,
@@ -157,12 +157,12 @@ impl Drop for Detector {
     }
 }
 
-async fn follow(address: Address, sightings: Sightings, mut interest: watch::Receiver<Interest>) {
+async fn follow(address: Address, leader_state: LeaderPublisher, mut interest: watch::Receiver<WatchPeriod>) {
     loop {
         match Client::begin(&address, SESSION_TIMEOUT).await {
             Ok(mut client) => {
-                let lookout = Lookout::new(address.path(), sightings.clone());
-                let satisfied = watch_with(&mut client, lookout, &sightings, &interest).await;
+                let watcher = LeaderWatcher::new(address.path(), leader_state.clone());
+                let satisfied = watch_with(&mut client, watcher, &leader_state, &interest).await;
                 client.close().await;
                 if let Some(looked) = satisfied {
                     let wanted = interest.wait_for(|interest| interest.until.is_none() || interest.since > looked);
@@ -172,7 +172,7 @@ async fn follow(address: Address, sightings: Sightings, mut interest: watch::Rec
                     continue;
                 }
             }
-            Err(error) => sightings.report(error.to_string()),
+            Err(error) => leader_state.report(error.to_string()),
         }
         tokio::time::sleep(RETRY.mul_f64(rand::random_range(0.5..1.0))).await;
     }
@@ -182,19 +182,19 @@ async fn follow(address: Address, sightings: Sightings, mut interest: watch::Rec
 /// be given up.
 async fn watch_with(
     client: &mut Client,
-    mut lookout: Lookout,
-    sightings: &Sightings,
-    interest: &watch::Receiver<Interest>,
+    mut watcher: LeaderWatcher,
+    leader_state: &LeaderPublisher,
+    interest: &watch::Receiver<WatchPeriod>,
 ) -> Option<Instant> {
     let mut asked: JoinSet<(Ticket, Answer)> = JoinSet::new();
     let mut ticks = tokio::time::interval(TICK);
     let mut lease = Lease::new(client.session_timeout(), now());
-    let (begun, before) = (Instant::now(), sightings.leader());
-    let mut requests = lookout.connected();
+    let (begun, before) = (Instant::now(), leader_state.leader());
+    let mut requests = watcher.connected();
     loop {
         let present = *interest.borrow();
-        let is_enough = |until| Instant::now() >= until || sightings.leader() != before;
-        if lookout.sees_leader() && present.until.is_some_and(is_enough) {
+        let is_enough = |until| Instant::now() >= until || leader_state.leader() != before;
+        if watcher.sees_leader() && present.until.is_some_and(is_enough) {
             return Some(begun.max(present.since));
         }
         for (ticket, request) in requests.drain(..) {
@@ -204,12 +204,12 @@ async fn watch_with(
         requests = tokio::select! {
             biased;
             event = client.next_event() => match event {
-                Event::Connected => lookout.connected(),
+                Event::Connected => watcher.connected(),
                 Event::Disconnected => {
-                    lookout.disconnected();
+                    watcher.disconnected();
                     Vec::new()
                 }
-                Event::Changed(path) => lookout.changed(&path),
+                Event::Changed(path) => watcher.changed(&path),
                 Event::Expired => return None,
             },
             Some(answered) = asked.join_next() => {
@@ -217,13 +217,13 @@ async fn watch_with(
                 if answer != Answer::Lost {
                     lease.renew(now());
                 }
-                lookout.answered(ticket, answer)
+                watcher.answered(ticket, answer)
             }
             _ = ticks.tick() => {
                 if lease.is_over(now()) {
                     return None;
                 }
-                lookout.tick()
+                watcher.tick()
             }
         };
     }
@@ -237,7 +237,7 @@ mod tests {
     async fn whoever_waits_for_another_leader_pauses_between_looks() {
         let long_ago = Instant::now().checked_sub(2 * LOOK_AGAIN).unwrap();
         for until in [None, Some(long_ago)] {
-            let interest = Interest { since: long_ago, until };
+            let interest = WatchPeriod { since: long_ago, until };
             let detector = Detector::begin("zk://127.0.0.1:1/proffer".parse().unwrap(), interest);
             detector.look(Duration::ZERO);
             assert!(detector.interest.borrow().since + LOOK_AGAIN > Instant::now(), "{until:?}");

@@ -11,7 +11,7 @@ use tokio::{
 };
 
 /// How long a server may take to answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How much of an answer is read, in bytes.
 const ANSWER_MAX: u64 = 4096;
@@ -41,7 +41,7 @@ pub async fn examine_servers(address: &Address) -> Vec<Option<String>> {
 async fn examine(server: String, tls: Option<Settings>) -> Option<String> {
     // A port for the other protocol stays silent or closes the connection.
     let port = if tls.is_some() { "is this its secureClientPort?" } else { "if it expects TLS, add ?ca=FILE" };
-    Some(match timeout(PATIENCE, Box::pin(ask(&server, tls.as_ref()))).await {
+    Some(match timeout(ANSWER_TIMEOUT, Box::pin(ask(&server, tls.as_ref()))).await {
         Err(_) => format!("no answer in time ({port})"),
         Ok(Err(error)) => external_tls::explain(&error),
         Ok(Ok(answer)) if answer.is_empty() => format!(

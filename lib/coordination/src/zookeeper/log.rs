@@ -2,9 +2,9 @@
 
 use super::campaign::Campaign;
 use crate::{
-    Fate, Log, Pending, Record, Tenure,
+    LeaderLease, Log, Pending, Record, TermError,
+    compaction::Growth,
     entry::{Author, CONTENT_BYTES_MAX, Stamp, batches, check, pieces},
-    growth::Growth,
 };
 use coordination_core::{Effect, End, Input, Sealed};
 use proffer_proto::storage::v1::log_entry::Content;
@@ -32,22 +32,22 @@ pub(super) struct ZooKeeperLog {
 
 impl ZooKeeperLog {
     /// Serves a term that stands.
-    pub(super) fn begin(campaign: Campaign, author: Author, growth: Growth) -> (Self, Tenure) {
+    pub(super) fn begin(campaign: Campaign, author: Author, growth: Growth) -> (Self, LeaderLease) {
         let (commands, incoming) = mpsc::channel(1);
-        let (ended, tenure) = oneshot::channel();
+        let (ended, on_end) = oneshot::channel();
         let lease = campaign.lease();
         let task = tokio::spawn(serve(campaign, incoming, ended));
-        (Self { author, growth, commands, task, ended: false }, Tenure::until(tenure, lease))
+        (Self { author, growth, commands, task, ended: false }, LeaderLease::until(on_end, lease))
     }
 
     /// Writes entries, one after the other; the answer is the number of the first, and their size.
-    async fn write(&mut self, contents: Vec<Content>) -> Result<(u64, usize), Fate> {
+    async fn write(&mut self, contents: Vec<Content>) -> Result<(u64, usize), TermError> {
         if self.ended {
-            return Err(Fate::Ended);
+            return Err(TermError::Ended);
         }
-        if let Err(fate) = check(&contents) {
+        if let Err(error) = check(&contents) {
             self.ended = true;
-            return Err(fate);
+            return Err(error);
         }
         // Should the caller give up waiting, nobody knows what was written: the term has ended unless this says not.
         self.ended = true;
@@ -56,8 +56,8 @@ impl ZooKeeperLog {
             let entry = self.author.seal(content, Stamp::draw());
             bytes += entry.bytes.len();
             let (answer, written) = oneshot::channel();
-            self.commands.send(Command::Write(entry, answer)).await.map_err(|_| Fate::Ended)?;
-            let index = written.await.map_err(|_| Fate::Ended)?.map_err(fate)?;
+            self.commands.send(Command::Write(entry, answer)).await.map_err(|_| TermError::Ended)?;
+            let index = written.await.map_err(|_| TermError::Ended)?.map_err(term_error)?;
             first.get_or_insert(index);
         }
         self.ended = false;
@@ -66,7 +66,7 @@ impl ZooKeeperLog {
 }
 
 impl<R: Record> Log<R> for ZooKeeperLog {
-    fn append(&mut self, changes: Vec<R>) -> Pending<'_, Result<(), Fate>> {
+    fn append(&mut self, changes: Vec<R>) -> Pending<'_, Result<(), TermError>> {
         Box::pin(async move {
             let (_, bytes) = self.write(batches(&changes, CONTENT_BYTES_MAX)).await?;
             self.growth.append(bytes);
@@ -74,11 +74,11 @@ impl<R: Record> Log<R> for ZooKeeperLog {
         })
     }
 
-    fn compact(&mut self, snapshot: Vec<R>) -> Pending<'_, Result<(), Fate>> {
+    fn compact(&mut self, snapshot: Vec<R>) -> Pending<'_, Result<(), TermError>> {
         Box::pin(async move {
             let (first, bytes) = self.write(pieces(&snapshot, CONTENT_BYTES_MAX)).await?;
             self.growth.compact(bytes);
-            self.commands.send(Command::Prune(first)).await.map_err(|_| Fate::Ended)
+            self.commands.send(Command::Prune(first)).await.map_err(|_| TermError::Ended)
         })
     }
 
@@ -97,7 +97,7 @@ impl<R: Record> Log<R> for ZooKeeperLog {
 }
 
 /// Serves a term's log until it is closed or the term ends.
-async fn serve(mut campaign: Campaign, mut commands: mpsc::Receiver<Command>, ended: oneshot::Sender<Fate>) {
+async fn serve(mut campaign: Campaign, mut commands: mpsc::Receiver<Command>, ended: oneshot::Sender<TermError>) {
     let mut writing: Option<oneshot::Sender<Result<u64, End>>> = None;
     let end = loop {
         tokio::select! {
@@ -125,14 +125,14 @@ async fn serve(mut campaign: Campaign, mut commands: mpsc::Receiver<Command>, en
     if let Some(end) = end {
         drop(writing.map(|answer| answer.send(Err(end.clone()))));
         // Nobody may be interested any more.
-        let _ = ended.send(fate(end));
+        let _ = ended.send(term_error(end));
     }
     campaign.close().await;
 }
 
-fn fate(end: End) -> Fate {
+fn term_error(end: End) -> TermError {
     match end {
-        End::Deposed(epoch) => Fate::Deposed(epoch),
-        other => Fate::Lost(Box::new(other)),
+        End::Deposed(epoch) => TermError::Deposed(epoch),
+        other => TermError::Lost(Box::new(other)),
     }
 }

@@ -2,25 +2,25 @@
 //!
 //! One client serves one session, and a candidacy ends with its session.
 
-mod answers;
-pub mod bid;
 mod campaign;
 mod client;
 mod detector;
 mod diagnosis;
+mod error_codes;
+mod leader_state;
 mod log;
 mod node;
-#[cfg(test)]
-mod server;
-mod sightings;
 mod store;
+pub mod takeover;
+#[cfg(test)]
+mod test_server;
 mod tunnel;
 mod watches;
 
 pub use detector::Detector;
 pub use diagnosis::examine_servers;
+pub use leader_state::LeaderState;
 pub use node::{Node, NodeError};
-pub use sightings::Sighting;
 pub use store::ZooKeeper;
 
 use crate::{

@@ -1,18 +1,18 @@
-//! Standing in line, reading the log, and beginning a term.
+//! The log in ZooKeeper: runs for election, reads the log and begins a term.
 
 use super::{
     SESSION_TIMEOUT, announced_id,
-    bid::Bid,
     campaign::Campaign,
     client::NoSession,
+    leader_state::{LeaderPublisher, LeaderState},
     log::ZooKeeperLog,
-    sightings::{Sighting, Sightings},
+    takeover::Takeover,
 };
 use crate::{
     Address, Candidate, Error, IdFile, Node, ObjectChange, Pending, Record, Store, Term,
     entry::{Author, Stamp, new_cluster},
+    epoch::UnusableLog,
     replay::Read,
-    succession::Mistake,
 };
 use coordination_core::{Effect, End, Input};
 use proto_types::registry::RegistryChange;
@@ -28,7 +28,7 @@ pub struct ZooKeeper<R = RegistryChange> {
     address: Address,
     session_timeout: Duration,
     /// The leader, as candidates see it.
-    sightings: Sightings,
+    leader_state: LeaderPublisher,
     id_file: Option<IdFile>,
     keeps: PhantomData<fn() -> R>,
 }
@@ -36,7 +36,7 @@ pub struct ZooKeeper<R = RegistryChange> {
 /// Why a campaign came to nothing.
 enum Failed {
     /// Another one may do better.
-    Passing(String),
+    Transient(String),
     /// It would be the same again.
     Final(Error),
 }
@@ -59,8 +59,8 @@ impl ZooKeeper<ObjectChange> {
 
 impl<R> ZooKeeper<R> {
     fn at(address: Address) -> Self {
-        let sightings = Sightings::default();
-        Self { address, session_timeout: SESSION_TIMEOUT, sightings, id_file: None, keeps: PhantomData }
+        let leader_state = LeaderPublisher::default();
+        Self { address, session_timeout: SESSION_TIMEOUT, leader_state, id_file: None, keeps: PhantomData }
     }
 
     /// Keeps the log's id in this file, and refuses any other log from then on. A standby learns the id from the leader.
@@ -89,23 +89,23 @@ impl<R: Record> Store<R> for ZooKeeper<R> {
         })
     }
 
-    fn leader(&self) -> Option<watch::Receiver<Sighting>> {
-        Some(self.sightings.subscribe())
+    fn leader(&self) -> Option<watch::Receiver<LeaderState>> {
+        Some(self.leader_state.subscribe())
     }
 }
 
 impl<R: Record> ZooKeeper<R> {
     async fn campaign_until_elected(&self, candidate: &Candidate) -> Result<Term<R>, Error> {
-        let (mut wait, mut said) = (RETRY.0, String::new());
+        let (mut wait, mut logged) = (RETRY.0, String::new());
         loop {
             match Box::pin(self.campaign(candidate)).await {
                 Ok(term) => return Ok(term),
                 Err(Failed::Final(error)) => return Err(error),
-                Err(Failed::Passing(why)) if why == said => tracing::debug!("{why}; trying again"),
-                Err(Failed::Passing(why)) => {
-                    self.sightings.report(why.clone());
+                Err(Failed::Transient(why)) if why == logged => tracing::debug!("{why}; trying again"),
+                Err(Failed::Transient(why)) => {
+                    self.leader_state.report(why.clone());
                     tracing::warn!("{why}; trying again until it succeeds");
-                    said = why;
+                    logged = why;
                     wait = RETRY.0;
                 }
             }
@@ -116,9 +116,9 @@ impl<R: Record> ZooKeeper<R> {
 
     /// Writes the id that another leader announces into the id file. It never returns.
     async fn learn_id(&self) -> Infallible {
-        let (mut sightings, announcement) = (self.sightings.subscribe(), Node::new(self.address.below("leader")));
+        let (mut leader_state, announcement) = (self.leader_state.subscribe(), Node::new(self.address.below("leader")));
         if let Some(file) = self.id_file.as_ref().filter(|file| matches!(file.read(), Ok(None))) {
-            while sightings.wait_for(|sighting| sighting.leader.is_some()).await.is_ok() {
+            while leader_state.wait_for(|state| state.leader.is_some()).await.is_ok() {
                 if let Some(id) = announcement.read().await.ok().flatten().and_then(|bytes| announced_id(&bytes)) {
                     file.remember(&id);
                     break;
@@ -132,9 +132,9 @@ impl<R: Record> ZooKeeper<R> {
     async fn campaign(&self, candidate: &Candidate) -> Result<Term<R>, Failed> {
         let mut candidate = candidate.clone();
         self.id_file.iter().try_for_each(|file| file.apply_to(&mut candidate)).map_err(Failed::Final)?;
-        let begun = Campaign::begin(&self.address, self.session_timeout, self.sightings.clone()).await;
+        let begun = Campaign::begin(&self.address, self.session_timeout, self.leader_state.clone()).await;
         let mut campaign = begun.map_err(|error| match error {
-            NoSession::Unreachable(_) | NoSession::Delayed { .. } => Failed::Passing(error.to_string()),
+            NoSession::Unreachable(_) | NoSession::Delayed { .. } => Failed::Transient(error.to_string()),
             NoSession::Refused { path, why } => Failed::Final(Error::Refused { path, why }),
         })?;
         match self.win(&mut campaign, &candidate).await {
@@ -148,21 +148,23 @@ impl<R: Record> ZooKeeper<R> {
 
     /// Waits for its turn, reads, and begins the epoch.
     async fn win(&self, campaign: &mut Campaign, candidate: &Candidate) -> Result<(Author, Read<R>), Failed> {
-        let mut bid = Bid::new(candidate.clone());
+        let mut takeover = Takeover::new(candidate.clone());
         loop {
             match campaign.next().await {
                 Effect::Elected => tracing::info!("elected; reading the log"),
-                Effect::Entry(index, bytes) => bid.read(index, &bytes).map_err(|mistake| self.mistaken(mistake))?,
+                Effect::Entry(index, bytes) => {
+                    takeover.read(index, &bytes).map_err(|unusable| self.unusable_log(unusable))?
+                }
                 Effect::Read => {
-                    let begun = bid.begin(new_cluster(), Stamp::draw());
-                    let (entry, shown) = begun.map_err(|mistake| self.mistaken(mistake))?;
+                    let begun = takeover.begin(new_cluster(), Stamp::draw());
+                    let (entry, shown) = begun.map_err(|unusable| self.unusable_log(unusable))?;
                     campaign.give(Input::Begin(entry, shown));
                 }
-                Effect::Standing => return bid.stand().map_err(|mistake| self.mistaken(mistake)),
+                Effect::Leading => return takeover.finish().map_err(|unusable| self.unusable_log(unusable)),
                 Effect::Ended(End::Refused { path, why }) => {
                     return Err(Failed::Final(Error::Refused { path, why }));
                 }
-                Effect::Ended(end) => return Err(Failed::Passing(end.to_string())),
+                Effect::Ended(end) => return Err(Failed::Transient(end.to_string())),
                 Effect::Delayed { path, why } => super::report_delay(&path, &why),
                 // Only a leader announces itself.
                 Effect::Ask(..) | Effect::Written(_) | Effect::Unannounced { .. } => {}
@@ -170,12 +172,12 @@ impl<R: Record> ZooKeeper<R> {
         }
     }
 
-    fn mistaken(&self, mistake: Mistake) -> Failed {
-        Failed::Final(mistake.at(PathBuf::from(self.address.path())))
+    fn unusable_log(&self, unusable: UnusableLog) -> Failed {
+        Failed::Final(unusable.at(PathBuf::from(self.address.path())))
     }
 }
 
 fn lead<R: Record>(campaign: Campaign, author: Author, read: Read<R>) -> Term<R> {
-    let (log, tenure) = ZooKeeperLog::begin(campaign, author.clone(), read.growth);
-    Term { cluster: author.cluster, epoch: author.epoch, changes: read.changes, log: Box::new(log), tenure }
+    let (log, lease) = ZooKeeperLog::begin(campaign, author.clone(), read.growth);
+    Term { cluster: author.cluster, epoch: author.epoch, changes: read.changes, log: Box::new(log), lease }
 }

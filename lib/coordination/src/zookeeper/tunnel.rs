@@ -31,23 +31,23 @@ pub(super) struct Tunnels {
 }
 
 impl Tunnels {
-    /// `patience` is how long the library waits for a server.
-    pub(super) async fn open(servers: &[String], tls: &Settings, patience: Duration) -> io::Result<Self> {
+    /// `time_limit` is how long the library waits for a server.
+    pub(super) async fn open(servers: &[String], tls: &Settings, time_limit: Duration) -> io::Result<Self> {
         let mut tunnels = Self { addresses: Vec::new(), listeners: JoinSet::new() };
         for server in servers {
             let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
             tunnels.addresses.push(listener.local_addr()?.to_string());
-            tunnels.listeners.spawn(serve(listener, server.clone(), tls.clone(), patience));
+            tunnels.listeners.spawn(serve(listener, server.clone(), tls.clone(), time_limit));
         }
         Ok(tunnels)
     }
 }
 
-async fn serve(listener: TcpListener, server: String, tls: Settings, patience: Duration) {
+async fn serve(listener: TcpListener, server: String, tls: Settings, time_limit: Duration) {
     let mut connections = JoinSet::new();
     loop {
         match listener.accept().await {
-            Ok((local, _)) => drop(connections.spawn(carry(local, server.clone(), tls.clone(), patience))),
+            Ok((local, _)) => drop(connections.spawn(carry(local, server.clone(), tls.clone(), time_limit))),
             Err(_) => sleep(ACCEPT_PAUSE).await,
         }
         while connections.try_join_next().is_some() {}
@@ -55,13 +55,13 @@ async fn serve(listener: TcpListener, server: String, tls: Settings, patience: D
 }
 
 /// Errors only close the connection. The diagnosis finds their cause.
-async fn carry(mut local: TcpStream, server: String, tls: Settings, patience: Duration) -> io::Result<u64> {
+async fn carry(mut local: TcpStream, server: String, tls: Settings, time_limit: Duration) -> io::Result<u64> {
     // Other users of the machine must not reach ZooKeeper with this process's certificate.
     if !is_own(local.peer_addr()?, local.local_addr()?)? {
         return Err(io::ErrorKind::PermissionDenied.into());
     }
     local.set_nodelay(true)?;
-    let remote = timeout(patience, Box::pin(connect(&server, &tls))).await??;
+    let remote = timeout(time_limit, Box::pin(connect(&server, &tls))).await??;
     let ((mut from_client, mut to_client), (mut from_server, mut to_server)) =
         (local.split(), tokio::io::split(remote));
     // A server that hangs never closes its half.

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::table::parsed;
-use super::{Event, Subject};
-use crate::database::Dialect;
-use crate::record::{Record, Row};
-use crate::search::{Parameters, Search};
+use super::{Event, Subject, table::parsed};
+use crate::sql::{
+    dialect::Dialect,
+    record::{Record, Row},
+    search::{Parameters, Search},
+};
 
 /// Selects events, the newest first. An event must meet every condition that is set.
 ///

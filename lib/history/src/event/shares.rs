@@ -3,7 +3,7 @@
 //! A task's events count for its app or job, or else for its framework. Each kind of event counts separately, so an
 //! app's crash loop does not push out the app's deployments either.
 
-use crate::record::Shares;
+use crate::sql::record::Shares;
 
 /// The expression that names an event's share. The index is only used if a statement repeats it exactly.
 macro_rules! share {
@@ -22,7 +22,7 @@ pub(super) const SHARES: Shares = Shares {
         share!(),
         ", time_ms) WHERE kind <> 'task_output'"
     ),
-    first_to_go: concat!(
+    eviction_order: concat!(
         "WITH shares AS MATERIALIZED (SELECT ",
         share!(),
         " AS name, count(*) AS size FROM events INDEXED BY events_by_share WHERE kind <> 'task_output' GROUP BY 1),

@@ -12,9 +12,11 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{Event, Subject};
-use crate::database::Dialect;
-use crate::record::{Record, Row, Shares};
-use crate::schema::{Migration, Schema};
+use crate::sql::{
+    dialect::Dialect,
+    record::{Record, Row, Shares},
+    schema::{Migration, Schema},
+};
 
 const MIGRATIONS: &[Migration] = &[Migration {
     sqlite: "
@@ -72,7 +74,7 @@ impl Record for Event {
     const USUAL_SIZE: u64 = 2048;
     const GROWTH: Option<&'static str> = None;
     // By time, because a peer may send old events again. The plus sign makes SQLite use the index by time.
-    const FIRST_TO_GO: &'static str = "SELECT position FROM events WHERE +position <= $1 ORDER BY time_ms LIMIT $2";
+    const EVICTION_ORDER: &'static str = "SELECT position FROM events WHERE +position <= $1 ORDER BY time_ms LIMIT $2";
     const SHARES: Option<Shares> = Some(super::shares::SHARES);
 
     fn insertion(dialect: Dialect, rows: &str) -> String {

@@ -3,29 +3,29 @@
 use std::net::TcpListener;
 use std::process::{Child, Stdio};
 
-use history::{Entry, History, Settings};
+use history::{AuditLog, Entry, Settings};
 
 use crate::filters::check_filters;
 use crate::server::{Server, free_port};
 use crate::support::{eventually, record, settings};
 
 /// Writes an entry through this URL. Returns why that fails, if it does.
-async fn trouble(server: &Server, url: &str) -> Option<String> {
+async fn outage(server: &Server, url: &str) -> Option<String> {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("history");
-    let history = History::start(Settings { postgres: Some(url.to_owned()), ..settings(&file) }).unwrap();
+    let history = AuditLog::start(Settings { postgres: Some(url.to_owned()), ..settings(&file) }).unwrap();
     let object = rand::random::<u64>().to_string();
     let counting = format!("SELECT count(*) FROM audit WHERE object = '{object}'");
     history.record(Entry { object, ..Entry::default() });
-    eventually(async || history.trouble().is_some() || server.number(&counting).await == Some(1)).await;
-    history.trouble()
+    eventually(async || history.outage().is_some() || server.number(&counting).await == Some(1)).await;
+    history.outage()
 }
 
 /// Checks that Proffer and libpq both connect, or both fail. `cause` is a part of Proffer's message, or empty.
 async fn check(server: &Server, url: &str, cause: &str) {
-    let trouble = trouble(server, url).await;
-    assert_eq!(trouble.is_none(), cause.is_empty(), "{url}: {trouble:?}");
-    assert!(trouble.as_ref().is_none_or(|text| text.contains(cause) && !text.contains("secret")), "{url}: {trouble:?}");
+    let outage = outage(server, url).await;
+    assert_eq!(outage.is_none(), cause.is_empty(), "{url}: {outage:?}");
+    assert!(outage.as_ref().is_none_or(|text| text.contains(cause) && !text.contains("secret")), "{url}: {outage:?}");
     let libpq =
         server.command("psql").args(["-wX", "-c", "SELECT 1", url]).env("HOME", server.path()).output().unwrap();
     assert_eq!(libpq.status.success(), cause.is_empty(), "{url}: {}", String::from_utf8_lossy(&libpq.stderr));
@@ -110,14 +110,14 @@ async fn the_writable_host_is_found_and_existing_tables_need_no_create() {
     let hosts = ports.map(|port| format!("127.0.0.1:{port}")).join(",");
     let directory = tempfile::tempdir().unwrap();
     let postgres = Some(format!("postgresql://test@{hosts}/postgres?connect_timeout=2&keepalives_idle=9"));
-    let history = History::start(Settings { postgres, ..settings(&directory.path().join("history")) }).unwrap();
+    let history = AuditLog::start(Settings { postgres, ..settings(&directory.path().join("history")) }).unwrap();
     record(&history, 0..1);
     eventually(async || server.count().await == Some(1)).await;
 
     let grants = "CREATE ROLE bob LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC;
         GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO bob";
     server.execute(grants).await;
-    assert_eq!(trouble(&server, &format!("{}&connect_timeout=60", server.url().replace("test:", "bob:"))).await, None);
+    assert_eq!(outage(&server, &format!("{}&connect_timeout=60", server.url().replace("test:", "bob:"))).await, None);
 }
 
 struct Pooler(Child);
@@ -149,11 +149,11 @@ async fn pgbouncer_works_with_its_defaults_and_in_transaction_mode() {
     for database in ["session", "transaction"] {
         let directory = tempfile::tempdir().unwrap();
         let [writer, reader] = ["writer", "reader"].map(|name| {
-            History::start(Settings { postgres: Some(url(database)), ..settings(&directory.path().join(name)) })
+            AuditLog::start(Settings { postgres: Some(url(database)), ..settings(&directory.path().join(name)) })
                 .unwrap()
         });
         check_filters(&writer, &reader).await;
-        assert_eq!((writer.trouble(), reader.trouble()), (None, None));
+        assert_eq!((writer.outage(), reader.outage()), (None, None));
     }
     let left = "SELECT current_setting('statement_timeout'), count(*) FROM pg_prepared_statements";
     let output = server.command("psql").args(["-wXAt", "-c", left, &url("transaction")]).output().unwrap();

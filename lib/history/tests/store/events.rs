@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use history::{Audience, Event, EventFilter, EventLog, History, Settings, Subject};
+use history::{Audience, AuditLog, Event, EventFilter, EventLog, Settings, Subject};
 use sqlx::ConnectOptions;
 use sqlx::sqlite::SqliteConnectOptions;
 
@@ -88,7 +88,7 @@ async fn postgres_has_events_beside_an_unchanged_audit_log() {
     let server = Server::create().await;
     let directory = tempfile::tempdir().unwrap();
     let settings = |name| Settings { postgres: Some(server.url()), ..settings(&directory.path().join(name)) };
-    let audit = History::start(settings("audit")).unwrap();
+    let audit = AuditLog::start(settings("audit")).unwrap();
     record(&audit, 0..3);
     // The reader has no local events, so a failing statement cannot fall back to its file unnoticed.
     let [writer, reader] = ["writer", "reader"].map(|name| EventLog::start(settings(name)).unwrap());
@@ -197,6 +197,6 @@ async fn memory_is_limited_in_bytes_while_the_file_fails() {
     let output = "x".repeat(16 * 1024 - 1);
     (0..4100).for_each(|_| events.record(Event { id: "i".into(), output: output.clone(), ..Event::default() }));
     events.flush().await;
-    let trouble = events.trouble().unwrap();
-    assert!(trouble.starts_with("4096 events are waiting for the local file (4 more lost)"), "{trouble}");
+    let outage = events.outage().unwrap();
+    assert!(outage.starts_with("4096 events are waiting for the local file (4 more lost)"), "{outage}");
 }

@@ -4,7 +4,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use history::{Batch, Entry, History, Peer};
+use history::{AuditLog, Batch, Entry, Peer};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -12,7 +12,7 @@ use crate::support::{eventually, everything, numbers, record, start};
 
 /// Reaches the current leader. With the given chance, it loses a request, loses an answer or changes the leader.
 struct Network {
-    masters: Vec<History>,
+    masters: Vec<AuditLog>,
     leader: AtomicUsize,
     chance: f64,
     random: Mutex<StdRng>,
@@ -20,7 +20,7 @@ struct Network {
 }
 
 impl Network {
-    fn new(masters: &[History], chance: f64, seed: u64) -> Self {
+    fn new(masters: &[AuditLog], chance: f64, seed: u64) -> Self {
         let random = Mutex::new(StdRng::seed_from_u64(seed));
         Self { masters: masters.to_vec(), leader: 0.into(), chance, random, carried: 0.into() }
     }
@@ -29,7 +29,7 @@ impl Network {
         if self.random.lock().unwrap().random_bool(self.chance) { Err("lost".into()) } else { Ok(()) }
     }
 
-    fn leader(&self) -> &History {
+    fn leader(&self) -> &AuditLog {
         let step = usize::from(self.passes().is_err());
         &self.masters[self.leader.fetch_add(step, Ordering::Relaxed) % self.masters.len()]
     }

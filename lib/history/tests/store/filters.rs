@@ -1,6 +1,6 @@
 //! Searches and unusual texts. The same checks run against PostgreSQL.
 
-use history::{Entry, Filter, History, MESSAGE_BYTES_MAX};
+use history::{AuditLog, Entry, Filter, MESSAGE_BYTES_MAX};
 
 use crate::support::{everything, start};
 
@@ -12,7 +12,7 @@ async fn filters_select_entries() {
     check_texts(&history, &history).await;
 }
 
-pub(crate) async fn check_filters(history: &History, reader: &History) {
+pub(crate) async fn check_filters(history: &AuditLog, reader: &AuditLog) {
     for (id, time_ms, principal, action, object, result) in [
         ("d", 30, "user:a:b", "Drain", "agent 100%", "failed"),
         ("a", 20, "alice", "killTask", "task web_1", "refused"),
@@ -49,7 +49,7 @@ pub(crate) async fn check_filters(history: &History, reader: &History) {
     }
 }
 
-pub(crate) async fn check_texts(history: &History, reader: &History) {
+pub(crate) async fn check_texts(history: &AuditLog, reader: &AuditLog) {
     let object = "a\0'\"\\u0000\n$1 🦀";
     let (server, address) = ("007".to_owned(), "[1, null]".to_owned());
     history.record(Entry { object: object.into(), message: "é".repeat(9000), server, address, ..Entry::default() });

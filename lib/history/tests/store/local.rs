@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use history::{Entry, Error, Filter, History, Settings};
+use history::{AuditLog, Entry, Error, Filter, Settings};
 
 use crate::support::{eventually, everything, execute, numbers, record, settings, start};
 
@@ -53,12 +53,12 @@ async fn entries_wait_while_the_disk_is_full() {
 
     record(&history, 10..500);
     assert_eq!(numbers(&history).await.len(), 10);
-    let trouble = history.trouble().unwrap();
-    assert!(trouble.starts_with("490 audit entries") && trouble.contains("full"), "{trouble}");
+    let outage = history.outage().unwrap();
+    assert!(outage.starts_with("490 audit entries") && outage.contains("full"), "{outage}");
     history.receive("other", vec![Entry::default()]).await.unwrap_err();
 
     fs::remove_file(&filler).unwrap();
-    eventually(async || history.trouble().is_none()).await;
+    eventually(async || history.outage().is_none()).await;
     let stored = history.read("", "", 0).await.unwrap().entries;
     assert!(stored.iter().map(|entry| entry.object.parse::<u32>().unwrap()).eq(0..500));
 }
@@ -71,19 +71,19 @@ async fn one_entry_reports_an_overflow() {
     let history = start(&obstacle.join("history.db"));
     record(&history, 0..100_007);
     history.flush().await;
-    assert!(history.trouble().unwrap().contains("7 more lost"));
+    assert!(history.outage().unwrap().contains("7 more lost"));
 
     fs::remove_file(&obstacle).unwrap();
     let last = history.query(&Filter { newest_first: true, limit: 2, ..Filter::default() }).await.unwrap();
     assert!(last[0].message.starts_with("7 audit entries were lost"), "{last:?}");
     assert_eq!(last[1].object, "99999");
-    assert_eq!((*history.changes().borrow(), history.trouble()), (100_001, None));
+    assert_eq!((*history.changes().borrow(), history.outage()), (100_001, None));
 }
 
 #[tokio::test]
 async fn the_first_entries_go_when_there_are_too_many() {
     let directory = tempfile::tempdir().unwrap();
-    let history = History::start(Settings { size_max: 100, ..settings(&directory.path().join("db")) }).unwrap();
+    let history = AuditLog::start(Settings { size_max: 100, ..settings(&directory.path().join("db")) }).unwrap();
     record(&history, 0..2500);
     eventually(async || numbers(&history).await.into_iter().eq(2400..2500)).await;
 }
@@ -99,7 +99,7 @@ async fn old_entries_go_and_do_not_come_back() {
     assert_eq!(everything(&history).await.len(), 2);
     drop(history);
 
-    let history = History::start(Settings { keep: Duration::from_secs(86_400), ..settings(&file) }).unwrap();
+    let history = AuditLog::start(Settings { keep: Duration::from_secs(86_400), ..settings(&file) }).unwrap();
     eventually(async || everything(&history).await.len() == 1).await;
     history.receive("other", vec![old]).await.unwrap();
     assert_eq!(*history.changes().borrow(), 0);
@@ -115,5 +115,5 @@ async fn a_newer_schema_is_refused() {
     execute(&file, "UPDATE history_store SET schema_number = 99").await;
     let history = start(&file);
     assert!(matches!(history.query(&Filter::default()).await, Err(Error::NewerSchema { found: 99, .. })));
-    eventually(async || history.trouble().is_some_and(|trouble| trouble.contains("schema 99"))).await;
+    eventually(async || history.outage().is_some_and(|outage| outage.contains("schema 99"))).await;
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use history::{Error, Filter, History, Settings};
+use history::{AuditLog, Error, Filter, Settings};
 
 use crate::filters::{check_filters, check_texts};
 use crate::server::Server;
@@ -18,19 +18,19 @@ async fn postgres_filters_expires_and_refuses_a_newer_schema() {
     let server = Server::create().await;
     let directory = tempfile::tempdir().unwrap();
     let settings = |name| with_postgres(&directory.path().join(name), &server.url());
-    let history = History::start(settings("first")).unwrap();
+    let history = AuditLog::start(settings("first")).unwrap();
     // The reader has no local entries, so a failing statement cannot fall back to its file unnoticed.
-    let reader = History::start(settings("reader")).unwrap();
+    let reader = AuditLog::start(settings("reader")).unwrap();
     check_filters(&history, &reader).await;
     check_texts(&history, &reader).await;
-    assert_eq!((server.count().await, history.trouble()), (Some(5), None));
+    assert_eq!((server.count().await, history.outage()), (Some(5), None));
 
-    let strict = History::start(Settings { keep: Duration::from_secs(86_400), ..settings("strict") }).unwrap();
+    let strict = AuditLog::start(Settings { keep: Duration::from_secs(86_400), ..settings("strict") }).unwrap();
     record(&strict, 0..1);
     eventually(async || server.count().await == Some(2)).await;
 
     server.execute("UPDATE history_store SET schema_number = 99").await;
-    let outdated = History::start(settings("outdated")).unwrap();
+    let outdated = AuditLog::start(settings("outdated")).unwrap();
     assert!(matches!(outdated.query(&Filter::default()).await, Err(Error::NewerSchema { found: 99, .. })));
 }
 
@@ -39,7 +39,8 @@ async fn two_writers_lose_nothing_in_an_outage() {
     let mut server = Server::create().await;
     let directory = tempfile::tempdir().unwrap();
     let [first, second] = ["first", "second"].map(|name| {
-        History::start(Settings { size_max: 50, ..with_postgres(&directory.path().join(name), &server.url()) }).unwrap()
+        AuditLog::start(Settings { size_max: 50, ..with_postgres(&directory.path().join(name), &server.url()) })
+            .unwrap()
     });
     record(&first, 0..1500);
     record(&second, 1500..3000);
@@ -52,14 +53,14 @@ async fn two_writers_lose_nothing_in_an_outage() {
     server.stop();
     record(&first, 3200..4400);
     record(&second, 4400..5000);
-    eventually(async || first.trouble().is_some_and(|trouble| trouble.starts_with("1200 audit entries"))).await;
-    assert!(!format!("{:?} {first:?}", first.trouble()).contains("secret"));
+    eventually(async || first.outage().is_some_and(|outage| outage.starts_with("1200 audit entries"))).await;
+    assert!(!format!("{:?} {first:?}", first.outage()).contains("secret"));
     // The file drops the entries that PostgreSQL has and keeps all others, although they exceed its limit.
     eventually(async || numbers(&first).await.into_iter().eq(3200..4400)).await;
 
     server.start().await;
     eventually(async || server.count().await == Some(5000)).await;
-    eventually(async || first.trouble().is_none() && second.trouble().is_none()).await;
+    eventually(async || first.outage().is_none() && second.outage().is_none()).await;
     assert!(numbers(&first).await.into_iter().eq(0..5000));
 }
 
@@ -75,7 +76,7 @@ async fn a_malformed_url_is_refused_without_showing_it() {
         "postgres://127.0.0.1/audit?sslpassword=secret",
     ] {
         let settings = with_postgres(&directory.path().join("history.db"), url);
-        let error = History::start(settings.clone()).unwrap_err();
+        let error = AuditLog::start(settings.clone()).unwrap_err();
         assert!(!format!("{error} {error:?} {settings:?}").contains("secret"), "{url}");
     }
 }

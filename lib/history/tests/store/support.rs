@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use history::{Entry, Filter, History, Settings};
+use history::{AuditLog, Entry, Filter, Settings};
 use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{ConnectOptions, Connection, Executor};
 
@@ -12,21 +12,21 @@ pub(crate) fn settings(file: &Path) -> Settings {
     Settings { file: file.to_owned(), postgres: None, keep: Duration::MAX, size_max: u64::MAX }
 }
 
-pub(crate) fn start(file: &Path) -> History {
-    History::start(settings(file)).unwrap()
+pub(crate) fn start(file: &Path) -> AuditLog {
+    AuditLog::start(settings(file)).unwrap()
 }
 
 /// Records one entry per number, with the number as its object.
-pub(crate) fn record(history: &History, numbers: Range<u32>) {
+pub(crate) fn record(history: &AuditLog, numbers: Range<u32>) {
     numbers.for_each(|number| history.record(Entry { object: number.to_string(), ..Entry::default() }));
 }
 
-pub(crate) async fn everything(history: &History) -> Vec<Entry> {
+pub(crate) async fn everything(history: &AuditLog) -> Vec<Entry> {
     history.query(&Filter { limit: u32::MAX, ..Filter::default() }).await.unwrap()
 }
 
 /// The sorted numbers that [`record`] gave to the entries.
-pub(crate) async fn numbers(history: &History) -> Vec<u32> {
+pub(crate) async fn numbers(history: &AuditLog) -> Vec<u32> {
     let mut numbers: Vec<u32> = everything(history).await.iter().map(|entry| entry.object.parse().unwrap()).collect();
     numbers.sort_unstable();
     numbers

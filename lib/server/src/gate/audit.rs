@@ -111,14 +111,14 @@ impl Pending {
     /// Records it, unless its caller keeps being refused and could fill the log. A stranger who keeps failing is slowed
     /// down: the answer is how long to wait.
     fn record(&mut self) -> Duration {
-        let is_stranger = self.caller.kind == Kind::Anonymous && !self.caller.is_unchecked();
+        let is_anonymous = self.caller.kind == Kind::Anonymous && !self.caller.is_unchecked();
         let (event, part) = (self.event(), self.caller.note().refused_part.take());
         let part = part.map(|(object, why)| self.described(Some(object), Outcome::Refused, &why));
         let mut wait = Duration::ZERO;
         for mut event in event.into_iter().chain(part) {
-            let is_counted = event.outcome == Outcome::Refused || is_stranger && event.outcome == Outcome::Failed;
+            let is_counted = event.outcome == Outcome::Refused || is_anonymous && event.outcome == Outcome::Failed;
             let count = if is_counted { self.count() } else { 0 };
-            if is_stranger {
+            if is_anonymous {
                 wait = failures::delay(count);
             }
             if count == RECORDED_MAX {

@@ -1,7 +1,7 @@
 //! The caller of a request, as handlers see it.
 
 use super::Proof;
-use crate::handshake::Shown;
+use crate::handshake::TlsCredentials;
 use access::{Forbidden, Identity, directory::Certified};
 use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue, header};
 use std::{
@@ -15,10 +15,10 @@ pub(super) const VOUCHED: HeaderName = HeaderName::from_static("proffer-vouched-
 /// Who sent a request. Handlers check permissions through its [`Identity`], and tell it what the audit log should say.
 /// Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Caller(pub(super) Arc<Known>);
+pub struct Caller(pub(super) Arc<CallerInfo>);
 
 #[derive(Debug)]
-pub(super) struct Known {
+pub(super) struct CallerInfo {
     pub(super) identity: Arc<Identity>,
     pub(super) proof: Option<Proof>,
     /// When the credential expires, in milliseconds since 1970.
@@ -26,17 +26,17 @@ pub(super) struct Known {
     /// The caller's IP address, or its Unix user.
     pub(super) address: String,
     /// None: the connection has no TLS.
-    pub(super) shown: Option<Arc<Shown>>,
+    pub(super) tls_credentials: Option<Arc<TlsCredentials>>,
     /// Why the caller's certificate is revoked, if it is that of an agent that is gone.
     pub(super) gone: Option<String>,
     /// The principal to whom a refused token was given.
     pub(super) holder: Option<String>,
-    pub(super) note: Mutex<Note>,
+    pub(super) note: Mutex<AuditNote>,
 }
 
 /// What a handler says about its request.
 #[derive(Debug, Default)]
-pub(super) struct Note {
+pub(super) struct AuditNote {
     pub(super) action: Option<&'static str>,
     /// See [`proffer_client::purpose`].
     pub(super) purpose: Option<String>,
@@ -47,10 +47,10 @@ pub(super) struct Note {
     pub(super) is_unrecorded: bool,
 }
 
-impl Known {
+impl CallerInfo {
     pub(super) fn new(identity: Arc<Identity>) -> Self {
-        let (proof, expires_ms, address, shown, gone, holder, note) = Default::default();
-        Self { identity, proof, expires_ms, address, shown, gone, holder, note }
+        let (proof, expires_ms, address, tls_credentials, gone, holder, note) = Default::default();
+        Self { identity, proof, expires_ms, address, tls_credentials, gone, holder, note }
     }
 }
 
@@ -64,7 +64,7 @@ impl Deref for Caller {
 
 impl From<Identity> for Caller {
     fn from(identity: Identity) -> Self {
-        Self(Arc::new(Known::new(Arc::new(identity))))
+        Self(Arc::new(CallerInfo::new(Arc::new(identity))))
     }
 }
 
@@ -72,7 +72,7 @@ impl Caller {
     /// The caller of a request. If no listener has named one, it is a stranger who may do nothing.
     #[must_use]
     pub fn of(extensions: &Extensions) -> Self {
-        extensions.get().cloned().unwrap_or_else(|| Identity::stranger().into())
+        extensions.get().cloned().unwrap_or_else(|| Identity::anonymous().into())
     }
 
     /// A caller who needs no credential.
@@ -96,13 +96,13 @@ impl Caller {
     /// Whether the request came over TLS.
     #[must_use]
     pub fn has_tls(&self) -> bool {
-        self.0.shown.is_some()
+        self.0.tls_credentials.is_some()
     }
 
     /// The certificate of the connection if a trusted authority signed it. It may be expired or revoked.
     #[must_use]
     pub fn certified(&self) -> Option<&Certified> {
-        self.0.shown.as_ref()?.certified.as_ref()
+        self.0.tls_credentials.as_ref()?.certified.as_ref()
     }
 
     /// Why the caller's certificate is revoked, if it is that of an agent that is gone.
@@ -165,7 +165,7 @@ impl Caller {
         HeaderValue::try_from(text).map(|value| headers.insert(name, value)).is_ok()
     }
 
-    pub(super) fn note(&self) -> MutexGuard<'_, Note> {
+    pub(super) fn note(&self) -> MutexGuard<'_, AuditNote> {
         self.0.note.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

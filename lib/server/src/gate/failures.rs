@@ -20,7 +20,7 @@ const STEP: Duration = Duration::from_millis(20);
 const DELAY_MAX: Duration = Duration::from_secs(2);
 
 /// The most addresses and principals that are counted separately.
-const CULPRITS_MAX: usize = 65_536;
+const CALLERS_MAX: usize = 65_536;
 
 /// The refusals of the present period, by address or principal.
 #[derive(Debug, Default)]
@@ -28,12 +28,12 @@ pub(super) struct Failures(Mutex<Option<(Instant, HashMap<String, u32>)>>);
 
 impl Failures {
     /// Counts a refusal, and says how many that makes.
-    pub(super) fn count(&self, culprit: &str) -> u32 {
+    pub(super) fn count(&self, caller: &str) -> u32 {
         let mut period = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         period.take_if(|(begin, _)| begin.elapsed() >= PERIOD);
         let (_, counts) = period.get_or_insert_with(|| (Instant::now(), HashMap::new()));
-        let culprit = if counts.len() < CULPRITS_MAX || counts.contains_key(culprit) { culprit } else { "" };
-        let count = counts.entry(culprit.to_owned()).or_default();
+        let caller = if counts.len() < CALLERS_MAX || counts.contains_key(caller) { caller } else { "" };
+        let count = counts.entry(caller.to_owned()).or_default();
         *count = count.saturating_add(1);
         *count
     }

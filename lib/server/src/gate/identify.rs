@@ -2,10 +2,10 @@
 
 use super::{
     Caller, Denial, Gate,
-    caller::{Known, VOUCHED},
+    caller::{CallerInfo, VOUCHED},
 };
 use crate::{
-    handshake::Shown,
+    handshake::TlsCredentials,
     serve::{Peer, PeerUser},
 };
 use access::{
@@ -27,7 +27,7 @@ pub const NO_CREDENTIAL: &str = "this cluster needs a credential: log in with `p
      --join TOKEN";
 
 static UNCHECKED: LazyLock<Arc<Identity>> = LazyLock::new(|| Arc::new(Identity::unchecked()));
-static STRANGER: LazyLock<Arc<Identity>> = LazyLock::new(|| Arc::new(Identity::stranger()));
+static ANONYMOUS: LazyLock<Arc<Identity>> = LazyLock::new(|| Arc::new(Identity::anonymous()));
 
 /// What a caller has shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,28 +62,28 @@ pub trait Verifier: Send + Sync {
 impl Gate {
     /// The caller of a request. If they are a stranger, also why.
     pub(super) async fn identify(&self, request: &Parts, is_call: bool) -> (Caller, Option<Denial>) {
-        let mut known = Known::new(Arc::clone(&STRANGER));
+        let mut known = CallerInfo::new(Arc::clone(&ANONYMOUS));
         let peer = request.extensions.get().map(|Peer(peer)| peer.ip().to_canonical());
-        known.shown = request.extensions.get().cloned();
+        known.tls_credentials = request.extensions.get().cloned();
         known.address = match (peer, request.extensions.get()) {
             (None, Some(PeerUser(uid))) => format!("uid {uid}"),
             (peer, _) => peer.map(|peer| peer.to_string()).unwrap_or_default(),
         };
         let is_local = peer.is_none_or(|peer| peer.is_loopback());
         let needs_none = self.0.parts.is_insecure || is_local && self.0.parts.verifier.is_open();
-        let verified = match proof(&request.headers, known.shown.as_deref()) {
+        let verified = match proof(&request.headers, known.tls_credentials.as_deref()) {
             // A task may do what everybody may.
             Ok(Some(Proof::Token(token))) if needs_none && token.kind == Kind::Task => Ok(None),
             _ if needs_none && self.keyring().is_empty() => Ok(None),
-            Ok(Some(_)) if !needs_none && !is_local && known.shown.is_none() => Err(Denial::Unauthenticated(
+            Ok(Some(_)) if !needs_none && !is_local && known.tls_credentials.is_none() => Err(Denial::Unauthenticated(
                 "the token was sent without TLS, so others may have read it; use https://, and replace the token"
                     .to_owned(),
             )),
             Ok(Some(proof)) => self.verify(proof, &request.headers, &mut known, is_call).await.map(Some),
             Ok(None) => Ok(None),
             // A proxy in front of the server may have asked for a password of its own.
-            Err(Unproved::Token(InvalidToken::Foreign)) if needs_none => Ok(None),
-            Err(unproved) => Err(Denial::Unauthenticated(unproved.to_string())),
+            Err(InvalidCredential::Token(InvalidToken::Foreign)) if needs_none => Ok(None),
+            Err(invalid) => Err(Denial::Unauthenticated(invalid.to_string())),
         };
         let denial = match verified {
             Ok(Some(Verified { identity, expires_ms })) => {
@@ -117,12 +117,15 @@ impl Gate {
         &self,
         proof: Proof,
         headers: &HeaderMap,
-        known: &mut Known,
+        known: &mut CallerInfo,
         is_call: bool,
     ) -> Result<Verified, Denial> {
         let verifier = &self.0.parts.verifier;
-        let certified =
-            known.shown.as_ref().filter(|shown| shown.flaw.is_none()).and_then(|shown| shown.certified.as_ref());
+        let certified = known
+            .tls_credentials
+            .as_ref()
+            .filter(|tls_credentials| tls_credentials.certificate_error.is_none())
+            .and_then(|tls_credentials| tls_credentials.certified.as_ref());
         let is_passed_on = !is_call && headers.contains_key(header::VIA);
         let standby = match certified.filter(|one| is_passed_on && one.kind == Kind::Service && !one.is_observer) {
             Some(standby) => Some(verifier.verify(&Proof::Certified(standby.principal()), is_call).await?.identity),
@@ -159,7 +162,7 @@ fn may_vouch(standby: &Identity, other: &Identity) -> Result<(), Forbidden> {
 
 /// Why what a caller showed is no proof.
 #[derive(Debug, thiserror::Error)]
-enum Unproved {
+enum InvalidCredential {
     #[error(transparent)]
     Token(#[from] InvalidToken),
     #[error("{0}")]
@@ -167,14 +170,16 @@ enum Unproved {
 }
 
 /// The token of the request, or else that of the connection, or else its certificate.
-fn proof(headers: &HeaderMap, shown: Option<&Shown>) -> Result<Option<Proof>, Unproved> {
+fn proof(headers: &HeaderMap, tls_credentials: Option<&TlsCredentials>) -> Result<Option<Proof>, InvalidCredential> {
     if let Some(value) = headers.get(header::AUTHORIZATION) {
         return Ok(Some(Proof::Token(token_in(&String::from_utf8_lossy(value.as_bytes()))?)));
     }
-    match shown {
-        Some(Shown { token: Some(token), .. }) => Ok(Some(Proof::Token(token.clone()?))),
-        Some(Shown { flaw: Some(flaw), .. }) => Err(Unproved::Certificate(flaw.clone())),
-        Some(Shown { certified: Some(certified), .. }) => Ok(Some(Proof::Certified(certified.principal()))),
+    match tls_credentials {
+        Some(TlsCredentials { token: Some(token), .. }) => Ok(Some(Proof::Token(token.clone()?))),
+        Some(TlsCredentials { certificate_error: Some(certificate_error), .. }) => {
+            Err(InvalidCredential::Certificate(certificate_error.clone()))
+        }
+        Some(TlsCredentials { certified: Some(certified), .. }) => Ok(Some(Proof::Certified(certified.principal()))),
         _ => Ok(None),
     }
 }

@@ -5,14 +5,14 @@
 //! handler, which finds the [`Caller`] among the request's extensions.
 
 mod audit;
+mod body_timeout;
 mod caller;
 mod denial;
 mod failures;
 mod identify;
-mod prompt;
+mod rate_limits;
 mod routes;
 mod streams;
-mod usage;
 
 pub use audit::{Event, Outcome};
 pub use caller::Caller;
@@ -30,12 +30,12 @@ use axum::{
 };
 use failures::Failures;
 use proffer_client::tls::Keyring;
+use rate_limits::RateLimiter;
 use routes::Index;
 use std::{fmt, sync::Arc, time::Duration};
-use usage::Usages;
 
 /// How long the body of a refused request is waited for, and how large it may be, to find its object.
-const REFUSED_PATIENCE: Duration = Duration::from_secs(1);
+const REFUSED_BODY_TIMEOUT: Duration = Duration::from_secs(1);
 const REFUSED_BYTES_MAX: usize = 16 * 1024;
 
 /// The longest such object in the audit log.
@@ -62,7 +62,7 @@ pub struct Gate(Arc<Inner>);
 struct Inner {
     parts: Parts,
     routes: Index,
-    usages: Usages,
+    rate_limiter: RateLimiter,
     failures: Failures,
 }
 
@@ -77,7 +77,7 @@ impl Gate {
     #[must_use]
     pub fn new(parts: Parts) -> Self {
         let routes = Index::new(&parts.table);
-        Self(Arc::new(Inner { parts, routes, usages: Usages::default(), failures: Failures::default() }))
+        Self(Arc::new(Inner { parts, routes, rate_limiter: RateLimiter::default(), failures: Failures::default() }))
     }
 
     pub(crate) fn keyring(&self) -> &Arc<Keyring> {
@@ -86,7 +86,7 @@ impl Gate {
 
     /// Tells the audit log the object of a request that no handler will read.
     async fn name_object(&self, caller: &Caller, path: &str, body: Body) {
-        let read = tokio::time::timeout(REFUSED_PATIENCE, axum::body::to_bytes(body, REFUSED_BYTES_MAX)).await;
+        let read = tokio::time::timeout(REFUSED_BODY_TIMEOUT, axum::body::to_bytes(body, REFUSED_BYTES_MAX)).await;
         if let Some(object) = read.ok().and_then(Result::ok).and_then(|body| (self.0.parts.table.object)(path, &body)) {
             caller.concerns(proffer_client::printable::line(&object, OBJECT_CHARACTERS_MAX));
         }
@@ -105,7 +105,7 @@ pub(crate) async fn check(State(gate): State<Gate>, request: Request, next: Next
     let (caller, denial) = gate.identify(&parts, is_call).await;
     let pending = Pending::new(&gate, &caller, route, &parts);
     let admitted = match need.check(&caller, denial) {
-        Ok(()) => gate.0.usages.admit(&caller, is_stream).await,
+        Ok(()) => gate.0.rate_limiter.admit(&caller, is_stream).await,
         Err(denial) => Err(denial),
     };
     let usage = match admitted {
@@ -120,7 +120,7 @@ pub(crate) async fn check(State(gate): State<Gate>, request: Request, next: Next
     };
     let may_lose = need != Need::Nothing && !(caller.is_unchecked() && gate.0.parts.is_insecure);
     // The requests of agents go on for as long as their answers, and end with them.
-    let body = if may_lose && need != Need::Agent { prompt::prompt(body, changes.clone()) } else { body };
+    let body = if may_lose && need != Need::Agent { body_timeout::with_timeout(body, changes.clone()) } else { body };
     let mut request = Request::from_parts(parts, usage.counting(body));
     request.extensions_mut().insert(caller.clone());
     let response = match route {

@@ -1,7 +1,7 @@
 //! Sends what a task writes to an open page, as server-sent events.
 
 use super::{Decoder, STREAMS, Source, TAIL_BYTES, Task, unreadable};
-use crate::Visit;
+use crate::PageRequest;
 use axum::response::{
     IntoResponse, Response,
     sse::{Event, KeepAlive, Sse},
@@ -19,9 +19,9 @@ const BYTES_MAX: usize = 512 * 1024;
 ///
 /// Each event is a JSON object: more `text` of a `stream` up to an `offset`, or why the stream ends: `over`, `skip`,
 /// `missing` or `broken`.
-pub async fn follow(source: &impl Source, task: &Task, visit: &Visit) -> Response {
+pub async fn follow(source: &impl Source, task: &Task, request: &PageRequest) -> Response {
     let open = async |name: &'static str| {
-        let offset = visit.query.get(name).and_then(|offset| offset.parse().ok()).unwrap_or(-i64::from(TAIL_BYTES));
+        let offset = request.query.get(name).and_then(|offset| offset.parse().ok()).unwrap_or(-i64::from(TAIL_BYTES));
         let chunks = source.read(task.request(name, FileAction::Follow, offset)).await;
         let (chunks, mut decoder) =
             (chunks.unwrap_or_else(|status| stream::iter([Err(status)]).boxed()), Decoder::default());

@@ -5,7 +5,11 @@ mod follow;
 
 pub use follow::follow;
 
-use crate::{Body, Failure, Visit, body::Shape, places::encode, text::Text};
+use crate::{
+    Body, Failure, PageRequest,
+    components::{body::Shape, text::Text},
+    places::encode,
+};
 use decode::Decoder;
 use futures::{StreamExt, stream::BoxStream};
 use proffer_proto::v1;
@@ -17,7 +21,7 @@ use tonic::{Code, Status};
 const TAIL_BYTES: u16 = 16 * 1024;
 
 /// How long a page waits for the output.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The files of a task's output.
 const STREAMS: [&str; 2] = ["stdout", "stderr"];
@@ -63,11 +67,11 @@ impl Task {
     ///
     /// # Errors
     /// It names none.
-    pub fn of(visit: &Visit) -> Result<Self, Failure> {
+    pub fn of(request: &PageRequest) -> Result<Self, Failure> {
         Ok(Self {
-            framework: visit.query.required("framework", "a framework's id")?,
-            id: visit.query.required("task", "a task's id")?,
-            agent: visit.query.get("agent").unwrap_or_default().to_owned(),
+            framework: request.query.required("framework", "a framework's id")?,
+            id: request.query.required("task", "a task's id")?,
+            agent: request.query.get("agent").unwrap_or_default().to_owned(),
         })
     }
 
@@ -92,14 +96,14 @@ impl Task {
 
 /// The end of a task's output, which the script then follows. Check first that the viewer may read the task's files.
 /// If the output cannot be read, it says why and shows `last_lines`, which may be empty.
-pub async fn live(source: &impl Source, task: &Task, last_lines: &str, visit: &Visit) -> Body {
+pub async fn live(source: &impl Source, task: &Task, last_lines: &str, request: &PageRequest) -> Body {
     let unloaded = |name| Stream { name, text: String::new(), offset: -i64::from(TAIL_BYTES) };
     let (mut streams, mut note) = (STREAMS.map(unloaded).to_vec(), String::new());
     // The script keeps the output that it shows, so an update need not ask the agent.
-    if !visit.is_refresh {
+    if !request.is_refresh {
         let both = async { tokio::try_join!(tail(source, task, STREAMS[0]), tail(source, task, STREAMS[1])) };
         let late = |_| Err(Status::unavailable("the agent does not answer"));
-        match tokio::time::timeout(PATIENCE, both).await.unwrap_or_else(late) {
+        match tokio::time::timeout(TIMEOUT, both).await.unwrap_or_else(late) {
             Ok(tails) => streams = <[Stream; 2]>::from(tails).to_vec(),
             Err(status) if last_lines.is_empty() => note = unreadable(&status),
             Err(status) => {

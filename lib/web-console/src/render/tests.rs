@@ -1,8 +1,8 @@
-use crate::{Action, Area, Body, Cell, Figure, Frame, List, Page, Places, Section, Tone, Visit, output, places};
+use crate::{Action, Area, Body, Cell, Figure, Frame, List, Page, PageRequest, Places, Section, Tone, output, places};
 use proffer_proto::v1;
 
 /// A page with every kind of part, and this text wherever a user's text can stand.
-fn page_of(text: &str, visit: &Visit) -> Page {
+fn page_of(text: &str, request: &PageRequest) -> Page {
     let (owned, places) = (|| text.to_owned(), Places::at_master(""));
     let subjects = vec![v1::Subject { kind: "agent".into(), id: owned(), ..v1::Subject::default() }];
     let problem = v1::Problem {
@@ -25,9 +25,9 @@ fn page_of(text: &str, visit: &Visit) -> Page {
         Body::listed_facts([(text, cells())]),
         Body::figures([Figure::new(text, text).of(text).note(text), Figure::shares(text, 1, None, 2, |_| "1".into())]),
         Body::problems([&problem], &places),
-        Body::history(visit, &events, &places),
+        Body::history(request, &events, &places),
         Body::charts(&v1::UsageSeries { points }),
-        List::new(visit, &[text; 3], text).of([()], |_, ()| true, |()| cells()),
+        List::new(request, &[text; 3], text).of([()], |_, ()| true, |()| cells()),
         Body::table(&[text], [], text),
         Body::form(action.clone()),
         output::stored(text, text),
@@ -39,9 +39,9 @@ fn page_of(text: &str, visit: &Visit) -> Page {
         .fold(page, |page, body| page.section(Section::new(text, body).note(text).more(text, Some("/".into()))))
 }
 
-async fn html(text: &str, visit: &Visit) -> String {
+async fn html(text: &str, request: &PageRequest) -> String {
     let frame = Frame { master_down: Some(text.to_owned()), ..Frame::new(text, Places::at_master("")) };
-    let response = page_of(text, visit).render(&frame, Area::Overview, visit);
+    let response = page_of(text, request).render(&frame, Area::Overview, request);
     let status = response.status();
     let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
     let html = String::from_utf8(body.to_vec()).unwrap();
@@ -52,7 +52,7 @@ async fn html(text: &str, visit: &Visit) -> String {
 #[tokio::test]
 async fn users_text_stays_text() {
     let text = "\"'><blink>\x1b\u{202e}";
-    let html = html(text, &Visit::at(&format!("/?q={0}&{0}={0}", places::encode(text)))).await;
+    let html = html(text, &PageRequest::at(&format!("/?q={0}&{0}={0}", places::encode(text)))).await;
     assert!(html.matches("&lt;blink&gt;").count() > 40, "{html}");
     assert!(!html.contains("<blink") && !html.contains("\"'"), "{html}");
     // Only the filter's hidden fields keep a parameter exactly.
@@ -63,11 +63,11 @@ async fn users_text_stays_text() {
 #[tokio::test]
 async fn long_text_is_cut() {
     let line = "x".repeat(10 << 20);
-    let (problem, visit) = (v1::Problem { reason: line.clone(), ..Default::default() }, Visit::at("/"));
+    let (problem, request) = (v1::Problem { reason: line.clone(), ..Default::default() }, PageRequest::at("/"));
     let page = Page::new(&line)
         .section(Section::new("", Body::problems([&problem], &Places::default())))
         .pair(Section::new("", Body::facts([(&line, Cell::code(&line))])), Section::new("", output::stored(&line, "")));
-    let body = page.render(&Frame::default(), Area::Other, &visit).into_body();
+    let body = page.render(&Frame::default(), Area::Other, &request).into_body();
     let size = axum::body::to_bytes(body, usize::MAX).await.unwrap().len();
     assert!((20_000..40_000).contains(&size), "{size}");
 }

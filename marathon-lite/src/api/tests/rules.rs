@@ -1,7 +1,7 @@
 //! What holds for every answer, standbys, and the event stream.
 
 use super::*;
-use coordination::Sighting;
+use coordination::LeaderState;
 use futures::StreamExt;
 use marathon_lite_core::events::Event;
 use tokio::sync::watch;
@@ -67,7 +67,7 @@ async fn nobody_leads() {
     let got = world.get("/v2/apps").await;
     let away = json!({"message": "the framework's store is unavailable; try again in a moment"});
     assert_eq!((got.status.as_u16(), got.json()), (503, away), "nobody else could");
-    let (_sightings, elected) = watch::channel(Sighting::default());
+    let (_sightings, elected) = watch::channel(LeaderState::default());
     world.api.seat = Arc::new(Seat::new("h0:8080".into(), Some(elected)));
     let got = world.get("/v2/apps").await;
     assert_eq!((got.status.as_u16(), got.json()), (502, json!({"message": "Could not determine the current leader"})));

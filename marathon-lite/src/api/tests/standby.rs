@@ -1,16 +1,16 @@
 //! Instances that do not lead.
 
 use super::*;
-use coordination::{Leader, Sighting};
+use coordination::{Leader, LeaderState};
 use proto_types::Epoch;
 use tokio::{net::TcpListener, sync::watch};
 
-fn sighting(leader: &str) -> Sighting {
-    Sighting { leader: Some(Leader { address: leader.to_owned(), epoch: Epoch(1) }), trouble: None }
+fn sighting(leader: &str) -> LeaderState {
+    LeaderState { leader: Some(Leader { address: leader.to_owned(), epoch: Epoch(1) }), error: None }
 }
 
 /// A standby that believes that somebody leads there, until it is told otherwise.
-fn told(leader: &str) -> (World, watch::Sender<Sighting>) {
+fn told(leader: &str) -> (World, watch::Sender<LeaderState>) {
     let mut world = World::new();
     let (sender, sightings) = watch::channel(sighting(leader));
     world.api.seat = Arc::new(Seat::new("h1:8080".into(), Some(sightings)));

@@ -1,6 +1,6 @@
 //! A registry whose writes wait, or fail, at the test's word.
 
-use coordination::{Candidate, Embedded, Error, Fate, Log, Pending, Sighting, Store, Term};
+use coordination::{Candidate, Embedded, Error, LeaderState, Log, Pending, Store, Term, TermError};
 use proto_types::registry::RegistryChange;
 use std::{
     io::ErrorKind,
@@ -60,23 +60,23 @@ impl Store for Gated {
         })
     }
 
-    fn leader(&self) -> Option<watch::Receiver<Sighting>> {
+    fn leader(&self) -> Option<watch::Receiver<LeaderState>> {
         None
     }
 }
 
 impl Log for GatedLog {
-    fn append(&mut self, changes: Vec<RegistryChange>) -> Pending<'_, Result<(), Fate>> {
+    fn append(&mut self, changes: Vec<RegistryChange>) -> Pending<'_, Result<(), TermError>> {
         Box::pin(async {
             let _open = self.gate.shut.read().await;
             if self.gate.broken.swap(false, Ordering::SeqCst) {
-                return Err(Fate::Unwritten("the disk is full".into()));
+                return Err(TermError::Unwritten("the disk is full".into()));
             }
             self.log.append(changes).await
         })
     }
 
-    fn compact(&mut self, snapshot: Vec<RegistryChange>) -> Pending<'_, Result<(), Fate>> {
+    fn compact(&mut self, snapshot: Vec<RegistryChange>) -> Pending<'_, Result<(), TermError>> {
         self.log.compact(snapshot)
     }
 

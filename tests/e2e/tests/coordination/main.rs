@@ -6,7 +6,7 @@ mod servers;
 mod takeover;
 
 use anyhow::{Context, Result, bail};
-use coordination::{Address, Candidate, Detector, Error, Fate, Store, Term, ZooKeeper};
+use coordination::{Address, Candidate, Detector, Error, Store, Term, TermError, ZooKeeper};
 use e2e::{wait::PATIENCE, zookeeper::Ensemble};
 use nix::sys::signal::Signal;
 use proto_types::{
@@ -84,7 +84,7 @@ async fn a_standby_leads_when_the_leader_goes_and_everybody_finds_it() -> Result
     let (_second, term) = timeout(PATIENCE, waiting).await??;
     let term = term?;
     assert_eq!((term.epoch, term.changes), (Epoch(2), vec![change(1)]));
-    let mut sightings = detector.sightings();
+    let mut sightings = detector.subscribe();
     let seen = timeout(PATIENCE, sightings.wait_for(|seen| seen.leader.as_ref().is_some_and(|l| l.address == "b:1")));
     assert_eq!(seen.await??.leader.as_ref().map(|leader| leader.epoch), Some(Epoch(2)));
     term.log.close().await;
@@ -97,15 +97,15 @@ async fn a_leader_that_is_cut_off_steps_down_and_cannot_write_any_more() -> Resu
     let store = store(&ensemble.address("/proffer"))?;
     let mut term = begin(&store, "a:1").await?;
     ensemble.signal(0, Signal::SIGSTOP)?;
-    let fate = timeout(PATIENCE, term.tenure.ended()).await?;
-    assert!(matches!(fate, Fate::Lost(_)), "{fate}");
+    let fate = timeout(PATIENCE, term.lease.ended()).await?;
+    assert!(matches!(fate, TermError::Lost(_)), "{fate}");
     assert!(term.log.append(vec![change(1)]).await.is_err());
     ensemble.signal(0, Signal::SIGCONT)?;
     let again = begin(&store, "a:1").await?;
     assert_eq!((again.epoch, again.changes.len()), (Epoch(2), 0));
     // The same with a server that dies, and comes back with what it stored.
     ensemble.kill_server(0).await?;
-    let mut tenure = again.tenure;
+    let mut tenure = again.lease;
     timeout(PATIENCE, tenure.ended()).await?;
     ensemble.start_server(0)?;
     assert_eq!(begin(&store, "a:1").await?.epoch, Epoch(3));
@@ -179,9 +179,9 @@ async fn who_has_no_permission_is_told() -> Result<()> {
         }
     }
     let stranger = Detector::new(ensemble.address("/proffer").parse()?);
-    let mut sightings = stranger.sightings();
-    let seen = timeout(PATIENCE, sightings.wait_for(|seen| seen.trouble.is_some())).await??.clone();
-    assert!(seen.trouble.is_some_and(|trouble| trouble.contains("no permission")));
+    let mut sightings = stranger.subscribe();
+    let seen = timeout(PATIENCE, sightings.wait_for(|seen| seen.error.is_some())).await??.clone();
+    assert!(seen.error.is_some_and(|trouble| trouble.contains("no permission")));
     let known = Detector::new(named("ann:secret").parse()?);
     assert_eq!(known.leader(PATIENCE).await.map(|leader| leader.address), Ok("a:1".to_owned()));
     term.log.append(vec![change(1)]).await?;
@@ -193,9 +193,9 @@ async fn servers_that_are_not_there_are_named_and_one_that_is_suffices() -> Resu
     let ensemble = Ensemble::start(1).await?;
     let closed = format!("127.0.0.1:{}", e2e::cluster::free_port()?);
     let lost = Detector::new(format!("zk://{closed}/proffer").parse()?);
-    let mut sightings = lost.sightings();
-    let seen = timeout(PATIENCE, sightings.wait_for(|seen| seen.trouble.is_some())).await??.clone();
-    assert!(seen.trouble.is_some_and(|trouble| trouble.contains(&closed)));
+    let mut sightings = lost.subscribe();
+    let seen = timeout(PATIENCE, sightings.wait_for(|seen| seen.error.is_some())).await??.clone();
+    assert!(seen.error.is_some_and(|trouble| trouble.contains(&closed)));
     let half = ensemble.address("/proffer").replace("zk://", &format!("zk://{closed},"));
     let term = begin(&store(&half)?, "a:1").await?;
     term.log.close().await;

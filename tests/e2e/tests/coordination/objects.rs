@@ -3,7 +3,7 @@
 use crate::{SESSION, candidate};
 use anyhow::{Context, Result};
 use coordination::{
-    Address, ObjectChange, Objects, Tenure, ZooKeeper,
+    Address, LeaderLease, ObjectChange, Objects, ZooKeeper,
     objects::{Expected, Operation},
 };
 use e2e::{proxy::Proxy, wait::PATIENCE, zookeeper::Ensemble};
@@ -17,7 +17,7 @@ fn store(address: &str) -> Result<ZooKeeper<ObjectChange>> {
     Ok(ZooKeeper::objects(address.parse::<Address>()?).with_session_timeout(SESSION))
 }
 
-async fn begin(store: &ZooKeeper<ObjectChange>, name: &str) -> Result<(Objects, Tenure)> {
+async fn begin(store: &ZooKeeper<ObjectChange>, name: &str) -> Result<(Objects, LeaderLease)> {
     Ok(timeout(PATIENCE, Objects::begin(store, candidate(name))).await.context("no term in time")??)
 }
 

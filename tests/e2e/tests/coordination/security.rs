@@ -62,10 +62,10 @@ async fn serves(address: &str) -> Result<()> {
 /// Waits until somebody who looks for the leader at this address is told this.
 async fn is_told(address: &str, cause: &str) -> Result<()> {
     let detector = Detector::new(address.parse()?);
-    let mut sightings = detector.sightings();
-    let told = sightings.wait_for(|seen| seen.trouble.as_ref().is_some_and(|trouble| trouble.contains(cause)));
+    let mut sightings = detector.subscribe();
+    let told = sightings.wait_for(|seen| seen.error.as_ref().is_some_and(|trouble| trouble.contains(cause)));
     let is_told = timeout(PATIENCE, told).await.is_ok();
-    ensure!(is_told, "{address} lacks {cause:?}: {:?}", sightings.borrow().trouble);
+    ensure!(is_told, "{address} lacks {cause:?}: {:?}", sightings.borrow().error);
     Ok(())
 }
 
@@ -136,7 +136,7 @@ async fn sasl_logs_in_again_when_the_server_restarts() -> Result<()> {
     }
 
     let guest = Detector::new(address("ann:secret", "guest", "sasl+digest").parse()?);
-    let mut sightings = guest.sightings();
+    let mut sightings = guest.subscribe();
     server.signal(Signal::SIGKILL)?;
     server.ended().await?;
     let _server = start(&site, 1, ports, demand)?;

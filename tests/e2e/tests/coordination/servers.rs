@@ -2,7 +2,7 @@
 
 use crate::{begin, candidate, change, store};
 use anyhow::{Context, Result, bail};
-use coordination::{Detector, Error, Node, Sighting, Store, ZooKeeper};
+use coordination::{Detector, Error, LeaderState, Node, Store, ZooKeeper};
 use e2e::{
     wait::{PATIENCE, until},
     zookeeper::Ensemble,
@@ -29,7 +29,7 @@ async fn a_server_that_hangs_costs_nobody_the_leadership() -> Result<()> {
     for index in followers {
         ensemble.signal(index, Signal::SIGSTOP)?;
         timeout(PATIENCE, term.log.append(vec![change(index as u64)])).await??;
-        assert!(term.tenure.holds());
+        assert!(term.lease.holds());
         ensemble.signal(index, Signal::SIGCONT)?;
         ensemble.serves().await?;
     }
@@ -90,7 +90,7 @@ async fn a_leader_waits_until_its_quota_is_raised() -> Result<()> {
     operator.set_data(limits, b"count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=-1", None).await?;
     let (term, appended) = timeout(PATIENCE, appending).await??;
     appended?;
-    assert!(term.tenure.holds());
+    assert!(term.lease.holds());
     term.log.close().await;
     Ok(())
 }
@@ -111,7 +111,7 @@ async fn many_programs_find_the_leader_although_few_may_be_connected() -> Result
     let ensemble = Ensemble::start_with(1, "maxClientCnxns=4").await?;
     let address = ensemble.address("/proffer");
     let term = begin(&store(&address)?, "a:1").await?;
-    let detectors: Vec<Detector> = (0..20).map(|_| Ok(Detector::sparing(address.parse()?))).collect::<Result<_>>()?;
+    let detectors: Vec<Detector> = (0..20).map(|_| Ok(Detector::on_demand(address.parse()?))).collect::<Result<_>>()?;
     let found = detectors.iter().map(|detector| detector.leader(PATIENCE));
     let found = try_join_all(found).await.map_err(anyhow::Error::msg)?;
     assert!(found.iter().all(|leader| leader.address == "a:1"));
@@ -120,11 +120,11 @@ async fn many_programs_find_the_leader_although_few_may_be_connected() -> Result
     let (late, trouble) = loop {
         // A server without room may close it before it is there.
         others.extend(TcpStream::connect(&ensemble.hosts()[0]).await);
-        let detector = Detector::sparing(address.parse()?);
-        let mut sightings = detector.sightings();
-        let seen = timeout(PATIENCE, sightings.wait_for(|seen| *seen != Sighting::default())).await??.clone();
+        let detector = Detector::on_demand(address.parse()?);
+        let mut sightings = detector.subscribe();
+        let seen = timeout(PATIENCE, sightings.wait_for(|seen| *seen != LeaderState::default())).await??.clone();
         // An earlier connection may close between the refusal and the search for its cause. Then it takes more of them.
-        if let Some(trouble) = seen.trouble.filter(|trouble| trouble.contains("maxClientCnxns") || others.len() > 20) {
+        if let Some(trouble) = seen.error.filter(|trouble| trouble.contains("maxClientCnxns") || others.len() > 20) {
             break (detector, trouble);
         }
     };

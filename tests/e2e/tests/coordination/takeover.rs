@@ -2,7 +2,7 @@
 
 use super::{SESSION, begin, candidate, change, store};
 use anyhow::{Context, Result};
-use coordination::{Fate, Log, Store, Term};
+use coordination::{Log, Store, Term, TermError};
 use e2e::{
     proxy::Proxy,
     wait::{PATIENCE, until},
@@ -44,7 +44,7 @@ async fn the_lease_ends_first(session: Duration) -> Result<()> {
     let ensemble = Ensemble::start(1).await?;
     let link = Proxy::start(&ensemble.hosts()[0]).await?;
     let cut_off = store(&format!("zk://{}/proffer", link.address()))?.with_session_timeout(session);
-    let Term { mut log, mut tenure, .. } = begin(&cut_off, "a:1").await?;
+    let Term { mut log, lease: mut tenure, .. } = begin(&cut_off, "a:1").await?;
     let next = store(&ensemble.address("/proffer"))?;
     let waiting = tokio::spawn(async move {
         let term = timeout(PATIENCE, next.begin(candidate("b:1"))).await;
@@ -63,7 +63,7 @@ async fn the_lease_ends_first(session: Duration) -> Result<()> {
     let ended = ended?;
     let (won, term) = waiting.await?;
     let mut term = term.context("nobody took over in time")??;
-    assert!(matches!(fate?, Fate::Lost(_)));
+    assert!(matches!(fate?, TermError::Lost(_)));
     assert!(ended < won, "the lease ended {:?} after another led", ended - won);
     assert_eq!((term.epoch, &term.changes), (Epoch(2), &written(1)));
     assert!(log.append(vec![change(2)]).await.is_err());

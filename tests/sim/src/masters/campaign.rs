@@ -14,9 +14,9 @@ use crate::{
 use coordination::{
     Candidate,
     entry::{Author, Stamp, author},
+    epoch::UnusableLog,
     replay::Read,
-    succession::Mistake,
-    zookeeper::bid::Bid,
+    zookeeper::takeover::Takeover,
 };
 use coordination_core::{Candidacy, Config, Effect, End, Input, Request, Ticket};
 use proto_types::ClusterId;
@@ -41,7 +41,7 @@ pub struct Campaign {
     pub number: u64,
     core: Candidacy,
     /// What is read until the epoch stands.
-    bid: Option<Bid>,
+    bid: Option<Takeover>,
     /// Whether its first entry is being written.
     began: bool,
     connection: Option<NetId>,
@@ -94,7 +94,7 @@ impl World {
         self.master_mut(index).campaign = Some(Box::new(Campaign {
             number,
             core: Candidacy::new(config, now),
-            bid: Some(Bid::new(candidate)),
+            bid: Some(Takeover::new(candidate)),
             began: false,
             connection: Some(connection),
             open: false,
@@ -239,7 +239,7 @@ impl World {
                 }
             }
             Effect::Read => self.begin_epoch(index),
-            Effect::Standing => self.take_office(index),
+            Effect::Leading => self.take_office(index),
             Effect::Written(entry) => self.on_entry_written(index, entry),
             Effect::Unannounced { path, why } => {
                 self.kernel.note(format_args!("{index} cannot show itself at {path}: {why}"));
@@ -305,7 +305,7 @@ impl World {
         let Some(campaign) = self.master_mut(index).campaign.as_deref_mut() else { return };
         let number = campaign.number;
         let Some(bid) = campaign.bid.take() else { return };
-        match bid.stand() {
+        match bid.finish() {
             Ok((author, read)) => self.lead(index, number, author, read),
             Err(mistake) => self.give_up(index, &mistake),
         }
@@ -326,9 +326,9 @@ impl World {
     }
 
     /// A candidate that must not lead here ends, as its process would.
-    fn give_up(&mut self, index: MasterIndex, mistake: &Mistake) {
+    fn give_up(&mut self, index: MasterIndex, mistake: &UnusableLog) {
         self.kernel.note(format_args!("{index} gives up: {mistake}"));
-        if let Mistake::Damaged(damage) = mistake {
+        if let UnusableLog::Damaged(damage) = mistake {
             self.checker.violate(Invariant::TheLogCanBeRead, format!("{index}: {damage}"));
         }
         self.crash_master(index);

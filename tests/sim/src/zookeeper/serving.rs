@@ -60,7 +60,7 @@ impl World {
     fn open_session(&mut self, connection: NetId, of: MasterIndex, wanted: Option<SessionNumber>) {
         let now = self.kernel.now;
         let Some(ensemble) = &mut self.coordination.ensemble else { return };
-        ensemble.tree.lay(&ensemble.paths.foundations());
+        ensemble.tree.lay(&ensemble.paths.base_nodes());
         let number = match wanted {
             Some(number) if ensemble.sessions.contains_key(&number) => number,
             // The client is not told that its session is over; it has another.

@@ -24,7 +24,7 @@ use proffer_server::gate::{Need, Route};
 use proto_types::{problem::Problem, subject::Subject};
 use std::{collections::BTreeSet, sync::Arc};
 use tokio::sync::watch;
-use web_console::{Area, Body, Cluster, Frame, Page, Section, Visit, places::BATCH};
+use web_console::{Area, Body, Cluster, Frame, Page, PageRequest, Section, places::BATCH};
 
 /// The pages that list jobs, with their paths.
 const TABS: [(&str, &str); 4] =
@@ -58,7 +58,7 @@ pub(crate) struct Console {
 
 /// A visit by somebody who may list jobs, with everything that its page is made from. An extractor.
 struct Scene {
-    visit: Visit,
+    visit: PageRequest,
     caller: Caller,
     term: Arc<Term>,
     view: Arc<View>,
@@ -99,7 +99,7 @@ impl FromRequestParts<Api> for Scene {
         let term = parts.extensions.get::<Arc<Term>>().cloned();
         let term = term.ok_or_else(|| Failure::unavailable("this instance is not the leader"))?;
         caller.require_lists(&term.view())?;
-        let visit = Visit::of(parts);
+        let visit = PageRequest::of(parts);
         let (frame, away) = tokio::join!(Box::pin(api.console.cluster.frame(BATCH, &visit)), term.agents.away());
         let view = term.view();
         let framework = view.framework.as_ref().map_or("", |id| id.as_str());

@@ -1,0 +1,83 @@
+//! Creates and opens the local SQLite file on first use.
+
+mod file;
+
+use std::{
+    io::{self, ErrorKind},
+    marker::PhantomData,
+    os::unix::ffi::OsStrExt,
+    path::{Path, PathBuf},
+};
+
+use sqlx::{
+    AnyPool, ConnectOptions, Executor,
+    any::{AnyConnectOptions, AnyPoolOptions},
+};
+use tokio::{
+    fs::{DirBuilder, OpenOptions},
+    sync::OnceCell,
+};
+
+pub(crate) use self::file::{Cursor, File};
+use crate::{
+    Error,
+    sql::{record::Record, schema},
+};
+
+pub(crate) struct Local<R> {
+    path: PathBuf,
+    /// The path as errors show it.
+    pub(crate) name: String,
+    file: OnceCell<File<R>>,
+}
+
+impl<R: Record> Local<R> {
+    pub(crate) fn new(path: &Path) -> Self {
+        Self { path: path.to_owned(), name: path.display().to_string(), file: OnceCell::new() }
+    }
+
+    pub(crate) fn exists(&self) -> bool {
+        self.file.initialized() || self.path.exists()
+    }
+
+    /// Returns the open file. After a failure, the next call tries again.
+    pub(crate) async fn open(&self) -> Result<&File<R>, Error> {
+        self.file.get_or_try_init(|| Box::pin(self.connect())).await
+    }
+
+    async fn connect(&self) -> Result<File<R>, Error> {
+        let failed = |error: sqlx::Error| Error::database(&self.name, error);
+        create(&self.path).await.map_err(|error| Error::database(&self.name, error))?;
+        let options = options(&self.path).map_err(failed)?;
+        let writer = pool(options.clone(), 1);
+        let mut connection = writer.acquire().await.map_err(failed)?;
+        // FULL makes a commit survive a power failure. Peers rely on that when they advance their cursors.
+        let pragmas = "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216";
+        connection.execute(pragmas).await.map_err(failed)?;
+        let store = schema::prepare(&mut connection, R::SCHEMA, &self.name).await?;
+        Ok(File { store, name: self.name.clone(), writer, readers: pool(options, 2), records: PhantomData })
+    }
+}
+
+/// SQLite would make the file readable for everybody. It gives its other files the mode of this one.
+async fn create(path: &Path) -> io::Result<()> {
+    if let Some(directory) = path.parent() {
+        DirBuilder::new().recursive(true).mode(0o700).create(directory).await?;
+    }
+    match OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).await {
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
+        _ => Ok(()),
+    }
+}
+
+fn options(path: &Path) -> sqlx::Result<AnyConnectOptions> {
+    // The driver takes only a URL, in which `?`, `#` and `%` have a meaning.
+    let path = std::path::absolute(path)?;
+    let encoded: String = path.as_os_str().as_bytes().iter().map(|byte| format!("%{byte:02X}")).collect();
+    Ok(format!("sqlite:{encoded}").parse::<AnyConnectOptions>()?.disable_statement_logging())
+}
+
+/// Connections stay open, because opening the file again needs free space on the disk.
+fn pool(options: AnyConnectOptions, connections: u32) -> AnyPool {
+    AnyPoolOptions::new().max_connections(connections).idle_timeout(None).max_lifetime(None).connect_lazy_with(options)
+}

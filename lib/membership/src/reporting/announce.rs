@@ -1,0 +1,100 @@
+//! Tells the leading master about this server and its problems.
+
+use crate::Member;
+use futures::{StreamExt, stream::FuturesUnordered};
+use proffer_client::datetime;
+use proffer_proto::v1::{Announcement, status_service_client::StatusServiceClient};
+use proffer_server::shutdown::CancellationToken;
+use std::time::Duration;
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
+use tonic::{Code, Status};
+
+/// Between two announcements without a change. A new leader knows every server after this time.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// The least time between two announcements.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// After this time without an answer, a further attempt looks for the leader again. The earlier attempts go on.
+const ATTEMPT_DELAY: Duration = Duration::from_secs(1);
+
+/// How long one attempt may take.
+const TIMEOUT: Duration = Duration::from_secs(6);
+
+/// The pause while no leader answers. It doubles with each refusal, since a master records those in its audit log, and
+/// a master of an earlier release refuses every announcement.
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(500);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
+
+impl Member {
+    /// The address that it advertises. Empty: the operator has named none.
+    #[must_use]
+    pub fn advertised(&self) -> &str {
+        &self.0.address
+    }
+
+    /// Where browsers reach it through a reverse proxy. None: the operator has named no such address.
+    #[must_use]
+    pub fn console_url(&self) -> Option<&str> {
+        Some(self.0.console_url.as_str()).filter(|url| !url.is_empty())
+    }
+
+    /// Sends the latest announcement to the leading master on every change and every second, until `stop` or until
+    /// its sender is dropped. Does nothing if no master is named.
+    pub fn announce(&self, announcements: watch::Receiver<Announcement>, stop: &CancellationToken) {
+        if self.0.leader.is_named() {
+            tokio::spawn(stop.clone().run_until_cancelled_owned(self.clone().keep_announcing(announcements)));
+        }
+    }
+
+    async fn keep_announcing(self, mut announcements: watch::Receiver<Announcement>) {
+        let mut retry_pause = RETRY_PAUSE_MIN;
+        loop {
+            let announcement = announcements.borrow_and_update().clone();
+            if let Err(status) = Box::pin(self.send_announcement(&announcement)).await {
+                tracing::debug!(why = status.message(), "the leading master did not accept the announcement");
+                let is_away = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Unknown);
+                retry_pause = if is_away { RETRY_PAUSE_MIN } else { (retry_pause * 2).min(RETRY_PAUSE_MAX) };
+                sleep(retry_pause).await;
+                continue;
+            }
+            retry_pause = RETRY_PAUSE_MIN;
+            sleep(PAUSE).await;
+            if let Ok(Err(_)) = timeout(INTERVAL, announcements.changed()).await {
+                return;
+            }
+        }
+    }
+
+    /// Adds this server's id, version and clock to an announcement.
+    #[must_use]
+    pub fn stamp(&self, announcement: Announcement) -> Announcement {
+        let (now_ms, version) = (datetime::now(), env!("CARGO_PKG_VERSION").to_owned());
+        let (server_id, started_ms) = (self.0.server_id.get().to_owned(), self.0.started_ms);
+        Announcement { now_ms, version, server_id, started_ms, console_url: self.0.console_url.clone(), ..announcement }
+    }
+
+    /// A new leader soon counts a silent server as down, so no attempt waits for one that went to a dead leader.
+    async fn send_announcement(&self, announcement: &Announcement) -> Result<(), Status> {
+        let mut attempts = FuturesUnordered::new();
+        loop {
+            attempts.push(self.attempt_announcement(announcement));
+            if let Ok(Some(answer)) = timeout(ATTEMPT_DELAY, attempts.next()).await {
+                return answer;
+            }
+            self.0.leader.remember(None);
+        }
+    }
+
+    async fn attempt_announcement(&self, announcement: &Announcement) -> Result<(), Status> {
+        let answer = self.ask(|channel| {
+            let announcement = self.stamp(announcement.clone());
+            async move { StatusServiceClient::new(channel).announce(announcement).await }
+        });
+        let late = |_| Status::deadline_exceeded("the master does not answer");
+        timeout(TIMEOUT, Box::pin(answer)).await.map_err(late)?.map(drop)
+    }
+}

@@ -1,0 +1,107 @@
+//! The contents of a section.
+
+use super::{
+    chart::{self, Chart},
+    table::{Paging, Table},
+    text::{Text, as_sentence},
+    timeline::{self, EventView, ProblemView},
+};
+use crate::{Action, Cell, Figure, Places, output::Output};
+use proffer_proto::v1;
+use serde::Serialize;
+
+/// The most problems on one page.
+const PROBLEMS_MAX: usize = 50;
+
+/// The contents of a section. [`crate::List`] and [`crate::output`] make further ones.
+#[derive(Debug, Clone, Serialize)]
+#[must_use]
+pub struct Body(pub(crate) Shape);
+
+#[derive(Debug, Clone, Serialize)]
+#[serde(tag = "shape", rename_all = "lowercase")]
+pub(crate) enum Shape {
+    Nothing { text: Text },
+    Down { text: Text },
+    Sentences { sentences: Vec<Text> },
+    Facts { facts: Vec<(Text, Vec<Cell>)> },
+    Figures { figures: Vec<Figure> },
+    Problems { problems: Vec<ProblemView>, more: usize },
+    Timeline { events: Vec<EventView>, paging: Option<Paging> },
+    Charts { charts: Vec<Chart> },
+    Table(Table),
+    Output(Output),
+    Form { action: Action },
+}
+
+impl Body {
+    /// Says that there is nothing, such as "No tasks run here."
+    pub fn nothing(sentence: impl AsRef<str>) -> Self {
+        Self(Shape::Nothing { text: Text::sentence(sentence) })
+    }
+
+    /// A greyed-out part that says why it cannot be shown.
+    pub fn down(why: impl AsRef<str>) -> Self {
+        Self(Shape::Down { text: Text::sentence(as_sentence(why.as_ref())) })
+    }
+
+    /// An explanation. The first sentence is its gist.
+    pub fn sentences(sentences: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        let sentences = sentences.into_iter().map(|one| Text::sentence(as_sentence(one.as_ref())));
+        Self(Shape::Sentences { sentences: sentences.collect() })
+    }
+
+    /// Labels with one value each.
+    pub fn facts(facts: impl IntoIterator<Item = (impl AsRef<str>, Cell)>) -> Self {
+        Self::listed_facts(facts.into_iter().map(|(label, cell)| (label, vec![cell])))
+    }
+
+    /// Labels with any number of values each. Labels without a value are left out.
+    pub fn listed_facts(facts: impl IntoIterator<Item = (impl AsRef<str>, Vec<Cell>)>) -> Self {
+        let facts = facts.into_iter().filter(|(_, cells)| !cells.is_empty());
+        Self(Shape::Facts { facts: facts.map(|(label, cells)| (Text::name(label), cells)).collect() })
+    }
+
+    /// Large numbers side by side.
+    pub fn figures(figures: impl IntoIterator<Item = Figure>) -> Self {
+        Self(Shape::Figures { figures: figures.into_iter().collect() })
+    }
+
+    /// Problems with links to their objects. Without problems, its section is left out.
+    pub fn problems<'a>(problems: impl IntoIterator<Item = &'a v1::Problem>, places: &Places) -> Self {
+        let mut problems = problems.into_iter();
+        let shown =
+            problems.by_ref().take(PROBLEMS_MAX).map(|problem| timeline::problem_view(problem, places)).collect();
+        Self(Shape::Problems { problems: shown, more: problems.count() })
+    }
+
+    /// Events of the history, in the given order. Their output is not shown.
+    pub fn timeline(events: &[v1::HistoryEvent], places: &Places) -> Self {
+        match events {
+            [] => Self::nothing("The history has no matching events."),
+            _ => Self(Shape::Timeline { events: timeline::event_views(events, places), paging: None }),
+        }
+    }
+
+    /// One chart per measured resource, over the last hour.
+    pub fn charts(series: &v1::UsageSeries) -> Self {
+        match chart::all(series, proffer_client::datetime::now()) {
+            charts if charts.is_empty() => Self::nothing("Nothing was measured in the last hour."),
+            charts => Self(Shape::Charts { charts }),
+        }
+    }
+
+    /// A short table without a filter. `none` is shown if it has no rows.
+    pub fn table(columns: &[&str], rows: impl IntoIterator<Item = Vec<Cell>>, none: &str) -> Self {
+        Self(Shape::Table(Table::new(columns, rows.into_iter().collect(), none, None)))
+    }
+
+    /// An action whose form is already open.
+    pub fn form(action: Action) -> Self {
+        Self(Shape::Form { action })
+    }
+
+    pub(crate) fn is_left_out(&self) -> bool {
+        matches!(&self.0, Shape::Problems { problems, .. } if problems.is_empty())
+    }
+}
