@@ -1,6 +1,7 @@
 //! What keeps tasks apart on this machine.
 
-use crate::cgroup::{CGROUPS, Hierarchy};
+use crate::cgroup::{self, CGROUPS, Hierarchy};
+use proffer_client::exit::chain;
 use std::{fmt, path::Path, str::FromStr};
 
 /// The environment variable by which an agent tells its executors what to use.
@@ -37,8 +38,8 @@ pub enum Error {
     #[error("{0:?} is not an isolation mode; use auto, posix or cgroups")]
     Choice(String),
     /// No cgroups may be made.
-    #[error("cgroups cannot be used: {0}; run the agent as root, or use --isolation posix")]
-    Cgroups(String),
+    #[error("cgroups cannot be used: {}; run the agent as root, or use --isolation posix", chain(.0))]
+    Cgroups(cgroup::Error),
 }
 
 impl FromStr for Choice {
@@ -77,7 +78,10 @@ impl Isolation {
                 Ok(hierarchy) => Ok(Self::Cgroups(hierarchy)),
                 Err(why) if choice == Choice::Cgroups => Err(Error::Cgroups(why)),
                 Err(why) => {
-                    tracing::warn!(why, "tasks have no cpu and memory limits, because cgroups cannot be used");
+                    tracing::warn!(
+                        why = chain(&why),
+                        "tasks have no cpu and memory limits, because cgroups cannot be used"
+                    );
                     Ok(Self::Posix)
                 }
             },

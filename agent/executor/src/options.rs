@@ -5,7 +5,7 @@ use crate::{
     docker,
     isolation::{self, Choice, ISOLATION},
     layout::Layout,
-    output::retention::{KEEP_OUTPUT, Rotation},
+    output::retention::{InvalidSize, KEEP_OUTPUT, Rotation},
 };
 use executor_core::Identity;
 use proto_types::{ExecutorId, FrameworkId, ids::InvalidId};
@@ -49,7 +49,7 @@ pub enum Error {
     #[error("{0} is not in the environment; only agents can start executors")]
     Missing(&'static str),
     /// An id is none.
-    #[error("{name}: {source}")]
+    #[error("{name}")]
     Id {
         /// Which variable.
         name: &'static str,
@@ -60,8 +60,8 @@ pub enum Error {
     #[error(transparent)]
     Isolation(#[from] isolation::Error),
     /// The amount of output to keep is none.
-    #[error("{0}")]
-    KeepOutput(String),
+    #[error(transparent)]
+    KeepOutput(#[from] InvalidSize),
     /// Its directory cannot be used.
     #[error("cannot use the directory {}", path.display())]
     Directory {
@@ -102,7 +102,7 @@ impl Options {
                 credentials: std::env::var_os(DOCKER_CONFIG).map(PathBuf::from),
                 seccomp_profiles: std::env::var_os(SECCOMP_CONFIG_DIR).map(PathBuf::from),
                 cgroup_parent: std::env::var(isolation::CONTAINER_CGROUP).ok(),
-                rotation: kept.map_err(Error::KeepOutput)?.unwrap_or_default(),
+                rotation: kept?.unwrap_or_default(),
             },
             cache: Layout::around(&directory).cache(),
             directory,

@@ -51,9 +51,13 @@ impl Sessions {
         let known = self.model.read().tasks.get(key).and_then(|task| Some((task.executor.clone(), task.info.clone()?)));
         let (executor, task) = known.ok_or("the task is not running")?;
         if task.container.is_some() {
-            Box::pin(visit_container(&self.engine, &self.layout.sandbox(&key.framework, &key.task), start)).await
+            Box::pin(visit_container(&self.engine, &self.layout.sandbox(&key.framework, &key.task), start))
+                .await
+                .map_err(|error| error.to_string())
         } else {
-            Box::pin(visit_process(&self.layout, (key, &executor, task), start, first.only_user)).await
+            Box::pin(visit_process(&self.layout, (key, &executor, task), start, first.only_user))
+                .await
+                .map_err(|error| error.to_string())
         }
     }
 }

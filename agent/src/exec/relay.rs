@@ -78,7 +78,7 @@ async fn feed(
 
 async fn forward(mut outputs: Outputs, to: &mpsc::Sender<AgentData>) -> Result<(), String> {
     while let Some(output) = outputs.next().await {
-        send(to, output?).await;
+        send(to, output.map_err(|error| error.to_string())?).await;
     }
     Ok(())
 }

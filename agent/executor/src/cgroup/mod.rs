@@ -42,6 +42,19 @@ const MOVES_MAX: usize = 16;
 /// The controllers that limit tasks.
 const CONTROLLERS: [&str; 3] = ["cpu", "memory", "pids"];
 
+/// Why no cgroups can be created.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("no cpu and memory controllers are mounted at {}", .0.display())]
+    NotMounted(PathBuf),
+    #[error("no cpu, memory or pids controller is delegated to {}", .0.display())]
+    NotDelegated(PathBuf),
+    #[error("cannot enable {controller} in {}", .path.display())]
+    Enable { controller: &'static str, path: PathBuf, source: io::Error },
+    #[error("cannot create cgroups in {}", .path.display())]
+    Create { path: PathBuf, source: io::Error },
+}
+
 /// Where cgroups are made.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Hierarchy {
@@ -66,12 +79,12 @@ impl Hierarchy {
     ///
     /// # Errors
     /// Why not, for people.
-    pub fn find(root: &Path) -> Result<Self, String> {
+    pub fn find(root: &Path) -> Result<Self, Error> {
         if root.join("cgroup.controllers").exists() {
             let tree = Tree::all().iter().find(|tree| tree.is_unified() && tree.mount() == root);
             return Self::find_unified(root, tree.map_or(Path::new(""), Tree::own));
         }
-        let mut why = format!("no cpu and memory controllers are mounted at {}", root.display());
+        let mut why = Error::NotMounted(root.to_owned());
         let mut controllers = Vec::new();
         for controller in CONTROLLERS.into_iter().filter(|name| root.join(name).join("cgroup.procs").exists()) {
             match make_home(&root.join(controller)) {
@@ -84,8 +97,8 @@ impl Hierarchy {
 
     /// The home in systemd's scope for tasks, or else as far up as this process may make it, where no supervisor ends it. For
     /// other users than root, that is the unit of their session, or that of the agent if it says `Delegate=yes`.
-    fn find_unified(root: &Path, own: &Path) -> Result<Self, String> {
-        let mut why = String::new();
+    fn find_unified(root: &Path, own: &Path) -> Result<Self, Error> {
+        let mut why = Error::NotDelegated(root.to_owned());
         let places: Vec<&Path> = own.ancestors().collect();
         for place in scope_in(root).into_iter().chain(places.into_iter().rev().map(|place| root.join(place))) {
             match make_home(&place).and_then(|home| Self::unified(&place, home)) {
@@ -97,14 +110,14 @@ impl Hierarchy {
     }
 
     /// Passes the controllers that `place` has on to the children of its home.
-    fn unified(place: &Path, home: PathBuf) -> Result<Self, String> {
+    fn unified(place: &Path, home: PathBuf) -> Result<Self, Error> {
         let listed = fs::read_to_string(place.join("cgroup.controllers")).unwrap_or_default();
         let mut controllers = CONTROLLERS.to_vec();
         controllers.retain(|name| listed.split_whitespace().any(|other| other == *name));
-        let mut why = format!("no cpu, memory or pids controller is delegated to {}", place.display());
-        controllers.retain(|name| {
+        let mut why = Error::NotDelegated(place.to_owned());
+        controllers.retain(|&name| {
             let enabled = enable_for_home(place, name).and_then(|()| enable(&home, name));
-            enabled.map_err(|error| why = format!("cannot enable {name} in {}: {error}", place.display())).is_ok()
+            enabled.map_err(|source| why = Error::Enable { controller: name, path: place.to_owned(), source }).is_ok()
         });
         if controllers.is_empty() {
             let _ = fs::remove_dir(home);
@@ -209,11 +222,11 @@ pub fn scope_in(root: &Path) -> Option<PathBuf> {
 }
 
 /// Makes the home of Proffer's cgroups in `place`, and tries the permission with a cgroup in it.
-fn make_home(place: &Path) -> Result<PathBuf, String> {
+fn make_home(place: &Path) -> Result<PathBuf, Error> {
     let home = place.join(HOME);
     let probe = home.join(format!("probe-{}-{}", std::process::id(), nix::unistd::gettid().as_raw()));
     let made = fs::create_dir_all(&probe).and_then(|()| fs::remove_dir(&probe));
-    made.map(|()| home).map_err(|error| format!("cannot create cgroups in {}: {error}", place.display()))
+    made.map(|()| home).map_err(|source| Error::Create { path: place.to_owned(), source })
 }
 
 /// Lets the children of the cgroup above the home have a controller. That only works while the cgroup itself has no
@@ -273,7 +286,12 @@ mod tests {
         assert_eq!((hierarchy.to_string().as_str(), hierarchy.missing()), ("cgroups v2: memory, pids", vec!["cpu"]));
         assert_eq!(hierarchy.trees(), [root.join(HOME)]);
         delegate(root, "io\n");
-        assert!(Hierarchy::find(root).unwrap_err().starts_with("no cpu, memory or pids controller is delegated"));
+        assert!(
+            Hierarchy::find(root)
+                .unwrap_err()
+                .to_string()
+                .starts_with("no cpu, memory or pids controller is delegated")
+        );
     }
 
     #[test]
@@ -295,7 +313,7 @@ mod tests {
         fs::write(directory.path().join("user.slice").join(HOME), "").unwrap();
         let own = Path::new("user.slice/user@1000.service/agent.service");
         let expected = Hierarchy::V2 { root: user.join(HOME), controllers: CONTROLLERS.into() };
-        assert_eq!(Hierarchy::find_unified(directory.path(), own), Ok(expected));
+        assert_eq!(Hierarchy::find_unified(directory.path(), own).unwrap(), expected);
     }
 
     #[test]
@@ -321,7 +339,7 @@ mod tests {
         for tree in ["cpu", "memory"] {
             fs::create_dir(directory.path().join(tree)).unwrap();
         }
-        assert!(Hierarchy::find(directory.path()).unwrap_err().contains("no cpu and memory controllers"));
+        assert!(Hierarchy::find(directory.path()).unwrap_err().to_string().contains("no cpu and memory controllers"));
         fs::write(directory.path().join("memory/cgroup.procs"), "").unwrap();
         let hierarchy = Hierarchy::find(directory.path()).unwrap();
         assert_eq!((hierarchy.to_string().as_str(), hierarchy.missing()), ("cgroups v1: memory", vec!["cpu", "pids"]));

@@ -52,8 +52,8 @@ pub enum Error {
     #[error("the container is no longer needed")]
     Unwanted,
     /// The user cannot be looked up.
-    #[error("{0}")]
-    User(String),
+    #[error(transparent)]
+    User(crate::host::users::Error),
     /// There is no such container.
     #[error("container {0} is gone")]
     Gone(String),
@@ -66,7 +66,7 @@ pub enum Error {
         reason: String,
     },
     /// The files for the output cannot be written.
-    #[error("cannot write the output to {}: {source}", .path.display())]
+    #[error("cannot write the output to {}", .path.display())]
     Output {
         /// The sandbox.
         path: PathBuf,

@@ -1,16 +1,18 @@
 //! Carries out the core's effects with the process launcher or the Docker engine.
 
 use crate::{
-    docker::{Engine, tasks::Containers},
+    docker::{self, Engine, tasks::Containers},
     environment::{Place, environment, with_machine},
     event::Event,
     health::{Commands, Target, probe},
     options::Options,
     output::rotation::Rotations,
     process::{self, Client, ipc::Namespaces},
+    sandbox::prepare,
 };
 use executor_core::Input;
 use nix::sys::signal::Signal;
+use proffer_client::exit::chain;
 use proto_types::{AgentId, TaskId, executing::TaskLaunch, status::ContainerStatus};
 use std::{
     collections::BTreeMap,
@@ -73,7 +75,7 @@ impl Works {
         let (events, cache) = (self.events.clone(), self.options.cache.clone());
         let task = launch.task.id.clone();
         let fetch = tokio::spawn(async move {
-            let result = crate::sandbox::prepare::fill(&launch, group, &cache).await;
+            let result = prepare::fill(&launch, group, &cache).await.map_err(|error| chain(&error));
             let _ = events.send(Event::Input(Input::Prepared { task: launch.task.id.clone(), result })).await;
         });
         self.fetches.insert(task, fetch.abort_handle());
@@ -91,7 +93,7 @@ impl Works {
         self.fetches.remove(&launch.task.id);
         let rotation = match self.options.docker.rotation.of(&launch.task) {
             Ok(rotation) => rotation,
-            Err(message) => return self.fail(launch.task.id.clone(), message),
+            Err(error) => return self.fail(launch.task.id.clone(), chain(&error)),
         };
         if launch.task.container.is_some() {
             self.contained.insert(launch.task.id.clone(), Arc::clone(&launch));
@@ -100,15 +102,15 @@ impl Works {
         }
         let ipc = match self.namespaces.open(&launch.task) {
             Ok(ipc) => ipc,
-            Err(message) => return self.fail(launch.task.id.clone(), message),
+            Err(error) => return self.fail(launch.task.id.clone(), chain(&error)),
         };
         self.rotations.add(launch.task.id.clone(), launch.sandbox.clone(), rotation);
         let (client, events, place) = (self.processes().clone(), self.events.clone(), self.place.clone());
         tokio::spawn(async move {
             match process::spec(&place, &launch, ipc).await {
                 Ok(spec) => client.start(spec).await,
-                Err(message) => {
-                    let task = launch.task.id.clone();
+                Err(error) => {
+                    let (task, message) = (launch.task.id.clone(), chain(&error));
                     let _ = events.send(Event::Input(Input::StartFailed { task, message })).await;
                 }
             }
@@ -156,8 +158,8 @@ impl Works {
         tokio::spawn(async move {
             let asked = async {
                 match target {
-                    Ok(target) => probe(&check.probe, &target).await,
-                    Err(message) => Err(message),
+                    Ok(target) => probe(&check.probe, &target).await.map_err(|error| error.to_string()),
+                    Err(error) => Err(error.to_string()),
                 }
             };
             let result = if check.timeout.is_zero() {
@@ -171,7 +173,7 @@ impl Works {
     }
 
     /// Where the task is asked how it is.
-    fn target(&self, launch: &TaskLaunch, container: &ContainerStatus) -> Result<Target, String> {
+    fn target(&self, launch: &TaskLaunch, container: &ContainerStatus) -> Result<Target, docker::Error> {
         let local = IpAddr::V4(Ipv4Addr::LOCALHOST);
         let address = container.ip_address.as_ref().and_then(|text| text.parse().ok()).unwrap_or(local);
         let commands = if launch.task.container.is_some() {

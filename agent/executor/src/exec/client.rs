@@ -1,7 +1,7 @@
 //! Starts supervisors and cleaners from the agent, and connects their input and output.
 
 use super::{
-    CHUNK_BYTES, COMMAND, Outputs, Visit, Window,
+    CHUNK_BYTES, COMMAND, Error, Outputs, Visit, Window,
     request::{CONTROL, Plan},
     terminal,
 };
@@ -24,8 +24,8 @@ use tokio::{
 /// How long output is waited for after the visitor's end. It may have passed its descriptors to a process of the task.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// The last output of a visit.
-type End = Shared<BoxFuture<'static, Result<Output, String>>>;
+/// How a supervisor has ended: with an exit code, or with its message, which is empty if it was killed.
+type End = Shared<BoxFuture<'static, (Option<i32>, String)>>;
 
 /// A supervisor or sweeper. Dropping this tells it to end the visit.
 pub(super) struct Helper {
@@ -63,29 +63,29 @@ impl Helper {
         self.control.write_all(&bytes).await
     }
 
-    async fn end(mut self) -> Result<Output, String> {
+    async fn end(mut self) -> (Option<i32>, String) {
         let mut failure = String::new();
         let _ = self.control.read_to_string(&mut failure).await;
         let code = self.child.wait().await.ok().and_then(|status| status.code());
-        match code.filter(|_| failure.is_empty()) {
-            Some(code) => Ok(Output::ExitCode(code.unsigned_abs())),
-            None if failure.is_empty() => Err("the process that supervises the command was killed".to_owned()),
-            None => Err(failure),
-        }
+        (code, failure)
+    }
+}
+
+/// The last output of a visit.
+async fn last(end: End) -> Result<Output, Error> {
+    match end.await {
+        (_, failure) if !failure.is_empty() => Err(Error::Supervisor(failure)),
+        (code, _) => code.map(|code| Output::ExitCode(code.unsigned_abs())).ok_or(Error::SupervisorKilled),
     }
 }
 
 /// Starts a supervisor and its visitor, with a terminal of this size or else with pipes.
-pub(super) async fn supervised(plan: &Plan, size: Option<TerminalSize>) -> Result<Visit, String> {
+pub(super) async fn supervised(plan: &Plan, size: Option<TerminalSize>) -> Result<Visit, Error> {
     let visit = match size {
         Some(size) => with_terminal(plan, size).await,
         None => with_pipes(plan).await,
     };
-    visit.map_err(cannot_start)
-}
-
-pub(super) fn cannot_start(error: io::Error) -> String {
-    format!("the agent cannot start a process: {error}")
+    visit.map_err(Error::Spawn)
 }
 
 async fn with_pipes(plan: &Plan) -> io::Result<Visit> {
@@ -94,7 +94,7 @@ async fn with_pipes(plan: &Plan) -> io::Result<Visit> {
     let read = |from: OwnedFd, kind| pipe::Receiver::from_owned_fd(from).map(|from| chunks(from, kind, end.clone()));
     let both = stream::select(read(output.0.into(), Output::Stdout)?, read(errors.0.into(), Output::Stderr)?);
     let input = Box::pin(pipe::Sender::from_owned_fd(input.1.into())?);
-    Ok(Visit { input, outputs: both.chain(stream::once(end)).boxed(), window: None })
+    Ok(Visit { input, outputs: both.chain(stream::once(last(end))).boxed(), window: None })
 }
 
 async fn with_terminal(plan: &Plan, size: TerminalSize) -> io::Result<Visit> {
@@ -103,7 +103,7 @@ async fn with_terminal(plan: &Plan, size: TerminalSize) -> io::Result<Visit> {
     let end = Helper::start(plan, standard).await?.end().boxed().shared();
     let output = chunks(pipe::Receiver::from_owned_fd_unchecked(outer.try_clone()?)?, Output::Stdout, end.clone());
     let input = Box::pin(pipe::Sender::from_owned_fd_unchecked(outer.try_clone()?)?);
-    Ok(Visit { input, outputs: output.chain(stream::once(end)).boxed(), window: Some(Window::Own(outer)) })
+    Ok(Visit { input, outputs: output.chain(stream::once(last(end))).boxed(), window: Some(Window::Own(outer)) })
 }
 
 /// What arrives on a pipe or terminal. A terminal reports its end as an error.

@@ -2,8 +2,8 @@
 //! engine would copy as root, and would write to a file's final name.
 
 use super::{
-    CHUNK_BYTES, NOT_FOUND, NOT_RUNNABLE, NOT_RUNNING, Outputs, Visit, Window,
-    client::{Helper, cannot_start, supervised},
+    CHUNK_BYTES, Error, NOT_FOUND, NOT_RUNNABLE, Outputs, Visit, Window,
+    client::{Helper, supervised},
     engine_copy,
     request::{MARK, Plan},
     terminal_type,
@@ -27,7 +27,7 @@ use std::{path::Path, process::Stdio, time::Duration};
 use tokio::time::{sleep, timeout};
 
 /// How long the engine may take to answer, or to start a command.
-const ANSWER: Duration = Duration::from_secs(30);
+pub(super) const ANSWER: Duration = Duration::from_secs(30);
 
 /// Between polls of a command's state.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(500));
@@ -46,12 +46,12 @@ pub(super) struct Container {
 ///
 /// # Errors
 /// Why the container cannot be visited, for people.
-pub async fn visit_container(engine: &Engine, sandbox: &Path, start: ExecStart) -> Result<Visit, String> {
+pub async fn visit_container(engine: &Engine, sandbox: &Path, start: ExecStart) -> Result<Visit, Error> {
     let listed = engine.list(vec![format!("{SANDBOX_LABEL}={}", sandbox.display())]).await;
-    let mut listed = listed.map_err(|error| error.to_string())?.into_iter();
+    let mut listed = listed?.into_iter();
     let running = listed.find(|found| found.state == Some(ContainerSummaryStateEnum::RUNNING));
-    let id = running.and_then(|found| found.id).ok_or(NOT_RUNNING)?;
-    let container = Container { docker: engine.docker().map_err(|error| error.to_string())?, id };
+    let id = running.and_then(|found| found.id).ok_or(Error::NotRunning)?;
+    let container = Container { docker: engine.docker()?, id };
     if let Some(Action::Command(command)) = start.action {
         return container.run(command).await;
     }
@@ -61,29 +61,14 @@ pub async fn visit_container(engine: &Engine, sandbox: &Path, start: ExecStart) 
     let layout = Layout::around(sandbox);
     match container.reach(found.state.and_then(|state| state.pid)) {
         Some(plan) => supervised(&Plan { start: Some(start), is_container: true, directory, ..plan }, None).await,
-        None if layout.is_secured() => {
-            Err("the agent cannot copy files as the container's user, because the agent does not run as root on \
-                the container engine's machine; use `proffer exec` with cat or tar"
-                .to_owned())
-        }
+        None if layout.is_secured() => Err(Error::CopyNeedsRoot),
         None => engine_copy::begin(container, Path::new(&directory), start, layout.root()).await,
     }
 }
 
 /// The engine's answer.
-pub(super) async fn ask<T>(question: impl Future<Output = Result<T, Api>>) -> Result<T, String> {
-    timeout(ANSWER, Box::pin(question)).await.map_err(late)?.map_err(refused)
-}
-
-fn late<T>(_: T) -> String {
-    format!("the container engine does not answer within {} s", ANSWER.as_secs())
-}
-
-pub(super) fn refused(error: Api) -> String {
-    match error {
-        Api::DockerResponseServerError { message, .. } => format!("the container engine refuses: {message}"),
-        other => format!("the container engine failed: {other}"),
-    }
+pub(super) async fn ask<T>(question: impl Future<Output = Result<T, Api>>) -> Result<T, Error> {
+    timeout(ANSWER, Box::pin(question)).await.map_err(|_| Error::EngineTimeout)?.map_err(Error::from)
 }
 
 impl Container {
@@ -96,25 +81,25 @@ impl Container {
         is_inside.then(|| Plan { pid, start_ticks, ..Plan::default() })
     }
 
-    async fn run(self, command: ExecCommand) -> Result<Visit, String> {
+    async fn run(self, command: ExecCommand) -> Result<Visit, Error> {
         let mark = uuid::Uuid::new_v4().to_string();
         let plan = Plan { mark: mark.clone(), ..Plan::default() };
         let sweeper = Helper::start(&plan, [Stdio::null(), Stdio::null(), Stdio::null()]).await;
-        let mut traces = Traces { sweeper: sweeper.map_err(cannot_start)?, unreachable: None };
+        let mut traces = Traces { sweeper: sweeper.map_err(Error::Spawn)?, unreachable: None };
         let id = ask(self.docker.create_exec(&self.id, configuration(&command, &mark))).await?.id;
         // Without `tty` here, the output of a terminal comes in frames too, and none of its bytes is taken for a header.
         let options = StartExecOptions { output_capacity: Some(CHUNK_BYTES), ..StartExecOptions::default() };
         let StartExecResults::Attached { output, input } = ask(self.docker.start_exec(&id, Some(options))).await?
         else {
-            return Err("the container engine did not attach to the command".to_owned());
+            return Err(Error::NotAttached);
         };
         let started = self.wait(&id, |state| state.pid.is_some_and(|pid| pid > 0) || has_ended(state));
-        let started = timeout(ANSWER, started).await.map_err(late)??;
+        let started = timeout(ANSWER, started).await.map_err(|_| Error::EngineTimeout)??;
         if started.pid == Some(0) && started.exit_code.is_some_and(|code| code == i64::from(NOT_RUNNABLE)) {
             return Ok(Visit { input, outputs: not_started(output).await, window: None });
         }
         match self.reach(started.pid) {
-            Some(plan) => traces.sweeper.tell(&Plan { mark, ..plan }).await.map_err(cannot_start)?,
+            Some(plan) => traces.sweeper.tell(&Plan { mark, ..plan }).await.map_err(Error::Spawn)?,
             None if has_ended(&started) && users::own() == 0 => {}
             None => traces.unreachable = Some((self.clone(), mark)),
         }
@@ -125,22 +110,25 @@ impl Container {
         let end = async move {
             let code = self.wait(&id, has_ended).await?.exit_code.and_then(|code| u32::try_from(code).ok());
             drop(traces);
-            code.map(Output::ExitCode).ok_or_else(|| "the container engine does not know the exit code".to_owned())
+            code.map(Output::ExitCode).ok_or(Error::NoExitCode)
         };
         let outputs = output.flat_map(|said| stream::iter(pieces(said))).chain(stream::once(end)).boxed();
         Ok(Visit { input, outputs, window: window.map(|(window, _)| window) })
     }
 
     /// Asks for the state of a command until it is as wanted.
-    async fn wait(&self, id: &str, is_wanted: fn(&ExecInspectResponse) -> bool) -> Result<ExecInspectResponse, String> {
+    async fn wait(&self, id: &str, is_wanted: fn(&ExecInspectResponse) -> bool) -> Result<ExecInspectResponse, Error> {
         let mut backoff = BACKOFF;
         loop {
-            let state = match timeout(ANSWER, Box::pin(self.docker.inspect_exec(id))).await.map_err(late)? {
+            let state = match timeout(ANSWER, Box::pin(self.docker.inspect_exec(id)))
+                .await
+                .map_err(|_| Error::EngineTimeout)?
+            {
                 // The container has ended and was removed, and its end has killed the command.
                 Err(Api::DockerResponseServerError { status_code: 404, .. }) => {
                     ExecInspectResponse { exit_code: Some(128 + 9), ..ExecInspectResponse::default() }
                 }
-                other => other.map_err(refused)?,
+                other => other?,
             };
             if is_wanted(&state) {
                 return Ok(state);
@@ -170,13 +158,13 @@ fn configuration(command: &ExecCommand, mark: &str) -> ExecConfig {
     }
 }
 
-fn pieces(said: Result<LogOutput, Api>) -> Vec<Result<Output, String>> {
+fn pieces(said: Result<LogOutput, Api>) -> Vec<Result<Output, Error>> {
     let (kind, bytes): (fn(Vec<u8>) -> Output, _) = match said {
         Ok(LogOutput::StdErr { message }) => (Output::Stderr, message),
         Ok(other) => (Output::Stdout, other.into_bytes()),
         // The engine resets the connection of a command that has ended without reading its input.
         Err(Api::IOError { err }) if err.kind() == std::io::ErrorKind::ConnectionReset => return Vec::new(),
-        Err(error) => return vec![Err(refused(error))],
+        Err(error) => return vec![Err(error.into())],
     };
     bytes.chunks(CHUNK_BYTES).map(|piece| Ok(kind(piece.to_vec()))).collect()
 }

@@ -2,8 +2,8 @@
 //! clusters without users.
 
 use super::{
-    CHUNK_BYTES, Visit, archive,
-    container::{Container, ask, refused},
+    CHUNK_BYTES, Error, Visit, archive,
+    container::{Container, ask},
 };
 use bollard::query_parameters::{ContainerArchiveInfoOptions, DownloadFromContainerOptions, UploadToContainerOptions};
 use futures::{StreamExt, stream};
@@ -25,11 +25,11 @@ pub(super) async fn begin(
     directory: &Path,
     start: ExecStart,
     scratch: &Path,
-) -> Result<Visit, String> {
+) -> Result<Visit, Error> {
     match start.action {
         Some(Action::CopyOut(path)) => Ok(download(&container, &directory.join(path))),
         Some(Action::CopyIn(path)) => upload(container, &directory.join(path), scratch).await,
-        Some(Action::Command(_)) | None => Err("start.action: must be a copy".to_owned()),
+        Some(Action::Command(_)) | None => Err(Error::NotACopy),
     }
 }
 
@@ -38,14 +38,14 @@ fn download(container: &Container, source: &Path) -> Visit {
     let pieces = container.docker.download_from_container(&container.id, Some(options)).flat_map(|bytes| {
         stream::iter(match bytes {
             Ok(bytes) => bytes.chunks(CHUNK_BYTES).map(|piece| Ok(Output::Stdout(piece.to_vec()))).collect(),
-            Err(error) => vec![Err(refused(error))],
+            Err(error) => vec![Err(error.into())],
         })
     });
     let outputs = pieces.chain(stream::iter([Ok(Output::ExitCode(0))])).boxed();
     Visit { input: Box::pin(tokio::io::sink()), outputs, window: None }
 }
 
-async fn upload(container: Container, destination: &Path, scratch: &Path) -> Result<Visit, String> {
+async fn upload(container: Container, destination: &Path, scratch: &Path) -> Result<Visit, Error> {
     let options = ContainerArchiveInfoOptions { path: format!("{}/", destination.display()) };
     let found = ask(container.docker.get_container_archive_info(&container.id, Some(options))).await;
     let is_directory = found.is_ok_and(|found| found.file_mode & DIRECTORY != 0);
@@ -54,9 +54,8 @@ async fn upload(container: Container, destination: &Path, scratch: &Path) -> Res
         Some((parent, name)) => (parent, PathBuf::from(name)),
         None => (destination, PathBuf::new()),
     };
-    let failed = |error: io::Error| error.to_string();
-    let (reader, writer) = io::pipe().map_err(failed)?;
-    let input = Box::pin(pipe::Sender::from_owned_fd(writer.into()).map_err(failed)?);
+    let (reader, writer) = io::pipe().map_err(Error::Copy)?;
+    let input = Box::pin(pipe::Sender::from_owned_fd(writer.into()).map_err(Error::Copy)?);
     let home = scratch.join(format!("copy-{}", uuid::Uuid::new_v4()));
     let collecting = tokio::task::spawn_blocking(move || {
         let collected = collect(reader, &home, &name);
@@ -65,7 +64,7 @@ async fn upload(container: Container, destination: &Path, scratch: &Path) -> Res
     });
     let path = directory.display().to_string();
     let end = async move {
-        let file = collecting.await.map_err(io::Error::other).flatten().map_err(failed)?;
+        let file = collecting.await?.map_err(Error::Copy)?;
         let pieces = stream::try_unfold(tokio::fs::File::from_std(file), |mut file| async move {
             let mut bytes = Vec::with_capacity(CHUNK_BYTES);
             Ok::<_, io::Error>((file.read_buf(&mut bytes).await? > 0).then(|| (bytes.into(), file)))
@@ -77,7 +76,7 @@ async fn upload(container: Container, destination: &Path, scratch: &Path) -> Res
             let body = bollard::body_try_stream(pieces);
             Box::pin(container.docker.upload_to_container(&container.id, Some(options), body)).await
         });
-        uploading.await.map_err(|error| error.to_string())?.map_err(refused)?;
+        uploading.await??;
         Ok(Output::ExitCode(0))
     };
     Ok(Visit { input, outputs: stream::once(end).boxed(), window: None })

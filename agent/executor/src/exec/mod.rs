@@ -13,12 +13,14 @@ mod client;
 mod container;
 mod engine_copy;
 mod enter;
+mod error;
 mod process;
 mod request;
 mod supervisor;
 mod terminal;
 
 pub use container::visit_container;
+pub use error::Error;
 pub use process::visit_process;
 pub use supervisor::run;
 pub use terminal::Window;
@@ -44,7 +46,7 @@ const NOT_FOUND: u8 = 127;
 const NOT_RUNNING: &str = "the task is not running";
 
 /// What a visitor writes, and at last its exit code or why it failed.
-pub type Outputs = BoxStream<'static, Result<Output, String>>;
+pub type Outputs = BoxStream<'static, Result<Output, Error>>;
 
 /// A visit that has begun.
 pub struct Visit {

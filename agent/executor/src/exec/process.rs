@@ -1,6 +1,6 @@
 //! Starts exec sessions in process tasks.
 
-use super::{NOT_RUNNING, Visit, client::supervised, request::Plan};
+use super::{Error, Visit, client::supervised, request::Plan};
 use crate::{
     environment::with_machine,
     host::users,
@@ -23,35 +23,33 @@ pub async fn visit_process(
     (key, executor, task): (&TaskKey, &ExecutorId, Arc<TaskInfo>),
     start: ExecStart,
     only_user: Option<String>,
-) -> Result<Visit, String> {
+) -> Result<Visit, Error> {
     let size = match &start.action {
         Some(Action::Command(command)) => command.terminal,
         _ => None,
     };
     let (run, sandbox) = (layout.run(&key.framework, executor), layout.sandbox(&key.framework, &key.task));
     let planned = tokio::task::spawn_blocking(move || plan(&run, &sandbox, &task, only_user.as_deref())).await;
-    let plan = planned.map_err(|error| error.to_string())??;
+    let plan = planned??;
     supervised(&Plan { start: Some(start), ..plan }, size).await
 }
 
-fn plan(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>) -> Result<Plan, String> {
+fn plan(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>) -> Result<Plan, Error> {
     let started = match read_records(run).tasks.remove(task.id.as_str()) {
         Some(Recorded::Started(started)) => started,
-        Some(Recorded::Exited(_) | Recorded::Failed(_)) => return Err(NOT_RUNNING.to_owned()),
-        None => return Err("the agent does not know the task's process; custom executors are not supported".to_owned()),
+        Some(Recorded::Exited(_) | Recorded::Failed(_)) => return Err(Error::NotRunning),
+        None => return Err(Error::UnknownProcess),
     };
     // The process itself is not asked for its user, because it may be a setuid program at this moment.
     let name = match &task.command.user {
         Some(name) => name.clone(),
-        None => {
-            sandbox.metadata().map_err(|error| format!("cannot find the task's sandbox: {error}"))?.uid().to_string()
-        }
+        None => sandbox.metadata().map_err(Error::Sandbox)?.uid().to_string(),
     };
     let user = if name == users::own().to_string() { None } else { users::find_other(&name)? };
     if let Some(only) = only_user
         && users::find_other(only)?.map(|only| only.user) != user.as_ref().map(|user| user.user)
     {
-        return Err(format!("the task does not run as the Unix user {only}, so you need the permission operate"));
+        return Err(Error::OtherUser(only.to_owned()));
     }
     Ok(Plan {
         pid: started.pid,

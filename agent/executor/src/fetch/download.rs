@@ -84,9 +84,9 @@ impl Source {
     pub(super) async fn download(&self, target: &Path, owner: Option<Owner>) -> Result<(), Fault> {
         match self {
             Self::Web(uri) => {
-                static CLIENT: OnceLock<Result<reqwest::Client, String>> = OnceLock::new();
-                let client = CLIENT.get_or_init(|| client(STALL_TIMEOUT).map_err(|error| words(&error)));
-                let client = client.as_ref().map_err(|why| Fault::Transfer(why.clone()))?;
+                static CLIENT: OnceLock<reqwest::Result<reqwest::Client>> = OnceLock::new();
+                let client = CLIENT.get_or_init(|| client(STALL_TIMEOUT));
+                let client = client.as_ref().map_err(|error| Fault::Transfer(Box::new(error)))?;
                 over_http(client, STALL_TIMEOUT, uri, target).await
             }
             Self::Local(path) => copy(path, target, owner).await,
@@ -103,39 +103,37 @@ fn client(stall_timeout: Duration) -> reqwest::Result<reqwest::Client> {
 
 async fn over_http(client: &reqwest::Client, stall: Duration, uri: &str, target: &Path) -> Result<(), Fault> {
     let failed = |error: reqwest::Error| match error.is_timeout() && !error.is_connect() {
-        true => Fault::Stalled(stall.as_secs()),
-        false => Fault::Transfer(words(&error)),
+        true => Fault::Stalled(stall),
+        false => Fault::Transfer(Box::new(error)),
     };
     let response = client.get(uri).send().await.map_err(failed)?;
     if !response.status().is_success() {
-        return Err(Fault::Answer(response.status().to_string()));
+        return Err(Fault::Answer(response.status()));
     }
-    let mut file = File::create(target).await.map_err(|error| unwritten(&error))?;
+    let mut file = File::create(target).await.map_err(unwritten)?;
     let mut body = response.bytes_stream();
     while let Some(piece) = body.next().await {
-        file.write_all(&piece.map_err(failed)?).await.map_err(|error| unwritten(&error))?;
+        file.write_all(&piece.map_err(failed)?).await.map_err(unwritten)?;
     }
-    file.flush().await.map_err(|error| unwritten(&error))
+    file.flush().await.map_err(unwritten)
 }
 
 async fn copy(path: &Path, target: &Path, owner: Option<Owner>) -> Result<(), Fault> {
-    let unread = |error: io::Error| Fault::Read(plain(&error));
-    let metadata = tokio::fs::metadata(path).await.map_err(unread)?;
+    let metadata = tokio::fs::metadata(path).await.map_err(Fault::Read)?;
     // A pipe may never end, nor a device.
     if !metadata.is_file() {
-        return Err(Fault::Read("it is not a regular file".to_owned()));
+        return Err(Fault::Read(io::Error::other("it is not a regular file")));
     }
     match owner {
-        None => pour(File::open(path).await.map_err(unread)?, target).await?,
+        None => pour(File::open(path).await.map_err(Fault::Read)?, target).await?,
         Some(owner) => copy_as(path, target, owner).await?,
     }
     let mode = fs::Permissions::from_mode(metadata.permissions().mode() & 0o777);
-    tokio::fs::set_permissions(target, mode).await.map_err(|error| unwritten(&error))
+    tokio::fs::set_permissions(target, mode).await.map_err(unwritten)
 }
 
 /// A process of the owner's reads: only the kernel knows what the owner may.
 async fn copy_as(path: &Path, target: &Path, owner: Owner) -> Result<(), Fault> {
-    let unread = |error: io::Error| Fault::Read(plain(&error));
     let mut reader = Command::new("/bin/cat")
         .arg("--")
         .arg(path)
@@ -150,38 +148,38 @@ async fn copy_as(path: &Path, target: &Path, owner: Owner) -> Result<(), Fault> 
         .kill_on_drop(true)
         .usual_signals()
         .spawn()
-        .map_err(|error| Fault::Read(format!("cannot execute /bin/cat: {}", plain(&error))))?;
+        .map_err(Fault::Reader)?;
     if let Some(output) = reader.stdout.take() {
         pour(output, target).await?;
     }
     let mut said = String::new();
     if let Some(errors) = reader.stderr.take() {
-        errors.take(PIECE as u64).read_to_string(&mut said).await.map_err(unread)?;
+        errors.take(PIECE as u64).read_to_string(&mut said).await.map_err(Fault::Read)?;
     }
-    if reader.wait().await.map_err(unread)?.success() {
+    if reader.wait().await.map_err(Fault::Read)?.success() {
         return Ok(());
     }
     // `cat: PATH: WHY`.
     let why = said.lines().next().unwrap_or_default().rsplit(": ").next().unwrap_or_default();
-    Err(Fault::Read(if why.is_empty() { "it cannot be read".to_owned() } else { why.to_owned() }))
+    Err(Fault::Read(io::Error::other(if why.is_empty() { "it cannot be read" } else { why })))
 }
 
 async fn pour(mut from: impl AsyncRead + Unpin, target: &Path) -> Result<(), Fault> {
-    let mut file = File::create(target).await.map_err(|error| unwritten(&error))?;
+    let mut file = File::create(target).await.map_err(unwritten)?;
     let mut piece = vec![0; PIECE];
     loop {
         let read = tokio::time::timeout(STALL_TIMEOUT, from.read(&mut piece)).await;
-        let read = read.map_err(|_| Fault::Stalled(STALL_TIMEOUT.as_secs()))?;
-        match read.map_err(|error| Fault::Read(plain(&error)))? {
+        let read = read.map_err(|_| Fault::Stalled(STALL_TIMEOUT))?;
+        match read.map_err(Fault::Read)? {
             0 => break,
-            count => file.write_all(&piece[..count]).await.map_err(|error| unwritten(&error))?,
+            count => file.write_all(&piece[..count]).await.map_err(unwritten)?,
         }
     }
-    file.flush().await.map_err(|error| unwritten(&error))
+    file.flush().await.map_err(unwritten)
 }
 
-fn unwritten(error: &io::Error) -> Fault {
-    Fault::Write { name: "the file".to_owned(), why: plain(error) }
+fn unwritten(cause: io::Error) -> Fault {
+    Fault::Write { name: "the file".to_owned(), cause }
 }
 
 /// A part of a URI without its percent signs; those that mean nothing stay.

@@ -13,7 +13,7 @@ pub(crate) use download::{plain, words};
 use crate::host::users::Owner;
 use download::Source;
 use futures::{StreamExt, TryStreamExt};
-use proto_types::task::Uri;
+use proto_types::{task::Uri, wording::span};
 use sandbox::{Sandbox, Temporary, UNFINISHED};
 use sha2::{Digest, Sha256};
 use std::{
@@ -23,6 +23,7 @@ use std::{
         unix::fs::{PermissionsExt, lchown},
     },
     path::{Component, Path, PathBuf},
+    time::Duration,
 };
 
 /// Fetches of one task at once. More only compete for the same line.
@@ -52,23 +53,24 @@ pub enum Fault {
     Name(String),
     /// The server's answer is not the file.
     #[error("{0}")]
-    Answer(String),
+    Answer(reqwest::StatusCode),
     /// No answer, or it broke off.
-    #[error("{0}")]
-    Transfer(String),
+    #[error("{}", words(.0.as_ref()))]
+    Transfer(Box<dyn std::error::Error + Send + Sync>),
     /// Nothing came for too long.
-    #[error("no data arrived for {0} s")]
-    Stalled(u64),
+    #[error("no data arrived for {}", span(*.0))]
+    Stalled(Duration),
     /// It cannot be read on this machine.
-    #[error("{0}")]
-    Read(String),
+    #[error("{}", plain(.0))]
+    Read(io::Error),
+    #[error("cannot execute /bin/cat: {}", plain(.0))]
+    Reader(io::Error),
     /// It cannot be written to the sandbox.
-    #[error("cannot write {name:?}: {why}")]
+    #[error("cannot write {name:?}: {}", plain(.cause))]
     Write {
         /// Its name in the sandbox.
         name: String,
-        /// Why not.
-        why: String,
+        cause: io::Error,
     },
     /// It is not what was asked for.
     #[error("its SHA-256 is {found}, not {wanted}")]
@@ -79,11 +81,11 @@ pub enum Fault {
         wanted: String,
     },
     /// It cannot be unpacked, or must not be.
-    #[error("cannot unpack it: {0}")]
-    Unpack(String),
+    #[error("cannot unpack it: {}", plain(.0))]
+    Unpack(io::Error),
     /// It cannot be handed over.
-    #[error("cannot change its owner to the task's user: {0}")]
-    Own(String),
+    #[error("cannot change its owner to the task's user: {}", plain(.0))]
+    Own(io::Error),
     /// The process is ending.
     #[error("the operation was interrupted")]
     BrokenOff,
@@ -122,7 +124,7 @@ impl One {
         // Until it is whole and what was asked for, it has a name that nobody looks for.
         let temporary = blocking(move || {
             let made = fs::create_dir_all(&sandbox).and_then(|()| Temporary::new(&sandbox.join(UNFINISHED)));
-            made.map_err(|error| Fault::Write { name: UNFINISHED.to_owned(), why: plain(&error) })
+            made.map_err(|error| Fault::Write { name: UNFINISHED.to_owned(), cause: error })
         });
         let temporary = temporary.await?;
         self.obtain(&source, temporary.path()).await?;
@@ -190,7 +192,7 @@ impl One {
         let Some(wanted) = self.uri.sha256.clone() else { return Ok(()) };
         let file = file.to_owned();
         blocking(move || {
-            let found = checksum(&file).map_err(|error| Fault::Read(plain(&error)))?;
+            let found = checksum(&file).map_err(Fault::Read)?;
             if found.eq_ignore_ascii_case(&wanted) { Ok(()) } else { Err(Fault::Checksum { found, wanted }) }
         })
         .await
@@ -198,7 +200,7 @@ impl One {
 
     /// Names, unpacks and hands over a file that is there.
     fn finish(&self, name: &Path, address: &[String], temporary: Temporary) -> Result<(), Fault> {
-        let written = |error: io::Error| Fault::Write { name: name.display().to_string(), why: plain(&error) };
+        let written = |error: io::Error| Fault::Write { name: name.display().to_string(), cause: error };
         if self.uri.executable {
             fs::set_permissions(temporary.path(), fs::Permissions::from_mode(0o755)).map_err(written)?;
         }
@@ -212,7 +214,7 @@ impl One {
         });
         let target = target.map_err(written)?;
         let unpacked = if self.uri.extract && !self.uri.executable {
-            archive::unpack(&handle, name, address, &mut sandbox).map_err(|error| Fault::Unpack(plain(&error)))
+            archive::unpack(&handle, name, address, &mut sandbox).map_err(Fault::Unpack)
         } else {
             Ok(())
         };
@@ -220,7 +222,7 @@ impl One {
         if let Some(Owner { uid, gid }) = self.owner {
             let mut made = std::iter::once(target.as_path()).chain(sandbox.made().iter().map(PathBuf::as_path));
             let owned = made.try_for_each(|path| lchown(path, Some(uid), Some(gid)));
-            owned.map_err(|error| Fault::Own(plain(&error)))?;
+            owned.map_err(Fault::Own)?;
         }
         unpacked
     }

@@ -24,6 +24,41 @@ use std::{
 use subreaper::guard;
 use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient};
 
+/// Why a check has failed. The text includes the cause, because it becomes the message of the task.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("{}", words(.cause.as_ref()))]
+    Connection { cause: Box<dyn std::error::Error + Send + Sync> },
+    #[error("{}", plain(.0))]
+    Io(std::io::Error),
+    #[error("{0}")]
+    HttpStatus(reqwest::StatusCode),
+    #[error("{}", said(.0))]
+    Grpc(Box<tonic::Status>),
+    #[error("{}", .0.as_str_name())]
+    NotServing(ServingStatus),
+    #[error("there is no command")]
+    NoCommand,
+    #[error(transparent)]
+    User(#[from] users::Error),
+    #[error("cannot execute {program:?}: {}", plain(.cause))]
+    Spawn { program: String, cause: std::io::Error },
+    #[error("{}", refused(.0))]
+    Engine(Box<bollard::errors::Error>),
+    #[error("the command is still running")]
+    StillRunning,
+    #[error("exited with code {0}")]
+    Exited(i64),
+    #[error("was killed by {0}")]
+    Killed(&'static str),
+}
+
+impl Error {
+    fn connection(cause: impl std::error::Error + Send + Sync + 'static) -> Self {
+        Self::Connection { cause: Box::new(cause) }
+    }
+}
+
 /// Where a task is asked.
 pub(crate) struct Target {
     /// Where it listens.
@@ -44,12 +79,12 @@ pub(crate) enum Commands {
 ///
 /// # Errors
 /// Why the task is not healthy, in words.
-pub(crate) async fn probe(probe: &Probe, target: &Target) -> Result<(), String> {
+pub(crate) async fn probe(probe: &Probe, target: &Target) -> Result<(), Error> {
     match probe {
         Probe::Http { scheme, port, path } => http(scheme, SocketAddr::new(target.address, *port), path).await,
         Probe::Tcp { port } => {
             let opened = tokio::net::TcpStream::connect(SocketAddr::new(target.address, *port)).await;
-            opened.map(drop).map_err(|error| plain(&error))
+            opened.map(drop).map_err(Error::Io)
         }
         Probe::Grpc { port, service } => grpc(SocketAddr::new(target.address, *port), service).await,
         Probe::Command { command, shell, environment } => {
@@ -70,31 +105,30 @@ pub(crate) async fn probe(probe: &Probe, target: &Target) -> Result<(), String> 
     }
 }
 
-async fn http(scheme: &str, address: SocketAddr, path: &str) -> Result<(), String> {
-    static CLIENT: OnceLock<Result<reqwest::Client, String>> = OnceLock::new();
+async fn http(scheme: &str, address: SocketAddr, path: &str) -> Result<(), Error> {
+    static CLIENT: OnceLock<reqwest::Result<reqwest::Client>> = OnceLock::new();
     let made = CLIENT.get_or_init(|| {
         crate::tls();
         let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
         // Who answers is asked nothing but whether it answers; the certificate is for its users to check.
         let builder = builder.tls_danger_accept_invalid_certs(true).no_proxy();
         // A connection kept from before says nothing about whether another opens.
-        builder.pool_max_idle_per_host(0).build().map_err(|error| words(&error))
+        builder.pool_max_idle_per_host(0).build()
     });
-    let client = made.as_ref().map_err(Clone::clone)?;
+    let client = made.as_ref().map_err(Error::connection)?;
     let slash = if path.starts_with('/') { "" } else { "/" };
-    let response =
-        client.get(format!("{scheme}://{address}{slash}{path}")).send().await.map_err(|error| words(&error))?;
+    let response = client.get(format!("{scheme}://{address}{slash}{path}")).send().await.map_err(Error::connection)?;
     let status = response.status();
-    if (200..400).contains(&status.as_u16()) { Ok(()) } else { Err(status.to_string()) }
+    if (200..400).contains(&status.as_u16()) { Ok(()) } else { Err(Error::HttpStatus(status)) }
 }
 
-async fn grpc(address: SocketAddr, service: &str) -> Result<(), String> {
-    let channel = proffer_client::channel::tcp(&address.to_string()).await.map_err(|error| words(&error))?;
+async fn grpc(address: SocketAddr, service: &str) -> Result<(), Error> {
+    let channel = proffer_client::channel::tcp(&address.to_string()).await.map_err(Error::connection)?;
     let request = HealthCheckRequest { service: service.to_owned() };
-    let answer = HealthClient::new(channel).check(request).await.map_err(|status| said(&status))?;
+    let answer = HealthClient::new(channel).check(request).await.map_err(|status| Error::Grpc(status.into()))?;
     match answer.into_inner().status() {
         ServingStatus::Serving => Ok(()),
-        other => Err(other.as_str_name().to_owned()),
+        other => Err(Error::NotServing(other)),
     }
 }
 
@@ -121,8 +155,8 @@ async fn process(
     sandbox: PathBuf,
     environment: Vec<(String, String)>,
     user: Option<String>,
-) -> Result<(), String> {
-    let (program, arguments) = command.split_first().ok_or("there is no command")?;
+) -> Result<(), Error> {
+    let (program, arguments) = command.split_first().ok_or(Error::NoCommand)?;
     let user = match user {
         Some(name) => users::look_up_other(name).await?,
         None => None,
@@ -141,17 +175,17 @@ async fn process(
     if let Some(user) = user {
         run_as(&mut starting, user);
     }
-    let mut child = starting.spawn().map_err(|error| format!("cannot execute {program:?}: {}", plain(&error)))?;
+    let mut child = starting.spawn().map_err(|cause| Error::Spawn { program: program.clone(), cause })?;
     let guard = child.id().and_then(|pid| i32::try_from(pid).ok()).map(|pid| Guard(Pid::from_raw(pid)));
-    let status = child.wait().await.map_err(|error| plain(&error))?;
+    let status = child.wait().await.map_err(Error::Io)?;
     // The guard has ended. Its number may be another's by now.
     std::mem::forget(guard);
     match (status.code(), status.signal()) {
         (Some(0), _) => Ok(()),
-        (Some(code), _) => Err(format!("exited with code {code}")),
+        (Some(code), _) => Err(Error::Exited(code.into())),
         (None, signal) => {
             let name = signal.and_then(|signal| Signal::try_from(signal).ok()).map(Signal::as_str);
-            Err(format!("was killed by {}", name.unwrap_or("a signal")))
+            Err(Error::Killed(name.unwrap_or("a signal")))
         }
     }
 }
@@ -170,9 +204,9 @@ async fn in_container(
     id: &str,
     command: Vec<String>,
     environment: Vec<(String, String)>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     if command.is_empty() {
-        return Err("there is no command".to_owned());
+        return Err(Error::NoCommand);
     }
     let environment = environment.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
     let options = CreateExecOptions {
@@ -182,16 +216,16 @@ async fn in_container(
         attach_stderr: Some(true),
         ..CreateExecOptions::default()
     };
-    let exec = docker.create_exec(id, options).await.map_err(|error| refused(&error))?.id;
+    let exec = docker.create_exec(id, options).await.map_err(|error| Error::Engine(error.into()))?.id;
     let mut running = Execution { docker, container: id, exec: Some(exec.clone()) };
-    let started = docker.start_exec(&exec, None).await.map_err(|error| refused(&error))?;
+    let started = docker.start_exec(&exec, None).await.map_err(|error| Error::Engine(error.into()))?;
     if let StartExecResults::Attached { mut output, .. } = started {
         while output.next().await.is_some() {}
     }
-    let ended = docker.inspect_exec(&exec).await.map_err(|error| refused(&error))?;
-    let code = ended.exit_code.ok_or("the command is still running")?;
+    let ended = docker.inspect_exec(&exec).await.map_err(|error| Error::Engine(error.into()))?;
+    let code = ended.exit_code.ok_or(Error::StillRunning)?;
     running.exec = None;
-    if code == 0 { Ok(()) } else { Err(format!("exited with code {code}")) }
+    if code == 0 { Ok(()) } else { Err(Error::Exited(code)) }
 }
 
 fn refused(error: &bollard::errors::Error) -> String {

@@ -43,6 +43,10 @@ fn at(sandbox: &tempfile::TempDir) -> Target {
     Target { address: IpAddr::V4(Ipv4Addr::LOCALHOST), commands }
 }
 
+async fn probe(probe: &Probe, target: &Target) -> Result<(), String> {
+    super::probe(probe, target).await.map_err(|error| error.to_string())
+}
+
 async fn ask(asked: Probe) -> Result<(), String> {
     let sandbox = tempfile::tempdir().unwrap();
     probe(&asked, &at(&sandbox)).await

@@ -32,11 +32,15 @@ impl Limit {
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{0:?} is not a known rlimit")]
+pub struct UnknownLimit(String);
+
 /// The limit that is meant.
 ///
 /// # Errors
 /// That there is no limit of this name.
-pub fn resolve(limit: &Rlimit) -> Result<Limit, String> {
+pub fn resolve(limit: &Rlimit) -> Result<Limit, UnknownLimit> {
     let resource = match limit.name.strip_prefix("RLIMIT_").unwrap_or(&limit.name) {
         "AS" => Resource::RLIMIT_AS,
         "CORE" => Resource::RLIMIT_CORE,
@@ -54,7 +58,7 @@ pub fn resolve(limit: &Rlimit) -> Result<Limit, String> {
         "RTTIME" => Resource::RLIMIT_RTTIME,
         "SIGPENDING" => Resource::RLIMIT_SIGPENDING,
         "STACK" => Resource::RLIMIT_STACK,
-        other => return Err(format!("{other:?} is not a known rlimit")),
+        other => return Err(UnknownLimit(other.to_owned())),
     };
     let unlimited = |value: Option<u64>| value.unwrap_or(u64::MAX);
     Ok(Limit { resource, soft: unlimited(limit.soft), hard: unlimited(limit.hard) })
@@ -71,6 +75,6 @@ mod tests {
             let Limit { resource, soft, hard } = named(name).unwrap();
             assert_eq!((resource, soft, hard), (Resource::RLIMIT_NOFILE, 64, u64::MAX));
         }
-        assert!(named("SOMETHING").unwrap_err().contains("SOMETHING"));
+        assert!(named("SOMETHING").unwrap_err().to_string().contains("SOMETHING"));
     }
 }

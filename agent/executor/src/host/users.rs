@@ -9,6 +9,22 @@ use std::{collections::BTreeMap, ffi::CString, io, sync::LazyLock};
 /// The user that masters give to tasks which name none.
 const NOBODY: &str = "nobody";
 
+/// Why a user is not known.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("there is no user {0:?} on this agent")]
+    Unknown(String),
+    #[error("cannot look up {what} {name:?} on this agent: {}", describe(.errno))]
+    Lookup { what: &'static str, name: String, errno: Errno },
+    #[error(transparent)]
+    Interrupted(#[from] tokio::task::JoinError),
+}
+
+fn describe(errno: &Errno) -> &'static str {
+    // This is how the modules for LDAP and SSSD say that their daemon does not run.
+    if *errno == Errno::ENOENT { "a service in /etc/nsswitch.conf is not available" } else { errno.desc() }
+}
+
 /// The owner of files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Owner {
@@ -73,7 +89,7 @@ fn substitute_of(user: Uid, group: Gid, name: &str) -> Option<Account> {
 ///
 /// # Errors
 /// That there is none, or why the lookup has failed.
-pub fn find(name: &str) -> Result<Account, String> {
+pub fn find(name: &str) -> Result<Account, Error> {
     if let Some(own) = substitute(name) {
         return Ok(own);
     }
@@ -82,17 +98,12 @@ pub fn find(name: &str) -> Result<Account, String> {
         (Ok(None) | Err(_), Some(uid)) => User::from_uid(uid),
         (found, _) => found,
     };
-    account(name, found)?.ok_or_else(|| format!("there is no user {name:?} on this agent"))
+    account(name, found)?.ok_or_else(|| Error::Unknown(name.to_owned()))
 }
 
 /// The account that a lookup of `name` has found.
-fn account(name: &str, found: nix::Result<Option<User>>) -> Result<Option<Account>, String> {
-    let failed = |what: &str, error: Errno| {
-        // This is how the modules for LDAP and SSSD say that their daemon does not run.
-        let why =
-            if error == Errno::ENOENT { "a service in /etc/nsswitch.conf is not available" } else { error.desc() };
-        format!("cannot look up {what} {name:?} on this agent: {why}")
-    };
+fn account(name: &str, found: nix::Result<Option<User>>) -> Result<Option<Account>, Error> {
+    let failed = |what, errno| Error::Lookup { what, name: name.to_owned(), errno };
     let Some(user) = found.map_err(|error| failed("the user", error))? else { return Ok(None) };
     let text = CString::new(user.name.as_str()).unwrap_or_default();
     let groups = getgrouplist(&text, user.gid).map_err(|error| failed("the groups of the user", error))?;
@@ -100,7 +111,7 @@ fn account(name: &str, found: nix::Result<Option<User>>) -> Result<Option<Accoun
 }
 
 /// The user of this machine with a container's user name. None: the image may know it.
-pub(crate) fn container_account(user: &str) -> Result<Option<Account>, String> {
+pub(crate) fn container_account(user: &str) -> Result<Option<Account>, Error> {
     if user.contains(':') || user.parse::<u32>().is_ok() {
         return Ok(None);
     }
@@ -112,7 +123,7 @@ pub(crate) fn container_account(user: &str) -> Result<Option<Account>, String> {
 }
 
 /// Whose the files are that a container makes as this user; none: only its image knows.
-pub(crate) fn container_owner(user: &str) -> Result<Option<Owner>, String> {
+pub(crate) fn container_owner(user: &str) -> Result<Option<Owner>, Error> {
     // Without a group the engine takes root's.
     let (uid, gid) = user.split_once(':').unwrap_or((user, "0"));
     let numbered = uid.parse().ok().zip(gid.parse().ok()).map(|(uid, gid)| Owner { uid, gid });
@@ -144,13 +155,13 @@ pub fn variables(user: Option<&Account>) -> BTreeMap<String, String> {
 ///
 /// # Errors
 /// As for [`find`].
-pub fn find_other(name: &str) -> Result<Option<Account>, String> {
+pub fn find_other(name: &str) -> Result<Option<Account>, Error> {
     Ok(Some(find(name)?).filter(|account| account.user.as_raw() != own()))
 }
 
 /// The same without holding up the thread: where a directory service knows the users, its answer may take long.
-pub(crate) async fn look_up_other(name: String) -> Result<Option<Account>, String> {
-    tokio::task::spawn_blocking(move || find_other(&name)).await.unwrap_or_else(|error| Err(error.to_string()))
+pub(crate) async fn look_up_other(name: String) -> Result<Option<Account>, Error> {
+    tokio::task::spawn_blocking(move || find_other(&name)).await?
 }
 
 #[cfg(test)]
@@ -159,8 +170,8 @@ mod tests {
 
     #[test]
     fn users_have_names_and_numbers() {
-        assert_eq!(find_other(&own().to_string()), Ok(None), "its own user is no other");
-        let error = find("nobody-of-this-name").unwrap_err();
+        assert_eq!(find_other(&own().to_string()).unwrap(), None, "its own user is no other");
+        let error = find("nobody-of-this-name").unwrap_err().to_string();
         assert!(error.contains("nobody-of-this-name"), "{error}");
         let (named, numbered) = (find("root").unwrap(), find("0").unwrap());
         assert_eq!(named, numbered);
@@ -177,9 +188,9 @@ mod tests {
 
     #[test]
     fn a_failed_lookup_is_not_a_missing_user() {
-        assert_eq!(account("ann", Ok(None)), Ok(None));
+        assert_eq!(account("ann", Ok(None)).unwrap(), None);
         for (error, why) in [(Errno::ETIMEDOUT, "timed out"), (Errno::ENOENT, "nsswitch.conf")] {
-            let message = account("ann", Err(error)).unwrap_err();
+            let message = account("ann", Err(error)).unwrap_err().to_string();
             assert!(message.starts_with("cannot look up the user \"ann\"") && message.contains(why), "{message}");
         }
     }

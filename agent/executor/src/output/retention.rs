@@ -18,6 +18,12 @@ pub const KEEP_OUTPUT_DEFAULT: u32 = 256;
 /// Files that an output is kept in, with the one that is written to. The oldest is removed as a whole.
 const FILES: usize = 4;
 
+#[derive(Debug, thiserror::Error)]
+#[error("{KEEP_OUTPUT} must be a number of MiB from 1 to {max}, not {text:?}", max = u32::MAX)]
+pub struct InvalidSize {
+    text: String,
+}
+
 /// How large files of output grow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rotation {
@@ -44,15 +50,15 @@ impl Rotation {
     ///
     /// # Errors
     /// It is no number, or 0.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, InvalidSize> {
         match text.trim().parse() {
             Ok(mebibytes) if mebibytes > 0 => Ok(Self::keeping(mebibytes)),
-            _ => Err(format!("{KEEP_OUTPUT} must be a number of MiB from 1 to {}, not {text:?}", u32::MAX)),
+            _ => Err(InvalidSize { text: text.to_owned() }),
         }
     }
 
     /// The task's own choice, or else this one.
-    pub(crate) fn of(self, task: &TaskInfo) -> Result<Self, String> {
+    pub(crate) fn of(self, task: &TaskInfo) -> Result<Self, InvalidSize> {
         task.command.environment.get(KEEP_OUTPUT).map_or(Ok(self), |text| Self::parse(text))
     }
 
@@ -86,10 +92,10 @@ mod tests {
 
     #[test]
     fn the_amount_is_read_as_mebibytes() {
-        assert_eq!(Rotation::parse(" 1024 "), Ok(Rotation { size: 256 << 20, files: 4 }));
+        assert_eq!(Rotation::parse(" 1024 ").unwrap(), Rotation { size: 256 << 20, files: 4 });
         assert_eq!(Rotation::default(), Rotation { size: 64 << 20, files: 4 });
         for wrong in ["", "0", "-1", "1GiB", "99999999999"] {
-            let error = Rotation::parse(wrong).unwrap_err();
+            let error = Rotation::parse(wrong).unwrap_err().to_string();
             assert!(error.starts_with("PROFFER_KEEP_OUTPUT must be a number of MiB"), "{error}");
         }
     }

@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{event::Event, isolation::Choice};
 use executor_core::{Exit, Input};
+use proffer_client::exit::chain;
 use proffer_os::signals::UsualSignals;
 use proffer_proto::storage::v1::{
     LauncherEnd, LauncherRecord, LauncherRequest, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSignal,
@@ -63,6 +64,19 @@ struct Keeper {
     requests: mpsc::Receiver<Request>,
     events: mpsc::Sender<Event>,
     unanswered: Unanswered,
+}
+
+/// Why the launcher does not run.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error("cannot start the launcher")]
+    Spawn(#[source] std::io::Error),
+    #[error("the agent's disk is full, so the launcher of processes cannot start")]
+    DiskFull,
+    #[error("the launcher ended immediately: {0}; see the executor's stderr")]
+    Exited(std::process::ExitStatus),
+    #[error("the launcher does not answer")]
+    Timeout,
 }
 
 /// How a connection came to its end.
@@ -144,7 +158,7 @@ impl Keeper {
             match begin(self.isolation).await {
                 Ok(stream) => return Some(stream),
                 Err(error) => {
-                    tracing::error!(error, "no launcher supervises the running tasks");
+                    tracing::error!(error = chain(&error), "no launcher supervises the running tasks");
                     tokio::select! {
                         request = self.requests.recv() => self.fail(request?, &error).await,
                         () = tokio::time::sleep(RETRY_PAUSE) => {}
@@ -171,9 +185,9 @@ impl Keeper {
         }
     }
 
-    async fn fail(&self, request: Request, error: &str) {
+    async fn fail(&self, request: Request, error: &Error) {
         if let Request::Start(spec) = request {
-            let message = error.to_owned();
+            let message = chain(error);
             report(&self.events, &spec.task_id, |task| Input::StartFailed { task, message }).await;
         }
     }
@@ -233,7 +247,7 @@ impl Keeper {
     }
 }
 
-async fn begin(isolation: Choice) -> Result<UnixStream, String> {
+async fn begin(isolation: Choice) -> Result<UnixStream, Error> {
     let mut command = std::process::Command::new(OWN_PROGRAM);
     command
         .arg0(std::env::args_os().next().unwrap_or_default())
@@ -246,7 +260,7 @@ async fn begin(isolation: Choice) -> Result<UnixStream, String> {
     unsafe {
         command.pre_exec(|| nix::unistd::setsid().map(drop).map_err(std::io::Error::from));
     }
-    let mut child = command.spawn().map_err(|error| format!("cannot start the launcher: {error}"))?;
+    let mut child = command.spawn().map_err(Error::Spawn)?;
     for _ in 0..TRIES {
         if let Ok(stream) = UnixStream::connect(SOCKET).await {
             // Nobody waits for it but the kernel's table; it is collected when it ends.
@@ -256,15 +270,15 @@ async fn begin(isolation: Choice) -> Result<UnixStream, String> {
         if let Ok(Some(status)) = child.try_wait() {
             let disk = nix::sys::statvfs::statvfs(".");
             if disk.is_ok_and(|disk| disk.blocks_available() == 0 || disk.files() > 0 && disk.files_available() == 0) {
-                return Err("the agent's disk is full, so the launcher of processes cannot start".to_owned());
+                return Err(Error::DiskFull);
             }
-            return Err(format!("the launcher ended immediately: {status}; see the executor's stderr"));
+            return Err(Error::Exited(status));
         }
         tokio::time::sleep(PAUSE).await;
     }
     let _ = child.kill();
     let _ = child.wait();
-    Err("the launcher does not answer".to_owned())
+    Err(Error::Timeout)
 }
 
 async fn read(mut reader: OwnedReadHalf, events: mpsc::Sender<Event>, unanswered: Unanswered) {

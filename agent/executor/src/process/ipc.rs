@@ -3,6 +3,7 @@
 //! The executor creates the namespaces and keeps them open, so that the tasks of a pod can enter them in any order. The
 //! kernel frees them when the executor has closed them and their last process has ended.
 
+use super::Error;
 use nix::{
     mount::{MsFlags, mount},
     sched::{CloneFlags, setns, unshare},
@@ -44,16 +45,17 @@ impl Namespaces {
     ///
     /// # Errors
     /// The request is malformed, or the agent may not create namespaces.
-    pub(crate) fn open(&mut self, task: &TaskInfo) -> Result<Option<Entrance>, String> {
+    pub(crate) fn open(&mut self, task: &TaskInfo) -> Result<Option<Entrance>, Error> {
         if task.container.is_some() {
             return Ok(None);
         }
-        let Some(PrivateIpc { shm_size, name }) = PrivateIpc::of(&task.command)? else { return Ok(None) };
+        let request = PrivateIpc::of(&task.command).map_err(|error| Error::InvalidIpc(error.into()))?;
+        let Some(PrivateIpc { shm_size, name }) = request else { return Ok(None) };
         let label = |label: &str| task.labels.get(label).cloned();
         let name = name.map(|text| Name { text, owner: label(OWNER_LABEL), path: label(PATH_LABEL) });
         let namespace = match self.by_task.get(&task.id).or_else(|| self.by_name.get(name.as_ref()?)) {
             Some(known) => Arc::clone(known),
-            None => Arc::new(Namespace { name, files: create(shm_size).map_err(|error| explain(&error))? }),
+            None => Arc::new(Namespace { name, files: create(shm_size).map_err(Error::CreateIpc)? }),
         };
         let path = |file: &File| format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd());
         let entrance = namespace.files.each_ref().map(path);
@@ -71,13 +73,6 @@ impl Namespaces {
             self.by_name.remove(&name);
         }
     }
-}
-
-fn explain(error: &io::Error) -> String {
-    format!(
-        "cannot create a private IPC namespace and /dev/shm: {error}. The agent needs root with CAP_SYS_ADMIN for this; \
-         otherwise run the task in an image"
-    )
 }
 
 /// Creates the namespaces on a thread of their own, because the creating thread stays in them.

@@ -10,3 +10,31 @@ pub(crate) mod spec;
 pub(crate) use adoption::adopt;
 pub(crate) use client::Client;
 pub(crate) use spec::spec;
+
+use crate::host::{rlimits::UnknownLimit, users};
+use std::io;
+
+/// Why a task cannot run as a process on this agent.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("the task has no command")]
+    NoCommand,
+    #[error("cannot mount anything at {0}: the agent itself does not run as root")]
+    MountNeedsRoot(String),
+    #[error(
+        "cannot mount anything at {0}, which does not exist on this agent. A task without an image sees the agent's own \
+         directories. Create the path on the agent, use a path in the sandbox, or run the task in an image"
+    )]
+    MissingMountPoint(String),
+    #[error(transparent)]
+    InvalidIpc(Box<dyn std::error::Error + Send + Sync>),
+    #[error(
+        "cannot create a private IPC namespace and /dev/shm: {0}. The agent needs root with CAP_SYS_ADMIN for this; \
+         otherwise run the task in an image"
+    )]
+    CreateIpc(io::Error),
+    #[error(transparent)]
+    User(#[from] users::Error),
+    #[error(transparent)]
+    Rlimit(#[from] UnknownLimit),
+}

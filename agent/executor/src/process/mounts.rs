@@ -3,7 +3,10 @@
 //! This program prepares the namespace and then executes the task's program: `mounted SOURCE TARGET MODE ... -- USER PROGRAM
 //! ARGUMENTS...`. With `--ipc IPC MOUNTS` before the mounts, it first enters these namespaces.
 
-use super::ipc::{self, Entrance};
+use super::{
+    Error,
+    ipc::{self, Entrance},
+};
 use crate::{
     host::users::{self, Account},
     layout::Layout,
@@ -45,7 +48,7 @@ const UNPRIVILEGED: &str = "PROFFER_MOUNTED_UNPRIVILEGED";
 ///
 /// # Errors
 /// Why that is not possible on this machine.
-pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entrance>) -> Result<(), String> {
+pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entrance>) -> Result<(), Error> {
     let absolute = absolute_mounts(launch);
     let has_mounts = !absolute.is_empty();
     if !has_mounts && ipc.is_none() {
@@ -60,14 +63,10 @@ pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entr
     }
     for (source, path, read_only) in absolute {
         if users::own() != 0 {
-            return Err(format!("cannot mount anything at {path}: the agent itself does not run as root"));
+            return Err(Error::MountNeedsRoot(path.to_owned()));
         }
         if !Path::new(path).exists() {
-            return Err(format!(
-                "cannot mount anything at {path}, which does not exist on this agent. A task without an image sees \
-                 the agent's own directories. Create the path on the agent, use a path in the sandbox, or run the \
-                 task in an image"
-            ));
+            return Err(Error::MissingMountPoint(path.to_owned()));
         }
         let mode = if read_only { "ro" } else { "rw" };
         arguments.extend([source.display().to_string(), path.to_owned(), mode.to_owned()]);

@@ -1,6 +1,6 @@
 //! Builds the launcher's description of a process from a task.
 
-use super::{ipc::Entrance, mounts};
+use super::{Error, ipc::Entrance, mounts};
 use crate::{
     environment::{Place, environment, with_machine},
     host::{
@@ -20,11 +20,11 @@ use proto_types::{
 use std::path::Path;
 
 /// What the launcher needs to know, or why the task cannot be started.
-pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entrance>) -> Result<ProcessSpec, String> {
+pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entrance>) -> Result<ProcessSpec, Error> {
     let (task, sandbox) = (&launch.task, launch.sandbox.as_path());
     let command = &task.command;
     if command.value.is_empty() {
-        return Err("the task has no command".to_owned());
+        return Err(Error::NoCommand);
     }
     let (program, arguments) = if command.shell {
         let line = ["sh", "-c", &command.value].map(str::to_owned);
@@ -74,7 +74,7 @@ pub(crate) fn to_process_user(account: &Account) -> ProcessUser {
     ProcessUser { uid: account.user.as_raw(), gid: account.group.as_raw(), groups }
 }
 
-fn to_process_rlimit(limit: &Rlimit, is_confined: bool) -> Result<ProcessRlimit, String> {
+fn to_process_rlimit(limit: &Rlimit, is_confined: bool) -> Result<ProcessRlimit, Error> {
     let limit = rlimits::resolve(limit)?;
     let Limit { resource, soft, hard } = if is_confined { limit.capped() } else { limit };
     Ok(ProcessRlimit { resource: resource as u32, soft, hard })

@@ -14,13 +14,30 @@ use std::{
     fs::{self, DirBuilder, Permissions},
     io::{self, ErrorKind},
     os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, chown},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 /// The mode of the directories above a sandbox: users get through to theirs and see nothing else on the way.
 const WAY: u32 = 0o711;
 /// The mode of a sandbox that is being filled.
 const CLOSED: u32 = 0o700;
+
+/// Why a sandbox cannot be prepared.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("cannot create the sandbox {}", .path.display())]
+    Create { path: PathBuf, source: io::Error },
+    #[error("cannot change the owner of the sandbox {} to the task's user", .path.display())]
+    Chown { path: PathBuf, source: io::Error },
+    #[error("cannot create the secret file {path}")]
+    SecretFile { path: String, source: io::Error },
+    #[error(transparent)]
+    User(#[from] users::Error),
+    #[error(transparent)]
+    Fetch(#[from] crate::fetch::Error),
+    #[error(transparent)]
+    Interrupted(#[from] tokio::task::JoinError),
+}
 
 /// Who gets at a sandbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,7 +54,7 @@ pub(crate) enum Access {
 
 impl Access {
     /// Who gets at the sandbox of a task; an error says why the task cannot be started.
-    pub(crate) fn to(launch: &TaskLaunch) -> Result<Self, String> {
+    pub(crate) fn to(launch: &TaskLaunch) -> Result<Self, users::Error> {
         let named = launch.task.command.user.as_deref();
         if launch.task.container.is_some() {
             let Some(named) = named else { return Ok(Self::Unnamed) };

@@ -1,6 +1,6 @@
 //! Prepares a sandbox before its task starts: creates it, and adds volumes, fetched files and secrets.
 
-use super::{secret_files, volumes};
+use super::{Error, secret_files, volumes};
 use crate::{
     fetch,
     sandbox::{self, Access},
@@ -10,23 +10,20 @@ use std::{io, path::Path, sync::Arc};
 
 /// Fetches what a task needs into its sandbox. Until all is there nobody else gets at it; where something cannot be
 /// fetched, the rest may still be on its way, and the sandbox stays closed.
-pub(crate) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, cache: &Path) -> Result<(), String> {
+pub(crate) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, cache: &Path) -> Result<(), Error> {
     let access = aside(launch, move |launch| make(launch, &group, |sandbox, _| sandbox::make_closed(sandbox))).await?;
     let uris: Vec<_> = launch.task.command.uris.iter().filter(|uri| !uri.is_secret()).cloned().collect();
-    let fetched = fetch::fetch(&uris, &launch.sandbox, access.owner(), cache).await;
-    fetched.map_err(|error| proffer_client::exit::chain(&error))?;
+    fetch::fetch(&uris, &launch.sandbox, access.owner(), cache).await?;
     let hand_over = move |launch: &TaskLaunch| {
         secret_files::write(launch, access)?;
         let given = sandbox::hand_over(&launch.sandbox, access);
-        given.map_err(|error| {
-            format!("cannot change the owner of the sandbox {} to the task's user: {error}", launch.sandbox.display())
-        })
+        given.map_err(|source| Error::Chown { path: launch.sandbox.clone(), source })
     };
     aside(launch, hand_over).await
 }
 
 /// Makes a task's sandbox, if it is not there. The engine must not make it: it would be root's.
-pub(crate) async fn make_sandbox(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) -> Result<(), String> {
+pub(crate) async fn make_sandbox(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) -> Result<(), Error> {
     aside(launch, move |launch| make(launch, &group, sandbox::make)).await.map(drop)
 }
 
@@ -35,20 +32,20 @@ fn make(
     launch: &TaskLaunch,
     group: &[Arc<TaskLaunch>],
     by: impl FnOnce(&Path, Access) -> io::Result<()>,
-) -> Result<Access, String> {
+) -> Result<Access, Error> {
     let access = Access::to(launch)?;
     let made = by(&launch.sandbox, access).and_then(|()| volumes::prepare(launch, group, access));
-    made.map_err(|error| format!("cannot create the sandbox {}: {error}", launch.sandbox.display()))?;
+    made.map_err(|source| Error::Create { path: launch.sandbox.clone(), source })?;
     Ok(access)
 }
 
 /// Does something that may take long, such as to look up a user, where it holds up nobody.
 async fn aside<T: Send + 'static>(
     launch: &Arc<TaskLaunch>,
-    work: impl FnOnce(&TaskLaunch) -> Result<T, String> + Send + 'static,
-) -> Result<T, String> {
+    work: impl FnOnce(&TaskLaunch) -> Result<T, Error> + Send + 'static,
+) -> Result<T, Error> {
     let launch = Arc::clone(launch);
-    tokio::task::spawn_blocking(move || work(&launch)).await.unwrap_or_else(|error| Err(error.to_string()))
+    tokio::task::spawn_blocking(move || work(&launch)).await?
 }
 
 #[cfg(test)]

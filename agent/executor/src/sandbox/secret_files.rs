@@ -1,7 +1,7 @@
 //! The secret files of tasks. They lie outside the sandbox, which people browse and which outlives the task: processes
 //! get links to them, and containers get mounts.
 
-use super::volumes;
+use super::{Error, volumes};
 use crate::{
     layout::Layout,
     sandbox::{Access, make_way},
@@ -26,13 +26,13 @@ fn directory(launch: &TaskLaunch) -> PathBuf {
 }
 
 /// Writes the files, and links them into the sandbox of a process. The sandbox must still be closed.
-pub(crate) fn write(launch: &TaskLaunch, access: Access) -> Result<(), String> {
+pub(crate) fn write(launch: &TaskLaunch, access: Access) -> Result<(), Error> {
     for ((file, path), (_, uri)) in places(launch).zip(launch.task.command.secret_files()) {
         let mut written = write_file(&file, &uri.secret_content().unwrap_or_default(), access);
         if launch.task.container.is_none() && !path.starts_with('/') {
             written = written.and_then(|()| volumes::link(&launch.sandbox, path, &file, access.owner()));
         }
-        written.map_err(|error| format!("cannot create the secret file {path}: {error}"))?;
+        written.map_err(|source| Error::SecretFile { path: path.to_owned(), source })?;
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use crate::host::users::{self, Account};
 use bollard::models::ContainerCreateBody;
 
 /// Runs the container as this user. Images do not know the names of this machine, so its users are given by number.
-pub(crate) fn set(body: &mut ContainerCreateBody, user: &str) -> Result<(), String> {
+pub(crate) fn set(body: &mut ContainerCreateBody, user: &str) -> Result<(), users::Error> {
     match users::container_account(user)? {
         Some(account) => set_account(body, &account),
         None => body.user = Some(user.to_owned()),

@@ -10,23 +10,36 @@ pub(crate) const DOCKER_HUB: &str = "https://index.docker.io/v1/";
 
 type Object = Map<String, Value>;
 
+/// Why a file yields no login.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("it is not valid JSON")]
+    Json(#[from] serde_json::Error),
+    #[error("it is not in the format of Docker's config.json")]
+    Format,
+    #[error("its field \"auth\" is not USER:PASSWORD in base64")]
+    Auth,
+    #[error("docker-credential-{name}: {}", .cause.to_string().trim_end())]
+    Helper { name: String, cause: CredentialRetrievalError },
+}
+
 /// The logins and credential helpers of one file.
 #[derive(Debug)]
 pub(crate) struct Logins(Object);
 
 impl Logins {
     /// Like Docker, this accepts an empty file and ignores what follows the first value.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, Error> {
         let mut values = serde_json::Deserializer::from_str(text.trim_start_matches('\u{feff}')).into_iter::<Value>();
-        match values.next().transpose().map_err(|error| format!("it is not valid JSON: {error}"))? {
+        match values.next().transpose()? {
             None | Some(Value::Null) => Ok(Self(Object::new())),
             Some(Value::Object(file)) => Ok(Self(file)),
-            Some(_) => Err("it is not in the format of Docker's config.json".to_owned()),
+            Some(_) => Err(Error::Format),
         }
     }
 
     /// The login that the file itself contains for a registry. No program is run.
-    pub(crate) fn stored(&self, server: &str) -> Result<Option<DockerCredentials>, String> {
+    pub(crate) fn stored(&self, server: &str) -> Result<Option<DockerCredentials>, Error> {
         // In the older `.dockercfg`, the registries stand alone.
         let registries = field(&self.0, "auths").and_then(Value::as_object).unwrap_or(&self.0);
         for entry in entries(registries, server).filter_map(|(_, entry)| entry.as_object()) {
@@ -38,7 +51,7 @@ impl Logins {
     }
 
     /// The login that the file's credential helper knows, or else the stored one.
-    pub(crate) fn of_helper_or_stored(&self, server: &str) -> Result<Option<DockerCredentials>, String> {
+    pub(crate) fn of_helper_or_stored(&self, server: &str) -> Result<Option<DockerCredentials>, Error> {
         let helpers = field(&self.0, "credHelpers").and_then(Value::as_object);
         let helper = match helpers.and_then(|helpers| entries(helpers, server).next()) {
             // An empty name exempts the registry from the general helper.
@@ -77,9 +90,9 @@ fn text(object: &Object, name: &str) -> Option<String> {
     field(object, name)?.as_str().filter(|text| !text.is_empty()).map(str::to_owned)
 }
 
-fn login(entry: &Object) -> Result<Option<DockerCredentials>, String> {
+fn login(entry: &Object) -> Result<Option<DockerCredentials>, Error> {
     let (username, password) = match text(entry, "auth") {
-        Some(auth) => decode(&auth).ok_or("its field \"auth\" is not USER:PASSWORD in base64").map(Some)?.unzip(),
+        Some(auth) => decode(&auth).ok_or(Error::Auth).map(Some)?.unzip(),
         None => (text(entry, "username"), text(entry, "password")),
     };
     let (identitytoken, registrytoken) = (text(entry, "identitytoken"), text(entry, "registrytoken"));
@@ -96,7 +109,7 @@ fn decode(auth: &str) -> Option<(String, String)> {
     Some((user.to_owned(), password.trim_end_matches(['\0', '\r', '\n']).to_owned()))
 }
 
-fn ask(helper: &str, server: &str) -> Result<Option<DockerCredentials>, String> {
+fn ask(helper: &str, server: &str) -> Result<Option<DockerCredentials>, Error> {
     let file = json!({"credsStore": helper}).to_string();
     let none = DockerCredentials::default();
     match get_credential_from_reader(file.as_bytes(), server) {
@@ -110,7 +123,7 @@ fn ask(helper: &str, server: &str) -> Result<Option<DockerCredentials>, String> 
         Err(CredentialRetrievalError::HelperFailure { stdout, .. }) if stdout.contains("credentials not found") => {
             Ok(None)
         }
-        Err(error) => Err(format!("docker-credential-{helper}: {}", error.to_string().trim_end())),
+        Err(cause) => Err(Error::Helper { name: helper.to_owned(), cause }),
     }
 }
 
@@ -118,6 +131,7 @@ fn ask(helper: &str, server: &str) -> Result<Option<DockerCredentials>, String> 
 mod tests {
     use super::*;
     use base64::engine::general_purpose::STANDARD;
+    use proffer_client::exit::chain;
 
     /// `me:secret`.
     const AUTH: &str = "bWU6c2VjcmV0";
@@ -157,11 +171,14 @@ mod tests {
         let stored = |entry: Value| Logins::parse(&json!({"auths": {"r": entry}}).to_string()).unwrap().stored("r");
         let login = stored(json!({"auth": "bWU6", "identitytoken": "i", "registrytoken": "r"})).unwrap().unwrap();
         assert_eq!([login.username, login.identitytoken, login.registrytoken].map(Option::unwrap), ["me", "i", "r"]);
-        assert!(stored(json!({"auth": "me:secret"})).unwrap_err().contains("base64"));
-        assert!(Logins::parse("{").unwrap_err().contains("line 1"));
+        assert!(chain(&stored(json!({"auth": "me:secret"})).unwrap_err()).contains("base64"));
+        assert!(chain(&Logins::parse("{").unwrap_err()).contains("line 1"));
         let helped = Logins::parse(r#"{"credHelpers": {"r": "proffer-test-missing"}}"#).unwrap();
-        assert_eq!(helped.stored("r"), Ok(None));
-        assert!(helped.of_helper_or_stored("r").unwrap_err().starts_with("docker-credential-proffer-test-missing: "));
+        assert_eq!(helped.stored("r").unwrap(), None);
+        assert!(
+            chain(&helped.of_helper_or_stored("r").unwrap_err())
+                .starts_with("docker-credential-proffer-test-missing: ")
+        );
     }
 
     #[test]

@@ -1,8 +1,9 @@
 //! Finds the credentials for an image's registry. The engine stores none, so each pull sends them.
 
-use super::config_file::{DOCKER_HUB, Logins};
+use super::config_file::{self, DOCKER_HUB, Logins};
 use crate::{docker::Spec, host::safe_path::open_file};
 use bollard::auth::DockerCredentials;
+use proto_types::wording::span;
 use std::{
     fs::File,
     io::{self, Read},
@@ -24,25 +25,57 @@ const LARGEST: u64 = 1 << 20;
 /// How long a search may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Why a pull has no credentials.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("too many earlier lookups are still waiting for a credential helper")]
+    Busy,
+    #[error(transparent)]
+    Thread(io::Error),
+    #[error("the credential lookup failed")]
+    Panicked,
+    #[error("the credential lookup timed out after {}", span(TIMEOUT))]
+    Timeout,
+    #[error("no credentials for {server}")]
+    NotFound { server: String, source: Box<SourceError> },
+}
+
+/// Why the task, its sandbox or the agent has none.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SourceError {
+    #[error("neither the task nor the agent has any")]
+    NotConfigured,
+    #[error("the task's credentials cannot be used")]
+    Task(#[source] config_file::Error),
+    #[error("{0} in the sandbox cannot be used")]
+    Sandbox(&'static str, #[source] config_file::Error),
+    #[error("the agent's {} cannot be read", .0.display())]
+    AgentUnreadable(PathBuf, #[source] io::Error),
+    #[error("the agent's {} cannot be used", .0.display())]
+    AgentInvalid(PathBuf, #[source] config_file::Error),
+    #[error("the agent's {} has none", .0.display())]
+    AgentHasNone(PathBuf),
+}
+
 /// [`find`] in a thread of its own: programs that keep credentials may ask somebody who is not there. Neither the pull nor the
 /// end of this process waits for them, and `searches` bounds how many there are.
 pub(crate) async fn search(
     searches: &Arc<Semaphore>,
     spec: &Spec,
     of_agent: Option<PathBuf>,
-) -> Result<DockerCredentials, String> {
+) -> Result<DockerCredentials, Error> {
     let permit = searches.clone().try_acquire_owned();
-    let permit = permit.map_err(|_| "too many earlier lookups are still waiting for a credential helper".to_owned())?;
+    let permit = permit.map_err(|_| Error::Busy)?;
     let (answer, found) = oneshot::channel();
     let spec = spec.clone();
     let search = move || {
         let _ = answer.send(find(&spec, of_agent.as_deref()));
         drop(permit);
     };
-    thread::Builder::new().name("credentials".to_owned()).spawn(search).map_err(|error| error.to_string())?;
+    thread::Builder::new().name("credentials".to_owned()).spawn(search).map_err(Error::Thread)?;
     match timeout(TIMEOUT, found).await {
-        Ok(found) => found.unwrap_or_else(|_| Err("the credential lookup failed".to_owned())),
-        Err(_) => Err(format!("the credential lookup timed out after {} s", TIMEOUT.as_secs())),
+        Ok(found) => found.unwrap_or(Err(Error::Panicked)),
+        Err(_) => Err(Error::Timeout),
     }
 }
 
@@ -50,20 +83,20 @@ pub(crate) async fn search(
 ///
 /// # Errors
 /// Why there are none, in words.
-fn find(spec: &Spec, of_agent: Option<&Path>) -> Result<DockerCredentials, String> {
+fn find(spec: &Spec, of_agent: Option<&Path>) -> Result<DockerCredentials, Error> {
     let server = server(&spec.docker.image);
     own(spec, server)
         .and_then(|own| {
             own.map_or_else(|| of_the_agent(of_agent, server), Ok).map_err(|why| with_sandbox(why, spec, server))
         })
         .map(|login| DockerCredentials { serveraddress: Some(server.to_owned()), ..login })
-        .map_err(|why| format!("no credentials for {server}: {why}"))
+        .map_err(|why| Error::NotFound { server: server.to_owned(), source: why.into() })
 }
 
 /// The task's; none if it has none for this registry. Its helpers are ignored: they would run with the executor's rights.
-fn own(spec: &Spec, server: &str) -> Result<Option<DockerCredentials>, String> {
+fn own(spec: &Spec, server: &str) -> Result<Option<DockerCredentials>, SourceError> {
     let given = spec.docker.credentials.as_ref().map_or(Ok(None), |text| Logins::parse(text)?.stored(server));
-    let given = given.map_err(|why| format!("the task's credentials cannot be used: {why}"))?;
+    let given = given.map_err(SourceError::Task)?;
     Ok(given.or_else(|| in_sandbox(spec, server).find_map(|found| found.ok().flatten())))
 }
 
@@ -71,28 +104,26 @@ fn own(spec: &Spec, server: &str) -> Result<Option<DockerCredentials>, String> {
 fn in_sandbox<'a>(
     spec: &'a Spec,
     server: &'a str,
-) -> impl Iterator<Item = Result<Option<DockerCredentials>, String>> + 'a {
+) -> impl Iterator<Item = Result<Option<DockerCredentials>, SourceError>> + 'a {
     IN_SANDBOX.into_iter().filter_map(move |name| {
         let text = open_file(&spec.sandbox, name).and_then(read).ok()?;
         let found = Logins::parse(&text).and_then(|logins| logins.stored(server));
-        Some(found.map_err(|why| format!("{name} in the sandbox cannot be used: {why}")))
+        Some(found.map_err(|why| SourceError::Sandbox(name, why)))
     })
 }
 
 /// A broken file in the sandbox is the likelier cause.
-fn with_sandbox(why: String, spec: &Spec, server: &str) -> String {
+fn with_sandbox(why: SourceError, spec: &Spec, server: &str) -> SourceError {
     in_sandbox(spec, server).find_map(Result::err).unwrap_or(why)
 }
 
-fn of_the_agent(file: Option<&Path>, server: &str) -> Result<DockerCredentials, String> {
-    let file = file.ok_or("neither the task nor the agent has any")?;
-    let text = File::open(file)
-        .and_then(read)
-        .map_err(|error| format!("the agent's {} cannot be read: {error}", file.display()))?;
+fn of_the_agent(file: Option<&Path>, server: &str) -> Result<DockerCredentials, SourceError> {
+    let file = file.ok_or(SourceError::NotConfigured)?;
+    let text = File::open(file).and_then(read).map_err(|error| SourceError::AgentUnreadable(file.to_owned(), error))?;
     Logins::parse(&text)
         .and_then(|logins| logins.of_helper_or_stored(server))
-        .map_err(|why| format!("the agent's {} cannot be used: {why}", file.display()))?
-        .ok_or_else(|| format!("the agent's {} has none", file.display()))
+        .map_err(|why| SourceError::AgentInvalid(file.to_owned(), why))?
+        .ok_or_else(|| SourceError::AgentHasNone(file.to_owned()))
 }
 
 fn read(file: File) -> io::Result<String> {

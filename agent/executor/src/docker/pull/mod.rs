@@ -60,7 +60,7 @@ impl Progress {
 pub(crate) async fn pull(
     docker: &Docker,
     image: &str,
-    credentials: Result<DockerCredentials, String>,
+    credentials: Result<DockerCredentials, credentials::Error>,
     missing: bool,
     progress: &(dyn Fn(String) + Send + Sync),
 ) -> Result<(), Error> {
@@ -88,10 +88,10 @@ pub(crate) async fn pull(
 }
 
 /// A registry's refusal, with why it was asked as nobody if that may be what is wrong.
-fn with_remedy(reason: String, credentials: &Result<DockerCredentials, String>) -> String {
+fn with_remedy(reason: String, credentials: &Result<DockerCredentials, credentials::Error>) -> String {
     let wants_login = ["unauthorized", "denied", "no basic auth"].iter().any(|words| reason.contains(words));
     match credentials {
-        Err(why) if wants_login => format!("{reason} ({why})"),
+        Err(why) if wants_login => format!("{reason} ({})", proffer_client::exit::chain(why)),
         _ => reason,
     }
 }

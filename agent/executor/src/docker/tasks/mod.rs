@@ -13,6 +13,7 @@ use crate::{
 };
 use executor_core::{Adoption, Exit, Input, oom_cause};
 use orphans::{Left, Sweep};
+use proffer_client::exit::chain;
 use proffer_server::shutdown::CancellationToken;
 use proto_types::{
     FrameworkId, ResourceName, TaskId,
@@ -74,8 +75,8 @@ impl Containers {
         self.sweep.on_disconnected();
     }
 
-    pub(crate) fn docker(&self) -> Result<bollard::Docker, String> {
-        self.engine.docker().map_err(|error| error.to_string())
+    pub(crate) fn docker(&self) -> Result<bollard::Docker, super::Error> {
+        self.engine.docker()
     }
 
     /// Stops a start as long as only its image is waited for.
@@ -100,8 +101,8 @@ impl Containers {
                     let _ = events.try_send(Event::Input(Input::Progress { task: task.clone(), message }));
                 }
             };
-            let profiles = engine.load_profiles(&mut spec.docker.options).await;
-            if let Err(message) = make_sandbox(&launch, group).await.and(profiles) {
+            let profiles = engine.load_profiles(&mut spec.docker.options).await.map_err(|error| chain(&error));
+            if let Err(message) = make_sandbox(&launch, group).await.map_err(|error| chain(&error)).and(profiles) {
                 let _ = events.send(Event::Input(Input::StartFailed { task, message })).await;
                 return;
             }
@@ -120,7 +121,7 @@ impl Containers {
                     let _ = events.send(Event::Input(Input::Started { task: task.clone(), container })).await;
                     exited(&engine, &launch, &started.id, &events).await
                 }
-                Err(error) => Input::StartFailed { task, message: proffer_client::exit::chain(&error) },
+                Err(error) => Input::StartFailed { task, message: chain(&error) },
             };
             let _ = events.send(Event::Input(input)).await;
         });
@@ -138,7 +139,7 @@ impl Containers {
                     Ok(found) => break found,
                     Err(error) => {
                         // As long as the engine says nothing, nothing is known.
-                        tracing::warn!(error = %proffer_client::exit::chain(&error), %task, "cannot look for a container");
+                        tracing::warn!(error = %chain(&error), %task, "cannot look for a container");
                         tokio::time::sleep(Duration::from_secs(1)).await;
                     }
                 }
@@ -175,7 +176,7 @@ impl Containers {
         tokio::spawn(async move {
             let stopped = if hard { engine.signal(&id, "SIGKILL").await } else { engine.stop(&id).await };
             if let Err(error) = stopped {
-                tracing::warn!(error = %proffer_client::exit::chain(&error), %task, hard, "cannot signal a container");
+                tracing::warn!(error = %chain(&error), %task, hard, "cannot signal a container");
             }
         });
     }
@@ -281,7 +282,7 @@ async fn exited(engine: &Engine, launch: &TaskLaunch, id: &str, events: &mpsc::S
             let is_machine_full = exit.oom_killed && engine.oom_kills().since(kills_before).is_machine_full();
             exit_of(launch, &exit, is_machine_full)
         }
-        Err(error) => Exit::Unknown(format!("exit code unknown: {}", proffer_client::exit::chain(&error))),
+        Err(error) => Exit::Unknown(format!("exit code unknown: {}", chain(&error))),
     };
     Input::Exited { task: launch.task.id.clone(), exit }
 }

@@ -21,6 +21,7 @@ use nix::{
     },
     unistd::{ForkResult, Pid, fork},
 };
+use proffer_client::exit::chain;
 use proffer_os::relay::Relay;
 use proffer_proto::storage::v1::{
     LauncherRecord, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSpec, ProcessStarted,
@@ -122,14 +123,15 @@ impl Nursery {
     }
 
     /// What came of it, once the stream is readable.
-    pub(crate) fn answer(&mut self) -> Result<ProcessStarted, String> {
+    pub(crate) fn answer(&mut self) -> Result<ProcessStarted, ProcessFailed> {
         let record = receive::<LauncherRecord>(&mut self.stream, &mut self.frames);
         match record.map(|record| record.record) {
             Ok(Some(Record::Started(started))) => Ok(started),
-            Ok(Some(Record::Failed(failed))) => Err(failed.message),
+            Ok(Some(Record::Failed(failed))) => Err(failed),
             Ok(_) | Err(_) => {
                 self.alive = false;
-                Err("the helper process ended before it started the task in its cgroup".to_owned())
+                let message = "the helper process ended before it started the task in its cgroup".to_owned();
+                Err(ProcessFailed { message, ..ProcessFailed::default() })
             }
         }
     }
@@ -186,7 +188,7 @@ fn live(stream: UnixStream, doors: &[File]) -> io::Result<()> {
                 prctl::set_pdeathsig(Signal::SIGKILL)?;
                 Record::Exited(ProcessExited { output_error: output::flush(&mut relay), ..ProcessExited::default() })
             }
-            Err(message) => Record::Failed(ProcessFailed { task_id: spec.task_id, message }),
+            Err(error) => Record::Failed(ProcessFailed { task_id: spec.task_id, message: chain(&error) }),
         };
         tell(&mut stream, last)?;
     }

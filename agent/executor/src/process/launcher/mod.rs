@@ -62,6 +62,35 @@ pub enum Error {
     Isolation(#[from] isolation::Error),
 }
 
+/// Why the launcher cannot start a task.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StartError {
+    #[error("cannot record its start")]
+    Record(#[source] std::io::Error),
+    #[error("cannot create its cgroup")]
+    Cgroup(#[source] std::io::Error),
+    #[error("cannot start it in its cgroup")]
+    ForkServer(#[source] std::io::Error),
+    #[error("cannot start a process")]
+    Shim(#[source] std::io::Error),
+    #[error(transparent)]
+    Sandbox(crate::sandbox::Error),
+    #[error("cannot write {}", .path.display())]
+    Output { path: PathBuf, source: std::io::Error },
+    #[error("cannot create pipes for its output")]
+    Pipes(#[source] std::io::Error),
+    #[error("cannot read /dev/null")]
+    Input(#[source] std::io::Error),
+    /// Names the text without quoting it, because it may be a secret.
+    #[error("{0} has a zero byte")]
+    ZeroByte(String),
+    #[error("cannot start a process: {}", .0.desc())]
+    Fork(nix::errno::Errno),
+    /// The step between fork and exec that failed, and why.
+    #[error("{0}")]
+    Exec(String),
+}
+
 /// Runs a launcher in an executor's run directory until it is told to end, or nobody needs it any more.
 ///
 /// # Errors

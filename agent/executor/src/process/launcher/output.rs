@@ -1,5 +1,6 @@
 //! Connects a task's output to pipes, which its fork server or shim copies to the files in its sandbox.
 
+use super::StartError;
 use crate::host::{
     safe_path::open_regular,
     users::{self, Owner},
@@ -16,7 +17,7 @@ use std::{
 pub(crate) const COPIER_KILLED: &str = "the helper process that copies it was killed";
 
 /// Creates the files. Returns the relay to them, and the task's standard output and standard error.
-pub(crate) fn open(spec: &ProcessSpec) -> Result<(Relay, [File; 2]), String> {
+pub(crate) fn open(spec: &ProcessSpec) -> Result<(Relay, [File; 2]), StartError> {
     let sandbox = Path::new(&spec.sandbox);
     let named = spec.user.as_ref().map(|user| Owner { uid: user.uid, gid: user.gid });
     // A task with mounts starts as root, in the sandbox of its user.
@@ -28,10 +29,10 @@ pub(crate) fn open(spec: &ProcessSpec) -> Result<(Relay, [File; 2]), String> {
             owner.map_or(Ok(()), |Owner { uid, gid }| fchown(&file, Some(uid), Some(gid)))?;
             Ok(file)
         });
-        file.map_err(|error| format!("cannot write {}: {error}", sandbox.join(name).display()))
+        file.map_err(|source| StartError::Output { path: sandbox.join(name), source })
     };
     let mut files = [open("stdout")?, open("stderr")?];
-    let relay = Relay::insert(&mut files).map_err(|error| format!("cannot create pipes for its output: {error}"))?;
+    let relay = Relay::insert(&mut files).map_err(StartError::Pipes)?;
     Ok((relay, files))
 }
 

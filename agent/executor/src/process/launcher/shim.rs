@@ -19,6 +19,7 @@ use nix::{
     },
     unistd::{ForkResult, Pid, fork, getpid, getppid},
 };
+use proffer_client::exit::chain;
 use proffer_proto::storage::v1::{LauncherRecord, ProcessFailed, ProcessSpec, ProcessStarted, launcher_record::Record};
 use std::{
     io,
@@ -89,8 +90,8 @@ fn live(stream: UnixStream, spec: &ProcessSpec, launcher: Pid) -> io::Result<()>
     SigSet::all().thread_block()?;
     let (started, mut relay) = match spawn::start(spec, Parent::Starter) {
         Ok((started, relay)) => (ProcessStarted { guardian_pid: getpid().as_raw(), ..started }, relay),
-        Err(message) => {
-            let failed = ProcessFailed { task_id: spec.task_id.clone(), message };
+        Err(error) => {
+            let failed = ProcessFailed { task_id: spec.task_id.clone(), message: chain(&error) };
             return tell(&mut stream, Record::Failed(failed));
         }
     };

@@ -1,6 +1,6 @@
 //! Starts a task's process with its user, limits, directory and output.
 
-use super::output;
+use super::{StartError, output};
 use crate::{
     host::{
         procfs::{Stat, boot_ticks},
@@ -81,7 +81,7 @@ pub(crate) fn prepare_signals() {
 }
 
 /// Starts a process for the description; it runs its program when this returns. The caller runs the relay of its output.
-pub(crate) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarted, Relay), String> {
+pub(crate) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarted, Relay), StartError> {
     make_sandbox(spec)?;
     let (relay, streams) = output::open(spec)?;
     let prepared = prepare(spec, streams)?;
@@ -100,7 +100,7 @@ pub(crate) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarte
         let aligned = top.sub(top.align_offset(16) % 16);
         libc::clone(live, aligned.cast(), flags, shared)
     };
-    let pid = Errno::result(pid).map_err(|error| format!("cannot start a process: {}", error.desc()))?;
+    let pid = Errno::result(pid).map_err(StartError::Fork)?;
     match birth.failure {
         None => {
             let start_ticks = started_at(pid, before);
@@ -110,7 +110,7 @@ pub(crate) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarte
             if parent == Parent::Starter {
                 let _ = nix::sys::wait::waitpid(Pid::from_raw(pid), None);
             }
-            Err(explain(spec, stage, Errno::from_raw(error)))
+            Err(StartError::Exec(explain(spec, stage, Errno::from_raw(error))))
         }
     }
 }
@@ -140,10 +140,9 @@ fn explain(spec: &ProcessSpec, stage: Stage, error: Errno) -> String {
     }
 }
 
-fn prepare(spec: &ProcessSpec, [output, errors]: [File; 2]) -> Result<Prepared, String> {
-    let input = File::open("/dev/null").map_err(|error| format!("cannot read /dev/null: {error}"))?;
-    // The text itself may be a secret.
-    let text = |text: &str, what: &str| CString::new(text).map_err(|_: NulError| format!("{what} has a zero byte"));
+fn prepare(spec: &ProcessSpec, [output, errors]: [File; 2]) -> Result<Prepared, StartError> {
+    let input = File::open("/dev/null").map_err(StartError::Input)?;
+    let text = |text: &str, what: &str| CString::new(text).map_err(|_: NulError| StartError::ZeroByte(what.to_owned()));
     let argument = |argument: &String| text(argument, "an argument");
     let arguments = spec.arguments.iter().map(argument).collect::<Result<Vec<_>, _>>()?;
     let variable =
@@ -181,14 +180,14 @@ fn affinity(cores: &[u32]) -> Option<CpuSet> {
 }
 
 /// Makes the sandbox, if it is not there, as its user's.
-fn make_sandbox(spec: &ProcessSpec) -> Result<(), String> {
+fn make_sandbox(spec: &ProcessSpec) -> Result<(), StartError> {
     let owner = spec.user.as_ref().map(|user| Owner { uid: user.uid, gid: user.gid });
     let made = sandbox::make(Path::new(&spec.sandbox), owner.map_or(Access::Own, Access::Of));
-    made.map_err(|error| format!("cannot create the sandbox {}: {error}", spec.sandbox))
+    made.map_err(|source| StartError::Sandbox(sandbox::Error::Create { path: spec.sandbox.as_str().into(), source }))
 }
 
 /// The paths at which the program may be: itself, or its name in each directory of PATH.
-fn candidates(spec: &ProcessSpec) -> Result<Vec<CString>, String> {
+fn candidates(spec: &ProcessSpec) -> Result<Vec<CString>, StartError> {
     let path = spec.environment.get("PATH").map_or("/usr/local/bin:/usr/bin:/bin", String::as_str);
     let texts: Vec<String> = if spec.program.contains('/') {
         vec![spec.program.clone()]
@@ -196,7 +195,7 @@ fn candidates(spec: &ProcessSpec) -> Result<Vec<CString>, String> {
         path.split(':').filter(|part| !part.is_empty()).map(|part| format!("{part}/{}", spec.program)).collect()
     };
     let texts = texts.into_iter().map(CString::new).collect::<Result<Vec<_>, _>>();
-    texts.map_err(|_| format!("{:?} has a zero byte", spec.program))
+    texts.map_err(|_| StartError::ZeroByte(format!("{:?}", spec.program)))
 }
 
 /// Turns the child into the program; returns only if that fails. Nothing here allocates or locks.

@@ -6,7 +6,7 @@ mod memory;
 mod poll;
 
 use super::{
-    Error, SOCKET, children,
+    Error, SOCKET, StartError, children,
     orphans::{Orphans, send, signal_others},
     output::COPIER_KILLED,
     pool::{Limits, Pool, Slot},
@@ -24,6 +24,7 @@ use nix::{
     },
     unistd::Pid,
 };
+use proffer_client::exit::chain;
 use proffer_proto::storage::v1::{
     LauncherRecord, LauncherRequest, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSpec, ProcessStarted,
     launcher_record::Record, launcher_request::Request,
@@ -168,36 +169,35 @@ impl Server {
             return;
         }
         // What cannot be written down could not be found again.
-        if let Err(error) = self.records.put(&[]) {
-            self.failed(&spec.task_id, format!("cannot record its start: {error}"));
-            return;
-        }
-        let begun = if self.pool.is_some() { self.ask_nursery(spec) } else { self.raise_guardian(spec) };
-        if let Err(message) = begun {
-            self.failed(&spec.task_id, message);
+        let begun = match self.records.put(&[]) {
+            Err(error) => Err(StartError::Record(error)),
+            Ok(()) if self.pool.is_some() => self.ask_nursery(spec),
+            Ok(()) => self.raise_guardian(spec),
+        };
+        if let Err(error) = begun {
+            self.failed(&spec.task_id, chain(&error));
         }
     }
 
-    fn ask_nursery(&mut self, spec: &ProcessSpec) -> Result<(), String> {
+    fn ask_nursery(&mut self, spec: &ProcessSpec) -> Result<(), StartError> {
         let limits = Limits::of(spec);
         let Some(pool) = &mut self.pool else { return Ok(()) };
-        let unmade = |error| format!("cannot create its cgroup: {error}");
-        let mut slot = pool.take(&limits).map_err(unmade)?;
+        let mut slot = pool.take(&limits).map_err(StartError::Cgroup)?;
         if slot.ask(spec).is_err() {
             // It was killed while it had nothing to do, which is not this task's fault.
             pool.give_back(slot, true);
-            slot = pool.take_fresh(&limits).map_err(unmade)?;
+            slot = pool.take_fresh(&limits).map_err(StartError::Cgroup)?;
             if let Err(error) = slot.ask(spec) {
                 pool.give_back(slot, true);
-                return Err(format!("cannot start it in its cgroup: {error}"));
+                return Err(StartError::ForkServer(error));
             }
         }
         self.processes.insert(spec.task_id.clone(), Process::in_cgroup(slot, spec.memory_bytes));
         Ok(())
     }
 
-    fn raise_guardian(&mut self, spec: &ProcessSpec) -> Result<(), String> {
-        let guardian = Guardian::raise(spec).map_err(|error| format!("cannot start a process: {error}"))?;
+    fn raise_guardian(&mut self, spec: &ProcessSpec) -> Result<(), StartError> {
+        let guardian = Guardian::raise(spec).map_err(StartError::Shim)?;
         self.guardians.insert(guardian.pid);
         self.processes.insert(spec.task_id.clone(), Process::guarded(guardian));
         Ok(())
@@ -243,7 +243,7 @@ impl Server {
             }
             match slot.nursery.answer() {
                 Ok(started) => self.on_born(task, started),
-                Err(message) => self.on_unborn(task, message),
+                Err(failed) => self.on_unborn(task, failed.message),
             }
             return;
         }
