@@ -8,9 +8,9 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// The state as last shown.
+/// The agent's state as the core last published it.
 #[derive(Debug, Default)]
-pub struct Shown {
+pub struct ModelData {
     /// The agent itself.
     pub agent: Option<AgentView>,
     /// The address of the master that admitted it last. Empty: none has yet.
@@ -28,7 +28,7 @@ pub struct Shown {
 /// The shared read model. The driver writes all of it but the master's address.
 #[derive(Debug, Clone, Default)]
 pub struct Model {
-    shown: Arc<RwLock<Shown>>,
+    data: Arc<RwLock<ModelData>>,
     changes: watch::Sender<u64>,
     starts: watch::Sender<()>,
 }
@@ -39,23 +39,23 @@ impl Model {
         if changes.is_empty() {
             return;
         }
-        let mut shown = self.shown.write().unwrap_or_else(PoisonError::into_inner);
+        let mut data = self.data.write().unwrap_or_else(PoisonError::into_inner);
         let is_running = |task: &TaskView| task.latest.state == TaskState::Running;
         let mut has_started = false;
         for change in changes {
             if let Change::Task(key, task) = &change {
-                has_started |= is_running(task) && !shown.tasks.get(key).is_some_and(|old| is_running(old));
+                has_started |= is_running(task) && !data.tasks.get(key).is_some_and(|old| is_running(old));
             }
-            shown.apply(change);
+            data.apply(change);
         }
-        drop(shown);
+        drop(data);
         self.changes.send_modify(|version| *version += 1);
         self.starts.send_if_modified(|()| has_started);
     }
 
     /// Notes the address of the master that has admitted the agent.
     pub(crate) fn admitted_by(&self, address: &str) {
-        address.clone_into(&mut self.shown.write().unwrap_or_else(PoisonError::into_inner).master);
+        address.clone_into(&mut self.data.write().unwrap_or_else(PoisonError::into_inner).master);
     }
 
     /// Changes whenever the state does.
@@ -70,43 +70,43 @@ impl Model {
 
     /// Forgets what is shown: a core that begins anew shows all that it knows.
     pub(crate) fn clear(&self) {
-        let mut shown = self.shown.write().unwrap_or_else(PoisonError::into_inner);
-        (shown.agent, shown.tasks, shown.executors) = Default::default();
+        let mut data = self.data.write().unwrap_or_else(PoisonError::into_inner);
+        (data.agent, data.tasks, data.executors) = Default::default();
     }
 
     /// Shows what a core knows that could not begin. It is counted when it does.
-    pub(crate) fn foreshow(&self, effects: Vec<Effect>) {
-        let mut known = Shown::default();
+    pub(crate) fn set_recovered(&self, effects: Vec<Effect>) {
+        let mut known = ModelData::default();
         for effect in effects {
             if let Body::Changed(change) = effect.body {
                 known.apply(change);
             }
         }
-        let mut shown = self.shown.write().unwrap_or_else(PoisonError::into_inner);
-        (shown.agent, shown.tasks, shown.executors) = (known.agent, known.tasks, known.executors);
+        let mut data = self.data.write().unwrap_or_else(PoisonError::into_inner);
+        (data.agent, data.tasks, data.executors) = (known.agent, known.tasks, known.executors);
     }
 
     /// Looks at the state. Hold it briefly: the driver waits.
-    pub fn read(&self) -> RwLockReadGuard<'_, Shown> {
-        self.shown.read().unwrap_or_else(PoisonError::into_inner)
+    pub fn read(&self) -> RwLockReadGuard<'_, ModelData> {
+        self.data.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether the task is here and not over. As long as nothing is shown yet, it may be.
     #[must_use]
     pub fn may_be_active(&self, key: &TaskKey) -> bool {
-        let shown = self.read();
-        shown.agent.is_none() || shown.tasks.get(key).is_some_and(|task| !task.latest.state.is_terminal())
+        let data = self.read();
+        data.agent.is_none() || data.tasks.get(key).is_some_and(|task| !task.latest.state.is_terminal())
     }
 
     /// Whether the executor is here. As long as nothing is shown yet, it may be.
     #[must_use]
     pub fn may_live(&self, framework: &FrameworkId, executor: &ExecutorId) -> bool {
-        let shown = self.read();
-        shown.agent.is_none() || shown.executors.contains_key(&(framework.clone(), executor.clone()))
+        let data = self.read();
+        data.agent.is_none() || data.executors.contains_key(&(framework.clone(), executor.clone()))
     }
 }
 
-impl Shown {
+impl ModelData {
     fn apply(&mut self, change: Change) {
         match change {
             Change::Agent(agent) => self.agent = Some(*agent),
@@ -131,7 +131,7 @@ impl Shown {
 #[cfg(test)]
 impl Model {
     /// What is shown of an agent that holds nothing.
-    pub(crate) fn holding_nothing() -> Self {
+    pub(crate) fn empty() -> Self {
         let model = Self::default();
         let view = AgentView {
             id: None,

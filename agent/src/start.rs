@@ -1,12 +1,12 @@
 //! From options to a running agent, and to its end.
 
 use crate::{
-    completed_tasks::Past,
+    completed_tasks::CompletedTasks,
     driver::{Clock, Event, terms::Terms},
     executors::{
-        Escape, ExecutorLimits, Scope, server,
+        ExecutorCgroups, ExecutorLimits, Scope, server,
         socket::Socket,
-        supervisor::{Launcher, Machine},
+        supervisor::{Launcher, Supervisor},
     },
     gc::{
         containers::{self, Owners},
@@ -14,7 +14,7 @@ use crate::{
     },
     http::{self, console},
     journal::JournalError,
-    link::{Connector, data::Files, gone::Gone, join::Joining},
+    link::{Connector, data::DataStreams, gone::Gone, join::Joining},
     model::Model,
     options::Options,
     resources::{
@@ -60,7 +60,7 @@ const OPEN_FILES: u64 = 131_072;
 const END_ALL_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long it may take to write down which tasks ended last.
-const LAST_NOTES: Duration = Duration::from_secs(5);
+const COLLECTOR_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The bounds of the interval between measurements of usage.
 const USAGE_INTERVALS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(180);
@@ -160,7 +160,7 @@ pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), Ag
     let running = begin(options, directory, joining).await?;
     let ended = tokio::select! {
         () = shutdown.cancelled() => Ok(()),
-        error = running.given_up() => Err(error),
+        error = running.marked_gone() => Err(error),
     };
     running.stop().await;
     ended
@@ -209,13 +209,13 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let boot_id = procfs::boot_id();
     let gone = Gone::new(options.join_anew);
     let (retired, marks) = sandboxes::marks();
-    let past = Past::open(layout.past()).reporting_to(member.clone(), layout.clone());
+    let completed_tasks = CompletedTasks::open(layout.past()).reporting_to(member.clone(), layout.clone());
     let owners = Owners { layout: layout.clone(), model: model.clone(), boot_id: boot_id.clone() };
     let terms = Terms {
         config,
         layout: layout.clone(),
         model: model.clone(),
-        machine: Machine::start(
+        supervisor: Supervisor::start(
             launcher(&options, &isolation, &layout, socket.path().to_owned(), &boot_id),
             events.clone(),
         ),
@@ -229,13 +229,13 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         begun => begun,
     };
     // It looks at once, which makes room where there was none to begin.
-    let collector = tokio::spawn(sandboxes::run(marks, layout.clone(), model.clone(), past.clone(), policy));
+    let collector = tokio::spawn(sandboxes::run(marks, layout.clone(), model.clone(), completed_tasks.clone(), policy));
     let (disk_sender, disk) = watch::channel(None);
     let disk_watch = disk::run(layout.root().to_owned(), events.clone(), disk_sender);
     tokio::spawn(stop.clone().run_until_cancelled_owned(disk_watch));
     let engine = Engine::new(Settings { socket: Some(options.docker_socket), ..Settings::default() });
     let usages = Usages::new(model.clone(), disk, options.usage_interval);
-    tokio::spawn(stop.clone().run_until_cancelled_owned(terms.machine.limits.clone().watch(layout.clone())));
+    tokio::spawn(stop.clone().run_until_cancelled_owned(terms.supervisor.limits.clone().watch(layout.clone())));
     tokio::spawn(
         stop.clone().run_until_cancelled_owned(cpu_shares::run(isolation.hierarchy().cloned(), model.clone())),
     );
@@ -247,8 +247,9 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     );
     tokio::spawn(stop.clone().run_until_cancelled_owned(containers::run(engine.clone(), owners, policy.interval)));
     let driver = tokio::spawn(terms.run(first, incoming));
-    let files = Files::new(layout, model.clone(), past.clone(), member.credential(), engine);
-    let connector = Connector::new(options.masters, member.clone(), options.join_anew, events.clone(), files, past);
+    let files = DataStreams::new(layout, model.clone(), completed_tasks.clone(), member.credential(), engine);
+    let connector =
+        Connector::new(options.masters, member.clone(), options.join_anew, events.clone(), files, completed_tasks);
     tokio::spawn(link(joining, connector, stop.clone(), gone.clone()));
     let guard = OriginCheck::new(&options.guard);
     tokio::spawn(proffer_server::serve::serve(executors, guard.clone(), server::router(events.clone()), stop.clone()));
@@ -295,13 +296,13 @@ impl Running {
         self.stop.cancel();
         let _ = self.driver.await;
         // It ends once it has written down all that ended.
-        let _ = tokio::time::timeout(LAST_NOTES, self.collector).await;
+        let _ = tokio::time::timeout(COLLECTOR_STOP_TIMEOUT, self.collector).await;
         self.member.flush().await;
     }
 
     /// Waits until an operator has given the agent up and nothing of it runs any more, however long its tasks take.
-    pub async fn given_up(&self) -> AgentError {
-        let why = self.gone.comes().await;
+    pub async fn marked_gone(&self) -> AgentError {
+        let why = self.gone.wait().await;
         info!("{why}; the agent stops its tasks and then exits");
         self.end_all().await;
         AgentError::Gone { why, directory: self.directory.layout().root().to_owned() }
@@ -328,7 +329,7 @@ async fn link(joining: Joining, connector: Connector, stop: CancellationToken, g
     tokio::select! {
         biased;
         () = stop.cancelled() => {}
-        _ = gone.comes() => {}
+        _ = gone.wait() => {}
         () = linking => {}
     }
 }
@@ -366,7 +367,7 @@ fn config(
     address: SocketAddr,
     directory: &std::path::Path,
 ) -> Result<Config, AgentError> {
-    let (detected, named) = (found.machine.usable(), found.named.as_deref());
+    let (detected, named) = (found.detected.usable(), found.named.as_deref());
     let count = named.unwrap_or(&detected).len();
     let resources = detect::resources_with(options.resources.as_deref(), directory, count);
     let resources = resources.map_err(AgentError::Resources)?;
@@ -393,8 +394,8 @@ fn config(
     Ok(Config {
         info,
         gpus,
-        gpu_indexes: found.machine.indexes(),
-        has_amd_gpus: found.machine.is_amd,
+        gpu_indexes: found.detected.indexes(),
+        has_amd_gpus: found.detected.is_amd,
         kill_grace: options.kill_grace,
         registration_timeout: options.executor_registration_timeout,
         reconnect_timeout: options.executor_reconnect_timeout,
@@ -427,7 +428,7 @@ fn launcher(options: &Options, isolation: &Isolation, layout: &Layout, socket: P
         program: options.executor_program.clone(),
         environment: variables.collect(),
         boot_id: boot_id.to_owned(),
-        escape: Escape::find(),
+        cgroups: ExecutorCgroups::find(),
         limits: ExecutorLimits::new(
             isolation.hierarchy().cloned(),
             options.task_pids_max,

@@ -18,13 +18,14 @@ use proffer_proto::v1::{
 use proffer_server::shutdown::CancellationToken;
 use std::{fs, path::Path};
 use world::{
-    Executor, Master, Strays, get, launch, launch_custom, launch_fetched, launch_sized, options, pids, within,
+    Executor, KillExecutorsOnDrop, Master, get, launch, launch_custom, launch_fetched, launch_sized, options, pids,
+    within,
 };
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_task_goes_to_its_executor_and_its_updates_come_back() {
     let directory = tempfile::tempdir().unwrap();
-    let _strays = Strays::of(directory.path());
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     assert_eq!(get(&running, "/health").await.0, 503);
@@ -33,28 +34,28 @@ async fn a_task_goes_to_its_executor_and_its_updates_come_back() {
     let info = register.agent.unwrap();
     assert_eq!((&*info.hostname, info.address), ("host-1", running.address.to_string()));
 
-    link.say(3, launch(&["a", "b"])).await;
+    link.send(3, launch(&["a", "b"])).await;
     let environment = Executor::environment(directory.path(), None).await;
     let mut executor = Executor::attach(&environment, &[]).await;
-    let Ok(Event::Subscribed(subscribed)) = executor.hear().await else { panic!("it is not welcome") };
+    let Ok(Event::Subscribed(subscribed)) = executor.receive().await else { panic!("it is not welcome") };
     assert_eq!((&*subscribed.agent_id, subscribed.kill_grace_ms), ("agent-1", 5000));
-    let Ok(Event::Launch(launched)) = executor.hear().await else { panic!("it gets no tasks") };
+    let Ok(Event::Launch(launched)) = executor.receive().await else { panic!("it gets no tasks") };
     let sandbox = directory.path().canonicalize().unwrap().join("sandboxes/f/a");
     assert_eq!(launched.tasks[0].sandbox, sandbox.to_str().unwrap());
     assert!(!launched.tasks[0].adopt);
 
     executor.report(1, "a", TaskState::TaskRunning).await;
     assert_eq!(link.updates().await, ["a#1 TASK_RUNNING"]);
-    let Ok(Event::Acknowledged(safe)) = executor.hear().await else { panic!("the update is not safe") };
+    let Ok(Event::Acknowledged(safe)) = executor.receive().await else { panic!("the update is not safe") };
     assert_eq!((&*safe.acknowledgements[0].task_id, safe.acknowledgements[0].number), ("a", 1));
 
     let task_ids = vec!["a".to_owned()];
-    link.say(
+    link.send(
         3,
         Message::Kill(AgentKill { framework_id: "f".to_owned(), task_ids, grace_ms: Some(7), ..AgentKill::default() }),
     )
     .await;
-    let Ok(Event::Kill(killed)) = executor.hear().await else { panic!("the kill is lost") };
+    let Ok(Event::Kill(killed)) = executor.receive().await else { panic!("the kill is lost") };
     assert_eq!((killed.task_ids, killed.grace_ms), (vec!["a".to_owned()], Some(7)));
 
     let (code, state) = get(&running, "/api/v1/state").await;
@@ -70,15 +71,15 @@ async fn a_task_goes_to_its_executor_and_its_updates_come_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn tasks_outlive_the_agent() {
     let directory = tempfile::tempdir().unwrap();
-    let _strays = Strays::of(directory.path());
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (mut link, _) = master.admit(1).await;
-    link.say(1, launch(&["a"])).await;
+    link.send(1, launch(&["a"])).await;
     let environment = Executor::environment(directory.path(), None).await;
     let mut executor = Executor::attach(&environment, &[]).await;
-    executor.hear().await.unwrap();
-    executor.hear().await.unwrap();
+    executor.receive().await.unwrap();
+    executor.receive().await.unwrap();
     executor.report(1, "a", TaskState::TaskRunning).await;
     link.updates().await;
     running.stop().await;
@@ -91,45 +92,45 @@ async fn tasks_outlive_the_agent() {
     assert_eq!(register.tasks[0].task_id, "a");
     assert_eq!(register.tasks[0].unacknowledged[0].sequence, 1);
     let mut executor = Executor::attach(&environment, &["a"]).await;
-    assert!(matches!(executor.hear().await, Ok(Event::Subscribed(_))));
+    assert!(matches!(executor.receive().await, Ok(Event::Subscribed(_))));
     executor.report(2, "a", TaskState::TaskFinished).await;
     assert_eq!(link.updates().await, ["a#2 TASK_FINISHED"]);
     assert_eq!(pids(&directory.path().join("run")), before);
     let acknowledgement = AgentAcknowledgement { framework_id: "f".to_owned(), task_id: "a".to_owned(), sequence: 2 };
-    link.say(1, Message::Acknowledge(AgentAcknowledge { acknowledgements: vec![acknowledgement] })).await;
-    link.say(1, Message::Ping(Ping { number: 9 })).await;
-    assert_eq!(link.hear().await, agent_message::Message::Pong(Pong { number: 9, ..Pong::default() }));
+    link.send(1, Message::Acknowledge(AgentAcknowledge { acknowledgements: vec![acknowledgement] })).await;
+    link.send(1, Message::Ping(Ping { number: 9 })).await;
+    assert_eq!(link.receive().await, agent_message::Message::Pong(Pong { number: 9, ..Pong::default() }));
     running.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_leader_hears_how_tasks_ended_whose_sandboxes_are_kept() {
+async fn a_new_leader_learns_how_tasks_ended_whose_sandboxes_are_kept() {
     let directory = tempfile::tempdir().unwrap();
-    let _strays = Strays::of(directory.path());
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (mut link, _) = master.admit(1).await;
-    link.say(1, launch(&["a", "b"])).await;
+    link.send(1, launch(&["a", "b"])).await;
     fs::create_dir_all(directory.path().join("sandboxes/f/a")).unwrap();
     let environment = Executor::environment(directory.path(), None).await;
     let mut executor = Executor::attach(&environment, &[]).await;
-    executor.hear().await.unwrap();
-    executor.hear().await.unwrap();
+    executor.receive().await.unwrap();
+    executor.receive().await.unwrap();
     for (number, task) in [(1, "a"), (2, "b")] {
         executor.report(number, task, TaskState::TaskFailed).await;
         assert_eq!(link.updates().await, [format!("{task}#1 TASK_FAILED")]);
         let acknowledgement =
             AgentAcknowledgement { framework_id: "f".to_owned(), task_id: task.to_owned(), sequence: 1 };
-        link.say(1, Message::Acknowledge(AgentAcknowledge { acknowledgements: vec![acknowledgement] })).await;
+        link.send(1, Message::Acknowledge(AgentAcknowledge { acknowledgements: vec![acknowledgement] })).await;
     }
-    link.say(1, Message::Ping(Ping { number: 9 })).await;
-    assert_eq!(link.hear().await, agent_message::Message::Pong(Pong { number: 9, ..Pong::default() }));
+    link.send(1, Message::Ping(Ping { number: 9 })).await;
+    assert_eq!(link.receive().await, agent_message::Message::Pong(Pong { number: 9, ..Pong::default() }));
     running.stop().await;
 
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (mut link, register) = master.admit_asking(2, 10).await;
     assert!(register.tasks.is_empty(), "for the agent they are done with");
-    let agent_message::Message::Past(past) = link.hear().await else { panic!("nothing is told") };
+    let agent_message::Message::Past(past) = link.receive().await else { panic!("nothing is told") };
     let past: Vec<_> = past
         .tasks
         .into_iter()
@@ -142,46 +143,46 @@ async fn a_new_leader_hears_how_tasks_ended_whose_sandboxes_are_kept() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_executor_is_replaced_and_its_tasks_are_adopted() {
     let directory = tempfile::tempdir().unwrap();
-    let _strays = Strays::of(directory.path());
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (link, _) = master.admit(1).await;
-    link.say(1, launch(&["a"])).await;
+    link.send(1, launch(&["a"])).await;
     let environment = Executor::environment(directory.path(), None).await;
     let mut executor = Executor::attach(&environment, &[]).await;
-    executor.hear().await.unwrap();
-    executor.hear().await.unwrap();
+    executor.receive().await.unwrap();
+    executor.receive().await.unwrap();
     drop(executor);
     kill(Pid::from_raw(pids(&directory.path().join("run"))[0]), Signal::SIGKILL).unwrap();
     let token = &environment["PROFFER_EXECUTOR_TOKEN"];
     let renewed = Executor::environment(directory.path(), Some(token)).await;
     let mut stale = Executor::attach(&environment, &["a"]).await;
-    assert_eq!(stale.hear().await.unwrap_err().code(), tonic::Code::FailedPrecondition);
+    assert_eq!(stale.receive().await.unwrap_err().code(), tonic::Code::FailedPrecondition);
     let mut executor = Executor::attach(&renewed, &[]).await;
-    executor.hear().await.unwrap();
-    let Ok(Event::Launch(launched)) = executor.hear().await else { panic!("it gets no tasks") };
+    executor.receive().await.unwrap();
+    let Ok(Event::Launch(launched)) = executor.receive().await else { panic!("it gets no tasks") };
     assert!(launched.tasks[0].adopt);
     running.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_executor_hears_what_is_wrong_with_its_message() {
+async fn an_executor_learns_what_is_wrong_with_its_message() {
     let directory = tempfile::tempdir().unwrap();
-    let _strays = Strays::of(directory.path());
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (link, _) = master.admit(1).await;
-    link.say(1, launch(&["a"])).await;
+    link.send(1, launch(&["a"])).await;
     let environment = Executor::environment(directory.path(), None).await;
     let mut executor = Executor::attach(&environment, &[]).await;
-    executor.hear().await.unwrap();
-    executor.hear().await.unwrap();
+    executor.receive().await.unwrap();
+    executor.receive().await.unwrap();
     executor.report(1, "", TaskState::TaskRunning).await;
-    let status = executor.hear().await.unwrap_err();
+    let status = executor.receive().await.unwrap_err();
     assert_eq!(status.code(), tonic::Code::InvalidArgument);
     assert!(status.message().contains("task_id"), "{status}");
     let mut executor = Executor::attach(&environment, &["a"]).await;
-    assert!(matches!(executor.hear().await, Ok(Event::Subscribed(_))), "it may come back");
+    assert!(matches!(executor.receive().await, Ok(Event::Subscribed(_))), "it may come back");
     running.stop().await;
 }
 
@@ -196,7 +197,7 @@ async fn the_leader_is_found_through_a_standby_and_found_again() {
     let (mut link, register) = leader.admit(5).await;
     assert_eq!((&*register.agent_id, register.epoch), ("agent-1", 5));
     // What an old leader still has in its buffers is not obeyed.
-    link.say(4, launch(&["a"])).await;
+    link.send(4, launch(&["a"])).await;
     link.ends().await;
     let (_, register) = leader.link().await;
     assert!(register.tasks.is_empty());
@@ -228,11 +229,11 @@ async fn files_go_over_a_stream_of_their_own() {
             }),
         })
     };
-    link.say(1, open("one", "", FileAction::List)).await;
+    link.send(1, open("one", "", FileAction::List)).await;
     assert!(matches!(master.data().await, Data::Header(header) if header.token == "one"));
     let listed = master.data().await;
     assert!(matches!(&listed, Data::Chunk(chunk) if chunk.entries[0].path == "stdout"), "{listed:?}");
-    link.say(1, open("two", "stdout", FileAction::Follow)).await;
+    link.send(1, open("two", "stdout", FileAction::Follow)).await;
     assert!(matches!(master.data().await, Data::Header(header) if header.token == "two"));
     let mut read = 0;
     while read < 100_000 {
@@ -240,7 +241,7 @@ async fn files_go_over_a_stream_of_their_own() {
         read += chunk.bytes.len();
         assert_eq!(chunk.offset as usize, read);
     }
-    link.say(1, open("three", "nothing", FileAction::Read)).await;
+    link.send(1, open("three", "nothing", FileAction::Read)).await;
     assert!(matches!(master.data().await, Data::Header(header) if header.token == "three"));
     assert!(matches!(master.data().await, Data::Error(error) if error.not_found));
     running.stop().await;
@@ -249,24 +250,24 @@ async fn files_go_over_a_stream_of_their_own() {
 #[tokio::test(flavor = "multi_thread")]
 async fn everything_ends_with_an_agent_that_is_told_so() {
     let directory = tempfile::tempdir().unwrap();
-    let _strays = Strays::of(directory.path());
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let mut options = options(directory.path(), &[&master.address]);
     options.stop_tasks = true;
     let running = agent::start(options).await.unwrap();
     let (mut link, _) = master.admit(1).await;
-    link.say(1, launch(&["a"])).await;
+    link.send(1, launch(&["a"])).await;
     let environment = Executor::environment(directory.path(), None).await;
     let mut executor = Executor::attach(&environment, &[]).await;
-    executor.hear().await.unwrap();
-    executor.hear().await.unwrap();
+    executor.receive().await.unwrap();
+    executor.receive().await.unwrap();
     let pid = Pid::from_raw(pids(&directory.path().join("run"))[0]);
     let stopping = tokio::spawn(running.stop());
-    assert!(matches!(executor.hear().await, Ok(Event::Kill(kill)) if kill.task_ids == ["a"]));
+    assert!(matches!(executor.receive().await, Ok(Event::Kill(kill)) if kill.task_ids == ["a"]));
     executor.report(1, "a", TaskState::TaskKilled).await;
     assert_eq!(link.updates().await, ["a#1 TASK_KILLED"]);
-    assert!(matches!(executor.hear().await, Ok(Event::Acknowledged(_))));
-    assert!(matches!(executor.hear().await, Ok(Event::Shutdown(_))));
+    assert!(matches!(executor.receive().await, Ok(Event::Acknowledged(_))));
+    assert!(matches!(executor.receive().await, Ok(Event::Shutdown(_))));
     kill(pid, Signal::SIGTERM).unwrap();
     drop(executor);
     within("the agent's end", stopping).await.unwrap();
@@ -276,21 +277,21 @@ async fn everything_ends_with_an_agent_that_is_told_so() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_agent_that_is_gone_ends_its_tasks_and_itself_until_it_is_to_join_anew() {
     let directory = tempfile::tempdir().unwrap();
-    let _strays = Strays::of(directory.path());
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let options = options(directory.path(), &[&master.address]);
     let running = tokio::spawn(agent::run(options.clone(), CancellationToken::new()));
     let (link, _) = master.admit(1).await;
-    link.say(1, launch(&["a"])).await;
+    link.send(1, launch(&["a"])).await;
     let environment = Executor::environment(directory.path(), None).await;
     let mut executor = Executor::attach(&environment, &[]).await;
-    executor.hear().await.unwrap();
-    executor.hear().await.unwrap();
+    executor.receive().await.unwrap();
+    executor.receive().await.unwrap();
     executor.report(1, "a", TaskState::TaskRunning).await;
     let message = "agent agent-1 was marked gone by an operator".to_owned();
-    link.say(1, Message::Refused(Refused { reason: RefusedReason::Gone.into(), message: message.clone() })).await;
+    link.send(1, Message::Refused(Refused { reason: RefusedReason::Gone.into(), message: message.clone() })).await;
     loop {
-        match executor.hear().await.unwrap() {
+        match executor.receive().await.unwrap() {
             Event::Kill(kill) => break assert_eq!(kill.task_ids, ["a"]),
             Event::Acknowledged(_) => {}
             other => panic!("{other:?}"),
@@ -299,7 +300,7 @@ async fn an_agent_that_is_gone_ends_its_tasks_and_itself_until_it_is_to_join_ane
     // It works on for its task, whose next update it takes.
     executor.report(2, "a", TaskState::TaskKilling).await;
     loop {
-        match executor.hear().await.unwrap() {
+        match executor.receive().await.unwrap() {
             Event::Acknowledged(taken) if taken.acknowledgements.iter().any(|upto| upto.number >= 2) => break,
             // It may be asked more than once.
             Event::Acknowledged(_) | Event::Kill(_) => {}
@@ -322,8 +323,8 @@ async fn an_agent_that_is_gone_ends_its_tasks_and_itself_until_it_is_to_join_ane
     let running = agent::start(Options { join_anew: true, ..options.clone() }).await.unwrap();
     let (mut link, register) = master.admit(1).await;
     assert_eq!((&*register.agent_id, &*register.cluster_id, register.tasks.len()), ("", "cluster-1", 0));
-    link.say(1, Message::Ping(Ping { number: 9 })).await;
-    assert_eq!(link.hear().await, agent_message::Message::Pong(Pong { number: 9, ..Pong::default() }));
+    link.send(1, Message::Ping(Ping { number: 9 })).await;
+    assert_eq!(link.receive().await, agent_message::Message::Pong(Pong { number: 9, ..Pong::default() }));
     running.stop().await;
     // It is another agent now.
     let running = agent::start(options).await.unwrap();
@@ -358,15 +359,15 @@ async fn what_cannot_be_used_is_named() {
 async fn a_custom_executor_has_the_memory_of_itself_and_its_tasks() {
     requirements::require!(Cgroups);
     let directory = tempfile::tempdir().unwrap();
-    let _strays = Strays::of(directory.path());
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let options = Options { isolation: agent::Isolation::Cgroups, ..options(directory.path(), &[&master.address]) };
     let running = agent::start(options).await.unwrap();
     let (mut link, _) = master.admit(1).await;
     let line =
         "dd if=/dev/zero of=/dev/null bs=50M count=1 && echo fits && exec dd if=/dev/zero of=/dev/null bs=99M count=1";
-    link.say(1, launch_sized(line, "cpus:0.1;mem:32", &["a"])).await;
-    let agent_message::Message::Updates(updates) = link.hear().await else { panic!("no updates") };
+    link.send(1, launch_sized(line, "cpus:0.1;mem:32", &["a"])).await;
+    let agent_message::Message::Updates(updates) = link.receive().await else { panic!("no updates") };
     let status = updates.updates[0].status.clone().unwrap();
     assert_eq!(status.reason(), proffer_proto::v1::Reason::ContainerLimitationMemory, "{}", status.message);
     assert!(status.message.ends_with("it used more than its 64 MiB of memory"), "{}", status.message);
@@ -378,14 +379,14 @@ async fn a_custom_executor_has_the_memory_of_itself_and_its_tasks() {
 async fn the_limits_of_a_custom_executor_follow_its_tasks() {
     requirements::require!(Cgroups);
     let directory = tempfile::tempdir().unwrap();
-    let _strays = Strays::of(directory.path());
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (link, _) = master.admit(1).await;
     let line = "cat /proc/self/cgroup; tail /dev/zero; exec sleep 1000";
     let read =
         |name: &str| fs::read_to_string(directory.path().join("executors/f/mine").join(name)).unwrap_or_default();
-    link.say(1, launch_sized(line, "cpus:0.1;mem:16", &["a"])).await;
+    link.send(1, launch_sized(line, "cpus:0.1;mem:16", &["a"])).await;
     until("the kill is noted", || read("stderr").contains("oom-kill")).await;
     let groups = read("stdout");
     let path = groups.lines().filter(|line| line.contains("/proffer/executor-")).find_map(|line| line.split_once(":/"));
@@ -396,9 +397,9 @@ async fn the_limits_of_a_custom_executor_follow_its_tasks() {
             == format!("{}\n", mib << 20)
     };
     assert!(has_limit(32));
-    link.say(1, launch_sized(line, "cpus:0.1;mem:16", &["b"])).await;
+    link.send(1, launch_sized(line, "cpus:0.1;mem:16", &["b"])).await;
     until("the limit rises", || has_limit(48)).await;
-    link.say(
+    link.send(
         1,
         Message::Kill(AgentKill {
             framework_id: "f".to_owned(),
@@ -424,17 +425,17 @@ async fn until(what: &str, is_true: impl Fn() -> bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_custom_executor_runs_in_its_sandbox_and_its_end_is_told() {
+async fn a_custom_executor_runs_in_its_sandbox_and_its_end_is_reported() {
     let directory = tempfile::tempdir().unwrap();
-    let _strays = Strays::of(directory.path());
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (mut link, _) = master.admit(1).await;
-    link.say(1, launch_custom("echo it is $PROFFER_EXECUTOR_ID in $PWD; exit 3", &["a"])).await;
-    let agent_message::Message::Updates(updates) = link.hear().await else { panic!("no updates") };
+    link.send(1, launch_custom("echo it is $PROFFER_EXECUTOR_ID in $PWD; exit 3", &["a"])).await;
+    let agent_message::Message::Updates(updates) = link.receive().await else { panic!("no updates") };
     let status = updates.updates[0].status.clone().unwrap();
     assert_eq!((status.state(), &*status.message), (TaskState::TaskFailed, "the executor ended: exited with 3"));
-    let agent_message::Message::ExecutorExited(exited) = link.hear().await else { panic!("its end is not told") };
+    let agent_message::Message::ExecutorExited(exited) = link.receive().await else { panic!("its end is not told") };
     assert_eq!((&*exited.executor_id, &*exited.message), ("mine", "exited with 3"));
     let sandbox = directory.path().canonicalize().unwrap().join("executors/f/mine");
     let output = fs::read_to_string(sandbox.join("stdout")).unwrap();
@@ -445,17 +446,17 @@ async fn a_custom_executor_runs_in_its_sandbox_and_its_end_is_told() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_task_shows_the_output_of_the_custom_executor_that_had_it() {
     let directory = tempfile::tempdir().unwrap();
-    let _strays = Strays::of(directory.path());
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (mut link, _) = master.admit(1).await;
     for task in ["a", "b"] {
         let line = format!("echo one; echo {task} >/dev/stdout; /dev/null");
-        link.say(1, launch_custom(&line, &[task])).await;
-        let agent_message::Message::Updates(updates) = link.hear().await else { panic!("no updates") };
+        link.send(1, launch_custom(&line, &[task])).await;
+        let agent_message::Message::Updates(updates) = link.receive().await else { panic!("no updates") };
         let message = updates.updates[0].status.clone().unwrap().message;
         assert!(message.contains("/dev/null\" as the user "), "{message}");
-        assert!(matches!(link.hear().await, agent_message::Message::ExecutorExited(_)));
+        assert!(matches!(link.receive().await, agent_message::Message::ExecutorExited(_)));
     }
     for task in ["a", "b"] {
         let request = FileRequest {
@@ -466,7 +467,7 @@ async fn a_task_shows_the_output_of_the_custom_executor_that_had_it() {
             whole_output: true,
             ..FileRequest::default()
         };
-        link.say(1, Message::OpenData(OpenData { token: task.to_owned(), session: false, request: Some(request) }))
+        link.send(1, Message::OpenData(OpenData { token: task.to_owned(), session: false, request: Some(request) }))
             .await;
         assert!(matches!(master.data().await, Data::Header(_)));
         let read = master.data().await;
@@ -482,8 +483,8 @@ async fn an_executor_that_cannot_be_started_fails_its_tasks() {
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (mut link, _) = master.admit(1).await;
     fs::write(directory.path().join("executors/f"), "a file where a directory should be").unwrap();
-    link.say(1, launch_custom("true", &["a"])).await;
-    let agent_message::Message::Updates(updates) = link.hear().await else { panic!("no updates") };
+    link.send(1, launch_custom("true", &["a"])).await;
+    let agent_message::Message::Updates(updates) = link.receive().await else { panic!("no updates") };
     let status = updates.updates[0].status.clone().unwrap();
     assert_eq!(status.state(), TaskState::TaskFailed);
     assert!(status.message.starts_with("the executor ended: it cannot be started: "), "{}", status.message);
@@ -494,15 +495,15 @@ async fn an_executor_that_cannot_be_started_fails_its_tasks() {
 async fn a_deep_work_directory_gets_a_short_socket() {
     let directory = tempfile::tempdir().unwrap();
     let deep = directory.path().join("x".repeat(100));
-    let _strays = Strays::of(&deep);
+    let _cleanup = KillExecutorsOnDrop::of(&deep);
     let mut master = Master::start().await;
     let running = agent::start(options(&deep, &[&master.address])).await.unwrap();
     let (link, _) = master.admit(1).await;
-    link.say(1, launch(&["a"])).await;
+    link.send(1, launch(&["a"])).await;
     let environment = Executor::environment(&deep, None).await;
     assert!(environment["PROFFER_AGENT_SOCKET"].starts_with("/tmp/proffer-"));
     let mut executor = Executor::attach(&environment, &[]).await;
-    assert!(matches!(executor.hear().await, Ok(Event::Subscribed(_))));
+    assert!(matches!(executor.receive().await, Ok(Event::Subscribed(_))));
     running.stop().await;
     assert!(!fs::exists(&environment["PROFFER_AGENT_SOCKET"]).unwrap(), "nothing is left outside of its directory");
 }
@@ -514,11 +515,11 @@ async fn executors_of_other_users_reach_an_agent_that_was_started_again() {
     for path in [directory.path().join("agent"), directory.path().join("x".repeat(100))] {
         let mut before = None;
         for _ in 0..2 {
-            let _strays = Strays::of(&path);
+            let _cleanup = KillExecutorsOnDrop::of(&path);
             let mut master = Master::start().await;
             let running = agent::start(options(&path, &[&master.address])).await.unwrap();
             let (link, _) = master.admit(1).await;
-            link.say(1, launch(&["a"])).await;
+            link.send(1, launch(&["a"])).await;
             let environment = Executor::environment(&path, before.as_deref()).await;
             let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
             let socket = Path::new(&environment["PROFFER_AGENT_SOCKET"]);
@@ -541,7 +542,7 @@ async fn what_a_custom_executor_leaves_behind_ends_with_it() {
     let stays = format!("sleep 1000 & echo $! > {}", left.display());
     let leaves = format!("setsid sh -c 'echo $$ > {}; exec sleep 1000' &", away.display());
     let line = format!("{stays}; {leaves} while ! test -s {}; do sleep 0.01; done; exit 3", away.display());
-    link.say(1, launch_custom(&line, &["a"])).await;
+    link.send(1, launch_custom(&line, &["a"])).await;
     assert_eq!(link.updates().await, ["a#1 TASK_FAILED"]);
     for noted in [left, away] {
         let pid = fs::read_to_string(&noted).unwrap().trim().parse().unwrap();
@@ -561,9 +562,9 @@ async fn a_custom_executor_that_is_killed_while_it_is_fetched_does_not_start() {
     let running = agent::start(options).await.unwrap();
     let (mut link, _) = master.admit(1).await;
     let line = format!("touch {}", started.display());
-    link.say(1, launch_fetched(&line, &format!("http://{address}/never"), &["a"])).await;
+    link.send(1, launch_fetched(&line, &format!("http://{address}/never"), &["a"])).await;
     assert_eq!(link.updates().await, ["a#1 TASK_FAILED"]);
-    let agent_message::Message::ExecutorExited(exited) = link.hear().await else { panic!("its end is not told") };
+    let agent_message::Message::ExecutorExited(exited) = link.receive().await else { panic!("its end is not told") };
     assert_eq!(exited.message, "it cannot be started: it was stopped before it started");
     drop(silent);
     let run: Vec<_> = fs::read_dir(directory.path().join("run/f/mine")).unwrap().collect();

@@ -2,7 +2,7 @@
 
 use crate::{
     Agent,
-    frameworks::{Framework, Standing},
+    frameworks::{Framework, FrameworkState},
     journal::recover::UPDATES_LOST_MAX,
     resources::cores::CoreLoad,
 };
@@ -29,7 +29,7 @@ impl Agent {
         self.check_cores(&mut violations);
         self.check_connections(&mut violations);
         for (id, framework) in &self.frameworks.all {
-            self.check_standing(id, framework, &mut violations);
+            self.check_framework_state(id, framework, &mut violations);
             check_tasks(id, framework, &mut violations);
             check_executors(id, framework, &mut violations);
         }
@@ -85,8 +85,8 @@ impl Agent {
     }
 
     /// What is abandoned ends under the old id, and nothing else is held meanwhile.
-    fn check_standing(&self, id: &FrameworkId, framework: &Framework, violations: &mut Vec<Violation>) {
-        let abandoned = framework.standing == Standing::Abandoned;
+    fn check_framework_state(&self, id: &FrameworkId, framework: &Framework, violations: &mut Vec<Violation>) {
+        let abandoned = framework.state == FrameworkState::Abandoned;
         if abandoned != self.is_gone() {
             let detail = format!("{id}, while the agent is {:?}", self.id);
             violations.push(Violation { rule: "only an agent that is gone has what is abandoned", detail });
@@ -112,7 +112,7 @@ impl Agent {
 
 fn check_tasks(id: &FrameworkId, framework: &Framework, violations: &mut Vec<Violation>) {
     for (task_id, task) in &framework.tasks {
-        let numbers: Vec<u64> = task.tail.iter().map(|status| status.sequence).collect();
+        let numbers: Vec<u64> = task.unacknowledged.iter().map(|status| status.sequence).collect();
         // Only a restart of the machine leaves a gap, before the end that it brings.
         let follows = |pair: &[u64]| pair[1] == pair[0] + 1 || pair[1] == pair[0] + 1 + UPDATES_LOST_MAX;
         let in_order = numbers.windows(2).all(follows) && numbers.last().is_none_or(|last| *last == task.sequence);
@@ -120,7 +120,7 @@ fn check_tasks(id: &FrameworkId, framework: &Framework, violations: &mut Vec<Vio
             let detail = format!("{id}/{task_id}: {numbers:?}, the newest is {}", task.sequence);
             violations.push(Violation { rule: "updates of a task are numbered without gaps", detail });
         }
-        if task.is_over() && task.tail.is_empty() {
+        if task.is_over() && task.unacknowledged.is_empty() {
             let detail = format!("{id}/{task_id}");
             violations.push(Violation { rule: "a task that is over and acknowledged is forgotten", detail });
         }
@@ -129,7 +129,7 @@ fn check_tasks(id: &FrameworkId, framework: &Framework, violations: &mut Vec<Vio
             let detail = format!("{id}/{task_id} of executor {}", task.executor);
             violations.push(Violation { rule: "a task that is not over has an executor", detail });
         }
-        if task.retry.is_none() && !task.tail.is_empty() {
+        if task.retry.is_none() && !task.unacknowledged.is_empty() {
             let detail = format!("{id}/{task_id}");
             violations.push(Violation { rule: "what is not acknowledged will be sent again", detail });
         }
@@ -138,8 +138,8 @@ fn check_tasks(id: &FrameworkId, framework: &Framework, violations: &mut Vec<Vio
 
 fn check_executors(id: &FrameworkId, framework: &Framework, violations: &mut Vec<Violation>) {
     for (executor_id, executor) in &framework.executors {
-        let strays = executor.tasks.iter().filter(|task| framework.tasks.get(*task).is_none_or(|task| task.is_over()));
-        for task in strays {
+        let ended = executor.tasks.iter().filter(|task| framework.tasks.get(*task).is_none_or(|task| task.is_over()));
+        for task in ended {
             let detail = format!("{id}/{executor_id}: {task}");
             violations.push(Violation { rule: "an executor's tasks are not over", detail });
         }

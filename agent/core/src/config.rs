@@ -39,7 +39,7 @@ pub struct Config {
     /// The longest time between two sendings.
     pub retry_max: Duration,
     /// How long a master may be silent before the first ping told its interval.
-    pub silence: Duration,
+    pub master_timeout: Duration,
     /// So many starts of a built-in executor in a row that came to nothing, and tasks that wait for it are given up.
     pub restarts_max: u32,
     /// Between a built-in executor's unexpected end and its next start, from the second on; doubles each time.
@@ -66,7 +66,7 @@ impl Default for Config {
             idle_timeout: Duration::from_secs(60),
             retry_min: Duration::from_secs(10),
             retry_max: Duration::from_secs(600),
-            silence: Duration::from_secs(30),
+            master_timeout: Duration::from_secs(30),
             restarts_max: 8,
             restart_backoff: Duration::from_millis(500),
             finished_max: 20_000,

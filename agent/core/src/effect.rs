@@ -53,7 +53,7 @@ pub enum Body {
     /// Send this to an executor. The shell fills in the sandboxes of launches.
     ToExecutor(ConnectionId, ToExecutor),
     /// End an executor's connection, after what was sent before.
-    CloseExecutor(ConnectionId, Dismissal),
+    CloseExecutor(ConnectionId, ExecutorCloseReason),
     /// Start an executor.
     StartExecutor(Box<ExecutorStart>),
     /// An executor of an earlier run of the agent may live: say when it does not.
@@ -110,13 +110,13 @@ pub enum Closed {
 
 /// Why an executor's connection is ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Dismissal {
+pub enum ExecutorCloseReason {
     /// Another start of it has taken its tasks over: it ends without touching them.
     Superseded,
     /// The agent does not know it: it ends its tasks and itself.
     Unknown,
     /// It spoke before it subscribed, or twice.
-    Confused(&'static str),
+    ProtocolError(&'static str),
     /// A newer connection of the same executor took its place.
     Replaced,
 }

@@ -8,9 +8,9 @@ use crate::{
 use proto_types::{ExecutorId, FrameworkId, Resources, TaskId, TaskKey};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What is to become of a framework here.
+/// Whether a framework is active on this agent or being shut down.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Standing {
+pub(crate) enum FrameworkState {
     /// It goes on.
     #[default]
     Active,
@@ -23,7 +23,7 @@ pub(crate) enum Standing {
 /// A framework that has anything here.
 #[derive(Debug, Default)]
 pub(crate) struct Framework {
-    pub(crate) standing: Standing,
+    pub(crate) state: FrameworkState,
     pub(crate) tasks: BTreeMap<TaskId, Task>,
     pub(crate) executors: BTreeMap<ExecutorId, Executor>,
 }

@@ -17,19 +17,19 @@
 //! reports are values.
 //!
 //! **Architecture invariant:** a fact is appended before anything that depends on it leaves: the epoch before it is
-//! obeyed, the launch before the executor has it, the update before anybody hears of it; and a master hears of nothing
+//! obeyed, the launch before the executor has it, the update before anybody receives it; and a master receives nothing
 //! that a crash of the machine could undo ([`Durability`]).
 
 pub mod check;
 pub mod config;
 pub mod effect;
+mod effect_queue;
 mod executors;
 mod frameworks;
 pub mod input;
 pub mod journal;
 mod link;
 pub mod message_size;
-mod output;
 mod resources;
 pub mod sabotage;
 mod shutdown;
@@ -41,22 +41,24 @@ mod tests;
 
 pub use check::Violation;
 pub use config::Config;
-pub use effect::{AgentView, Body, Change, Closed, Dismissal, Effect, ExecutorView, LogIndex, Recipient, TaskView};
+pub use effect::{
+    AgentView, Body, Change, Closed, Effect, ExecutorCloseReason, ExecutorView, LogIndex, Recipient, TaskView,
+};
 pub use input::{ConnectionId, Input, LinkId};
 pub use journal::durability::Durability;
 pub use journal::fact::Fact;
 pub use journal::recover::Recovered;
 pub use sabotage::{Sabotage, Switch};
 
+use effect_queue::EffectQueue;
 use frameworks::Frameworks;
 use link::Link;
-use output::Output;
 use proto_types::{AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, Now, VolumeId};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
-use tasks::{forgotten::Forgotten, successors::Lines};
+use tasks::{forgotten::Forgotten, successors::Chains};
 use timers::{Timer, Timers};
 
 /// An agent, from the start of its process to its end.
@@ -72,11 +74,11 @@ pub struct Agent {
     frameworks: Frameworks,
     connections: BTreeMap<ConnectionId, (FrameworkId, ExecutorId)>,
     forgotten: Forgotten,
-    lines: Lines,
+    chains: Chains,
     /// Volumes whose data is being removed.
     wiping: BTreeSet<VolumeId>,
     timers: Timers,
-    out: Output,
+    out: EffectQueue,
     /// Executors started in this run.
     starts: u64,
     /// Whether everything is being ended.
@@ -118,8 +120,8 @@ impl Agent {
             Input::Disk { full } => self.on_disk(full),
             Input::EndAll => self.on_end_all(),
         }
-        self.advance_lines();
-        self.ask_for_admission();
+        self.advance_chains();
+        self.register_if_ready();
         self.publish();
         effects.append(&mut self.out.effects);
     }
@@ -147,14 +149,14 @@ impl Agent {
     }
 
     fn on_tick(&mut self) {
-        self.send_gathered();
+        self.send_deferred();
         while let Some(timer) = self.timers.pop(self.now.monotonic) {
             match timer {
-                Timer::Silence => self.on_silence(),
+                Timer::MasterTimeout => self.on_master_timeout(),
                 Timer::Retry(key) => self.on_retry(&key),
                 Timer::Executor(framework, executor) => self.on_executor_timer(&framework, &executor),
                 Timer::KillLimit(key) => self.on_kill_limit(&key),
-                Timer::Line(first) => self.on_line_expired(&first),
+                Timer::Chain(first) => self.on_chain_expired(&first),
                 Timer::Wipe(volume) => self.wipe(volume),
             }
         }

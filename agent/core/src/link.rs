@@ -2,7 +2,7 @@
 
 use crate::{
     Agent, Body, Closed, LinkId,
-    frameworks::Standing,
+    frameworks::FrameworkState,
     journal::fact::Fact,
     sabotage::Switch,
     timers::{Timer, TimerKey},
@@ -16,22 +16,22 @@ use std::time::Duration;
 
 /// How far the agent has come with the master of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Admission {
-    /// The master has not heard who the agent is.
-    Unasked,
-    /// It was told, and has not answered.
-    Asked,
+pub(crate) enum RegistrationState {
+    /// The agent has not sent its registration yet.
+    NotSent,
+    /// The master has not answered the registration yet.
+    Sent,
     /// It has admitted the agent.
-    Given,
+    Accepted,
 }
 
 /// The link to a master.
 #[derive(Debug)]
 pub(crate) struct Link {
     pub(crate) id: LinkId,
-    pub(crate) admission: Admission,
+    pub(crate) registration_state: RegistrationState,
     /// How long the master may be silent.
-    silence: Duration,
+    master_timeout: Duration,
     timer: Option<TimerKey>,
 }
 
@@ -40,8 +40,9 @@ impl Agent {
         if let Some(old) = self.drop_link() {
             self.close_link(old, Closed::Replaced);
         }
-        let silence = self.config.silence;
-        self.link = Some(Link { id: link, admission: Admission::Unasked, silence, timer: None });
+        let master_timeout = self.config.master_timeout;
+        self.link =
+            Some(Link { id: link, registration_state: RegistrationState::NotSent, master_timeout, timer: None });
     }
 
     pub(crate) fn on_link_closed(&mut self, link: LinkId) {
@@ -50,7 +51,7 @@ impl Agent {
         }
     }
 
-    pub(crate) fn on_silence(&mut self) {
+    pub(crate) fn on_master_timeout(&mut self) {
         if let Some(link) = self.drop_link() {
             self.close_link(link, Closed::Silent);
         }
@@ -64,36 +65,36 @@ impl Agent {
             self.on_refused(link, epoch, reason, message);
             return;
         }
-        let admission = self.link.as_ref().map_or(Admission::Unasked, |link| link.admission);
+        let registration_state = self.link.as_ref().map_or(RegistrationState::NotSent, |link| link.registration_state);
         // Also a master with a lower epoch has to read the registration to its end, where it learns the higher one.
-        if admission == Admission::Asked && message == ToAgent::Ping(REGISTRATION_PING) {
-            self.hear();
+        if registration_state == RegistrationState::Sent && message == ToAgent::Ping(REGISTRATION_PING) {
+            self.reset_master_timeout();
             return;
         }
-        if self.is_deposed(epoch) {
-            self.depose(link, epoch);
+        if self.is_stale_epoch(epoch) {
+            self.close_stale_link(link, epoch);
             return;
         }
-        if admission == Admission::Unasked {
+        if registration_state == RegistrationState::NotSent {
             return;
         }
-        self.hear();
+        self.reset_master_timeout();
         if let ToAgent::Registered { id, cluster, ping_interval, ping_misses, .. } = message {
-            if self.is_foreign(link, &cluster) {
+            if self.is_other_cluster(link, &cluster) {
                 return;
             }
-            self.see(epoch);
+            self.record_epoch(epoch);
             self.on_registered(id, cluster, ping_interval * ping_misses);
-        } else if admission == Admission::Given {
-            self.see(epoch);
-            self.on_order(message);
+        } else if registration_state == RegistrationState::Accepted {
+            self.record_epoch(epoch);
+            self.on_master_command(message);
         }
     }
 
     /// What a master says that has admitted the agent.
-    fn on_order(&mut self, message: ToAgent) {
+    fn on_master_command(&mut self, message: ToAgent) {
         match message {
-            // Both are heard before the agent is admitted.
+            // Both are handled before the agent is admitted.
             ToAgent::Registered { .. } | ToAgent::Refused { .. } => {}
             ToAgent::Launch(launch) => self.on_launch(*launch),
             ToAgent::Kill { framework, tasks, policy, max_grace } => {
@@ -104,14 +105,14 @@ impl Agent {
                 self.last_ping = number;
                 self.pong();
             }
-            ToAgent::ShutdownFramework(framework) => self.on_shutdown_framework(&framework, Standing::ShutDown),
+            ToAgent::ShutdownFramework(framework) => self.on_shutdown_framework(&framework, FrameworkState::ShutDown),
             ToAgent::Message(message) => self.on_message_for_executor(message),
             ToAgent::WipeVolumes(volumes) => self.on_wipe(volumes),
         }
     }
 
     fn pong(&mut self) {
-        self.tell_master(None, FromAgent::Pong { number: self.last_ping, disk_full: self.disk_full });
+        self.send_to_master(None, FromAgent::Pong { number: self.last_ping, disk_full: self.disk_full });
     }
 
     /// The disk with the work directory is full, or no longer. The master need not ask.
@@ -120,22 +121,22 @@ impl Agent {
             return;
         }
         self.touched = true;
-        if self.link.as_ref().is_some_and(|link| link.admission == Admission::Given) {
+        if self.link.as_ref().is_some_and(|link| link.registration_state == RegistrationState::Accepted) {
             self.pong();
         }
     }
 
-    fn is_deposed(&self, epoch: Epoch) -> bool {
+    fn is_stale_epoch(&self, epoch: Epoch) -> bool {
         epoch < self.epoch && !self.breaks(Switch::AcceptLowerEpoch)
     }
 
-    fn depose(&mut self, link: LinkId, epoch: Epoch) {
+    fn close_stale_link(&mut self, link: LinkId, epoch: Epoch) {
         self.drop_link();
         self.close_link(link, Closed::Deposed { epoch, seen: self.epoch });
     }
 
     /// Raises the fence. Only a master of the agent's own cluster may: epochs of others count differently.
-    fn see(&mut self, epoch: Epoch) {
+    fn record_epoch(&mut self, epoch: Epoch) {
         if epoch > self.epoch {
             self.epoch = epoch;
             self.append(Fact::EpochSeen(epoch));
@@ -144,7 +145,7 @@ impl Agent {
     }
 
     /// Whether a master took the agent for one of another cluster; its link is ended then.
-    fn is_foreign(&mut self, link: LinkId, cluster: &ClusterId) -> bool {
+    fn is_other_cluster(&mut self, link: LinkId, cluster: &ClusterId) -> bool {
         let Some(ours) = self.cluster.as_ref().filter(|ours| *ours != cluster) else { return false };
         let message = format!("the master belongs to cluster {cluster}, but the agent belongs to cluster {ours}");
         self.drop_link();
@@ -152,18 +153,18 @@ impl Agent {
         true
     }
 
-    fn on_registered(&mut self, id: AgentId, cluster: ClusterId, silence: Duration) {
+    fn on_registered(&mut self, id: AgentId, cluster: ClusterId, master_timeout: Duration) {
         if self.id.as_ref() != Some(&id) || self.cluster.as_ref() != Some(&cluster) {
             self.append(Fact::Identified { agent: id.clone(), cluster: cluster.clone() });
             self.id = Some(id);
             self.cluster = Some(cluster);
         }
         if let Some(link) = &mut self.link {
-            link.admission = Admission::Given;
-            link.silence = silence;
+            link.registration_state = RegistrationState::Accepted;
+            link.master_timeout = master_timeout;
         }
         self.touched = true;
-        self.hear();
+        self.reset_master_timeout();
         if self.disk_full {
             self.pong();
         }
@@ -172,8 +173,8 @@ impl Agent {
     /// A refusal says nothing of the agent's own cluster, so that its epoch is no fence for others. What it says reaches
     /// the operator whatever its epoch is.
     fn on_refused(&mut self, link: LinkId, epoch: Epoch, reason: RefusedReason, message: String) {
-        if reason == RefusedReason::Gone && self.is_deposed(epoch) {
-            self.depose(link, epoch);
+        if reason == RefusedReason::Gone && self.is_stale_epoch(epoch) {
+            self.close_stale_link(link, epoch);
             return;
         }
         self.drop_link();
@@ -191,22 +192,24 @@ impl Agent {
         self.id = None;
         self.touched = true;
         for framework in frameworks {
-            self.on_shutdown_framework(&framework, Standing::Abandoned);
+            self.on_shutdown_framework(&framework, FrameworkState::Abandoned);
         }
     }
 
     /// Registers on a new link. What an operator gave up ends before: a master offers all that a new agent has, and takes
     /// it for idle.
-    pub(crate) fn ask_for_admission(&mut self) {
+    pub(crate) fn register_if_ready(&mut self) {
         let left = self.is_gone() && !self.frameworks.all.is_empty();
-        let Some(link) = self.link.as_mut().filter(|link| link.admission == Admission::Unasked && !left) else {
+        let Some(link) =
+            self.link.as_mut().filter(|link| link.registration_state == RegistrationState::NotSent && !left)
+        else {
             return;
         };
-        link.admission = Admission::Asked;
+        link.registration_state = RegistrationState::Sent;
         if self.is_gone() {
             self.out.push(None, Body::SetVolumesAside);
         }
-        self.hear();
+        self.reset_master_timeout();
         self.register();
     }
 
@@ -218,10 +221,10 @@ impl Agent {
         for (id, framework) in &self.frameworks.all {
             for (task_id, task) in &framework.tasks {
                 written = written.max(task.written);
-                let tail = if self.breaks(Switch::DropTailOnReconnect) {
+                let unacknowledged = if self.breaks(Switch::DropTailOnReconnect) {
                     Vec::new()
                 } else {
-                    task.tail.iter().cloned().collect()
+                    task.unacknowledged.iter().cloned().collect()
                 };
                 tasks.push(HeldTask {
                     key: TaskKey { framework: id.clone(), task: task_id.clone() },
@@ -229,7 +232,7 @@ impl Agent {
                     role: task.role.clone(),
                     info: task.info.clone(),
                     latest: task.latest.clone(),
-                    unacknowledged: tail,
+                    unacknowledged,
                 });
             }
             for executor in framework.executors.values() {
@@ -246,23 +249,23 @@ impl Agent {
             executors,
             task_format: TASK_FORMAT,
         };
-        self.tell_master(written, FromAgent::Register(Box::new(registration)));
-        for key in self.frameworks.select(|task| !task.tail.is_empty()) {
+        self.send_to_master(written, FromAgent::Register(Box::new(registration)));
+        for key in self.frameworks.select(|task| !task.unacknowledged.is_empty()) {
             self.arm_retry(&key, true);
         }
     }
 
-    /// The master was heard.
-    fn hear(&mut self) {
+    /// A message from the master has arrived.
+    fn reset_master_timeout(&mut self) {
         let Some(link) = &mut self.link else { return };
         self.timers.cancel(link.timer.take());
-        link.timer = Some(self.timers.set(self.now.monotonic + link.silence, Timer::Silence));
+        link.timer = Some(self.timers.set(self.now.monotonic + link.master_timeout, Timer::MasterTimeout));
     }
 
     fn drop_link(&mut self) -> Option<LinkId> {
         let link = self.link.take()?;
         self.timers.cancel(link.timer);
-        self.forget_lines();
+        self.forget_chains();
         self.touched = true;
         Some(link.id)
     }

@@ -1,34 +1,34 @@
 //! Ends: of a framework, or of everything.
 
-use crate::{Agent, executors::Phase, frameworks::Standing, journal::fact::Fact};
+use crate::{Agent, executors::Phase, frameworks::FrameworkState, journal::fact::Fact};
 use proto_types::{ExecutorId, FrameworkId, KillPolicy, TaskKey, executing::ToExecutor, status::Reason};
 use std::time::Duration;
 
 impl Agent {
     /// Ends all that is a framework's. Its updates still flow, unless nobody waits for them.
-    pub(crate) fn on_shutdown_framework(&mut self, framework: &FrameworkId, standing: Standing) {
+    pub(crate) fn on_shutdown_framework(&mut self, framework: &FrameworkId, framework_state: FrameworkState) {
         let Some(known) = self.frameworks.all.get_mut(framework) else { return };
-        let begun = known.standing != Standing::Active;
-        known.standing = known.standing.max(standing);
-        if standing == Standing::Abandoned {
-            self.let_go(framework);
+        let begun = known.state != FrameworkState::Active;
+        known.state = known.state.max(framework_state);
+        if framework_state == FrameworkState::Abandoned {
+            self.forget_ended_tasks(framework);
         }
         if begun {
             return;
         }
         self.append(Fact::FrameworkShutDown(framework.clone()));
-        self.end_framework(framework, Reason::FrameworkRemoved);
+        self.shut_down_framework(framework, Reason::FrameworkRemoved);
     }
 
     pub(crate) fn on_end_all(&mut self) {
         self.ending = true;
         let frameworks: Vec<FrameworkId> = self.frameworks.all.keys().cloned().collect();
         for framework in frameworks {
-            self.end_framework(&framework, Reason::TaskKilledDuringLaunch);
+            self.shut_down_framework(&framework, Reason::TaskKilledDuringLaunch);
         }
     }
 
-    fn end_framework(&mut self, framework: &FrameworkId, reason: Reason) {
+    fn shut_down_framework(&mut self, framework: &FrameworkId, reason: Reason) {
         let Some(known) = self.frameworks.all.get(framework) else { return };
         let executors: Vec<ExecutorId> = known.executors.keys().cloned().collect();
         let tasks: Vec<TaskKey> = known
@@ -42,41 +42,41 @@ impl Agent {
             // Who would take it out of use is gone as well, or is not waited for.
             let policy = KillPolicy::UNDRAINED;
             if built_in && let Some(connection) = self.kill(&key, policy, reason) {
-                self.tell_executor(None, connection, ToExecutor::Kill { tasks: vec![key.task], policy });
+                self.send_to_executor(None, connection, ToExecutor::Kill { tasks: vec![key.task], policy });
             }
         }
         for executor in executors {
-            self.end_executor(framework, &executor);
+            self.shut_down_executor(framework, &executor);
         }
     }
 
     /// Tells an executor to end. The built-in one does so when its tasks are over: it must not leave any behind.
-    pub(crate) fn end_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
+    pub(crate) fn shut_down_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
         if executor.is_built_in() {
-            if executor.tasks.is_empty() && !matches!(executor.phase, Phase::Ending(_) | Phase::Dying) {
-                self.dismiss_idle(framework, id);
+            if executor.tasks.is_empty() && !matches!(executor.phase, Phase::ShuttingDown(_) | Phase::Killing) {
+                self.shut_down_idle(framework, id);
             }
             return;
         }
         match executor.phase {
             Phase::Connected(connection) => {
                 let limit = self.config.shutdown_grace + self.longest_grace(framework, id);
-                self.tell_executor(None, connection, ToExecutor::Shutdown { grace: None });
-                self.enter(framework, id, Phase::Ending(Some(connection)), Some(limit));
+                self.send_to_executor(None, connection, ToExecutor::Shutdown { grace: None });
+                self.set_phase(framework, id, Phase::ShuttingDown(Some(connection)), Some(limit));
             }
-            Phase::Starting | Phase::Away | Phase::Resting => self.put_down(framework, id, None),
-            Phase::Ending(_) | Phase::Dying => {}
+            Phase::Starting | Phase::Disconnected | Phase::RestartBackoff => self.kill_executor(framework, id, None),
+            Phase::ShuttingDown(_) | Phase::Killing => {}
         }
     }
 
-    fn dismiss_idle(&mut self, framework: &FrameworkId, id: &ExecutorId) {
+    fn shut_down_idle(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         match self.frameworks.executor(framework, id).map(|executor| executor.phase) {
             Some(Phase::Connected(connection)) => {
-                self.tell_executor(None, connection, ToExecutor::Shutdown { grace: None });
-                self.enter(framework, id, Phase::Ending(Some(connection)), Some(self.config.shutdown_grace));
+                self.send_to_executor(None, connection, ToExecutor::Shutdown { grace: None });
+                self.set_phase(framework, id, Phase::ShuttingDown(Some(connection)), Some(self.config.shutdown_grace));
             }
-            Some(Phase::Starting | Phase::Away) => self.put_down(framework, id, None),
+            Some(Phase::Starting | Phase::Disconnected) => self.kill_executor(framework, id, None),
             _ => {}
         }
     }
@@ -88,7 +88,7 @@ impl Agent {
     }
 
     /// Forgets the tasks of an abandoned framework that are over: nobody will acknowledge their updates.
-    fn let_go(&mut self, framework: &FrameworkId) {
+    fn forget_ended_tasks(&mut self, framework: &FrameworkId) {
         let Some(known) = self.frameworks.all.get(framework) else { return };
         let over: Vec<_> = known
             .tasks
@@ -102,14 +102,14 @@ impl Agent {
 
 impl Agent {
     /// Goes on with an end that an earlier process of the agent began.
-    pub(crate) fn resume_end(&mut self, framework: &FrameworkId) {
+    pub(crate) fn resume_shutdown(&mut self, framework: &FrameworkId) {
         let Some(known) = self.frameworks.all.get(framework) else { return };
-        let standing = known.standing;
-        if standing == Standing::Abandoned {
-            self.let_go(framework);
+        let framework_state = known.state;
+        if framework_state == FrameworkState::Abandoned {
+            self.forget_ended_tasks(framework);
         }
-        if standing != Standing::Active {
-            self.end_framework(framework, Reason::FrameworkRemoved);
+        if framework_state != FrameworkState::Active {
+            self.shut_down_framework(framework, Reason::FrameworkRemoved);
         }
         self.frameworks.trim(framework);
     }

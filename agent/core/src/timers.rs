@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Timer {
     /// The master was silent for too long.
-    Silence,
+    MasterTimeout,
     /// A task's unacknowledged updates are sent again.
     Retry(TaskKey),
     /// An executor did not do in time what it should have, or has been idle for too long: see its phase.
     Executor(FrameworkId, ExecutorId),
     /// A custom executor did not end a task by the limit of its kill.
     KillLimit(TaskKey),
-    /// The successors in the line of this task have waited for too long.
-    Line(TaskKey),
+    /// The successors in the chain of this task have waited for too long.
+    Chain(TaskKey),
     /// The data of a volume could not be removed before.
     Wipe(VolumeId),
 }

@@ -26,17 +26,17 @@ use tracing::warn;
 pub(crate) const TASKS_MAX: usize = 10_000;
 
 /// Tasks in one message. Each is far below a kilobyte, as a rule.
-const TOLD_TOGETHER: usize = 100;
+const TASKS_PER_MESSAGE: usize = 100;
 
 /// The remembered tasks. Clones share them.
 #[derive(Debug, Clone)]
-pub(crate) struct Past {
-    memory: Arc<Mutex<Memory>>,
+pub(crate) struct CompletedTasks {
+    store: Arc<Mutex<Store>>,
     last_lines: Option<Arc<LastLines>>,
 }
 
 #[derive(Debug)]
-struct Memory {
+struct Store {
     path: PathBuf,
     /// By the order in which they ended.
     tasks: BTreeMap<u64, PastTask>,
@@ -46,26 +46,26 @@ struct Memory {
     written: usize,
 }
 
-impl Past {
+impl CompletedTasks {
     /// Reads the tasks that an earlier process of the agent remembered. Damaged records are dropped: they were only for
     /// people.
     pub(crate) fn open(path: PathBuf) -> Self {
-        let mut memory = Memory { path, tasks: BTreeMap::new(), numbers: BTreeMap::new(), next: 0, written: 0 };
-        let bytes = fs::read(&memory.path).unwrap_or_default();
+        let mut store = Store { path, tasks: BTreeMap::new(), numbers: BTreeMap::new(), next: 0, written: 0 };
+        let bytes = fs::read(&store.path).unwrap_or_default();
         let mut rest = bytes.as_slice();
         while let Frame::Whole(record, taken) = frame::read(rest) {
             let wire = <v1::PastTask as prost::Message>::decode(record).ok();
             if let Some(task) = wire.and_then(|wire| PastTask::try_from(wire).ok()) {
-                memory.insert(task);
+                store.insert(task);
             }
-            memory.written += 1;
+            store.written += 1;
             rest = &rest[taken..];
         }
         if !rest.is_empty() {
             // Records behind damage would not be read again.
-            memory.rewrite();
+            store.rewrite();
         }
-        Self { memory: Arc::new(Mutex::new(memory)), last_lines: None }
+        Self { store: Arc::new(Mutex::new(store)), last_lines: None }
     }
 
     /// Also sends the last output lines of added tasks to the cluster's history.
@@ -79,16 +79,16 @@ impl Past {
         if let Some(last_lines) = &self.last_lines {
             tasks.iter().for_each(|task| last_lines.report(task));
         }
-        let (mut memory, mut bytes) = (self.lock(), Vec::new());
+        let (mut store, mut bytes) = (self.lock(), Vec::new());
         for task in tasks {
             // Far below the largest record.
             let _ = frame::write(&mut bytes, &v1::PastTask::from(task.clone()));
-            memory.insert(task);
-            memory.written += 1;
+            store.insert(task);
+            store.written += 1;
         }
-        if memory.written > 2 * TASKS_MAX {
-            memory.rewrite();
-        } else if let Err(error) = append(&memory.path, &bytes) {
+        if store.written > 2 * TASKS_MAX {
+            store.rewrite();
+        } else if let Err(error) = append(&store.path, &bytes) {
             warn!(%error, "cannot record which tasks have ended; the agent will forget them when it restarts");
         }
     }
@@ -100,35 +100,35 @@ impl Past {
         if gone.is_empty() {
             return;
         }
-        let mut memory = self.lock();
+        let mut store = self.lock();
         for key in gone {
-            memory.remove(&key);
+            store.remove(&key);
         }
-        memory.rewrite();
+        store.rewrite();
     }
 
     /// The executor of a remembered task, and its last report.
     pub(crate) fn end_of(&self, key: &TaskKey) -> Option<(ExecutorId, TaskStatus)> {
-        let memory = self.lock();
-        let task = memory.tasks.get(memory.numbers.get(key)?)?;
+        let store = self.lock();
+        let task = store.tasks.get(store.numbers.get(key)?)?;
         Some((task.executor.clone(), task.latest.clone()))
     }
 
     /// The newest of these tasks, the oldest first, as messages to a master.
-    pub(crate) fn tell(&self, max: usize) -> Vec<FromAgent> {
-        let memory = self.lock();
-        let skipped = memory.tasks.len().saturating_sub(max);
-        let newest: Vec<&PastTask> = memory.tasks.values().skip(skipped).collect();
+    pub(crate) fn messages(&self, max: usize) -> Vec<FromAgent> {
+        let store = self.lock();
+        let skipped = store.tasks.len().saturating_sub(max);
+        let newest: Vec<&PastTask> = store.tasks.values().skip(skipped).collect();
         let message = |tasks: &[&PastTask]| FromAgent::Past(tasks.iter().copied().cloned().collect());
-        newest.chunks(TOLD_TOGETHER).map(message).collect()
+        newest.chunks(TASKS_PER_MESSAGE).map(message).collect()
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> std::sync::MutexGuard<'_, Store> {
+        self.store.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Memory {
+impl Store {
     fn insert(&mut self, task: PastTask) {
         self.remove(&task.key);
         self.next += 1;
@@ -190,8 +190,8 @@ mod tests {
     }
 
     /// The messages of the tasks that a master is told of.
-    fn told(past: &Past, max: usize) -> Vec<String> {
-        let messages = past.tell(max).into_iter();
+    fn reported(completed_tasks: &CompletedTasks, max: usize) -> Vec<String> {
+        let messages = completed_tasks.messages(max).into_iter();
         let tasks = messages.flat_map(|message| match message {
             FromAgent::Past(tasks) => tasks,
             other => panic!("{other:?}"),
@@ -203,43 +203,43 @@ mod tests {
     fn tasks_are_remembered_until_they_are_of_no_use() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("past");
-        let past = Past::open(path.clone());
-        past.add([task("a", "1"), task("b", "2")]);
-        past.add([task("a", "3")]);
-        drop(past);
-        let past = Past::open(path.clone());
-        assert_eq!(told(&past, 10), ["2", "3"], "each once, the newest last");
-        assert_eq!(told(&past, 1), ["3"]);
-        past.retain(|key| key.task.as_str() == "b");
-        drop(past);
-        assert_eq!(told(&Past::open(path), 10), ["2"]);
+        let completed_tasks = CompletedTasks::open(path.clone());
+        completed_tasks.add([task("a", "1"), task("b", "2")]);
+        completed_tasks.add([task("a", "3")]);
+        drop(completed_tasks);
+        let completed_tasks = CompletedTasks::open(path.clone());
+        assert_eq!(reported(&completed_tasks, 10), ["2", "3"], "each once, the newest last");
+        assert_eq!(reported(&completed_tasks, 1), ["3"]);
+        completed_tasks.retain(|key| key.task.as_str() == "b");
+        drop(completed_tasks);
+        assert_eq!(reported(&CompletedTasks::open(path), 10), ["2"]);
     }
 
     #[test]
     fn damage_costs_no_more_than_what_is_damaged() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("past");
-        Past::open(path.clone()).add([task("a", "1"), task("b", "2")]);
+        CompletedTasks::open(path.clone()).add([task("a", "1"), task("b", "2")]);
         let bytes = fs::read(&path).unwrap();
         fs::write(&path, &bytes[..bytes.len() - 3]).unwrap();
-        let past = Past::open(path.clone());
-        past.add([task("c", "3")]);
-        assert_eq!(told(&past, 10), ["1", "3"]);
-        assert_eq!(told(&Past::open(path), 10), ["1", "3"]);
+        let completed_tasks = CompletedTasks::open(path.clone());
+        completed_tasks.add([task("c", "3")]);
+        assert_eq!(reported(&completed_tasks, 10), ["1", "3"]);
+        assert_eq!(reported(&CompletedTasks::open(path), 10), ["1", "3"]);
     }
 
     #[test]
     fn only_the_newest_are_remembered() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("past");
-        let past = Past::open(path.clone());
+        let completed_tasks = CompletedTasks::open(path.clone());
         for part in 0..5 {
-            past.add((0..TASKS_MAX / 2).map(|number| task(&format!("{part}-{number}"), "x")));
+            completed_tasks.add((0..TASKS_MAX / 2).map(|number| task(&format!("{part}-{number}"), "x")));
         }
-        assert_eq!(told(&past, usize::MAX).len(), TASKS_MAX);
+        assert_eq!(reported(&completed_tasks, usize::MAX).len(), TASKS_MAX);
         let length = fs::metadata(&path).unwrap().len();
-        past.add([task("last", "x")]);
+        completed_tasks.add([task("last", "x")]);
         assert!(fs::metadata(&path).unwrap().len() < 2 * length, "the file is bounded too");
-        assert_eq!(told(&Past::open(path), usize::MAX).len(), TASKS_MAX);
+        assert_eq!(reported(&CompletedTasks::open(path), usize::MAX).len(), TASKS_MAX);
     }
 }

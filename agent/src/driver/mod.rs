@@ -6,14 +6,14 @@ mod outbox;
 pub(crate) mod terms;
 
 use crate::{
-    executors::supervisor::{Machine, Order},
+    executors::supervisor::{Supervisor, SupervisorRequest},
     gc::sandboxes::Retired,
     journal::{Journal, JournalError},
     link::{LinkHandle, gone::Gone},
     model::Model,
 };
 use agent_core::{
-    Agent, Body, Change, ConnectionId, Dismissal, Durability, Effect, Input, LinkId, LogIndex, config::TICK,
+    Agent, Body, Change, ConnectionId, Durability, Effect, ExecutorCloseReason, Input, LinkId, LogIndex, config::TICK,
 };
 use agent_executor::{layout::Layout, sandbox::volumes::set_volumes_aside};
 use outbox::Outbox;
@@ -48,8 +48,8 @@ pub(crate) enum Event {
     LinkOpened(LinkId, LinkHandle),
     /// An executor's connection is open.
     ExecutorOpened(ConnectionId, mpsc::Sender<Result<Vec<ToExecutor>, Status>>),
-    /// An executor said something that is wrong: it hears what, and its connection is ended.
-    ExecutorConfused(ConnectionId, Status),
+    /// An executor said something that is wrong: it receives the error, and its connection is ended.
+    ExecutorProtocolError(ConnectionId, Status),
     /// End all tasks and executors, and say when that is done.
     EndAll(oneshot::Sender<()>),
     /// Write everything to disk and stop.
@@ -63,7 +63,7 @@ pub(crate) struct Driver {
     pub(crate) clock: Clock,
     pub(crate) layout: Layout,
     pub(crate) model: Model,
-    pub(crate) machine: Machine,
+    pub(crate) supervisor: Supervisor,
     pub(crate) retired: mpsc::Sender<Vec<Retired>>,
     pub(crate) link: Option<(LinkId, LinkHandle)>,
     pub(crate) executors: BTreeMap<ConnectionId, Connection>,
@@ -71,13 +71,13 @@ pub(crate) struct Driver {
     /// The sync that is under way, off the driver's task.
     pub(crate) sync: Option<JoinHandle<io::Result<()>>>,
     /// What the master is told once it is safe.
-    pub(crate) held: VecDeque<Held>,
+    pub(crate) pending: VecDeque<PendingMessage>,
     pub(crate) idle: Vec<oneshot::Sender<()>>,
     pub(crate) gone: Gone,
 }
 
 /// A message to a master that may not be true after a crash of the machine.
-pub(crate) struct Held {
+pub(crate) struct PendingMessage {
     after: Option<LogIndex>,
     message: FromAgent,
 }
@@ -121,7 +121,7 @@ impl Driver {
                 biased;
                 _ = tick.tick() => {
                     self.agent.handle(self.clock.now(), Input::Tick, &mut effects);
-                    self.sync_aside();
+                    self.sync_in_background();
                 }
                 synced = finished(&mut self.sync) => self.on_synced(synced)?,
                 taken = events.recv_many(&mut batch, BATCH) => if taken == 0 { return Ok(()) },
@@ -147,7 +147,7 @@ impl Driver {
                         proffer_client::exit::chain(&error)
                     );
                 }
-                self.tell_master();
+                self.send_to_master();
                 let _ = done.send(());
                 return Ok(());
             }
@@ -158,17 +158,17 @@ impl Driver {
         let input = match event {
             Event::Input(input) => input,
             // The handle is let go of, and with it the link.
-            Event::LinkOpened(..) if self.gone.has_come() => return,
+            Event::LinkOpened(..) if self.gone.is_set() => return,
             Event::LinkOpened(link, handle) => {
                 self.link = Some((link, handle));
-                self.held.clear();
+                self.pending.clear();
                 Input::LinkOpened { link }
             }
             Event::ExecutorOpened(connection, sender) => {
                 self.executors.insert(connection, Connection { events: sender, framework: None });
                 return;
             }
-            Event::ExecutorConfused(connection, status) => {
+            Event::ExecutorProtocolError(connection, status) => {
                 self.end_connection(connection, status);
                 Input::ExecutorClosed { connection }
             }
@@ -193,21 +193,21 @@ impl Driver {
     /// Writes what is appended, then lets the rest leave, in order for each recipient.
     async fn carry_out(&mut self, effects: Vec<Effect>) -> Result<(), JournalError> {
         self.write(&effects).await?;
-        self.machine.limits.note(&effects);
+        self.supervisor.limits.note(&effects);
         let mut outbox = Outbox::default();
         let mut changes: Vec<Change> = Vec::new();
-        let (mut orders, mut retired) = (Vec::new(), Vec::new());
+        let (mut requests, mut retired) = (Vec::new(), Vec::new());
         for effect in effects {
             match effect.body {
                 Body::Append(..) => {}
                 Body::ToMaster(link, message) => {
                     if self.link.as_ref().is_some_and(|(present, _)| *present == link) {
-                        self.held.push_back(Held { after: effect.after, message });
+                        self.pending.push_back(PendingMessage { after: effect.after, message });
                     }
                 }
                 Body::CloseLink(link, why) => {
-                    self.tell_master();
-                    self.gone.look(&why);
+                    self.send_to_master();
+                    self.gone.check_closed(&why);
                     self.close_link(link, why);
                 }
                 Body::ToExecutor(connection, message) => outbox.add_for_executor(connection, message),
@@ -215,33 +215,33 @@ impl Driver {
                     if let Some(queue) = outbox.executors.remove(&connection) {
                         self.send_to_executor(connection, queue.messages);
                     }
-                    self.dismiss(connection, &why);
+                    self.close_executor(connection, &why);
                 }
-                Body::StartExecutor(start) => orders.push(Order::Start(start)),
+                Body::StartExecutor(start) => requests.push(SupervisorRequest::Start(start)),
                 Body::WatchExecutor { framework, executor, token } => {
-                    orders.push(Order::Watch { framework, executor, token });
+                    requests.push(SupervisorRequest::Watch { framework, executor, token });
                 }
                 Body::KillExecutor { framework, executor, token } => {
-                    orders.push(Order::Kill { framework, executor, token });
+                    requests.push(SupervisorRequest::Kill { framework, executor, token });
                 }
                 Body::SetVolumesAside => set_aside(&self.layout),
-                Body::WipeVolume(volume) => orders.push(Order::Wipe(volume)),
-                Body::RetireSandbox(past) => retired.push(Retired(past)),
+                Body::WipeVolume(volume) => requests.push(SupervisorRequest::Wipe(volume)),
+                Body::RetireSandbox(completed_tasks) => retired.push(Retired(completed_tasks)),
                 Body::Changed(change) => changes.push(change),
             }
         }
         // Before an executor is made its directory, it is known that it may live: nobody takes the directory for a dead
         // one's.
         self.model.apply(changes);
-        for order in orders {
-            self.machine.give(order).await;
+        for request in requests {
+            self.supervisor.send(request).await;
         }
         for (connection, queue) in outbox.executors {
             self.send_to_executor(connection, queue.messages);
         }
-        self.tell_master();
-        if !self.held.is_empty() {
-            self.sync_aside();
+        self.send_to_master();
+        if !self.pending.is_empty() {
+            self.sync_in_background();
         }
         if !retired.is_empty() {
             // A sandbox that is not marked is kept from when it was last written, which is a little early at worst.
@@ -266,24 +266,24 @@ impl Driver {
         if must {
             self.sync_now().await?;
         }
-        if self.journal.is_large() && self.journal.compact(&self.agent.image())? {
+        if self.journal.is_large() && self.journal.compact(&self.agent.snapshot())? {
             self.durability.synced_all();
         }
         Ok(())
     }
 
     /// Sends the master what is safe, in order.
-    fn tell_master(&mut self) {
+    fn send_to_master(&mut self) {
         let safe = self.durability.safe();
         let mut outbox = Outbox::default();
-        while let Some(held) = self.held.pop_front_if(|held| held.after.is_none_or(|after| after <= safe)) {
-            outbox.add_for_master(held.message);
+        while let Some(pending) = self.pending.pop_front_if(|pending| pending.after.is_none_or(|after| after <= safe)) {
+            outbox.add_for_master(pending.message);
         }
         let Some((link, handle)) = &self.link else { return };
         if !outbox.master.is_empty() && handle.messages.try_send(outbox.master).is_err() {
             debug!(?link, "closing the connection to the master, which reads too slowly or is gone");
             self.link = None;
-            self.held.clear();
+            self.pending.clear();
         }
     }
 
@@ -292,7 +292,7 @@ impl Driver {
         if !present {
             return;
         }
-        self.held.clear();
+        self.pending.clear();
         if let Some((_, handle)) = self.link.take() {
             let _ = handle.close.send(why);
         }
@@ -313,14 +313,14 @@ impl Driver {
         }
     }
 
-    fn dismiss(&mut self, connection: ConnectionId, why: &Dismissal) {
+    fn close_executor(&mut self, connection: ConnectionId, why: &ExecutorCloseReason) {
         let status = match why {
-            Dismissal::Superseded => {
+            ExecutorCloseReason::Superseded => {
                 Status::failed_precondition("a newer process of this executor has taken over its tasks")
             }
-            Dismissal::Unknown => Status::not_found("the agent does not know this executor"),
-            Dismissal::Confused(how) => Status::invalid_argument(*how),
-            Dismissal::Replaced => Status::aborted("a newer connection of this executor replaced this one"),
+            ExecutorCloseReason::Unknown => Status::not_found("the agent does not know this executor"),
+            ExecutorCloseReason::ProtocolError(how) => Status::invalid_argument(*how),
+            ExecutorCloseReason::Replaced => Status::aborted("a newer connection of this executor replaced this one"),
         };
         self.end_connection(connection, status);
     }
@@ -342,7 +342,7 @@ impl Driver {
 
     /// Starts a sync, unless one is under way: all that comes meanwhile shares the next. It is due when a message to the
     /// master waits for it, and at each tick.
-    fn sync_aside(&mut self) {
+    fn sync_in_background(&mut self) {
         if self.durability.begin_sync() {
             self.sync = Some(self.start_sync());
         }

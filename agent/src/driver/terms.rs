@@ -3,7 +3,7 @@
 
 use crate::{
     driver::{Clock, Driver, Event},
-    executors::supervisor::Machine,
+    executors::supervisor::Supervisor,
     gc::sandboxes::Retired,
     journal::{Journal, JournalError},
     link::gone::Gone,
@@ -26,7 +26,7 @@ pub(crate) struct Terms {
     pub(crate) config: Config,
     pub(crate) layout: Layout,
     pub(crate) model: Model,
-    pub(crate) machine: Machine,
+    pub(crate) supervisor: Supervisor,
     pub(crate) retired: mpsc::Sender<Vec<Retired>>,
     pub(crate) clock: Clock,
     pub(crate) boot_id: String,
@@ -34,9 +34,9 @@ pub(crate) struct Terms {
 }
 
 impl Terms {
-    /// Reads the journal; the driver and what it does first. After trouble with the file a new one is begun: what can be
+    /// Reads the journal; the driver and what it does first. After an error with the file a new one is begun: what can be
     /// read of the old one may still not be on the disk.
-    pub(crate) fn begin(&self, after_trouble: bool) -> Result<(Driver, Vec<Effect>), JournalError> {
+    pub(crate) fn begin(&self, after_error: bool) -> Result<(Driver, Vec<Effect>), JournalError> {
         let (mut journal, opened) = Journal::open(&self.layout.journal(), &self.boot_id)?;
         for report in &opened.reports {
             warn!("journal: {report}");
@@ -51,14 +51,14 @@ impl Terms {
             info!("the machine has restarted, so its earlier tasks have ended");
         }
         // The new file says that records are missing, and so do all that come after it.
-        if (rebooted || after_trouble || incomplete)
-            && let Err(error) = journal.rotate(&agent.image())
+        if (rebooted || after_error || incomplete)
+            && let Err(error) = journal.rotate(&agent.snapshot())
         {
             // On a full disk room can be made only by those who know what still runs.
-            self.model.foreshow(first);
+            self.model.set_recovered(first);
             return Err(error);
         }
-        self.gone.look_back(&agent);
+        self.gone.check_recovered(&agent);
         self.model.clear();
         let driver = Driver {
             agent,
@@ -66,13 +66,13 @@ impl Terms {
             clock: self.clock,
             layout: self.layout.clone(),
             model: self.model.clone(),
-            machine: self.machine.clone(),
+            supervisor: self.supervisor.clone(),
             retired: self.retired.clone(),
             link: None,
             executors: BTreeMap::new(),
             durability: Durability::default(),
             sync: None,
-            held: VecDeque::new(),
+            pending: VecDeque::new(),
             idle: Vec::new(),
             gone: self.gone.clone(),
         };
@@ -106,7 +106,7 @@ impl Terms {
     }
 
     /// Tries to begin until it succeeds. What comes meanwhile is let go of: links and executors come again, and the end
-    /// of a process is found at the beginning. Only the wish to end everything is kept.
+    /// of a process is found at the beginning. Only the request to end everything is kept.
     async fn begin_again(&self, events: &mut mpsc::Receiver<Event>) -> Option<(Driver, Vec<Effect>)> {
         let mut wait = BACKOFF.0;
         let mut ending = Vec::new();

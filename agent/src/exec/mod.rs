@@ -11,7 +11,7 @@ use agent_executor::{
 };
 use proffer_proto::v1::{AgentData, MasterData, exec_input::Input};
 use proto_types::TaskKey;
-use session_limits::Seats;
+use session_limits::SessionLimits;
 use tokio::sync::mpsc;
 use tonic::Streaming;
 
@@ -21,12 +21,12 @@ pub(crate) struct Sessions {
     layout: Layout,
     model: Model,
     engine: Engine,
-    seats: Seats,
+    limits: SessionLimits,
 }
 
 impl Sessions {
     pub(crate) fn new(layout: Layout, model: Model, engine: Engine) -> Self {
-        Self { layout, model, engine, seats: Seats::default() }
+        Self { layout, model, engine, limits: SessionLimits::default() }
     }
 
     /// Serves one session until its command or the master's stream ends. Nothing of it is left afterwards.
@@ -39,7 +39,7 @@ impl Sessions {
         from: &mut Streaming<MasterData>,
         to: &mpsc::Sender<AgentData>,
     ) -> Result<(), String> {
-        let _seat = self.seats.take(key)?;
+        let _slot = self.limits.take(key)?;
         let Ok(Some(first)) = from.message().await else { return Ok(()) };
         relay::relay(self.begin(key, first).await?, from, to).await
     }

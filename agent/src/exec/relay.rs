@@ -1,6 +1,6 @@
-//! Passes bytes between the master's stream and a visitor.
+//! Passes bytes between the master's stream and the process of a session.
 //!
-//! The stream is always read, also while the visitor takes no input, because its end must be noticed at once. So callers
+//! The stream is always read, also while the process takes no input, because its end must be noticed at once. So callers
 //! may only send a limited amount ahead, and are told how much was taken.
 
 use agent_executor::exec::{CHUNK_BYTES, INPUT_BYTES_AHEAD, Outputs, Visit, Window};
@@ -16,7 +16,7 @@ use tonic::Streaming;
 /// Ctrl-D, which ends the input of a terminal.
 const END_OF_INPUT: u8 = 4;
 
-/// Runs until the visitor's last output is sent, or the caller is gone.
+/// Runs until the process's last output is sent, or the caller is gone.
 pub(super) async fn relay(
     visit: Visit,
     from: &mut Streaming<MasterData>,
@@ -67,7 +67,7 @@ async fn feed(
     let mut bytes = vec![0; CHUNK_BYTES];
     while let Ok(count @ 1..) = queued.read(&mut bytes).await {
         if input.write_all(&bytes[..count]).await.is_err() {
-            // The visitor has closed its input. Without confirmations the caller stops sending.
+            // The process has closed its input. Without confirmations the caller stops sending.
             return std::future::pending().await;
         }
         room.add_permits(count);

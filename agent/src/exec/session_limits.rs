@@ -11,19 +11,19 @@ const SESSIONS_PER_TASK_MAX: usize = 16;
 
 /// The task of each open session.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Seats(Arc<Mutex<Vec<TaskKey>>>);
+pub(super) struct SessionLimits(Arc<Mutex<Vec<TaskKey>>>);
 
 /// Counts as an open session until it is dropped.
 #[derive(Debug)]
-pub(super) struct Seat<'a> {
-    seats: &'a Seats,
+pub(super) struct SessionSlot<'a> {
+    limits: &'a SessionLimits,
     key: &'a TaskKey,
 }
 
-impl Seats {
+impl SessionLimits {
     /// # Errors
     /// The limit that is reached.
-    pub(super) fn take<'a>(&'a self, key: &'a TaskKey) -> Result<Seat<'a>, String> {
+    pub(super) fn take<'a>(&'a self, key: &'a TaskKey) -> Result<SessionSlot<'a>, String> {
         let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let full = |what, limit| Err(format!("{what} is at its limit of {limit} open exec and cp sessions; close one"));
         if taken.iter().filter(|other| *other == key).count() >= SESSIONS_PER_TASK_MAX {
@@ -33,13 +33,13 @@ impl Seats {
             return full("the task's agent", SESSIONS_MAX);
         }
         taken.push(key.clone());
-        Ok(Seat { seats: self, key })
+        Ok(SessionSlot { limits: self, key })
     }
 }
 
-impl Drop for Seat<'_> {
+impl Drop for SessionSlot<'_> {
     fn drop(&mut self) {
-        let mut taken = self.seats.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut taken = self.limits.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(index) = taken.iter().position(|other| other == self.key) {
             taken.swap_remove(index);
         }
@@ -53,12 +53,12 @@ mod tests {
     #[test]
     fn tasks_and_the_agent_have_limits() {
         let key = |task: &str| TaskKey { framework: "f".parse().unwrap(), task: task.parse().unwrap() };
-        let (seats, busy, other) = (Seats::default(), ["a", "b", "c", "d"].map(key), key("e"));
-        let mut taken: Vec<Seat<'_>> = busy.iter().cycle().map_while(|key| seats.take(key).ok()).collect();
+        let (limits, busy, other) = (SessionLimits::default(), ["a", "b", "c", "d"].map(key), key("e"));
+        let mut taken: Vec<SessionSlot<'_>> = busy.iter().cycle().map_while(|key| limits.take(key).ok()).collect();
         assert_eq!(taken.len(), SESSIONS_MAX);
-        assert!(seats.take(&other).unwrap_err().contains("agent is at its limit of 64"));
+        assert!(limits.take(&other).unwrap_err().contains("agent is at its limit of 64"));
         taken.pop();
-        assert!(seats.take(&busy[0]).unwrap_err().contains("task is at its limit of 16"));
-        assert!(seats.take(&other).is_ok());
+        assert!(limits.take(&busy[0]).unwrap_err().contains("task is at its limit of 16"));
+        assert!(limits.take(&other).is_ok());
     }
 }

@@ -20,25 +20,25 @@ use std::{
 use tracing::{debug, warn};
 
 /// The directory below which each executor has its group.
-const HOME: &str = "proffer-executors";
+const PARENT_NAME: &str = "proffer-executors";
 
 /// An empty group that is younger may belong to an executor that is just being started.
-const YOUNG: Duration = Duration::from_secs(60);
+const EMPTY_AGE_MIN: Duration = Duration::from_secs(60);
 
-/// Looks at the processes of a group that is to be ended: one may start another between a look and its end.
-const LOOKS_MAX: usize = 8;
+/// Rounds of kills in a group: a process may start another one after it is listed and before it is killed.
+const KILL_ROUNDS_MAX: usize = 8;
 
 /// Where executors have their groups: one place in each hierarchy.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Escape(Vec<PathBuf>);
+pub(crate) struct ExecutorCgroups(Vec<PathBuf>);
 
-impl Escape {
+impl ExecutorCgroups {
     /// Finds out where executors can go, and says so if they must stay in the agent's group.
     pub(crate) fn find() -> Self {
-        let mut homes = Vec::new();
+        let mut parents = Vec::new();
         for tree in Tree::all().iter().filter(|tree| tree.finds_processes()) {
-            match make_home(tree.mount(), tree.own()) {
-                Ok(home) => homes.push(home),
+            match make_parent(tree.mount(), tree.own()) {
+                Ok(parent) => parents.push(parent),
                 // Nobody can end the group of the whole machine or container.
                 Err(error) if tree.own().as_os_str().is_empty() => {
                     debug!(mount = %tree.mount().display(), %error, "executors get no control group here");
@@ -51,45 +51,45 @@ impl Escape {
                 ),
             }
         }
-        debug!(?homes, "executors get control groups of their own");
-        let escape = Self(homes);
-        escape.remove_empty();
-        escape
+        debug!(?parents, "executors get control groups of their own");
+        let cgroups = Self(parents);
+        cgroups.remove_empty();
+        cgroups
     }
 
-    /// The doors to a new group for this start of an executor: a process enters by writing `0` to each. None where no group
+    /// The `cgroup.procs` files of a new group for this start of an executor: a process enters by writing `0` to each. None where no group
     /// can be made.
-    pub(super) fn doors(&self, token: &str) -> Vec<File> {
-        let mut doors = Vec::new();
-        for home in &self.0 {
-            let group = home.join(group_name(token));
-            let door = fs::create_dir_all(&group).and_then(|()| open_door(&group));
-            match door {
-                Ok(door) => doors.push(door),
+    pub(super) fn procs_files(&self, token: &str) -> Vec<File> {
+        let mut procs_files = Vec::new();
+        for parent in &self.0 {
+            let group = parent.join(group_name(token));
+            let procs = fs::create_dir_all(&group).and_then(|()| open_procs(&group));
+            match procs {
+                Ok(procs) => procs_files.push(procs),
                 Err(error) => warn!(
                     group = %group.display(), %error,
                     "cannot move an executor to its own control group, so it stays in the agent's"
                 ),
             }
         }
-        doors
+        procs_files
     }
 
     /// Kills all that is in the group of this start of an executor.
     pub(super) fn end(&self, token: &str) {
-        self.0.iter().for_each(|home| kill_all_in(&home.join(group_name(token))));
+        self.0.iter().for_each(|parent| kill_all_in(&parent.join(group_name(token))));
     }
 
     /// Removes the group of an executor that has ended, and those that others left. One that has processes stays.
     pub(super) fn remove(&self, token: &str) {
-        self.0.iter().for_each(|home| drop(fs::remove_dir(home.join(group_name(token)))));
+        self.0.iter().for_each(|parent| drop(fs::remove_dir(parent.join(group_name(token)))));
         self.remove_empty();
     }
 
     fn remove_empty(&self) {
-        for group in self.0.iter().filter_map(|home| fs::read_dir(home).ok()).flatten().flatten() {
+        for group in self.0.iter().filter_map(|parent| fs::read_dir(parent).ok()).flatten().flatten() {
             let age = group.metadata().and_then(|found| found.modified()).ok().and_then(|made| made.elapsed().ok());
-            if age.is_some_and(|age| age > YOUNG) {
+            if age.is_some_and(|age| age > EMPTY_AGE_MIN) {
                 // Files and groups with processes cannot be removed like this.
                 let _ = fs::remove_dir(group.path());
             }
@@ -99,7 +99,7 @@ impl Escape {
 
 /// Kills all processes of a group.
 pub(super) fn kill_all_in(group: &Path) {
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..KILL_ROUNDS_MAX {
         let processes = fs::read_to_string(group.join("cgroup.procs")).unwrap_or_default();
         if processes.is_empty() {
             break;
@@ -118,23 +118,23 @@ pub(super) fn group_name(token: &str) -> String {
 }
 
 /// Makes the place for executors outside of the agent's group: in systemd's scope for tasks, or as far up as the agent may.
-fn make_home(mount: &Path, own: &Path) -> io::Result<PathBuf> {
+fn make_parent(mount: &Path, own: &Path) -> io::Result<PathBuf> {
     let mut above: Vec<&Path> = own.ancestors().skip(1).collect();
     if above.is_empty() {
         above.push(Path::new(""));
     }
     let mut denied = io::Error::from(io::ErrorKind::NotFound);
     let places = scope_in(mount).into_iter().chain(above.into_iter().rev().map(|place| mount.join(place)));
-    for home in places.map(|place| place.join(HOME)) {
-        match fs::create_dir_all(&home).and_then(|()| open_door(&home)) {
-            Ok(_) => return Ok(home),
+    for parent in places.map(|place| place.join(PARENT_NAME)) {
+        match fs::create_dir_all(&parent).and_then(|()| open_procs(&parent)) {
+            Ok(_) => return Ok(parent),
             Err(error) => denied = error,
         }
     }
     Err(denied)
 }
 
-pub(super) fn open_door(group: &Path) -> io::Result<File> {
+pub(super) fn open_procs(group: &Path) -> io::Result<File> {
     File::options().write(true).open(group.join("cgroup.procs"))
 }
 
@@ -153,12 +153,12 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let user = directory.path().join("user.slice/user@1000.service");
         fs::create_dir_all(user.join("app.slice/agent.service")).unwrap();
-        // Plain directories have no doors. These two do, as if they had been given to the agent's user.
+        // Plain directories have no `cgroup.procs`. These two do, as if they had been given to the agent's user.
         for place in [&user, &user.join("app.slice")] {
-            fs::create_dir(place.join(HOME)).unwrap();
-            fs::write(place.join(HOME).join("cgroup.procs"), "").unwrap();
+            fs::create_dir(place.join(PARENT_NAME)).unwrap();
+            fs::write(place.join(PARENT_NAME).join("cgroup.procs"), "").unwrap();
         }
         let own = Path::new("user.slice/user@1000.service/app.slice/agent.service");
-        assert_eq!(make_home(directory.path(), own).unwrap(), user.join(HOME));
+        assert_eq!(make_parent(directory.path(), own).unwrap(), user.join(PARENT_NAME));
     }
 }

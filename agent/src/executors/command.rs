@@ -2,9 +2,9 @@
 
 use super::{
     output::pipe_to,
-    pre_exec::Birth,
+    pre_exec::PreExec,
     process::TOKEN,
-    sandbox::{Draft, append},
+    sandbox::{StagingSandbox, append},
     supervisor::Launcher,
 };
 use agent_core::journal::fact::ExecutorStart;
@@ -25,14 +25,14 @@ use tokio::process::Command;
 
 /// Where an executor is started, and as whom.
 #[derive(Debug)]
-pub(super) enum Place {
+pub(super) enum StartDirectory {
     /// The built-in executor, in its directory, as the agent.
     BuiltIn(PathBuf),
     /// A custom one, in a sandbox that is being made.
-    Custom { draft: Draft, user: Option<Account> },
+    Custom { draft: StagingSandbox, user: Option<Account> },
 }
 
-impl Place {
+impl StartDirectory {
     /// Makes the directories that the executor needs.
     pub(super) fn prepare(launcher: &Launcher, start: &ExecutorStart) -> io::Result<Self> {
         let run = launcher.layout.run(&start.framework, &start.info.id);
@@ -41,7 +41,7 @@ impl Place {
             return Ok(Self::BuiltIn(run));
         }
         let user = other_user(start.info.command.user.as_deref().or(start.user.as_deref()))?;
-        let draft = Draft::make(&run, user.as_ref().map(Account::owner))?;
+        let draft = StagingSandbox::make(&run, user.as_ref().map(Account::owner))?;
         Ok(Self::Custom { draft, user })
     }
 
@@ -114,7 +114,7 @@ fn finish(
     if is_confined(launcher, user.as_ref()) {
         limits = limits.into_iter().map(Limit::capped).collect();
     }
-    let birth = Birth::prepare(launcher, start)?;
+    let setup = PreExec::prepare(launcher, start)?;
     command
         .stdin(Stdio::null())
         .env("PROFFER_AGENT_SOCKET", &launcher.socket)
@@ -129,7 +129,7 @@ fn finish(
     unsafe {
         command.pre_exec(move || {
             // This comes first, so that killing the agent's group no longer affects the executor.
-            birth.complete()?;
+            setup.complete()?;
             setsid()?;
             working_directory.as_ref().map_or(Ok(()), fchdir)?;
             limits.iter().try_for_each(|limit| limit.apply())?;

@@ -3,9 +3,9 @@
 //! An executor can open no GPU until it or one of its tasks has one, and all from then on: programs number the GPUs that
 //! they can open, so allowing them one by one would change the numbers of running tasks.
 //!
-//! Limits rise before the executor hears of a task. They fall a little later, and only once the executor's memory fits.
+//! Limits rise before the executor receives a task. They fall a little later, and only once the executor's memory fits.
 
-use super::cgroups::{group_name, kill_all_in, open_door};
+use super::cgroups::{group_name, kill_all_in, open_procs};
 use agent_core::{Body, Change, Effect};
 use agent_executor::{
     cgroup::{Hierarchy, Limits},
@@ -138,7 +138,7 @@ impl ExecutorLimits {
     }
 
     /// Makes the cgroup for this start of an executor. A process enters it by writing `0` to each of these files.
-    pub(super) fn doors(&self, framework: &FrameworkId, id: &ExecutorId, token: &str) -> io::Result<Vec<File>> {
+    pub(super) fn procs_files(&self, framework: &FrameworkId, id: &ExecutorId, token: &str) -> io::Result<Vec<File>> {
         let Some(hierarchy) = self.hierarchy.as_ref().filter(|_| !id.is_built_in()) else { return Ok(Vec::new()) };
         let mut directories = self.directories(token);
         directories.iter().try_for_each(fs::create_dir_all)?;
@@ -151,7 +151,7 @@ impl ExecutorLimits {
                 directories.extend(denied.inspect_err(|error| warn!(%error, "an executor can open all GPUs")));
             }
         }
-        directories.iter().map(|directory| open_door(directory)).collect()
+        directories.iter().map(|directory| open_procs(directory)).collect()
     }
 
     /// Why the kernel killed processes of this start of an executor for lack of memory, if it did.

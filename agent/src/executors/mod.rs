@@ -13,7 +13,7 @@ pub(crate) mod socket;
 pub(crate) mod supervisor;
 mod systemd_scope;
 
-pub(crate) use cgroups::Escape;
+pub(crate) use cgroups::ExecutorCgroups;
 pub(crate) use limits::ExecutorLimits;
 pub(crate) use sandbox::PREVIOUS;
 pub(crate) use systemd_scope::Scope;

@@ -20,7 +20,7 @@ use tokio::{
 const COPY: &str = "while cat; [ $? = 1 ]; do sleep 1; done";
 
 /// How long the rest of the output is waited for, and the pause between looks.
-const PATIENCE: Duration = Duration::from_secs(5);
+const COPY_TIMEOUT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// A pipe that leads to this file, through a process that outlives the agent. That process holds a lock on the file.
@@ -30,8 +30,8 @@ pub(super) fn pipe_to(file: File, launcher: &Launcher, token: &str) -> io::Resul
     // The executor's user may open it again. Only those who may trace the executor can reach it.
     let _ = writer.set_permissions(Permissions::from_mode(0o666));
     let _ = file.try_lock();
-    // In the executor's own control group, it would be killed before it has copied the executor's last words.
-    let doors = launcher.escape.doors(&format!("{token}.output"));
+    // In the executor's own control group, it would be killed before it has copied the executor's last output.
+    let procs_files = launcher.cgroups.procs_files(&format!("{token}.output"));
     let mut command = Command::new("/bin/sh");
     command.args(["-c", COPY]).env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path))).current_dir("/");
     command.stdin(reader).stdout(file).stderr(Stdio::null()).usual_signals();
@@ -39,8 +39,8 @@ pub(super) fn pipe_to(file: File, launcher: &Launcher, token: &str) -> io::Resul
     #[expect(unsafe_code, reason = "the only way to a session and a control group of its own")]
     unsafe {
         command.pre_exec(move || {
-            for mut door in &doors {
-                let _ = door.write_all(b"0");
+            for mut procs in &procs_files {
+                let _ = procs.write_all(b"0");
             }
             nix::unistd::setsid()?;
             Ok(())
@@ -59,6 +59,6 @@ pub(super) async fn copied(sandbox: &Path) {
                 sleep(PAUSE).await;
             }
         };
-        let _ = timeout(PATIENCE, unlocked).await;
+        let _ = timeout(COPY_TIMEOUT, unlocked).await;
     }
 }

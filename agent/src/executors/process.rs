@@ -1,6 +1,6 @@
 //! A process of this machine, told apart from a later one that got the same number.
 
-use super::cgroups::Escape;
+use super::cgroups::ExecutorCgroups;
 use agent_executor::host::procfs::{Stat, kill_all_with};
 use nix::{
     sys::signal::{Signal, kill, killpg},
@@ -34,13 +34,13 @@ impl Process {
     }
 
     /// Whether it still runs.
-    pub(crate) fn lives(self) -> bool {
+    pub(crate) fn is_alive(self) -> bool {
         Stat::of(self.pid).is_some_and(|stat| stat.start_ticks == self.started && !stat.ended)
     }
 
     /// Sends it a signal, and with `session` to all that it started, too.
     pub(crate) fn signal(self, signal: Signal, session: bool) {
-        if !self.lives() {
+        if !self.is_alive() {
             return;
         }
         let pid = Pid::from_raw(self.pid);
@@ -64,7 +64,7 @@ impl Process {
         self.pid > 0
     }
 
-    /// Reads it from a [`Note`], if that is about this run of the machine, with the token.
+    /// Reads it from a [`PidFile`], if that is about this run of the machine, with the token.
     pub(crate) fn load(path: &Path, boot_id: &str) -> Option<(Self, String)> {
         let text = fs::read_to_string(path).ok()?;
         let mut words = text.split_whitespace();
@@ -76,34 +76,34 @@ impl Process {
 /// The file that names an executor's process, written by that process itself before it runs any code. So a later run of the
 /// agent knows for sure whether the executor ever ran.
 #[derive(Debug)]
-pub(crate) struct Note(File);
+pub(crate) struct PidFile(File);
 
-/// The length of what is written at the beginning of a note: two numbers.
+/// The length of what is written at the beginning of a pid file: two numbers.
 const NUMBERS_LENGTH: usize = 31;
 
-impl Note {
-    /// Begins the note of an executor that has not run yet, with its token and the machine's boot id.
+impl PidFile {
+    /// Begins the pid file of an executor that has not run yet, with its token and the machine's boot id.
     pub(crate) fn begin(run: &Path, token: &str, boot_id: &str) -> io::Result<Self> {
-        let (note, text) = (run.join(PROCESS), format!("{:>10} {:>20} {boot_id} {token}\n", 0, 0));
+        let (pid_file, text) = (run.join(PROCESS), format!("{:>10} {:>20} {boot_id} {token}\n", 0, 0));
         // Earlier versions drafted theirs under another name, and only after the start.
-        let draft = note.with_extension("new");
+        let draft = pid_file.with_extension("new");
         let drafted = || {
             // The token makes a process an executor.
             let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
             file.write_all(text.as_bytes())?;
-            fs::rename(&draft, &note)?;
+            fs::rename(&draft, &pid_file)?;
             Ok(Self(file))
         };
         drafted().or_else(|error: io::Error| {
             let _ = fs::remove_file(&draft);
             // A full disk must not keep an executor from taking over the tasks of the one before it.
-            Self::overwrite(&note, &text).map_err(|_| error)
+            Self::overwrite(&pid_file, &text).map_err(|_| error)
         })
     }
 
-    /// Writes over the note of an earlier start, which takes no more room.
-    fn overwrite(note: &Path, text: &str) -> io::Result<Self> {
-        let file = File::options().write(true).open(note)?;
+    /// Writes over the pid file of an earlier start, which takes no more room.
+    fn overwrite(pid_file: &Path, text: &str) -> io::Result<Self> {
+        let file = File::options().write(true).open(pid_file)?;
         file.write_all_at(text.as_bytes(), 0)?;
         file.set_len(text.len() as u64)?;
         Ok(Self(file))
@@ -118,8 +118,8 @@ impl Note {
     }
 }
 
-/// Whether it is certain that this start of an executor never ran. The note says so, or is that of an earlier start. Where an
-/// earlier version of the agent could not write its note, nothing is certain.
+/// Whether it is certain that this start of an executor never ran. The pid file says so, or is that of an earlier start. Where an
+/// earlier version of the agent could not write its pid file, nothing is certain.
 pub(super) fn never_ran(run: &Path, token: &str, boot_id: &str) -> bool {
     let noted = Process::load(&run.join(PROCESS), boot_id);
     noted.is_none_or(|(process, of)| of != token || !process.ran())
@@ -128,11 +128,11 @@ pub(super) fn never_ran(run: &Path, token: &str, boot_id: &str) -> bool {
 
 /// Kills all processes that a custom executor left behind when it ended, because its tasks are reported as ended.
 /// Processes that left its group are still in its control group, or have its token.
-pub(super) fn end_all_of(executor: Option<Process>, token: &str, escape: &Escape) {
+pub(super) fn kill_all_of(executor: Option<Process>, token: &str, cgroups: &ExecutorCgroups) {
     if let Some(process) = executor {
         process.end_group();
     }
-    escape.end(token);
+    cgroups.end(token);
     kill_all_with(TOKEN, token);
 }
 
@@ -141,23 +141,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_note_tells_whether_an_executor_ran() {
+    fn the_pid_file_shows_whether_an_executor_ran() {
         let run = tempfile::tempdir().unwrap();
         let run = run.path();
         let load = || Process::load(&run.join(PROCESS), "boot").unwrap();
         assert!(never_ran(run, "t-1", "boot"), "nothing was noted");
-        let note = Note::begin(run, "t-1", "boot").unwrap();
-        assert!(never_ran(run, "t-1", "boot") && !load().0.lives());
-        note.complete().unwrap();
+        let pid_file = PidFile::begin(run, "t-1", "boot").unwrap();
+        assert!(never_ran(run, "t-1", "boot") && !load().0.is_alive());
+        pid_file.complete().unwrap();
         assert!(!never_ran(run, "t-1", "boot"));
         let own = Process::of(i32::try_from(std::process::id()).unwrap()).unwrap();
         assert_eq!(load(), (own, "t-1".to_owned()));
         assert!(never_ran(run, "t-2", "boot"), "an earlier start ran");
         // No new file can be made here, as on a full disk.
         fs::create_dir(run.join("process.new")).unwrap();
-        let note = Note::begin(run, "t", "boot").unwrap();
+        let pid_file = PidFile::begin(run, "t", "boot").unwrap();
         assert!(never_ran(run, "t", "boot"));
-        note.complete().unwrap();
+        pid_file.complete().unwrap();
         assert_eq!(load(), (own, "t".to_owned()));
         fs::write(run.join("process.draft"), "").unwrap();
         assert!(!never_ran(run, "t-2", "boot"), "an earlier version could not write its note");

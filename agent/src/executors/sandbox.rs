@@ -19,12 +19,12 @@ pub(crate) const PREVIOUS: &str = "previous";
 
 /// A sandbox that is being made. Until it is handed over, dropping it removes it.
 #[derive(Debug)]
-pub(super) struct Draft {
+pub(super) struct StagingSandbox {
     path: PathBuf,
     owner: Option<Owner>,
 }
 
-impl Draft {
+impl StagingSandbox {
     /// An empty one in an executor's directory, which only the agent's user may enter.
     pub(super) fn make(run: &Path, owner: Option<Owner>) -> io::Result<Self> {
         static DRAFTS: AtomicU64 = AtomicU64::new(1);
@@ -93,7 +93,7 @@ impl Draft {
     }
 }
 
-impl Drop for Draft {
+impl Drop for StagingSandbox {
     fn drop(&mut self) {
         // Where it was handed over nothing is left to remove.
         let _ = fs::remove_dir_all(&self.path);
@@ -129,7 +129,7 @@ mod tests {
         let victim = directory.path().join("victim");
         fs::write(&victim, "x").unwrap();
         for start in 0..3 {
-            let draft = Draft::make(&run, nobody()).unwrap();
+            let draft = StagingSandbox::make(&run, nobody()).unwrap();
             drop(draft.output("stdout").unwrap());
             assert_eq!(draft.working_directory("work/deep").unwrap(), Path::new("work/deep"));
             draft.hand_over(&sandbox).unwrap();
@@ -153,7 +153,7 @@ mod tests {
     #[test]
     fn nothing_is_made_outside() {
         let directory = tempfile::tempdir().unwrap();
-        let draft = Draft::make(directory.path(), None).unwrap();
+        let draft = StagingSandbox::make(directory.path(), None).unwrap();
         let absolute = directory.path().join("absolute").display().to_string();
         for relative in ["../out", "a/../../out", &absolute] {
             let error = draft.working_directory(relative).unwrap_err();
@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn nothing_is_made_behind_a_link_from_an_archive() {
         let (run, outside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let draft = Draft::make(run.path(), None).unwrap();
+        let draft = StagingSandbox::make(run.path(), None).unwrap();
         symlink(outside.path(), draft.path().join("link")).unwrap();
         draft.working_directory("link/made").unwrap_err();
         assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 0);
@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn output_goes_to_files_only() {
         let directory = tempfile::tempdir().unwrap();
-        let draft = Draft::make(directory.path(), None).unwrap();
+        let draft = StagingSandbox::make(directory.path(), None).unwrap();
         symlink("/etc/hostname", draft.path().join("link")).unwrap();
         nix::unistd::mkfifo(&draft.path().join("pipe"), nix::sys::stat::Mode::S_IRWXU).unwrap();
         for name in ["link", "pipe"] {

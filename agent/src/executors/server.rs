@@ -28,13 +28,13 @@ const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
 /// Where executors connect.
 #[derive(Debug)]
-struct Attachments {
+struct ExecutorServer {
     events: mpsc::Sender<Event>,
     connections: AtomicU64,
 }
 
 #[tonic::async_trait]
-impl ExecutorService for Attachments {
+impl ExecutorService for ExecutorServer {
     type AttachStream = BoxStream<'static, Result<ExecutorEvent, Status>>;
 
     async fn attach(&self, request: Request<Streaming<ExecutorCall>>) -> Result<Response<Self::AttachStream>, Status> {
@@ -79,9 +79,9 @@ async fn listen(
                 }
             }
             Err(invalid) => {
-                // It may hold good updates, too, which must not be lost: the executor has to hear of it.
+                // It may hold good updates, too, which must not be lost: the executor must be notified.
                 let status = Status::invalid_argument(invalid);
-                let _ = events.send(Event::ExecutorConfused(connection, status)).await;
+                let _ = events.send(Event::ExecutorProtocolError(connection, status)).await;
                 return;
             }
         }
@@ -101,7 +101,7 @@ fn check_user(message: FromExecutor, is_other_user: bool) -> Result<FromExecutor
 
 /// What answers on the socket.
 pub(crate) fn router(events: mpsc::Sender<Event>) -> axum::Router {
-    let service = ExecutorServiceServer::new(Attachments { events, connections: AtomicU64::new(1) })
+    let service = ExecutorServiceServer::new(ExecutorServer { events, connections: AtomicU64::new(1) })
         .max_decoding_message_size(MESSAGE_BYTES_MAX);
     tonic::service::Routes::new(service).prepare().into_axum_router()
 }

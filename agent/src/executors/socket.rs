@@ -14,7 +14,7 @@ use std::{
 const PATH_MAX: usize = 107;
 
 /// Others may pass through the directory to a socket whose name they know, and do nothing else.
-const PASSAGE: u32 = 0o711;
+const DIRECTORY_MODE: u32 = 0o711;
 
 /// The socket's file. One outside of the work directory is removed with this.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ impl Socket {
         let user = geteuid();
         let sum = crc32fast::hash(layout.root().as_os_str().as_encoded_bytes());
         let directory = Path::new("/tmp").join(format!("proffer-{user}"));
-        match fs::DirBuilder::new().mode(PASSAGE).create(&directory) {
+        match fs::DirBuilder::new().mode(DIRECTORY_MODE).create(&directory) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
             _ => {}
         }
@@ -43,7 +43,7 @@ impl Socket {
             let message = format!("{} must be a directory that only this user may write to", directory.display());
             return Err(io::Error::other(message));
         }
-        fs::set_permissions(&directory, Permissions::from_mode(PASSAGE))?;
+        fs::set_permissions(&directory, Permissions::from_mode(DIRECTORY_MODE))?;
         Ok(Self { path: directory.join(format!("{sum:08x}.sock")), outside: true })
     }
 

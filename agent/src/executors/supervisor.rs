@@ -1,11 +1,11 @@
 //! Starts, watches and kills the processes of executors. They leave the agent's session, so they outlive the agent.
 
 use super::{
-    cgroups::Escape,
-    command::{Place, command_and_user},
+    cgroups::ExecutorCgroups,
+    command::{StartDirectory, command_and_user},
     limits::ExecutorLimits,
     outdated, output,
-    process::{PROCESS, Process, end_all_of, never_ran},
+    process::{PROCESS, Process, kill_all_of, never_ran},
 };
 use crate::driver::Event;
 use agent_core::{Input, journal::fact::ExecutorStart};
@@ -28,15 +28,15 @@ use tracing::{info, warn};
 /// How often a process that is not our child is looked at.
 const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Between the end of a process and the word of it: an executor that connected at the very last is heard first.
-const LAST_WORDS: Duration = Duration::from_millis(100);
+/// Between the end of a process and its report, so that messages of an executor that had just connected arrive first.
+const EXIT_REPORT_DELAY: Duration = Duration::from_millis(100);
 
-/// Orders that may wait. The driver waits when there are more: one comes for each start or end of an executor.
-const ORDERS_MAX: usize = 256;
+/// Requests that may wait. The driver waits when there are more: one comes for each start or end of an executor.
+const REQUESTS_MAX: usize = 256;
 
 /// What is to be done with a process, or with what tasks left on the disk.
 #[derive(Debug)]
-pub(crate) enum Order {
+pub(crate) enum SupervisorRequest {
     Start(Box<ExecutorStart>),
     Watch { framework: FrameworkId, executor: ExecutorId, token: String },
     Kill { framework: FrameworkId, executor: ExecutorId, token: String },
@@ -53,14 +53,14 @@ pub(crate) struct Launcher {
     /// Further environment of built-in executors.
     pub(crate) environment: Vec<(String, String)>,
     pub(crate) boot_id: String,
-    pub(crate) escape: Escape,
+    pub(crate) cgroups: ExecutorCgroups,
     pub(crate) limits: ExecutorLimits,
 }
 
-/// Takes orders.
+/// Passes requests to the task that manages the processes of executors.
 #[derive(Debug, Clone)]
-pub(crate) struct Machine {
-    orders: mpsc::Sender<Order>,
+pub(crate) struct Supervisor {
+    requests: mpsc::Sender<SupervisorRequest>,
     pub(crate) limits: ExecutorLimits,
 }
 
@@ -74,39 +74,39 @@ enum Stage {
 }
 
 /// Executors whose starts or processes are known, by token.
-type Known = Arc<Mutex<HashMap<String, Stage>>>;
+type StartsByToken = Arc<Mutex<HashMap<String, Stage>>>;
 
-impl Machine {
+impl Supervisor {
     pub(crate) fn start(launcher: Launcher, events: mpsc::Sender<Event>) -> Self {
-        let (orders, mut incoming) = mpsc::channel(ORDERS_MAX);
-        let (known, limits) = (Known::default(), launcher.limits.clone());
+        let (requests, mut incoming) = mpsc::channel(REQUESTS_MAX);
+        let (known, limits) = (StartsByToken::default(), launcher.limits.clone());
         tokio::spawn(async move {
-            // Orders are carried out side by side: a slow start must not keep a kill waiting. Those about one executor
+            // Requests are carried out side by side: a slow start must not keep a kill waiting. Those about one executor
             // follow each other only after its end was reported.
-            while let Some(order) = incoming.recv().await {
-                if let Order::Start(start) = &order {
-                    // Known before the next order is looked at, which may be to kill it.
+            while let Some(request) = incoming.recv().await {
+                if let SupervisorRequest::Start(start) = &request {
+                    // Known before the next request is looked at, which may be to kill it.
                     lock(&known).insert(start.token.clone(), Stage::Preparing(CancellationToken::new()));
                 }
-                tokio::spawn(carry_out(order, launcher.clone(), Arc::clone(&known), events.clone()));
+                tokio::spawn(carry_out(request, launcher.clone(), Arc::clone(&known), events.clone()));
             }
         });
-        Self { orders, limits }
+        Self { requests, limits }
     }
 
-    pub(crate) async fn give(&self, order: Order) {
-        let _ = self.orders.send(order).await;
+    pub(crate) async fn send(&self, request: SupervisorRequest) {
+        let _ = self.requests.send(request).await;
     }
 }
 
-async fn carry_out(order: Order, launcher: Launcher, known: Known, events: mpsc::Sender<Event>) {
-    let (framework, executor, token, message) = match order {
-        Order::Start(start) => {
+async fn carry_out(request: SupervisorRequest, launcher: Launcher, known: StartsByToken, events: mpsc::Sender<Event>) {
+    let (framework, executor, token, message) = match request {
+        SupervisorRequest::Start(start) => {
             let (framework, executor, token) = (start.framework.clone(), start.info.id.clone(), start.token.clone());
             let message = run(*start, &launcher, &known, &events).await;
             (framework, executor, token, message)
         }
-        Order::Watch { framework, executor, token } => {
+        SupervisorRequest::Watch { framework, executor, token } => {
             if let Some(Stage::Preparing(_)) = lock(&known).get(&token) {
                 // This process of the agent is starting it, and will say when it ends.
                 return;
@@ -125,20 +125,20 @@ async fn carry_out(order: Order, launcher: Launcher, known: Known, events: mpsc:
                 lock(&known).insert(token.clone(), Stage::Runs(process));
                 watch(process, || outdated::warn_of(&launcher.layout, &framework, &executor, &token)).await;
             }
-            end_left(process, &executor, &token, &launcher.escape).await;
+            kill_leftovers(process, &executor, &token, &launcher.cgroups).await;
             (framework, executor, token, "its process is gone".to_owned())
         }
-        Order::Kill { framework, executor, token } => {
+        SupervisorRequest::Kill { framework, executor, token } => {
             // Whoever prepares or watches it says when it is dead.
             match lock(&known).get(&token) {
                 Some(Stage::Preparing(stop)) => return stop.cancel(),
                 Some(Stage::Runs(process)) => return process.signal(Signal::SIGKILL, !executor.is_built_in()),
                 None => {}
             }
-            end_left(None, &executor, &token, &launcher.escape).await;
+            kill_leftovers(None, &executor, &token, &launcher.cgroups).await;
             (framework, executor, token, "the agent does not know its process".to_owned())
         }
-        Order::Wipe(volume) => {
+        SupervisorRequest::Wipe(volume) => {
             let gone = wipe(launcher.layout, volume.clone()).await;
             let _ = events.send(Event::Input(Input::VolumeWiped { volume, gone })).await;
             return;
@@ -178,7 +178,7 @@ async fn wipe(layout: Layout, volume: VolumeId) -> bool {
 }
 
 /// Starts an executor and waits for its end; says how that was.
-async fn run(start: ExecutorStart, launcher: &Launcher, known: &Known, events: &mpsc::Sender<Event>) -> String {
+async fn run(start: ExecutorStart, launcher: &Launcher, known: &StartsByToken, events: &mpsc::Sender<Event>) -> String {
     let (framework, executor, token) = (start.framework.clone(), start.info.id.clone(), start.token.clone());
     let stop = match lock(known).get(&token) {
         Some(Stage::Preparing(stop)) => stop.clone(),
@@ -214,20 +214,20 @@ async fn run(start: ExecutorStart, launcher: &Launcher, known: &Known, events: &
         },
         Err(error) => format!("cannot wait for its process: {error}"),
     };
-    end_left(process, &executor, &token, &launcher.escape).await;
-    tokio::time::sleep(LAST_WORDS).await;
+    kill_leftovers(process, &executor, &token, &launcher.cgroups).await;
+    tokio::time::sleep(EXIT_REPORT_DELAY).await;
     end
 }
 
 /// What a custom executor leaves behind ends with it: its tasks are reported as over. Those of the built-in one live on.
-async fn end_left(process: Option<Process>, executor: &ExecutorId, token: &str, escape: &Escape) {
-    let (built_in, token, escape) = (executor.is_built_in(), token.to_owned(), escape.clone());
+async fn kill_leftovers(process: Option<Process>, executor: &ExecutorId, token: &str, cgroups: &ExecutorCgroups) {
+    let (built_in, token, cgroups) = (executor.is_built_in(), token.to_owned(), cgroups.clone());
     // Looking through all processes takes a while where there are many.
     let ended = tokio::task::spawn_blocking(move || {
         if !built_in {
-            end_all_of(process, &token, &escape);
+            kill_all_of(process, &token, &cgroups);
         }
-        escape.remove(&token);
+        cgroups.remove(&token);
     });
     let _ = ended.await;
 }
@@ -240,7 +240,7 @@ async fn spawn(launcher: &Launcher, start: ExecutorStart, stop: &CancellationTok
     let start = Arc::new(start);
     let place = {
         let (launcher, start) = (launcher.clone(), Arc::clone(&start));
-        tokio::task::spawn_blocking(move || Place::prepare(&launcher, &start)).await??
+        tokio::task::spawn_blocking(move || StartDirectory::prepare(&launcher, &start)).await??
     };
     let uris = &start.info.command.uris;
     if !uris.is_empty() {
@@ -264,7 +264,7 @@ async fn spawn(launcher: &Launcher, start: ExecutorStart, stop: &CancellationTok
 /// it has warned.
 async fn watch(process: Process, warn: impl Fn() -> bool) {
     let mut has_warned = false;
-    while process.lives() {
+    while process.is_alive() {
         has_warned = has_warned || warn();
         tokio::time::sleep(WATCH_INTERVAL).await;
     }
@@ -281,6 +281,6 @@ fn describe(status: ExitStatus) -> String {
     }
 }
 
-fn lock(known: &Known) -> std::sync::MutexGuard<'_, HashMap<String, Stage>> {
+fn lock(known: &StartsByToken) -> std::sync::MutexGuard<'_, HashMap<String, Stage>> {
     known.lock().unwrap_or_else(PoisonError::into_inner)
 }

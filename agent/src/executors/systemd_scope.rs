@@ -15,7 +15,7 @@ use tokio::{
 use tracing::warn;
 
 /// Time that systemd has to create the scope.
-const PATIENCE: Duration = Duration::from_secs(25);
+const CREATE_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Another agent may create the scope, or its last process may end, between a look and the next step.
 const ATTEMPTS: usize = 3;
@@ -39,7 +39,7 @@ impl Scope {
         for _ in 0..ATTEMPTS {
             let placeholder = match scope_in(root) {
                 Some(scope) => Ok(join(&scope)),
-                None => timeout(PATIENCE, create()).await,
+                None => timeout(CREATE_TIMEOUT, create()).await,
             };
             match placeholder {
                 Ok(Ok(placeholder)) => return Some(Self { _placeholder: placeholder }),

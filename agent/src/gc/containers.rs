@@ -24,10 +24,10 @@ pub(crate) struct Owners {
 
 /// Looks for such containers as often as this, for ever. Nobody waits for it, as it may wait for an engine.
 pub(crate) async fn run(engine: Engine, owners: Owners, interval: Duration) {
-    let mut look = tokio::time::interval(interval);
-    look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut ticker = tokio::time::interval(interval);
+    ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        look.tick().await;
+        ticker.tick().await;
         if let Err(error) = collect(&engine, &owners).await {
             debug!(error = %proffer_client::exit::chain(&error), "cannot clean up orphaned containers");
         }
@@ -52,7 +52,7 @@ impl Owners {
         let noted = Process::load(&self.layout.run(&key.framework, &executor).join(PROCESS), &self.boot_id);
         self.model.may_be_active(&key)
             || self.model.may_live(&key.framework, &executor)
-            || noted.is_some_and(|(process, _)| process.lives())
+            || noted.is_some_and(|(process, _)| process.is_alive())
     }
 
     /// The task whose sandbox it is.
@@ -67,7 +67,7 @@ impl Owners {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::executors::process::Note;
+    use crate::executors::process::PidFile;
     use agent_core::{Change, ExecutorView};
     use std::fs;
 
@@ -79,7 +79,7 @@ mod tests {
         let framework: FrameworkId = "f".parse().unwrap();
         let sandbox = layout.sandbox(&framework, &"t".parse().unwrap());
         assert!(owners.may_want(&sandbox), "nothing is known yet");
-        let owners = Owners { model: Model::holding_nothing(), ..owners };
+        let owners = Owners { model: Model::empty(), ..owners };
         assert!(!owners.may_want(&sandbox));
         for elsewhere in [layout.sandboxes(), sandbox.join("inner"), "/elsewhere/sandboxes/f/t".into()] {
             assert!(owners.may_want(&elsewhere), "{} is no sandbox of this agent", elsewhere.display());
@@ -87,9 +87,9 @@ mod tests {
 
         let run = layout.run(&framework, &ExecutorId::built_in());
         fs::create_dir_all(&run).unwrap();
-        Note::begin(&run, "token", "boot").unwrap().complete().unwrap();
+        PidFile::begin(&run, "token", "boot").unwrap().complete().unwrap();
         assert!(owners.may_want(&sandbox), "an executor that the agent does not know lives");
-        Note::begin(&run, "token", "another boot").unwrap().complete().unwrap();
+        PidFile::begin(&run, "token", "another boot").unwrap().complete().unwrap();
         assert!(!owners.may_want(&sandbox));
 
         let view = ExecutorView { resources: "".parse().unwrap(), connected: false, pid: 0, tasks: 0, restarts: 0 };

@@ -47,39 +47,39 @@ fn register_usage(registry: &mut Registry, current: &Current) {
 }
 
 fn register(registry: &mut Registry, model: &Model) {
-    let shown = model.read();
+    let data = model.read();
     let registered: Gauge<u32, AtomicU32> = Gauge::default();
-    registered.set(u32::from(shown.agent.as_ref().is_some_and(|agent| agent.registered)));
+    registered.set(u32::from(data.agent.as_ref().is_some_and(|agent| agent.registered)));
     registry.register("registered", "Whether a master has admitted the agent", registered);
 
     let full: Gauge<u32, AtomicU32> = Gauge::default();
-    full.set(u32::from(shown.agent.as_ref().is_some_and(|agent| agent.disk_full)));
+    full.set(u32::from(data.agent.as_ref().is_some_and(|agent| agent.disk_full)));
     registry.register("disk_full", "Whether the disk with the work directory is full", full);
 
     let tasks = Family::<Labels, Gauge>::default();
-    for task in shown.tasks.values() {
+    for task in data.tasks.values() {
         tasks.get_or_create(&vec![("state".to_owned(), task.latest.state.name().to_owned())]).inc();
     }
     registry.register("tasks", "Tasks on the agent, by state", tasks);
 
     let launched: Counter<u64, AtomicU64> = Counter::default();
-    launched.inc_by(shown.launched);
+    launched.inc_by(data.launched);
     registry.register("tasks_launched", "Tasks accepted since the start of the process", launched);
 
     let ended = Family::<Labels, Counter>::default();
-    for (state, count) in &shown.ended {
+    for (state, count) in &data.ended {
         ended.get_or_create(&vec![("state".to_owned(), (*state).to_owned())]).inc_by(*count);
     }
     registry.register("tasks_ended", "Tasks that ended since the start of the process, by state", ended);
 
     let executors = Family::<Labels, Gauge>::default();
-    for executor in shown.executors.values() {
+    for executor in data.executors.values() {
         executors.get_or_create(&vec![("connected".to_owned(), executor.connected.to_string())]).inc();
     }
     registry.register("executors", "Executors, by whether they are connected", executors);
 
     let resources = Family::<Labels, Gauge<f64, AtomicU64>>::default();
-    if let Some(agent) = &shown.agent {
+    if let Some(agent) = &data.agent {
         for (bag, what) in [(&agent.info.resources, "total"), (&agent.used, "used")] {
             for resource in bag.iter() {
                 let amount = match &resource.value {

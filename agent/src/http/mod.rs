@@ -98,15 +98,15 @@ async fn show_metrics(State((model, usages)): State<(Model, Usages)>, headers: H
 }
 
 async fn state(State(model): State<Model>) -> Json<AgentState> {
-    let shown = model.read();
-    let agent = shown.agent.as_ref();
+    let data = model.read();
+    let agent = data.agent.as_ref();
     let info = agent.map(|agent| &*agent.info);
     let (resources, used) = (
         info.map(|info| info.resources.clone()).unwrap_or_default(),
         agent.map(|agent| agent.used.clone()).unwrap_or_default(),
     );
     let text = |resources: &Resources| resources.to_string();
-    let tasks = shown.tasks.iter().take(TASKS_MAX).map(|(key, task)| TaskState {
+    let tasks = data.tasks.iter().take(TASKS_MAX).map(|(key, task)| TaskState {
         framework: key.framework.to_string(),
         task: key.task.to_string(),
         executor: task.executor.to_string(),
@@ -116,7 +116,7 @@ async fn state(State(model): State<Model>) -> Json<AgentState> {
         unacknowledged: task.unacknowledged,
         message: task.latest.message.clone(),
     });
-    let executors = shown.executors.iter().map(|((framework, executor), view)| ExecutorState {
+    let executors = data.executors.iter().map(|((framework, executor), view)| ExecutorState {
         framework: framework.to_string(),
         executor: executor.to_string(),
         connected: view.connected,

@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 
 /// Why a record cannot be understood.
 #[derive(Debug, thiserror::Error)]
-pub enum Unreadable {
+pub enum RecordError {
     /// It says nothing that this version knows.
     #[error("this version does not know the type of the record")]
     Unknown,
@@ -93,11 +93,11 @@ fn launched(launch: &LaunchRecord) -> v1::TaskLaunched {
 }
 
 /// The fact that a record stores.
-pub(super) fn from_stored(record: v1::JournalRecord) -> Result<Fact, Unreadable> {
-    Ok(match record.record.ok_or(Unreadable::Unknown)? {
-        Record::Header(_) => return Err(Unreadable::Header),
+pub(super) fn from_stored(record: v1::JournalRecord) -> Result<Fact, RecordError> {
+    Ok(match record.record.ok_or(RecordError::Unknown)? {
+        Record::Header(_) => return Err(RecordError::Header),
         // It is opened before.
-        Record::Sealed(_) => return Err(Unreadable::Unknown),
+        Record::Sealed(_) => return Err(RecordError::Unknown),
         Record::Identified(wire) => Fact::Identified {
             agent: name("agent_id", wire.agent_id.parse())?,
             cluster: name("cluster_id", wire.cluster_id.parse())?,
@@ -138,7 +138,7 @@ pub(super) fn from_stored(record: v1::JournalRecord) -> Result<Fact, Unreadable>
     })
 }
 
-fn read_launch(wire: v1::TaskLaunched) -> Result<LaunchRecord, Unreadable> {
+fn read_launch(wire: v1::TaskLaunched) -> Result<LaunchRecord, RecordError> {
     let mut tasks = Vec::with_capacity(wire.tasks.len());
     let mut as_user = None;
     let mut with_gpus = BTreeMap::new();
@@ -165,15 +165,15 @@ fn names(gpus: &[GpuDevice]) -> Vec<String> {
     gpus.iter().map(ToString::to_string).collect()
 }
 
-fn gpus(names: Vec<String>) -> Result<Vec<GpuDevice>, Unreadable> {
+fn gpus(names: Vec<String>) -> Result<Vec<GpuDevice>, RecordError> {
     names.iter().map(|gpu| name("gpu_devices", GpuDevice::new(gpu))).collect()
 }
 
-fn framework(text: &str) -> Result<FrameworkId, Unreadable> {
+fn framework(text: &str) -> Result<FrameworkId, RecordError> {
     name("framework_id", text.parse())
 }
 
-fn role(text: &str) -> Result<Role, Unreadable> {
+fn role(text: &str) -> Result<Role, RecordError> {
     if text.is_empty() { Ok(Role::any()) } else { name("role", Role::new(text)) }
 }
 
@@ -181,6 +181,6 @@ fn user(text: String) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-fn name<T, E: Display>(field: &'static str, parsed: Result<T, E>) -> Result<T, Unreadable> {
-    parsed.map_err(|problem| Unreadable::Name { field, problem: problem.to_string() })
+fn name<T, E: Display>(field: &'static str, parsed: Result<T, E>) -> Result<T, RecordError> {
+    parsed.map_err(|problem| RecordError::Name { field, problem: problem.to_string() })
 }

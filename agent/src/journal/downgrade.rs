@@ -1,6 +1,6 @@
 //! Rewrites the journal of a stopped agent, so that version 0.1 can read it. Later releases need no such step.
 
-use super::{Journal, JournalError, newest, snapshot::Beginning};
+use super::{Journal, JournalError, newest, snapshot::Snapshot};
 use crate::{
     driver::Clock,
     work_directory::{WorkDirectory, WorkDirectoryError},
@@ -74,11 +74,11 @@ impl Downgrade {
             journal.rotate(&opened.facts)?;
         }
         let recovered = Recovered { facts: opened.facts, rebooted: false, incomplete: false };
-        let image = Agent::recover(Config::default(), recovered, Clock::start().now()).0.image();
-        image.iter().try_for_each(check_readable)?;
+        let snapshot = Agent::recover(Config::default(), recovered, Clock::start().now()).0.snapshot();
+        snapshot.iter().try_for_each(check_readable)?;
         // The next agent handles a reboot and missing records, so the new file passes both on.
         let (generation, boot_id, incomplete) = (journal.generation + 1, opened.boot_id, opened.incomplete);
-        let plain = Beginning { generation, boot_id, incomplete, image: &image, seal: None };
+        let plain = Snapshot { generation, boot_id, incomplete, facts: &snapshot, cipher: None };
         plain.draft(&directory)?;
         plain.publish(&directory).map_err(|error| JournalError::Write(directory.clone(), error))?;
         // Only the newest file counts.

@@ -1,7 +1,7 @@
 //! Encrypts journal records with a key in a separate file. Task descriptions contain secrets, and copies of a journal end
 //! up in backups and bug reports.
 
-use super::{JournalError, reserved_space::Room};
+use super::{JournalError, reserved_space::ReservedSpace};
 use proffer_proto::storage::v1::{JournalRecord, journal_record::Record};
 use prost::Message;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
@@ -21,11 +21,11 @@ const KEY_LENGTH: usize = 32;
 /// Only the agent's user may read what is in the journal's directory.
 pub(super) const PRIVATE: u32 = 0o600;
 
-/// Seals records, and opens those that were sealed with the same key.
+/// Encrypts and decrypts records with one key.
 #[derive(Debug)]
-pub(super) struct Seal(LessSafeKey);
+pub(super) struct Cipher(LessSafeKey);
 
-impl Seal {
+impl Cipher {
     /// With the key of this directory, which is made if there is none.
     pub(super) fn of(directory: &Path) -> Result<Self, JournalError> {
         let path = path(directory);
@@ -33,7 +33,7 @@ impl Seal {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let key: [u8; KEY_LENGTH] = rand::random();
                 let mut written = write(&path, &key);
-                if written.as_ref().is_err_and(|error| Room::keep(directory).give_for(error)) {
+                if written.as_ref().is_err_and(|error| ReservedSpace::reserve(directory).release_for(error)) {
                     written = write(&path, &key);
                 }
                 written.map_err(|error| JournalError::Write(path.clone(), error))?;
@@ -46,7 +46,7 @@ impl Seal {
     }
 
     /// The record with its content encrypted.
-    pub(super) fn close(&self, record: &JournalRecord) -> JournalRecord {
+    pub(super) fn encrypt(&self, record: &JournalRecord) -> JournalRecord {
         let nonce: [u8; NONCE_LEN] = rand::random();
         let mut content = record.encode_to_vec();
         let closed = self.0.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut content);
@@ -56,8 +56,8 @@ impl Seal {
         JournalRecord { record: Some(Record::Sealed(sealed)) }
     }
 
-    /// The record that was sealed; none if it was not with this key.
-    pub(super) fn open(&self, sealed: &[u8]) -> Option<JournalRecord> {
+    /// The plain record; none if it was encrypted with another key.
+    pub(super) fn decrypt(&self, sealed: &[u8]) -> Option<JournalRecord> {
         let (nonce, content) = sealed.split_first_chunk::<NONCE_LEN>()?;
         let mut content = content.to_vec();
         let content = self.0.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), &mut content).ok()?;

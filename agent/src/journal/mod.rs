@@ -14,11 +14,11 @@ mod snapshot;
 #[cfg(test)]
 mod tests;
 
-pub use convert::Unreadable;
+pub use convert::RecordError;
 pub use downgrade::{Downgrade, DowngradeError};
 
 use agent_core::Fact;
-use encryption::Seal;
+use encryption::Cipher;
 use frame::Frame;
 use proffer_proto::storage::v1::{JournalHeader, JournalRecord, journal_record::Record};
 use prost::Message;
@@ -26,8 +26,8 @@ use proto_types::{
     release::{Newer, VERSION, are_far_apart},
     weight::Weigh,
 };
-use reserved_space::Room;
-use snapshot::Beginning;
+use reserved_space::ReservedSpace;
+use snapshot::Snapshot;
 use std::{
     fs::{self, File, OpenOptions},
     io::{self, Write},
@@ -36,11 +36,11 @@ use std::{
     sync::Arc,
 };
 
-/// The version of the format that this program writes: since 2, records are sealed.
+/// The version of the format that this program writes: since 2, records are encrypted.
 const FORMAT: u32 = 2;
 
 /// A file is replaced when it has grown by so much since it was begun: small enough to be read in a moment at the next
-/// start, large enough that the image at its beginning is a small part of what is written.
+/// start, large enough that the snapshot at its beginning is a small part of what is written.
 const GROWTH_BYTES_MAX: u64 = 64 << 20;
 
 /// After a file could not be replaced, such as on a full disk, it is tried again when it has grown by so much.
@@ -91,7 +91,7 @@ pub struct Opened {
     pub facts: Vec<Fact>,
     /// The boot id of the machine when the newest file was begun; empty: there was none.
     pub boot_id: String,
-    /// Whether records are missing, of which others may have heard.
+    /// Whether records are missing, of which others may know.
     pub incomplete: bool,
     /// What was wrong, for people.
     pub reports: Vec<String>,
@@ -99,8 +99,8 @@ pub struct Opened {
     format: u32,
     /// The version of Proffer that wrote the file.
     version: String,
-    /// Whether a sealed record was opened.
-    unsealed: bool,
+    /// Whether a record was decrypted.
+    decrypted: bool,
 }
 
 /// The open journal.
@@ -118,8 +118,8 @@ pub struct Journal {
     /// The length at which it is replaced.
     limit: u64,
     buffer: Vec<u8>,
-    room: Room,
-    seal: Arc<Seal>,
+    reserve: ReservedSpace,
+    cipher: Arc<Cipher>,
 }
 
 impl JournalError {
@@ -138,21 +138,21 @@ impl Journal {
     /// the file is kept aside, and the report says so.
     pub fn open(directory: &Path, boot_id: &str) -> Result<(Self, Opened), JournalError> {
         fs::create_dir_all(directory).map_err(|error| JournalError::Directory(directory.to_owned(), error))?;
-        close_to_others(directory);
+        make_private(directory);
         let mut opened = Opened::default();
-        let seal = Arc::new(Seal::of(directory)?);
+        let cipher = Arc::new(Cipher::of(directory)?);
         let Some((generation, path)) = newest(directory)? else {
-            let first = Beginning {
+            let first = Snapshot {
                 generation: 1,
                 boot_id: boot_id.to_owned(),
                 incomplete: false,
-                image: &[],
-                seal: Some(&seal),
+                facts: &[],
+                cipher: Some(&cipher),
             };
-            return Ok((Self::begin(directory, &first, &seal)?, opened));
+            return Ok((Self::begin(directory, &first, &cipher)?, opened));
         };
         let bytes = fs::read(&path).map_err(|error| JournalError::Read(path.clone(), error))?;
-        let whole = read(&path, &bytes, &seal, &mut opened)?;
+        let whole = read(&path, &bytes, &cipher, &mut opened)?;
         if opened.format == 0 {
             opened.reports.push(format!("{DAMAGED}{} has no journal header", path.display()));
         }
@@ -163,8 +163,8 @@ impl Journal {
                 return Err(JournalError::Newer(path, newer));
             }
             opened.incomplete = true;
-            let next = opened.successor(generation, &seal);
-            let mut journal = Self::begin(directory, &next, &seal)?;
+            let next = opened.next_snapshot(generation, &cipher);
+            let mut journal = Self::begin(directory, &next, &cipher)?;
             boot_id.clone_into(&mut journal.boot_id);
             let aside = path.with_extension("damaged");
             fs::rename(&path, &aside).map_err(|error| JournalError::Write(aside.clone(), error))?;
@@ -183,7 +183,7 @@ impl Journal {
             ));
             file.set_len(whole).map_err(|error| JournalError::Write(path.clone(), error))?;
         }
-        // What an earlier run wrote and did not live to sync: a master may hear of it from now on.
+        // What an earlier run wrote and did not live to sync: a master may learn of it from now on.
         file.sync_data().map_err(|error| JournalError::Write(path.clone(), error))?;
         let mut journal = Self {
             directory: directory.to_owned(),
@@ -195,12 +195,12 @@ impl Journal {
             length: whole,
             limit: GROWTH_BYTES_MAX,
             buffer: Vec::new(),
-            room: Room::keep(directory),
-            seal: Arc::clone(&seal),
+            reserve: ReservedSpace::reserve(directory),
+            cipher: Arc::clone(&cipher),
         };
         if opened.format < FORMAT || opened.version != VERSION {
             // An earlier format is not encrypted, and the header must name the version that writes from now on.
-            journal.replace_if_possible(&opened.successor(generation, &seal))?;
+            journal.replace_if_possible(&opened.next_snapshot(generation, &cipher))?;
             boot_id.clone_into(&mut journal.boot_id);
         }
         remove_replaced(directory, &journal.path);
@@ -208,14 +208,19 @@ impl Journal {
     }
 
     /// Begins a new file with what all before it amounts to.
-    fn begin(directory: &Path, next: &Beginning<'_>, seal: &Arc<Seal>) -> Result<Self, JournalError> {
-        let mut room = Room::keep(directory);
-        let length = next.draft_in(directory, &mut room)?;
-        Self::open_begun(directory, next, length, seal)
+    fn begin(directory: &Path, next: &Snapshot<'_>, cipher: &Arc<Cipher>) -> Result<Self, JournalError> {
+        let mut reserve = ReservedSpace::reserve(directory);
+        let length = next.draft_in(directory, &mut reserve)?;
+        Self::open_begun(directory, next, length, cipher)
     }
 
     /// Opens a file that was drafted.
-    fn open_begun(directory: &Path, next: &Beginning<'_>, length: u64, seal: &Arc<Seal>) -> Result<Self, JournalError> {
+    fn open_begun(
+        directory: &Path,
+        next: &Snapshot<'_>,
+        length: u64,
+        cipher: &Arc<Cipher>,
+    ) -> Result<Self, JournalError> {
         let open = || {
             let path = next.publish(directory)?;
             let file = OpenOptions::new().append(true).open(&path)?;
@@ -232,8 +237,8 @@ impl Journal {
             length,
             limit: length.saturating_mul(2).max(GROWTH_BYTES_MAX),
             buffer: Vec::new(),
-            room: Room::keep(directory),
-            seal: Arc::clone(seal),
+            reserve: ReservedSpace::reserve(directory),
+            cipher: Arc::clone(cipher),
         })
     }
 
@@ -242,7 +247,7 @@ impl Journal {
     /// # Errors
     /// The fact is too large.
     pub fn add(&mut self, fact: &Fact) -> Result<(), JournalError> {
-        frame::write(&mut self.buffer, &self.seal.close(&convert::to_stored(fact))).map_err(JournalError::TooLarge)
+        frame::write(&mut self.buffer, &self.cipher.encrypt(&convert::to_stored(fact))).map_err(JournalError::TooLarge)
     }
 
     /// Writes what was added, in one go. It then survives the end of this process.
@@ -254,7 +259,7 @@ impl Journal {
             return Ok(());
         }
         let mut written = (&*self.file).write_all(&self.buffer);
-        if written.as_ref().is_err_and(|error| self.room.give_for(error)) {
+        if written.as_ref().is_err_and(|error| self.reserve.release_for(error)) {
             written = self.file.set_len(self.length).and_then(|()| (&*self.file).write_all(&self.buffer));
         }
         let added = self.buffer.len() as u64;
@@ -265,7 +270,7 @@ impl Journal {
             return Err(JournalError::Write(self.path.clone(), error));
         }
         self.length += added;
-        self.room.restore();
+        self.reserve.restore();
         Ok(())
     }
 
@@ -292,29 +297,29 @@ impl Journal {
     ///
     /// # Errors
     /// It is not certain which file counts.
-    pub fn compact(&mut self, image: &[Fact]) -> Result<bool, JournalError> {
+    pub fn compact(&mut self, snapshot: &[Fact]) -> Result<bool, JournalError> {
         let weight = |fact: &Fact| match fact {
             Fact::TaskLaunched(launch) => launch.tasks.iter().map(Weigh::weight).sum(),
             Fact::ExecutorStarting(start) => start.info.weight(),
             Fact::UpdateMade(update) => update.status.weight(),
             _ => 0,
         };
-        if self.length < 2 * image.iter().map(weight).sum::<usize>() as u64 {
+        if self.length < 2 * snapshot.iter().map(weight).sum::<usize>() as u64 {
             self.limit = self.length + GROWTH_BYTES_MAX;
             return Ok(false);
         }
-        self.rotate_if_possible(image)
+        self.rotate_if_possible(snapshot)
     }
 
-    /// Replaces the file by one that begins with `image`.
+    /// Replaces the file by one that begins with `snapshot`.
     ///
     /// # Errors
     /// The new file cannot be written.
-    pub fn rotate(&mut self, image: &[Fact]) -> Result<(), JournalError> {
-        let seal = Arc::clone(&self.seal);
-        let next = self.next(image, &seal);
-        let length = next.draft_in(&self.directory, &mut self.room)?;
-        self.go_on_in(&next, length)
+    pub fn rotate(&mut self, snapshot: &[Fact]) -> Result<(), JournalError> {
+        let cipher = Arc::clone(&self.cipher);
+        let next = self.next(snapshot, &cipher);
+        let length = next.draft_in(&self.directory, &mut self.reserve)?;
+        self.switch_to(&next, length)
     }
 
     /// The same where that can wait: if the new file cannot be written, the old one goes on, and it is tried again when
@@ -322,14 +327,14 @@ impl Journal {
     ///
     /// # Errors
     /// It is not certain which file counts.
-    pub fn rotate_if_possible(&mut self, image: &[Fact]) -> Result<bool, JournalError> {
-        let seal = Arc::clone(&self.seal);
-        self.replace_if_possible(&self.next(image, &seal))
+    pub fn rotate_if_possible(&mut self, snapshot: &[Fact]) -> Result<bool, JournalError> {
+        let cipher = Arc::clone(&self.cipher);
+        self.replace_if_possible(&self.next(snapshot, &cipher))
     }
 
-    fn replace_if_possible(&mut self, next: &Beginning<'_>) -> Result<bool, JournalError> {
+    fn replace_if_possible(&mut self, next: &Snapshot<'_>) -> Result<bool, JournalError> {
         match next.draft(&self.directory) {
-            Ok(length) => self.go_on_in(next, length).map(|()| true),
+            Ok(length) => self.switch_to(next, length).map(|()| true),
             Err(error) => {
                 tracing::warn!("{}; the journal continues in its old file", proffer_client::exit::chain(&error));
                 self.limit = self.length + RETRY_BYTES;
@@ -338,13 +343,13 @@ impl Journal {
         }
     }
 
-    fn next<'a>(&self, image: &'a [Fact], seal: &'a Seal) -> Beginning<'a> {
+    fn next<'a>(&self, snapshot: &'a [Fact], cipher: &'a Cipher) -> Snapshot<'a> {
         let (boot_id, incomplete) = (self.boot_id.clone(), self.incomplete);
-        Beginning { generation: self.generation + 1, boot_id, incomplete, image, seal: Some(seal) }
+        Snapshot { generation: self.generation + 1, boot_id, incomplete, facts: snapshot, cipher: Some(cipher) }
     }
 
-    fn go_on_in(&mut self, next: &Beginning<'_>, length: u64) -> Result<(), JournalError> {
-        let next = Self::open_begun(&self.directory, next, length, &self.seal)?;
+    fn switch_to(&mut self, next: &Snapshot<'_>, length: u64) -> Result<(), JournalError> {
+        let next = Self::open_begun(&self.directory, next, length, &self.cipher)?;
         let old = std::mem::replace(self, next);
         let _ = fs::remove_file(&old.path);
         Ok(())
@@ -354,14 +359,14 @@ impl Journal {
 impl Opened {
     /// The file that follows one of this generation with the same facts. It names the boot of before: what follows from another
     /// one is written later.
-    fn successor<'a>(&'a self, generation: u64, seal: &'a Seal) -> Beginning<'a> {
+    fn next_snapshot<'a>(&'a self, generation: u64, cipher: &'a Cipher) -> Snapshot<'a> {
         let (boot_id, incomplete) = (self.boot_id.clone(), self.incomplete);
-        Beginning { generation: generation + 1, boot_id, incomplete, image: &self.facts, seal: Some(seal) }
+        Snapshot { generation: generation + 1, boot_id, incomplete, facts: &self.facts, cipher: Some(cipher) }
     }
 }
 
 /// Takes the journal's files from other users. Earlier versions let them read.
-fn close_to_others(directory: &Path) {
+fn make_private(directory: &Path) {
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         if entry.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o077 != 0) {
             // Nobody else gets into the directory either.
@@ -389,7 +394,7 @@ const TORN_BYTES_MAX: usize = 1 << 20;
 const DAMAGED: &str = "damaged: ";
 
 /// Reads all records; says how many bytes of the file are whole.
-fn read(path: &Path, bytes: &[u8], seal: &Seal, opened: &mut Opened) -> Result<u64, JournalError> {
+fn read(path: &Path, bytes: &[u8], cipher: &Cipher, opened: &mut Opened) -> Result<u64, JournalError> {
     let mut at = 0;
     loop {
         let (body, taken) = match frame::read(&bytes[at..]) {
@@ -415,14 +420,14 @@ fn read(path: &Path, bytes: &[u8], seal: &Seal, opened: &mut Opened) -> Result<u
             }
         };
         let record = match record.record {
-            Some(Record::Sealed(sealed)) => seal.open(&sealed).map(|record| {
-                opened.unsealed = true;
+            Some(Record::Sealed(sealed)) => cipher.decrypt(&sealed).map(|record| {
+                opened.decrypted = true;
                 record.record
             }),
             record => Some(record),
         };
         let Some(record) = record else {
-            if !opened.unsealed {
+            if !opened.decrypted {
                 return Err(JournalError::Key(encryption::path(path.parent().unwrap_or(path))));
             }
             opened.reports.push(format!("{DAMAGED}{}: a record was encrypted with another key", path.display()));

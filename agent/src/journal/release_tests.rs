@@ -76,14 +76,14 @@ fn a_readable_journal_of_any_release_opens_and_then_names_this_version() {
 
 #[test]
 fn a_downgraded_journal_is_plain_until_this_version_opens_it_again() {
-    let image = running(|task| task.follow(&TaskId::new("first").unwrap()));
-    let (work, directory) = work_directory(&image);
+    let snapshot = running(|task| task.follow(&TaskId::new("first").unwrap()));
+    let (work, directory) = work_directory(&snapshot);
     downgrade(work.path()).unwrap();
     let header = header_in(&directory);
     assert_eq!((header.header.unwrap().minimum_reader, &*header.boot_id), (1, "boot-1"));
     assert!(shows_secret(&directory) && files(&directory).iter().all(|(_, mode)| *mode == 0o600));
     let (_, opened) = Journal::open(&directory, "boot-1").unwrap();
-    assert!(image.iter().all(|fact| opened.facts.contains(fact)), "{:?}", opened.facts);
+    assert!(snapshot.iter().all(|fact| opened.facts.contains(fact)), "{:?}", opened.facts);
     assert!(!shows_secret(&directory));
 }
 

@@ -19,23 +19,23 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
 /// A file that takes up space until that is needed.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(super) struct ReservedSpace {
     path: PathBuf,
     kept: bool,
     tried: Instant,
 }
 
-impl Room {
+impl ReservedSpace {
     /// Keeps space beside the journal, if there is any.
-    pub(super) fn keep(directory: &Path) -> Self {
+    pub(super) fn reserve(directory: &Path) -> Self {
         let path = directory.join("room");
-        let kept = take_up(&path).is_ok();
+        let kept = allocate(&path).is_ok();
         Self { path, kept, tried: Instant::now() }
     }
 
     /// Gives the space away after this error, if it is for want of space. Says whether it did, and trying again makes
     /// sense.
-    pub(super) fn give_for(&mut self, error: &io::Error) -> bool {
+    pub(super) fn release_for(&mut self, error: &io::Error) -> bool {
         if error.kind() != io::ErrorKind::StorageFull || !std::mem::take(&mut self.kept) {
             return false;
         }
@@ -47,14 +47,14 @@ impl Room {
     /// Keeps space again, if it was given away a while ago.
     pub(super) fn restore(&mut self) {
         if !self.kept && self.tried.elapsed() >= RETRY_PAUSE {
-            self.kept = take_up(&self.path).is_ok();
+            self.kept = allocate(&self.path).is_ok();
             self.tried = Instant::now();
         }
     }
 }
 
-/// Without being able to allocate there is nothing to be had but trouble at the worst time: half a file is none.
-fn take_up(path: &Path) -> io::Result<()> {
+/// Space that is not allocated would be missing just when it is needed, so a partly allocated file is removed.
+fn allocate(path: &Path) -> io::Result<()> {
     let file = File::options().create(true).write(true).truncate(false).mode(PRIVATE).open(path)?;
     match fcntl::posix_fallocate(&file, 0, BYTES) {
         Ok(()) => Ok(()),
@@ -72,12 +72,12 @@ mod tests {
     #[test]
     fn space_is_kept_and_given_once() {
         let directory = tempfile::tempdir().unwrap();
-        let mut room = Room::keep(directory.path());
+        let mut reserve = ReservedSpace::reserve(directory.path());
         assert_eq!(fs::metadata(directory.path().join("room")).unwrap().len(), BYTES as u64);
-        assert!(!room.give_for(&io::ErrorKind::PermissionDenied.into()));
+        assert!(!reserve.release_for(&io::ErrorKind::PermissionDenied.into()));
         let full = || io::Error::from(io::ErrorKind::StorageFull);
-        assert!(room.give_for(&full()));
+        assert!(reserve.release_for(&full()));
         assert!(!directory.path().join("room").exists());
-        assert!(!room.give_for(&full()), "there is none left");
+        assert!(!reserve.release_for(&full()), "there is none left");
     }
 }

@@ -3,9 +3,9 @@
 use super::{
     FORMAT, JournalError, convert,
     downgrade::{PREVIOUS_FORMAT, PREVIOUS_VERSION},
-    encryption::{self, Seal},
+    encryption::{self, Cipher},
     frame,
-    reserved_space::Room,
+    reserved_space::ReservedSpace,
 };
 use agent_core::Fact;
 use proffer_proto::storage::v1::{Header, JournalHeader, JournalRecord, journal_record::Record};
@@ -16,19 +16,19 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// A file that is to be begun.
+/// The first content of a new journal file.
 #[derive(Debug)]
-pub(super) struct Beginning<'a> {
+pub(super) struct Snapshot<'a> {
     pub(super) generation: u64,
     pub(super) boot_id: String,
     /// Whether records of earlier files are missing.
     pub(super) incomplete: bool,
-    pub(super) image: &'a [Fact],
+    pub(super) facts: &'a [Fact],
     /// None: the file is for the previous release, which does not encrypt.
-    pub(super) seal: Option<&'a Seal>,
+    pub(super) cipher: Option<&'a Cipher>,
 }
 
-impl Beginning<'_> {
+impl Snapshot<'_> {
     /// Writes all of it under a name that nobody looks for; says how long it is.
     ///
     /// # Errors
@@ -39,9 +39,9 @@ impl Beginning<'_> {
     }
 
     /// The same where nothing goes on without it: in the space that is kept for the journal, if there is no other.
-    pub(super) fn draft_in(&self, directory: &Path, room: &mut Room) -> Result<u64, JournalError> {
+    pub(super) fn draft_in(&self, directory: &Path, reserve: &mut ReservedSpace) -> Result<u64, JournalError> {
         match self.draft(directory) {
-            Err(JournalError::Write(_, error)) if room.give_for(&error) => self.draft(directory),
+            Err(JournalError::Write(_, error)) if reserve.release_for(&error) => self.draft(directory),
             drafted => drafted,
         }
     }
@@ -58,13 +58,13 @@ impl Beginning<'_> {
         directory.join(format!("{:016}.log", self.generation))
     }
 
-    /// Writes one record at a time, because the image can have gigabytes.
+    /// Writes one record at a time, because the snapshot can have gigabytes.
     fn write(&self, path: &Path) -> Result<u64, JournalError> {
         let (format, version) =
-            if self.seal.is_some() { (FORMAT, VERSION) } else { (PREVIOUS_FORMAT, PREVIOUS_VERSION) };
+            if self.cipher.is_some() { (FORMAT, VERSION) } else { (PREVIOUS_FORMAT, PREVIOUS_VERSION) };
         let header = JournalHeader {
             header: Some(Header { cluster_id: String::new(), format, minimum_reader: format }),
-            agent_id: agent_id(self.image),
+            agent_id: agent_id(self.facts),
             boot_id: self.boot_id.clone(),
             generation: self.generation,
             incomplete: self.incomplete,
@@ -72,8 +72,8 @@ impl Beginning<'_> {
         };
         let failed = |error| JournalError::Write(path.to_owned(), error);
         let mut file = BufWriter::new(encryption::create(path).map_err(failed)?);
-        let facts = self.image.iter().map(convert::to_stored).map(|record| match self.seal {
-            Some(seal) => seal.close(&record),
+        let facts = self.facts.iter().map(convert::to_stored).map(|record| match self.cipher {
+            Some(cipher) => cipher.encrypt(&record),
             None => record,
         });
         let (mut bytes, mut length) = (Vec::new(), 0);

@@ -128,8 +128,8 @@ fn a_torn_end_is_cut_off_wherever_it_tore() {
     let whole = fs::read(&path).unwrap();
     let last = {
         let mut bytes = Vec::new();
-        let seal = Seal::of(directory.path()).unwrap();
-        frame::write(&mut bytes, &seal.close(&convert::to_stored(facts().last().unwrap()))).unwrap();
+        let cipher = Cipher::of(directory.path()).unwrap();
+        frame::write(&mut bytes, &cipher.encrypt(&convert::to_stored(facts().last().unwrap()))).unwrap();
         bytes.len()
     };
     for cut in 1..last {
@@ -348,15 +348,15 @@ fn a_file_that_cannot_be_replaced_goes_on_and_is_tried_again_later() {
 fn a_file_is_compacted_only_if_most_of_it_is_outdated() {
     let directory = tempfile::tempdir().unwrap();
     let (mut journal, _) = Journal::open(directory.path(), "boot").unwrap();
-    let mut image = facts();
-    for fact in &mut image {
+    let mut snapshot = facts();
+    for fact in &mut snapshot {
         if let Fact::TaskLaunched(launch) = fact {
             Arc::make_mut(&mut launch.tasks[0]).data = vec![0; 100_000];
         }
     }
     for (copies, compacted) in [(1, false), (2, true)] {
-        (0..copies).flat_map(|_| &image).for_each(|fact| journal.add(fact).unwrap());
+        (0..copies).flat_map(|_| &snapshot).for_each(|fact| journal.add(fact).unwrap());
         journal.flush().unwrap();
-        assert_eq!(journal.compact(&image).unwrap(), compacted);
+        assert_eq!(journal.compact(&snapshot).unwrap(), compacted);
     }
 }

@@ -1,7 +1,7 @@
 //! Files of sandboxes and sessions in tasks, on connections of their own: a slow reader hurts nobody else.
 
 use crate::{
-    completed_tasks::Past,
+    completed_tasks::CompletedTasks,
     exec::Sessions,
     model::Model,
     sandbox::{executor_files, files},
@@ -34,19 +34,25 @@ pub(crate) enum Purpose {
 
 /// Serves files and sessions.
 #[derive(Debug, Clone)]
-pub(crate) struct Files {
+pub(crate) struct DataStreams {
     layout: Layout,
     model: Model,
-    past: Past,
+    completed_tasks: CompletedTasks,
     credential: Credential,
     sessions: Sessions,
     streams: Arc<Semaphore>,
 }
 
-impl Files {
-    pub(crate) fn new(layout: Layout, model: Model, past: Past, credential: Credential, engine: Engine) -> Self {
+impl DataStreams {
+    pub(crate) fn new(
+        layout: Layout,
+        model: Model,
+        completed_tasks: CompletedTasks,
+        credential: Credential,
+        engine: Engine,
+    ) -> Self {
         let sessions = Sessions::new(layout.clone(), model.clone(), engine);
-        Self { layout, model, past, credential, sessions, streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
+        Self { layout, model, completed_tasks, credential, sessions, streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
     }
 
     /// Notes the master that has admitted the agent.
@@ -91,7 +97,7 @@ impl Files {
         sender: mpsc::Sender<AgentData>,
     ) -> Result<(), Status> {
         let producing = async move {
-            let root = executor_files::root(&self.layout, &self.model, &self.past, request).await;
+            let root = executor_files::root(&self.layout, &self.model, &self.completed_tasks, request).await;
             if let Err(error) = files::send(&root, request, &self.model, &sender).await {
                 let error = FileError { not_found: error.is_not_found(), message: error.to_string() };
                 let _ = sender.send(AgentData { data: Some(Data::Error(error)) }).await;

@@ -4,47 +4,47 @@ use agent_core::{Agent, Closed};
 use proto_types::link::RefusedReason;
 use tokio::sync::watch;
 
-/// Whether that has happened, and how it was said.
+/// Whether the agent is marked as gone, and the reason.
 #[derive(Debug, Clone)]
 pub(crate) struct Gone {
-    said: watch::Sender<Option<String>>,
+    reason: watch::Sender<Option<String>>,
     /// Whether it joins as a new agent instead.
     join_anew: bool,
 }
 
 impl Gone {
     pub(crate) fn new(join_anew: bool) -> Self {
-        Self { said: watch::Sender::new(None), join_anew }
+        Self { reason: watch::Sender::new(None), join_anew }
     }
 
     /// Looks whether an earlier process of the agent was told.
-    pub(crate) fn look_back(&self, agent: &Agent) {
-        if agent.is_gone() && !self.has_come() {
-            self.say("an operator marked this agent as gone");
+    pub(crate) fn check_recovered(&self, agent: &Agent) {
+        if agent.is_gone() && !self.is_set() {
+            self.set("an operator marked this agent as gone");
         }
     }
 
     /// Looks whether a link was ended because of it.
-    pub(crate) fn look(&self, why: &Closed) {
+    pub(crate) fn check_closed(&self, why: &Closed) {
         if let Closed::Refused { reason: RefusedReason::Gone, message } = why {
-            self.say(message);
+            self.set(message);
         }
     }
 
-    fn say(&self, message: &str) {
+    fn set(&self, message: &str) {
         if !self.join_anew {
-            self.said.send_replace(Some(message.to_owned()));
+            self.reason.send_replace(Some(message.to_owned()));
         }
     }
 
-    pub(crate) fn has_come(&self) -> bool {
-        self.said.borrow().is_some()
+    pub(crate) fn is_set(&self) -> bool {
+        self.reason.borrow().is_some()
     }
 
     /// Waits for it.
-    pub(crate) async fn comes(&self) -> String {
-        let mut said = self.said.subscribe();
-        let message = said.wait_for(Option::is_some).await.ok().and_then(|said| said.clone());
+    pub(crate) async fn wait(&self) -> String {
+        let mut reason = self.reason.subscribe();
+        let message = reason.wait_for(Option::is_some).await.ok().and_then(|reason| reason.clone());
         match message {
             Some(message) => message,
             // It does not happen: this keeps a sender.
@@ -62,16 +62,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_an_operators_word_counts_and_only_where_nobody_wants_a_new_agent() {
+    async fn only_a_refusal_as_gone_counts_and_not_with_join_anew() {
         let gone = Gone::new(false);
         for why in [Closed::Silent, refused(RefusedReason::WrongCluster), refused(RefusedReason::NotLeader)] {
-            gone.look(&why);
-            assert!(!gone.has_come(), "{why:?}");
+            gone.check_closed(&why);
+            assert!(!gone.is_set(), "{why:?}");
         }
-        gone.look(&refused(RefusedReason::Gone));
-        assert_eq!(gone.clone().comes().await, "so it is");
-        let anew = Gone::new(true);
-        anew.look(&refused(RefusedReason::Gone));
-        assert!(!anew.has_come());
+        gone.check_closed(&refused(RefusedReason::Gone));
+        assert_eq!(gone.clone().wait().await, "so it is");
+        let joins_anew = Gone::new(true);
+        joins_anew.check_closed(&refused(RefusedReason::Gone));
+        assert!(!joins_anew.is_set());
     }
 }

@@ -10,7 +10,7 @@ use std::{fs, io, time::Duration};
 use tracing::{error, warn};
 
 /// How long executors that run already wait for their agent to get a certificate.
-const PATIENCE: Duration = Duration::from_secs(2);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Between two requests of an agent that the cluster refuses.
 const REFUSED_PAUSE: Duration = Duration::from_secs(10);
@@ -40,8 +40,8 @@ impl Joining {
         })?;
         let applicant = member.clone();
         let mut request = Box::pin(async move { applicant.join().await });
-        let patience = if has_executors(layout) { PATIENCE } else { Duration::MAX };
-        let joined = tokio::time::timeout(patience, &mut request).await.ok().transpose()?;
+        let timeout = if has_executors(layout) { JOIN_TIMEOUT } else { Duration::MAX };
+        let joined = tokio::time::timeout(timeout, &mut request).await.ok().transpose()?;
         let pending: Option<BoxFuture<'static, _>> = if joined.is_some() { None } else { Some(request) };
         if pending.is_some() {
             warn!("no master has issued a certificate yet; meanwhile the agent keeps its tasks running");
@@ -64,7 +64,7 @@ impl Joining {
             if self.is_insecure {
                 error!("{}", proffer_client::exit::chain(&why));
             } else {
-                insist(&self.member, why).await;
+                retry_join(&self.member, why).await;
             }
         }
         mark(&self.layout, !self.member.is_open());
@@ -74,7 +74,7 @@ impl Joining {
 }
 
 /// Asks again until the agent has joined. Before that it trusts no authority, so its link would be in plain text.
-async fn insist(member: &Member, mut refusal: Error) {
+async fn retry_join(member: &Member, mut refusal: Error) {
     loop {
         error!(
             "the agent cannot join the cluster, but its tasks keep running: {}",

@@ -6,10 +6,10 @@ pub(crate) mod join;
 mod reconnect;
 mod sending;
 
-use crate::{completed_tasks::Past, driver::Event};
+use crate::{completed_tasks::CompletedTasks, driver::Event};
 use agent_core::{Closed, Input, LinkId};
 use coordination::{Detector, Masters};
-use data::{Files, Purpose};
+use data::{DataStreams, Purpose};
 use membership::Member;
 use proffer_client::discovery::{Discovery, Leader};
 use proffer_proto::{
@@ -20,7 +20,7 @@ use proto_types::{
     Epoch,
     link::{FromAgent, RefusedReason, ToAgent},
 };
-use reconnect::Pace;
+use reconnect::ReconnectDelay;
 use std::time::{Duration, Instant};
 use tokio::{
     sync::{mpsc, oneshot},
@@ -36,9 +36,9 @@ const BATCHES_MAX: usize = 4096;
 /// How long opening the stream may take.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Time after which a silent master is doubted. Once the master has named its ping interval, two missed pings count
+/// Time after which the agent checks whether a silent master still leads. Once the master has named its ping interval, two missed pings count
 /// instead.
-const SILENCE: Duration = Duration::from_secs(10);
+const PING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// After so many failures in a row, the agent pauses before it follows a standby to the leader.
 const REDIRECTS_MAX: u32 = 3;
@@ -73,7 +73,7 @@ enum Ended {
 }
 
 /// Who knows the leader.
-enum Finder {
+enum LeaderFinder {
     /// The masters themselves.
     Masters(Discovery),
     /// ZooKeeper.
@@ -82,13 +82,13 @@ enum Finder {
 
 /// What keeps the link.
 pub(crate) struct Connector {
-    finder: Finder,
+    finder: LeaderFinder,
     member: Member,
     /// Whether it joins as a new agent when it is marked as gone.
     join_anew: bool,
     events: mpsc::Sender<Event>,
-    files: Files,
-    past: Past,
+    files: DataStreams,
+    completed_tasks: CompletedTasks,
 }
 
 /// How it has gone so far.
@@ -97,9 +97,9 @@ struct Attempts {
     links: u64,
     /// Who leads, as far as anybody said.
     leader: Option<String>,
-    pace: Pace,
+    delay: ReconnectDelay,
     /// When it was last logged why there is no link.
-    said: Option<Instant>,
+    logged: Option<Instant>,
 }
 
 impl Connector {
@@ -108,14 +108,14 @@ impl Connector {
         member: Member,
         join_anew: bool,
         events: mpsc::Sender<Event>,
-        files: Files,
-        past: Past,
+        files: DataStreams,
+        completed_tasks: CompletedTasks,
     ) -> Self {
         let finder = match masters {
-            Masters::Listed(_) => Finder::Masters(member.discovery().expect("an agent has masters")),
-            Masters::Elected(address) => Finder::Election(Detector::on_demand(address)),
+            Masters::Listed(_) => LeaderFinder::Masters(member.discovery().expect("an agent has masters")),
+            Masters::Elected(address) => LeaderFinder::Election(Detector::on_demand(address)),
         };
-        Self { finder, member, join_anew, events, files, past }
+        Self { finder, member, join_anew, events, files, completed_tasks }
     }
 
     /// Keeps a link to the leader, for ever.
@@ -131,7 +131,7 @@ impl Connector {
             };
             attempts.links += 1;
             let link = LinkId(attempts.links);
-            let ended = Box::pin(self.hold(link, &address, channel, leader.as_ref(), &mut attempts.pace)).await;
+            let ended = Box::pin(self.run_link(link, &address, channel, leader.as_ref(), &mut attempts.delay)).await;
             if self.events.send(Event::Input(Input::LinkClosed { link })).await.is_err() {
                 return;
             }
@@ -142,14 +142,14 @@ impl Connector {
     /// Connects to the leader. The error names the addresses that were tried.
     async fn connect(&self, attempts: &mut Attempts) -> Result<(String, Channel, Option<Leader>), (String, Ended)> {
         let named = match (attempts.leader.take(), &self.finder) {
-            (None, Finder::Election(detector)) => Some(found(detector).await),
+            (None, LeaderFinder::Election(detector)) => Some(wait_for_leader(detector).await),
             (named, _) => named,
         };
         if let Some(leader) = &named {
-            tokio::time::sleep(attempts.pace.scatter(leader, rand::random())).await;
+            tokio::time::sleep(attempts.delay.jitter(leader, rand::random())).await;
         }
         let failed = |is_rejection, why| if is_rejection { Ended::Unauthenticated(why) } else { Ended::Broken(why) };
-        if let Finder::Masters(discovery) = &self.finder {
+        if let LeaderFinder::Masters(discovery) = &self.finder {
             discovery.forget(named);
             return match discovery.connect().await {
                 Ok(leader) => Ok((leader.address.clone(), leader.channel.clone(), Some(leader))),
@@ -171,51 +171,51 @@ impl Connector {
         tokio::select! {
             () = tokio::time::sleep(wait) => {}
             // However long the old leader was tried in vain: the new one is there now.
-            leader = self.deposed(address, None) => attempts.leader = Some(leader),
+            leader = self.leader_change(address, None) => attempts.leader = Some(leader),
         }
     }
 
     /// Waits until another master than this one leads. Over a connection to it, the agent also learns the standbys.
-    async fn deposed(&self, address: &str, connection: Option<&Leader>) -> String {
+    async fn leader_change(&self, address: &str, connection: Option<&Leader>) -> String {
         match (&self.finder, connection) {
-            (Finder::Election(detector), _) => detector.replaced(address).await.address,
-            (Finder::Masters(discovery), Some(leader)) => Box::pin(discovery.replaced(leader)).await.address,
-            (Finder::Masters(_), None) => std::future::pending().await,
+            (LeaderFinder::Election(detector), _) => detector.replaced(address).await.address,
+            (LeaderFinder::Masters(discovery), Some(leader)) => Box::pin(discovery.replaced(leader)).await.address,
+            (LeaderFinder::Masters(_), None) => std::future::pending().await,
         }
     }
 
     /// The master may not lead any more.
-    fn doubt(&self) {
-        if let Finder::Election(detector) = &self.finder {
+    fn recheck_leader(&self) {
+        if let LeaderFinder::Election(detector) = &self.finder {
             detector.recheck();
         }
     }
 
     /// Says how long to wait before the next try.
     fn on_ended(&self, address: &str, ended: Ended, attempts: &mut Attempts) -> Duration {
-        attempts.pace.ended();
-        self.doubt();
+        attempts.delay.ended();
+        self.recheck_leader();
         match ended {
             Ended::Elsewhere(leader) if leader != address => {
                 debug!(%address, %leader, "the leader is elsewhere");
                 attempts.leader = Some(leader);
-                if attempts.pace.failures() <= REDIRECTS_MAX {
+                if attempts.delay.failures() <= REDIRECTS_MAX {
                     return Duration::ZERO;
                 }
             }
             Ended::Elsewhere(_) => {}
             Ended::Broken(why)
-                if attempts.pace.failures() == 1
-                    || attempts.said.is_none_or(|said| said.elapsed() >= REPORT_INTERVAL) =>
+                if attempts.delay.failures() == 1
+                    || attempts.logged.is_none_or(|logged| logged.elapsed() >= REPORT_INTERVAL) =>
             {
-                attempts.said = Some(Instant::now());
+                attempts.logged = Some(Instant::now());
                 warn!(%address, "no link to the master: {why}");
             }
             Ended::Broken(why) => debug!(%address, "no link to the master: {why}"),
             Ended::Unauthenticated(why) => {
                 warn!(%address, "the agent cannot register, but its tasks keep running: {why}");
                 self.member.refused();
-                return attempts.pace.wait_for_certificate();
+                return attempts.delay.wait_for_certificate();
             }
             Ended::Closed(Closed::Refused { reason, message }) => {
                 if reason == RefusedReason::Gone && self.join_anew {
@@ -224,26 +224,26 @@ impl Connector {
                 }
                 warn!(%address, ?reason, "the master refused the agent: {message}");
                 if matches!(reason, RefusedReason::WrongCluster | RefusedReason::Invalid) {
-                    return reconnect::IN_VAIN;
+                    return reconnect::REFUSED_PAUSE;
                 }
             }
             Ended::Closed(why) => info!(%address, ?why, "the link to the master is closed"),
         }
-        attempts.pace.wait(rand::random())
+        attempts.delay.wait(rand::random())
     }
 
     /// Opens a link and passes on what the master says, until it ends.
-    async fn hold(
+    async fn run_link(
         &self,
         link: LinkId,
         address: &str,
         channel: Channel,
         leader: Option<&Leader>,
-        pace: &mut Pace,
+        delay: &mut ReconnectDelay,
     ) -> Ended {
         let (messages, outgoing) = mpsc::channel(BATCHES_MAX);
         let (close, mut closed) = oneshot::channel();
-        let speaker = messages.downgrade();
+        let sender = messages.downgrade();
         if self.events.send(Event::LinkOpened(link, LinkHandle { messages, close })).await.is_err() {
             return Ended::Broken("the agent is stopping".to_owned());
         }
@@ -258,23 +258,23 @@ impl Connector {
             Ok(Err(status)) => return ended_by(&status),
             Err(_) => return Ended::Broken("the master does not answer".to_owned()),
         };
-        let mut deposed = std::pin::pin!(self.deposed(address, leader));
-        let (mut silence, mut is_registered) = (SILENCE, false);
+        let mut leader_change = std::pin::pin!(self.leader_change(address, leader));
+        let (mut ping_timeout, mut is_registered) = (PING_TIMEOUT, false);
         loop {
             tokio::select! {
                 // It stands still or is cut off. Another one may lead already.
-                () = tokio::time::sleep(silence) => self.doubt(),
+                () = tokio::time::sleep(ping_timeout) => self.recheck_leader(),
                 // A leader that is cut off from ZooKeeper may not know yet that it leads no more.
                 // The masters of a cluster that refuses the agent must not replace those that it knows.
-                leader = &mut deposed, if is_registered || leader.is_none() => return Ended::Elsewhere(leader),
+                leader = &mut leader_change, if is_registered || leader.is_none() => return Ended::Elsewhere(leader),
                 why = &mut closed => return match why {
                     Ok(why) => Ended::Closed(why),
                     // The driver let go of a link on which too much waited.
                     Err(_) => Ended::Broken("the master reads too slowly".to_owned()),
                 },
                 message = incoming.message() => match message {
-                    Ok(Some(message)) => match self.on_message((link, &speaker, &channel), address, message, pace).await {
-                        Ok(Some(ping_interval)) => (silence, is_registered) = (ping_interval * 2, true),
+                    Ok(Some(message)) => match self.on_message((link, &sender, &channel), address, message, delay).await {
+                        Ok(Some(ping_interval)) => (ping_timeout, is_registered) = (ping_interval * 2, true),
                         Ok(None) => {}
                         Err(ended) => return ended,
                     },
@@ -288,10 +288,10 @@ impl Connector {
     /// Passes a message on. The answer is the time between the master's pings, if the message names it.
     async fn on_message(
         &self,
-        (link, speaker, channel): (LinkId, &mpsc::WeakSender<Vec<FromAgent>>, &Channel),
+        (link, sender, channel): (LinkId, &mpsc::WeakSender<Vec<FromAgent>>, &Channel),
         address: &str,
         message: MasterMessage,
-        pace: &mut Pace,
+        delay: &mut ReconnectDelay,
     ) -> Result<Option<Duration>, Ended> {
         let read: Result<(Epoch, FromMaster), _> = message.try_into();
         let (epoch, message) = match read {
@@ -306,18 +306,18 @@ impl Connector {
             FromMaster::OpenData(open) => self.files.open(address, open, Purpose::Files),
             FromMaster::OpenSession(open) => self.files.open(address, open, Purpose::Session),
             FromMaster::Control(message) => {
-                let mut past_wanted = 0;
+                let mut completed_wanted = 0;
                 if let ToAgent::Registered { id, cluster, reconnect_within, ping_interval, past_tasks_max, .. } =
                     &message
                 {
                     pings = Some(*ping_interval);
                     info!(%address, agent = %id, %cluster, %epoch, "registered");
-                    pace.admitted(address, *reconnect_within);
+                    delay.admitted(address, *reconnect_within);
                     self.files.admitted_by(address);
                     if self.member.has_joined() {
-                        self.member.linked(channel.clone(), pace.following_delay(rand::random()));
+                        self.member.linked(channel.clone(), delay.following_delay(rand::random()));
                     }
-                    past_wanted = *past_tasks_max;
+                    completed_wanted = *past_tasks_max;
                 }
                 // The master ends the link with it, which may be seen before the core has judged it.
                 let refused = match &message {
@@ -329,8 +329,12 @@ impl Connector {
                 let input = Input::FromMaster { link, epoch, message };
                 let gone = |_| Ended::Broken("the agent is stopping".to_owned());
                 self.events.send(Event::Input(input)).await.map_err(gone)?;
-                if past_wanted > 0 {
-                    tokio::spawn(tell(self.past.clone(), past_wanted, speaker.clone()));
+                if completed_wanted > 0 {
+                    tokio::spawn(report_completed_tasks(
+                        self.completed_tasks.clone(),
+                        completed_wanted,
+                        sender.clone(),
+                    ));
                 }
                 if let Some(refused) = refused {
                     return Err(Ended::Closed(refused));
@@ -342,28 +346,28 @@ impl Connector {
 }
 
 /// Tells a master of tasks that are over, as fast as it listens.
-async fn tell(past: Past, max: u32, speaker: mpsc::WeakSender<Vec<FromAgent>>) {
+async fn report_completed_tasks(completed_tasks: CompletedTasks, max: u32, sender: mpsc::WeakSender<Vec<FromAgent>>) {
     let max = usize::try_from(max).unwrap_or(usize::MAX);
-    // The thread that adds tasks to this memory may be waiting for a slow disk.
-    let Ok(messages) = tokio::task::spawn_blocking(move || past.tell(max)).await else { return };
+    // The thread that adds tasks to the store may be waiting for a slow disk.
+    let Ok(messages) = tokio::task::spawn_blocking(move || completed_tasks.messages(max)).await else { return };
     for message in messages {
-        let Some(speaker) = speaker.upgrade() else { return };
-        if speaker.send(vec![message]).await.is_err() {
+        let Some(sender) = sender.upgrade() else { return };
+        if sender.send(vec![message]).await.is_err() {
             return;
         }
     }
 }
 
 /// Waits until somebody leads.
-async fn found(detector: &Detector) -> String {
-    let mut said = String::new();
+async fn wait_for_leader(detector: &Detector) -> String {
+    let mut logged = String::new();
     loop {
         match detector.leader(DETECTION_REPORT).await {
             Ok(leader) => return leader.address,
-            Err(why) if why == said => debug!("no master to register with: {why}"),
+            Err(why) if why == logged => debug!("no master to register with: {why}"),
             Err(why) => {
                 warn!("no master to register with: {why}");
-                said = why;
+                logged = why;
             }
         }
     }

@@ -3,7 +3,7 @@
 //! Runtimes convert a container's shares to a weight on scales of their own. Under systemd, containers are also siblings of
 //! the whole scope with the process tasks, so the scope needs the sum of their weights.
 
-use crate::model::{Model, Shown};
+use crate::model::{Model, ModelData};
 use agent_executor::cgroup::{Hierarchy, container_cgroup, cpu_weight};
 use proto_types::{ResourceName, Resources};
 use std::{fs, path::Path, time::Duration};
@@ -43,11 +43,11 @@ pub(crate) async fn run(hierarchy: Option<Hierarchy>, model: Model) {
 }
 
 impl Shares {
-    fn of(shown: &Shown) -> Self {
+    fn of(data: &ModelData) -> Self {
         let cpus = |resources: &Resources| resources.scalar(&ResourceName::Cpus).milli();
-        let processes = shown.executors.values().map(|executor| cpus(&executor.resources)).sum();
+        let processes = data.executors.values().map(|executor| cpus(&executor.resources)).sum();
         let mut shares = Self { containers: Vec::new(), processes };
-        for task in shown.tasks.values().filter(|task| !task.latest.state.is_terminal()) {
+        for task in data.tasks.values().filter(|task| !task.latest.state.is_terminal()) {
             let Some(info) = &task.info else { continue };
             if !task.executor.is_built_in() || info.container.is_none() {
                 shares.processes += cpus(&info.resources);

@@ -35,7 +35,7 @@ pub(crate) struct Disk {
 
 /// The free space of a disk.
 #[derive(Debug, Clone, Copy)]
-struct Room {
+struct DiskSpace {
     /// In bytes.
     size: u64,
     /// In bytes.
@@ -47,7 +47,7 @@ struct Room {
     free_files: u64,
 }
 
-impl Room {
+impl DiskSpace {
     /// Whether the disk is full. One that was full before needs twice as much room, so that the answer does not change
     /// with every file.
     fn is_full(self, before: bool) -> bool {
@@ -57,47 +57,47 @@ impl Room {
     }
 }
 
-/// Tells the driver and the readers of `shown` how the disk is, until there is no driver.
-pub(crate) async fn run(directory: PathBuf, events: mpsc::Sender<Event>, shown: watch::Sender<Option<Disk>>) {
+/// Tells the driver and the readers of `status` how the disk is, until there is no driver.
+pub(crate) async fn run(directory: PathBuf, events: mpsc::Sender<Event>, status: watch::Sender<Option<Disk>>) {
     let mut interval = tokio::time::interval(INTERVAL);
     interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut full = false;
     loop {
         interval.tick().await;
         let path = directory.clone();
-        let Ok(Some(room)) = tokio::task::spawn_blocking(move || look(&path)).await else { continue };
+        let Ok(Some(space)) = tokio::task::spawn_blocking(move || measure(&path)).await else { continue };
         let before = full;
-        full = room.is_full(before);
+        full = space.is_full(before);
         match (before, full) {
             (false, true) => warn!(
-                directory = %directory.display(), free_mib = room.free >> 20, free_files = room.free_files,
+                directory = %directory.display(), free_mib = space.free >> 20, free_files = space.free_files,
                 "the disk is full, so the agent offers no disk until there is room"
             ),
             (true, false) => {
-                info!(directory = %directory.display(), free_mib = room.free >> 20, "the disk has room again")
+                info!(directory = %directory.display(), free_mib = space.free >> 20, "the disk has room again")
             }
             _ => {}
         }
         let since =
-            shown.borrow().and_then(|disk| disk.full_since).unwrap_or_else(|| Wall(proffer_client::datetime::now()));
-        shown.send_replace(Some(Disk {
-            size_bytes: room.size,
-            used_bytes: room.used,
-            free_bytes: room.free,
-            free_files: (room.files > 0).then_some(room.free_files),
+            status.borrow().and_then(|disk| disk.full_since).unwrap_or_else(|| Wall(proffer_client::datetime::now()));
+        status.send_replace(Some(Disk {
+            size_bytes: space.size,
+            used_bytes: space.used,
+            free_bytes: space.free,
+            free_files: (space.files > 0).then_some(space.free_files),
             full_since: full.then_some(since),
         }));
-        // A driver that began anew has not heard of it.
+        // A driver that began anew does not know it yet.
         if events.send(Event::Input(Input::Disk { full })).await.is_err() {
             return;
         }
     }
 }
 
-fn look(directory: &std::path::Path) -> Option<Room> {
+fn measure(directory: &std::path::Path) -> Option<DiskSpace> {
     let stat = statvfs(directory).ok()?;
     #[expect(clippy::useless_conversion, reason = "the width of these numbers differs between machines")]
-    let room = Room {
+    let space = DiskSpace {
         size: u64::from(stat.blocks()).saturating_mul(u64::from(stat.fragment_size())),
         used: u64::from(stat.blocks().saturating_sub(stat.blocks_free()))
             .saturating_mul(u64::from(stat.fragment_size())),
@@ -105,7 +105,7 @@ fn look(directory: &std::path::Path) -> Option<Room> {
         files: u64::from(stat.files()),
         free_files: u64::from(stat.files_available()),
     };
-    Some(room)
+    Some(space)
 }
 
 #[cfg(test)]
@@ -114,20 +114,21 @@ mod tests {
 
     #[test]
     fn a_disk_is_full_before_nothing_is_left() {
-        let room = |size: u64, free: u64| Room { size: size << 20, used: 0, free: free << 20, files: 0, free_files: 0 };
-        assert!(room(1_000_000, 99).is_full(false));
-        assert!(!room(1_000_000, 101).is_full(false));
-        assert!(room(1_000_000, 101).is_full(true), "it was full, and has hardly more room now");
-        assert!(!room(1_000_000, 201).is_full(true));
-        assert!(!room(100, 3).is_full(false), "a small disk");
-        assert!(room(100, 1).is_full(false));
+        let space =
+            |size: u64, free: u64| DiskSpace { size: size << 20, used: 0, free: free << 20, files: 0, free_files: 0 };
+        assert!(space(1_000_000, 99).is_full(false));
+        assert!(!space(1_000_000, 101).is_full(false));
+        assert!(space(1_000_000, 101).is_full(true), "it was full, and has hardly more room now");
+        assert!(!space(1_000_000, 201).is_full(true));
+        assert!(!space(100, 3).is_full(false), "a small disk");
+        assert!(space(100, 1).is_full(false));
     }
 
     #[test]
     fn a_disk_without_room_for_files_is_full() {
-        let room = |files, free_files| Room { size: 1 << 40, used: 0, free: 1 << 39, files, free_files };
-        assert!(room(1_000_000, 0).is_full(false));
-        assert!(!room(1_000_000, 10_000).is_full(false));
-        assert!(!room(0, 0).is_full(false), "files are not limited");
+        let space = |files, free_files| DiskSpace { size: 1 << 40, used: 0, free: 1 << 39, files, free_files };
+        assert!(space(1_000_000, 0).is_full(false));
+        assert!(!space(1_000_000, 10_000).is_full(false));
+        assert!(!space(0, 0).is_full(false), "files are not limited");
     }
 }

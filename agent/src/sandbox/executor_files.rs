@@ -1,7 +1,7 @@
 //! Finds the files of custom executors' tasks. A file that is not in the task's sandbox is looked up in the executor's.
 
 use super::files::FOLLOW_INTERVAL;
-use crate::{completed_tasks::Past, executors::PREVIOUS, model::Model};
+use crate::{completed_tasks::CompletedTasks, executors::PREVIOUS, model::Model};
 use agent_executor::layout::Layout;
 use proto_types::{
     ExecutorId, TaskKey, TaskState, TaskStatus,
@@ -18,18 +18,25 @@ use std::{
 const FILE_CLOCK_STEP: Duration = Duration::from_millis(20);
 
 /// The sandbox from which a request is served.
-pub(crate) async fn root(layout: &Layout, model: &Model, past: &Past, request: &FileRequest) -> PathBuf {
+pub(crate) async fn root(
+    layout: &Layout,
+    model: &Model,
+    completed_tasks: &CompletedTasks,
+    request: &FileRequest,
+) -> PathBuf {
     let key = &request.key;
     let own = layout.sandbox(&key.framework, &key.task);
     let is_staging = || {
-        let shown = model.read();
-        shown.tasks.get(key).is_some_and(|task| !task.executor.is_built_in() && task.latest.state == TaskState::Staging)
+        let data = model.read();
+        data.tasks.get(key).is_some_and(|task| !task.executor.is_built_in() && task.latest.state == TaskState::Staging)
     };
     // Until the task starts, neither sandbox may be there yet.
     while request.action == FileAction::Follow && is_staging() {
         tokio::time::sleep(FOLLOW_INTERVAL).await;
     }
-    let Some((executor, latest)) = executor_of(model, past, key).filter(|(executor, _)| !executor.is_built_in()) else {
+    let Some((executor, latest)) =
+        executor_of(model, completed_tasks, key).filter(|(executor, _)| !executor.is_built_in())
+    else {
         return own;
     };
     if fs::symlink_metadata(own.join(&request.path)).is_ok() {
@@ -46,8 +53,8 @@ pub(crate) async fn root(layout: &Layout, model: &Model, past: &Past, request: &
 }
 
 /// Whether an ended task had a custom executor whose sandbox is still here.
-pub(crate) fn are_kept(layout: &Layout, past: &Past, key: &TaskKey) -> bool {
-    past.end_of(key).is_some_and(|(executor, _)| {
+pub(crate) fn are_kept(layout: &Layout, completed_tasks: &CompletedTasks, key: &TaskKey) -> bool {
+    completed_tasks.end_of(key).is_some_and(|(executor, _)| {
         !executor.is_built_in() && layout.executor_sandbox(&key.framework, &executor).exists()
     })
 }
@@ -61,7 +68,7 @@ fn was_there(made: SystemTime, latest: &TaskStatus) -> bool {
 }
 
 /// A task's executor and latest report.
-fn executor_of(model: &Model, past: &Past, key: &TaskKey) -> Option<(ExecutorId, TaskStatus)> {
+fn executor_of(model: &Model, completed_tasks: &CompletedTasks, key: &TaskKey) -> Option<(ExecutorId, TaskStatus)> {
     let held = model.read().tasks.get(key).map(|task| (task.executor.clone(), task.latest.clone()));
-    held.or_else(|| past.end_of(key))
+    held.or_else(|| completed_tasks.end_of(key))
 }

@@ -25,7 +25,7 @@ pub(crate) const FOLLOW_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Why a file cannot be given.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum FileFailure {
+pub(crate) enum ReadError {
     /// There is no such sandbox.
     #[error("the agent has no sandbox of this task; it was removed, or the task never ran here")]
     NoSandbox,
@@ -51,8 +51,8 @@ pub(crate) enum FileFailure {
     Closed,
 }
 
-impl FileFailure {
-    /// Whether there is no such thing, rather than trouble with it.
+impl ReadError {
+    /// Whether there is no such thing, rather than an error while reading it.
     #[must_use]
     pub(crate) fn is_not_found(&self) -> bool {
         matches!(self, Self::NoSandbox | Self::NotFound(_))
@@ -68,7 +68,7 @@ pub(crate) async fn send(
     request: &FileRequest,
     model: &Model,
     to: &mpsc::Sender<AgentData>,
-) -> Result<(), FileFailure> {
+) -> Result<(), ReadError> {
     match request.action {
         _ if request.whole => output::send(root, request, model, to).await,
         FileAction::List => list(root, &request.path, to).await,
@@ -77,31 +77,31 @@ pub(crate) async fn send(
     }
 }
 
-async fn list(root: &Path, path: &str, to: &mpsc::Sender<AgentData>) -> Result<(), FileFailure> {
+async fn list(root: &Path, path: &str, to: &mpsc::Sender<AgentData>) -> Result<(), ReadError> {
     let (root, path) = (root.to_owned(), path.to_owned());
     let entries = blocking(move || entries(&root, &path)).await?;
     let mut sent = false;
     for part in entries.chunks(CHUNK_ENTRIES) {
-        give(to, FileChunk { entries: part.to_vec(), ..FileChunk::default() }).await?;
+        send_chunk(to, FileChunk { entries: part.to_vec(), ..FileChunk::default() }).await?;
         sent = true;
     }
     if !sent {
-        give(to, FileChunk::default()).await?;
+        send_chunk(to, FileChunk::default()).await?;
     }
     Ok(())
 }
 
-fn entries(root: &Path, path: &str) -> Result<Vec<FileEntry>, FileFailure> {
+fn entries(root: &Path, path: &str) -> Result<Vec<FileEntry>, ReadError> {
     let found = find(root, path)?;
-    let trouble = |error| FileFailure::Read(path.to_owned(), error);
-    let metadata = found.metadata().map_err(trouble)?;
+    let failed = |error| ReadError::Read(path.to_owned(), error);
+    let metadata = found.metadata().map_err(failed)?;
     let shown: PathBuf = Path::new(path).components().filter(|part| *part != Component::CurDir).collect();
     if !metadata.is_dir() {
         return Ok(vec![entry(&shown, &metadata)]);
     }
     let mut entries = Vec::new();
-    for found in found.entries().map_err(trouble)? {
-        let found = found.map_err(trouble)?;
+    for found in found.entries().map_err(failed)? {
+        let found = found.map_err(failed)?;
         // A link is shown as itself: what it leads to may lie elsewhere.
         if let Ok(metadata) = found.metadata() {
             entries.push(entry(&shown.join(found.file_name()), &metadata));
@@ -123,17 +123,17 @@ fn entry(path: &Path, metadata: &Metadata) -> FileEntry {
 }
 
 /// What a path of a sandbox leads to.
-fn find(root: &Path, path: &str) -> Result<Found, FileFailure> {
-    let root = safe_path::root(root).map_err(|_| FileFailure::NoSandbox)?;
+fn find(root: &Path, path: &str) -> Result<Found, ReadError> {
+    let root = safe_path::root(root).map_err(|_| ReadError::NoSandbox)?;
     Found::at(&root, path).map_err(|error| match error.kind() {
-        _ if safe_path::leads_out(&error) => FileFailure::Outside(path.to_owned()),
-        io::ErrorKind::NotFound => FileFailure::NotFound(path.to_owned()),
-        _ => FileFailure::Read(path.to_owned(), error),
+        _ if safe_path::leads_out(&error) => ReadError::Outside(path.to_owned()),
+        io::ErrorKind::NotFound => ReadError::NotFound(path.to_owned()),
+        _ => ReadError::Read(path.to_owned(), error),
     })
 }
 
 /// A file that is being read, perhaps while it is written and rotated.
-struct Reading {
+struct FileReader {
     root: PathBuf,
     path: String,
     file: File,
@@ -146,24 +146,24 @@ async fn read(
     request: &FileRequest,
     follow: Option<&Model>,
     to: &mpsc::Sender<AgentData>,
-) -> Result<(), FileFailure> {
+) -> Result<(), ReadError> {
     let (root, path, offset, left) = (root.to_owned(), request.path.clone(), request.offset, request.length);
-    let mut reading = match follow {
+    let mut reader = match follow {
         Some(model) => open_when_there(&root, request, model, to).await?,
-        None => blocking(move || Reading::open(&root, &path, offset, left)).await?,
+        None => blocking(move || FileReader::open(&root, &path, offset, left)).await?,
     };
     let mut active = true;
     loop {
-        let (back, bytes) = blocking(move || reading.next()).await?;
-        reading = back;
+        let (back, bytes) = blocking(move || reader.next()).await?;
+        reader = back;
         if !bytes.is_empty() {
-            let chunk = FileChunk { bytes: bytes.into(), offset: reading.position, ..FileChunk::default() };
-            give(to, chunk).await?;
+            let chunk = FileChunk { bytes: bytes.into(), offset: reader.position, ..FileChunk::default() };
+            send_chunk(to, chunk).await?;
             continue;
         }
-        let Some(model) = follow.filter(|_| reading.left != Some(0)) else { return Ok(()) };
-        let (back, renewed) = blocking(move || Ok(reading.renew())).await?;
-        reading = back;
+        let Some(model) = follow.filter(|_| reader.left != Some(0)) else { return Ok(()) };
+        let (back, renewed) = blocking(move || Ok(reader.reopen_if_rotated())).await?;
+        reader = back;
         if renewed {
             continue;
         }
@@ -175,7 +175,7 @@ async fn read(
         if active {
             tokio::select! {
                 () = tokio::time::sleep(FOLLOW_INTERVAL) => {}
-                () = to.closed() => return Err(FileFailure::Closed),
+                () = to.closed() => return Err(ReadError::Closed),
             }
         }
     }
@@ -187,44 +187,44 @@ async fn open_when_there(
     request: &FileRequest,
     model: &Model,
     to: &mpsc::Sender<AgentData>,
-) -> Result<Reading, FileFailure> {
+) -> Result<FileReader, ReadError> {
     loop {
         let (root, path, offset, left) = (root.to_owned(), request.path.clone(), request.offset, request.length);
         let active = model.may_be_active(&request.key);
-        match blocking(move || Reading::open(&root, &path, offset, left)).await {
+        match blocking(move || FileReader::open(&root, &path, offset, left)).await {
             Err(failure) if failure.is_not_found() && active => {}
             opened => return opened,
         }
         tokio::select! {
             () = tokio::time::sleep(FOLLOW_INTERVAL) => {}
-            () = to.closed() => return Err(FileFailure::Closed),
+            () = to.closed() => return Err(ReadError::Closed),
         }
     }
 }
 
-impl Reading {
-    fn open(root: &Path, path: &str, offset: i64, left: Option<u64>) -> Result<Self, FileFailure> {
+impl FileReader {
+    fn open(root: &Path, path: &str, offset: i64, left: Option<u64>) -> Result<Self, ReadError> {
         let found = find(root, path)?;
-        let trouble = |error| FileFailure::Read(path.to_owned(), error);
-        let kind = found.metadata().map_err(trouble)?.file_type();
+        let failed = |error| ReadError::Read(path.to_owned(), error);
+        let kind = found.metadata().map_err(failed)?.file_type();
         if !kind.is_file() {
             let what = if kind.is_dir() { "a directory" } else { "not a regular file" };
-            return Err(FileFailure::Kind { path: path.to_owned(), what });
+            return Err(ReadError::Kind { path: path.to_owned(), what });
         }
-        let mut file = found.open().map_err(trouble)?;
-        let size = file.metadata().map_err(trouble)?.len();
+        let mut file = found.open().map_err(failed)?;
+        let size = file.metadata().map_err(failed)?.len();
         let position = match u64::try_from(offset) {
             Ok(offset) => offset.min(size),
             Err(_) => size.saturating_sub(offset.unsigned_abs()),
         };
-        file.seek(SeekFrom::Start(position)).map_err(trouble)?;
+        file.seek(SeekFrom::Start(position)).map_err(failed)?;
         Ok(Self { root: root.to_owned(), path: path.to_owned(), file, position, left })
     }
 
-    fn next(mut self) -> Result<(Self, Vec<u8>), FileFailure> {
+    fn next(mut self) -> Result<(Self, Vec<u8>), ReadError> {
         let most = self.left.map_or(CHUNK_BYTES, |left| usize::try_from(left).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES));
         let mut bytes = vec![0; most];
-        let taken = self.file.read(&mut bytes).map_err(|error| FileFailure::Read(self.path.clone(), error))?;
+        let taken = self.file.read(&mut bytes).map_err(|error| ReadError::Read(self.path.clone(), error))?;
         bytes.truncate(taken);
         self.position += taken as u64;
         self.left = self.left.map(|left| left.saturating_sub(taken as u64));
@@ -232,7 +232,7 @@ impl Reading {
     }
 
     /// Goes on with the file that stands under the path now, if that is another one or was cut.
-    fn renew(mut self) -> (Self, bool) {
+    fn reopen_if_rotated(mut self) -> (Self, bool) {
         let Ok(found) = find(&self.root, &self.path) else { return (self, false) };
         let (Ok(there), Ok(mine)) = (found.metadata(), self.file.metadata()) else { return (self, false) };
         if there.ino() != mine.ino() || there.dev() != mine.dev() {
@@ -255,16 +255,16 @@ impl Reading {
     }
 }
 
-pub(crate) async fn give(to: &mpsc::Sender<AgentData>, chunk: FileChunk) -> Result<(), FileFailure> {
-    to.send(AgentData { data: Some(Data::Chunk(chunk)) }).await.map_err(|_| FileFailure::Closed)
+pub(crate) async fn send_chunk(to: &mpsc::Sender<AgentData>, chunk: FileChunk) -> Result<(), ReadError> {
+    to.send(AgentData { data: Some(Data::Chunk(chunk)) }).await.map_err(|_| ReadError::Closed)
 }
 
 pub(crate) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, FileFailure> + Send + 'static,
-) -> Result<T, FileFailure> {
+    work: impl FnOnce() -> Result<T, ReadError> + Send + 'static,
+) -> Result<T, ReadError> {
     match tokio::task::spawn_blocking(work).await {
         Ok(result) => result,
-        Err(_) => Err(FileFailure::Closed),
+        Err(_) => Err(ReadError::Closed),
     }
 }
 
@@ -279,7 +279,7 @@ mod tests {
         FileRequest { key, path: path.to_owned(), action, offset, length, whole: false }
     }
 
-    async fn ask(root: &Path, request: FileRequest) -> Result<Vec<FileChunk>, FileFailure> {
+    async fn ask(root: &Path, request: FileRequest) -> Result<Vec<FileChunk>, ReadError> {
         let (sender, mut receiver) = mpsc::channel(1);
         let gathering = tokio::spawn(async move {
             let mut chunks = Vec::new();
@@ -329,36 +329,36 @@ mod tests {
         for path in ["link", "etc/passwd", "etc", "../secret", "/etc/passwd"] {
             for action in [FileAction::List, FileAction::Read, FileAction::Follow] {
                 let failure = ask(&root, request(path, action, 0, None)).await.unwrap_err();
-                assert!(matches!(failure, FileFailure::Outside(_)), "{path}: {failure}");
+                assert!(matches!(failure, ReadError::Outside(_)), "{path}: {failure}");
             }
         }
         let failure = ask(&root, request("none", FileAction::Read, 0, None)).await.unwrap_err();
         assert!(failure.is_not_found(), "{failure}");
         let failure = ask(&root, request("sub", FileAction::Read, 0, None)).await.unwrap_err();
-        assert!(matches!(failure, FileFailure::Kind { .. }), "{failure}");
+        assert!(matches!(failure, ReadError::Kind { .. }), "{failure}");
         let failure = ask(&directory.path().join("other"), request("", FileAction::List, 0, None)).await.unwrap_err();
-        assert!(matches!(failure, FileFailure::NoSandbox), "{failure}");
+        assert!(matches!(failure, ReadError::NoSandbox), "{failure}");
     }
 
     #[test]
     fn a_reader_goes_over_a_rotation_without_losing_a_byte() {
         let directory = sandbox();
         let root = directory.path().join("sandbox");
-        let reading = Reading::open(&root, "stdout", 0, None).unwrap();
-        let (reading, bytes) = reading.next().unwrap();
+        let reader = FileReader::open(&root, "stdout", 0, None).unwrap();
+        let (reader, bytes) = reader.next().unwrap();
         assert_eq!(bytes, b"hello world");
         fs::rename(root.join("stdout"), root.join("stdout.1")).unwrap();
-        let (reading, renewed) = reading.renew();
+        let (reader, renewed) = reader.reopen_if_rotated();
         assert!(!renewed, "nothing stands under the path between the two");
         io::Write::write_all(&mut fs::File::options().append(true).open(root.join("stdout.1")).unwrap(), b"!").unwrap();
         fs::write(root.join("stdout"), "new").unwrap();
-        let (reading, renewed) = reading.renew();
+        let (reader, renewed) = reader.reopen_if_rotated();
         assert!(renewed);
-        let (reading, bytes) = reading.next().unwrap();
+        let (reader, bytes) = reader.next().unwrap();
         assert_eq!(bytes, b"!");
-        let (reading, renewed) = reading.renew();
+        let (reader, renewed) = reader.reopen_if_rotated();
         assert!(renewed);
-        let (_, bytes) = reading.next().unwrap();
+        let (_, bytes) = reader.next().unwrap();
         assert_eq!(bytes, b"new");
     }
 
@@ -368,11 +368,11 @@ mod tests {
         let root = directory.path().join("sandbox");
         nix::unistd::mkfifo(&root.join("pipe"), nix::sys::stat::Mode::S_IRWXU).unwrap();
         let failure = ask(&root, request("pipe", FileAction::Read, 0, None)).await.unwrap_err();
-        assert!(matches!(failure, FileFailure::Kind { what: "not a regular file", .. }), "{failure}");
-        let reading = Reading::open(&root, "stdout", 0, None).unwrap();
-        let (reading, _) = reading.next().unwrap();
+        assert!(matches!(failure, ReadError::Kind { what: "not a regular file", .. }), "{failure}");
+        let reader = FileReader::open(&root, "stdout", 0, None).unwrap();
+        let (reader, _) = reader.next().unwrap();
         fs::rename(root.join("pipe"), root.join("stdout")).unwrap();
-        assert!(!reading.renew().1, "it is not taken for the file's successor");
+        assert!(!reader.reopen_if_rotated().1, "it is not taken for the file's successor");
     }
 
     #[tokio::test]

@@ -1,6 +1,6 @@
 //! Reads a task's output across all rotated files, from the oldest byte that is retained.
 
-use super::files::{CHUNK_BYTES, FOLLOW_INTERVAL, FileFailure, blocking, give};
+use super::files::{CHUNK_BYTES, FOLLOW_INTERVAL, ReadError, blocking, send_chunk};
 use crate::model::Model;
 use agent_executor::{
     host::safe_path,
@@ -31,7 +31,7 @@ pub(crate) async fn send(
     request: &FileRequest,
     model: &Model,
     to: &mpsc::Sender<AgentData>,
-) -> Result<(), FileFailure> {
+) -> Result<(), ReadError> {
     let (follow, path) = (request.action == FileAction::Follow, root.join(&request.path));
     let (mut position, mut left) = (None, request.length.unwrap_or(u64::MAX));
     loop {
@@ -44,7 +44,7 @@ pub(crate) async fn send(
                 Some(position) => position,
                 None => begin(&place, offset)?,
             };
-            settled(&place, || segments::read(&place, begin, most))
+            retry_during_rotation(&place, || segments::read(&place, begin, most))
         });
         match read.await {
             Ok(Piece { from, bytes }) if !bytes.is_empty() => {
@@ -66,52 +66,52 @@ pub(crate) async fn send(
     }
 }
 
-async fn send_piece(from: u64, bytes: &[u8], to: &mpsc::Sender<AgentData>) -> Result<(), FileFailure> {
+async fn send_piece(from: u64, bytes: &[u8], to: &mpsc::Sender<AgentData>) -> Result<(), ReadError> {
     let mut offset = from;
     for bytes in bytes.chunks(CHUNK_BYTES) {
         offset += bytes.len() as u64;
-        give(to, FileChunk { bytes: bytes.to_vec().into(), offset, ..FileChunk::default() }).await?;
+        send_chunk(to, FileChunk { bytes: bytes.to_vec().into(), offset, ..FileChunk::default() }).await?;
     }
     Ok(())
 }
 
-async fn wait(to: &mpsc::Sender<AgentData>) -> Result<(), FileFailure> {
+async fn wait(to: &mpsc::Sender<AgentData>) -> Result<(), ReadError> {
     tokio::select! {
         () = tokio::time::sleep(FOLLOW_INTERVAL) => Ok(()),
-        () = to.closed() => Err(FileFailure::Closed),
+        () = to.closed() => Err(ReadError::Closed),
     }
 }
 
 /// Where reading begins: a negative offset counts from the present end.
-fn begin(path: &Path, offset: i64) -> Result<u64, FileFailure> {
+fn begin(path: &Path, offset: i64) -> Result<u64, ReadError> {
     if let Ok(offset) = u64::try_from(offset) {
         return Ok(offset);
     }
-    let (begin, end) = settled(path, || segments::extent(path))?;
+    let (begin, end) = retry_during_rotation(path, || segments::extent(path))?;
     Ok(end.saturating_sub(offset.unsigned_abs()).max(begin))
 }
 
 /// Tries until no parts are being moved.
-fn settled<T>(path: &Path, mut read: impl FnMut() -> io::Result<Option<T>>) -> Result<T, FileFailure> {
+fn retry_during_rotation<T>(path: &Path, mut read: impl FnMut() -> io::Result<Option<T>>) -> Result<T, ReadError> {
     let since = Instant::now();
     let name = || path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     loop {
         match read() {
             Ok(Some(read)) => return Ok(read),
             Ok(None) if since.elapsed() < MOVE_TIMEOUT => thread::sleep(MOVE_PAUSE),
-            Ok(None) => return Err(FileFailure::Read(name(), io::ErrorKind::TimedOut.into())),
+            Ok(None) => return Err(ReadError::Read(name(), io::ErrorKind::TimedOut.into())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(missing(path, name())),
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
-                return Err(FileFailure::Kind { path: name(), what: "not a regular file" });
+                return Err(ReadError::Kind { path: name(), what: "not a regular file" });
             }
-            Err(error) => return Err(FileFailure::Read(name(), error)),
+            Err(error) => return Err(ReadError::Read(name(), error)),
         }
     }
 }
 
-fn missing(path: &Path, name: String) -> FileFailure {
+fn missing(path: &Path, name: String) -> ReadError {
     let sandbox = path.parent().map(PathBuf::from).unwrap_or_default();
-    if safe_path::root(&sandbox).is_ok() { FileFailure::NotFound(name) } else { FileFailure::NoSandbox }
+    if safe_path::root(&sandbox).is_ok() { ReadError::NotFound(name) } else { ReadError::NoSandbox }
 }
 
 #[cfg(test)]
@@ -122,7 +122,7 @@ mod tests {
     use std::fs;
 
     /// All that is sent, and where each chunk begins.
-    async fn ask(root: &Path, offset: i64, length: Option<u64>) -> Result<(Vec<u8>, Vec<u64>), FileFailure> {
+    async fn ask(root: &Path, offset: i64, length: Option<u64>) -> Result<(Vec<u8>, Vec<u64>), ReadError> {
         let key = TaskKey { framework: FrameworkId::new("f").unwrap(), task: TaskId::new("t").unwrap() };
         let path = "stdout".to_owned();
         let request = FileRequest { key, path, action: FileAction::Follow, offset, length, whole: true };
@@ -135,7 +135,7 @@ mod tests {
             }
             (all, begins)
         });
-        send(root, &request, &Model::holding_nothing(), &sender).await?;
+        send(root, &request, &Model::empty(), &sender).await?;
         drop(sender);
         Ok(gathering.await.unwrap())
     }
@@ -161,11 +161,11 @@ mod tests {
     async fn it_says_what_is_missing() {
         let directory = tempfile::tempdir().unwrap();
         let failure = ask(directory.path(), 0, None).await.unwrap_err();
-        assert!(matches!(failure, FileFailure::NotFound(_)), "{failure}");
+        assert!(matches!(failure, ReadError::NotFound(_)), "{failure}");
         let failure = ask(&directory.path().join("none"), 0, None).await.unwrap_err();
-        assert!(matches!(failure, FileFailure::NoSandbox), "{failure}");
+        assert!(matches!(failure, ReadError::NoSandbox), "{failure}");
         std::os::unix::fs::symlink("/etc/hostname", directory.path().join("stdout")).unwrap();
         let failure = ask(directory.path(), 0, None).await.unwrap_err();
-        assert!(matches!(failure, FileFailure::Kind { .. }), "{failure}");
+        assert!(matches!(failure, ReadError::Kind { .. }), "{failure}");
     }
 }

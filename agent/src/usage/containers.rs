@@ -13,7 +13,7 @@ use tracing::debug;
 const REQUESTS_MAX: usize = 64;
 
 /// Time limit of a request.
-const PATIENCE: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Measures the containers for ever. The engine is only asked while there are any.
 pub(super) async fn keep_measuring(usages: Usages, engine: Engine, mut rounds: Rounds) {
@@ -27,7 +27,7 @@ pub(super) async fn keep_measuring(usages: Usages, engine: Engine, mut rounds: R
 }
 
 async fn measure(usages: &Usages, engine: &Engine, key: TaskKey, container: String) {
-    let stats = match timeout(PATIENCE, engine.counters(&container)).await {
+    let stats = match timeout(REQUEST_TIMEOUT, engine.counters(&container)).await {
         Ok(Ok(Some(stats))) => stats,
         failure => return debug!(task = %key, ?failure, "the engine did not measure the container"),
     };

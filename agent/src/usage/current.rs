@@ -43,18 +43,18 @@ impl Amounts {
 impl Usages {
     pub(crate) fn current(&self) -> Current {
         let (disk, age_max) = (*self.disk.borrow(), (self.interval * MISSED_MAX).max(AGE_MIN));
-        let (shown, meters) = (self.model.read(), self.meters());
+        let (data, meters) = (self.model.read(), self.meters());
         let amounts = |resources: &Resources, meter: Option<&Meter>, disk_bytes| Amounts {
             requested: v1::Usage::requested(|name| resources.scalar(name)),
             used: v1::Usage { disk_bytes, ..meter.and_then(|meter| meter.usage(age_max)).unwrap_or_default() },
         };
-        let used = shown.agent.as_ref().map(|agent| agent.used.clone()).unwrap_or_default();
+        let used = data.agent.as_ref().map(|agent| agent.used.clone()).unwrap_or_default();
         let machine = amounts(&used, Some(&meters.machine), disk.map(|disk| disk.used_bytes));
         let mut current = Current { machine, disk, ..Current::default() };
-        for (key, executor) in &shown.executors {
+        for (key, executor) in &data.executors {
             current.executors.insert(key.clone(), amounts(&executor.resources, meters.executors.get(key), None));
         }
-        for (key, task) in shown.tasks.iter().filter(|(_, task)| !task.latest.state.is_terminal()) {
+        for (key, task) in data.tasks.iter().filter(|(_, task)| !task.latest.state.is_terminal()) {
             let Some(info) = &task.info else { continue };
             let own = amounts(&info.resources, meters.tasks.get(key), meters.sandboxes.get(key).copied());
             current.tasks.insert(key.clone(), own);

@@ -2,16 +2,16 @@
 
 use super::{
     Usages, cgroups, machine,
-    processes::{self, Families},
+    processes::{self, ProcessTrees},
     rounds::{Round, Rounds},
 };
 use agent_executor::cgroup::Hierarchy;
 use std::time::{Duration, Instant};
 use tokio::{task::spawn_blocking, time::sleep};
 
-/// The rest after a round is this many times as long as the round, up to [`REST_MAX`].
-const REST_FACTOR: u32 = 20;
-const REST_MAX: Duration = Duration::from_secs(2);
+/// The pause after a round is this many times as long as the round, up to [`PAUSE_MAX`].
+const PAUSE_FACTOR: u32 = 20;
+const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Measures for ever. `hierarchy` is none if tasks have no cgroups.
 pub(super) async fn keep_measuring(usages: Usages, hierarchy: Option<Hierarchy>, mut rounds: Rounds) {
@@ -20,24 +20,24 @@ pub(super) async fn keep_measuring(usages: Usages, hierarchy: Option<Hierarchy>,
         let (usages, hierarchy, began) = (usages.clone(), hierarchy.clone(), Instant::now());
         // A panic has been logged, and the next round may succeed.
         let _ = spawn_blocking(move || measure(&usages, hierarchy.as_ref(), round)).await;
-        sleep((began.elapsed() * REST_FACTOR).min(REST_MAX)).await;
+        sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
     }
 }
 
 fn measure(usages: &Usages, hierarchy: Option<&Hierarchy>, round: Round) {
-    let families = Families::default();
+    let trees = ProcessTrees::default();
     if usages.is_machine_due(round) {
         usages.note_machine(machine::sample(), Instant::now());
     }
     for task in usages.due_tasks(round).into_iter().filter(|task| task.container.is_empty() && task.pid != 0) {
         let in_cgroup = hierarchy.and_then(|hierarchy| cgroups::sample(hierarchy, task.pid));
-        if let Some(sample) = in_cgroup.or_else(|| families.sample(task.pid)) {
+        if let Some(sample) = in_cgroup.or_else(|| trees.sample(task.pid)) {
             usages.note_task(task.key, sample, Instant::now());
         }
     }
     for (key, pid) in usages.due_executors(round) {
         // Only a framework's own executor knows which of its processes belong to which task.
-        let sample = if key.1.is_built_in() { processes::single(pid) } else { families.sample(pid) };
+        let sample = if key.1.is_built_in() { processes::single(pid) } else { trees.sample(pid) };
         if let Some(sample) = sample {
             usages.note_executor(key, sample, Instant::now());
         }

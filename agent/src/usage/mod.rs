@@ -126,8 +126,8 @@ impl Usages {
     }
 
     fn targets(&self) -> Vec<Target> {
-        let shown = self.model.read();
-        let running = shown.tasks.iter().filter(|(_, task)| is_running(task) && task.executor.is_built_in());
+        let data = self.model.read();
+        let running = data.tasks.iter().filter(|(_, task)| is_running(task) && task.executor.is_built_in());
         let targets = running.filter_map(|(key, task)| {
             let status = task.latest.container.as_ref()?;
             Some(Target { key: key.clone(), pid: status.pid, container: status.container_id.clone() })
@@ -156,11 +156,11 @@ impl Usages {
 
     /// The model is always locked before the meters.
     fn forget_ended(&self) {
-        let (shown, mut meters) = (self.model.read(), self.meters());
-        let runs = |key: &TaskKey| shown.tasks.get(key).is_some_and(|task| is_running(task));
+        let (data, mut meters) = (self.model.read(), self.meters());
+        let runs = |key: &TaskKey| data.tasks.get(key).is_some_and(|task| is_running(task));
         meters.tasks.retain(|key, _| runs(key));
         meters.sandboxes.retain(|key, _| runs(key));
-        meters.executors.retain(|key, _| shown.executors.contains_key(key));
+        meters.executors.retain(|key, _| data.executors.contains_key(key));
     }
 
     fn publish(&self) {

@@ -44,16 +44,16 @@ impl Stat {
 
 /// The children and session members of all processes. The first question reads them, and later ones share the answer.
 #[derive(Debug, Default)]
-pub(super) struct Families(OnceCell<BTreeMap<u32, Vec<u32>>>);
+pub(super) struct ProcessTrees(OnceCell<BTreeMap<u32, Vec<u32>>>);
 
-impl Families {
+impl ProcessTrees {
     /// The usage of a process, of its session if it leads one, and of their descendants.
     pub(super) fn sample(&self, first: u32) -> Option<Sample> {
-        let relatives = self.0.get_or_init(relatives);
+        let children = self.0.get_or_init(children);
         let (mut found, mut waiting) = (BTreeSet::new(), vec![first]);
         while let Some(pid) = waiting.pop() {
             if found.insert(pid) {
-                waiting.extend(relatives.get(&pid).into_iter().flatten());
+                waiting.extend(children.get(&pid).into_iter().flatten());
             }
         }
         let memory_bytes = Some(found.iter().filter_map(|pid| process_bytes(*pid)).sum());
@@ -61,15 +61,15 @@ impl Families {
     }
 }
 
-fn relatives() -> BTreeMap<u32, Vec<u32>> {
+fn children() -> BTreeMap<u32, Vec<u32>> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    let mut relatives: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+    let mut children: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for (pid, stat) in pids.filter_map(|pid| Some((pid, Stat::of(pid)?))) {
-        relatives.entry(stat.parent).or_default().push(pid);
-        relatives.entry(stat.session).or_default().push(pid);
+        children.entry(stat.parent).or_default().push(pid);
+        children.entry(stat.session).or_default().push(pid);
     }
-    relatives
+    children
 }
 
 /// The threads and CPU time of these processes, with that of their ended children. None if none of them exists.
@@ -113,21 +113,21 @@ mod tests {
         let mut shell =
             Command::new("sh").args(["-c", line]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         BufReader::new(shell.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();
-        let sample = Families::default().sample(shell.id()).unwrap();
+        let sample = ProcessTrees::default().sample(shell.id()).unwrap();
         shell.wait().unwrap();
         assert!((19_000_000..130_000_000).contains(&sample.memory_bytes.unwrap()), "{sample:?}");
     }
 
     #[test]
-    fn a_family_includes_children() {
+    fn a_process_tree_includes_children() {
         let mut command = Command::new("sh");
         command.args(["-c", "exec 3<&0; cat <&3 & cat <&3 & echo; wait"]).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut shell = command.spawn().unwrap();
         BufReader::new(shell.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();
-        let threads = [Families::default().sample(shell.id()), single(shell.id())].map(|sample| sample?.threads);
+        let threads = [ProcessTrees::default().sample(shell.id()), single(shell.id())].map(|sample| sample?.threads);
         // This closes their input, so they all end.
         shell.wait().unwrap();
         assert_eq!(threads, [Some(3), Some(1)]);
-        assert_eq!(Families::default().sample(shell.id()), None);
+        assert_eq!(ProcessTrees::default().sample(shell.id()), None);
     }
 }

@@ -29,7 +29,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(300);
 const REFUSALS_MAX: u32 = 2;
 
 /// The time between checks whether the agent has registered.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reports for ever: at each interval, and earlier when a task has its first values.
 pub(super) async fn keep_reporting(usages: Usages, member: Member, problems: Vec<v1::AgentProblem>) {
@@ -37,7 +37,7 @@ pub(super) async fn keep_reporting(usages: Usages, member: Member, problems: Vec
     loop {
         let listens = |(_, epoch): &(AgentId, Epoch)| leader != Some(*epoch) || refusals < REFUSALS_MAX;
         let Some((id, epoch)) = registration(&usages).filter(listens) else {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
             continue;
         };
         if leader.replace(epoch) != Some(epoch) {
@@ -55,7 +55,7 @@ pub(super) async fn keep_reporting(usages: Usages, member: Member, problems: Vec
         }
         let rest = pause.max(PAUSE_MIN);
         sleep(rest).await;
-        let _ = timeout(interval.saturating_sub(rest), occasion(&usages, epoch)).await;
+        let _ = timeout(interval.saturating_sub(rest), report_trigger(&usages, epoch)).await;
     }
 }
 
@@ -66,15 +66,15 @@ fn is_refusal(status: &Status) -> bool {
 
 /// The agent's id and its leader's epoch, while it is registered.
 fn registration(usages: &Usages) -> Option<(AgentId, Epoch)> {
-    let shown = usages.model.read();
-    let agent = shown.agent.as_ref().filter(|agent| agent.registered)?;
+    let data = usages.model.read();
+    let agent = data.agent.as_ref().filter(|agent| agent.registered)?;
     Some((agent.id.clone()?, agent.epoch))
 }
 
 /// Waits until there are first values, or until the leader of this epoch is lost. A new leader knows no usage.
-async fn occasion(usages: &Usages, epoch: Epoch) {
+async fn report_trigger(usages: &Usages, epoch: Epoch) {
     while registration(usages).is_some_and(|(_, present)| present == epoch) {
-        if timeout(LOOK, usages.news.notified()).await.is_ok() {
+        if timeout(POLL_INTERVAL, usages.news.notified()).await.is_ok() {
             return;
         }
     }

@@ -7,7 +7,7 @@ use tokio::{
 };
 
 /// The time from a task's start to its first sample, and from there to the second. Shorter tasks cost nothing.
-const SOON: Duration = Duration::from_secs(1);
+const EARLY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A rate needs two samples.
 const EARLY_ROUNDS: u8 = 2;
@@ -45,7 +45,7 @@ impl Rounds {
         }
         if self.early_rounds_left > 0 {
             self.early_rounds_left -= 1;
-            sleep(SOON).await;
+            sleep(EARLY_INTERVAL).await;
         }
         if Instant::now() < self.all_due {
             return Round::New;

@@ -19,17 +19,17 @@ const STEP_ENTRIES: u64 = 1000;
 /// Large sandboxes that are walked at a time. Each holds descriptors.
 const WALKS_MAX: usize = 4;
 
-/// Work at a stretch. The rest after it is [`REST_FACTOR`] times as long, up to [`REST_MAX`].
-const STRETCH: Duration = Duration::from_millis(20);
-const REST_FACTOR: u32 = 20;
-const REST_MAX: Duration = Duration::from_secs(2);
+/// Work without a break. The pause after it is [`PAUSE_FACTOR`] times as long, up to [`PAUSE_MAX`].
+const TIME_SLICE: Duration = Duration::from_millis(20);
+const PAUSE_FACTOR: u32 = 20;
+const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// A large sandbox is left alone for this long per step that its walk took: a minute for 60,000 files.
 const PAUSE_PER_STEP: Duration = Duration::from_secs(1);
 
 /// The work that is left.
 #[derive(Debug, Default)]
-struct Survey {
+struct WalkQueue {
     /// Sandboxes that wait for their first step.
     due: VecDeque<TaskKey>,
     /// Sandboxes that need more than one step, and wait for their turn.
@@ -46,18 +46,18 @@ struct Survey {
 pub(super) async fn keep_measuring(usages: Usages, layout: Layout, rounds: Rounds) {
     let (sender, mut wanted) = tokio::sync::mpsc::channel(1);
     let work = async {
-        let mut survey = Survey::default();
+        let mut queue = WalkQueue::default();
         loop {
-            let round = if survey.queued.is_empty() { wanted.recv().await } else { wanted.try_recv().ok() };
-            round.into_iter().for_each(|round| survey.add(usages.due_sandboxes(round), round));
-            if survey.queued.is_empty() {
+            let round = if queue.queued.is_empty() { wanted.recv().await } else { wanted.try_recv().ok() };
+            round.into_iter().for_each(|round| queue.add(usages.due_sandboxes(round), round));
+            if queue.queued.is_empty() {
                 continue;
             }
             let (layout, began) = (layout.clone(), Instant::now());
-            let Ok((sizes, rest)) = spawn_blocking(move || (survey.work(&layout), survey)).await else { return };
-            survey = rest;
+            let Ok((sizes, rest)) = spawn_blocking(move || (queue.work(&layout), queue)).await else { return };
+            queue = rest;
             usages.note_sandboxes(sizes);
-            sleep((began.elapsed() * REST_FACTOR).min(REST_MAX)).await;
+            sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
         }
     };
     let schedule = async {
@@ -70,7 +70,7 @@ pub(super) async fn keep_measuring(usages: Usages, layout: Layout, rounds: Round
     }
 }
 
-impl Survey {
+impl WalkQueue {
     fn add(&mut self, tasks: Vec<TaskKey>, round: Round) {
         self.paused.retain(|_, until| *until > Instant::now());
         for key in tasks.into_iter().filter(|key| !self.paused.contains_key(key) && self.queued.insert(key.clone())) {
@@ -81,10 +81,10 @@ impl Survey {
         }
     }
 
-    /// Works for one stretch, and returns the sizes that it has completed.
+    /// Works for one time slice, and returns the sizes that it has completed.
     fn work(&mut self, layout: &Layout) -> Vec<(TaskKey, u64)> {
         let (began, mut sizes) = (Instant::now(), Vec::new());
-        while !self.queued.is_empty() && began.elapsed() < STRETCH {
+        while !self.queued.is_empty() && began.elapsed() < TIME_SLICE {
             sizes.extend(self.first_step(layout));
             sizes.extend(self.further_step(layout));
         }
@@ -141,12 +141,12 @@ mod tests {
             fs::create_dir_all(&sandbox).unwrap();
             (0..files).for_each(|number| fs::write(sandbox.join(number.to_string()), "").unwrap());
         }
-        let (mut survey, mut done) = (Survey::default(), Vec::new());
-        survey.add(["large", "missing", "small"].map(key).into(), Round::All);
-        while !survey.queued.is_empty() {
-            done.extend(survey.work(&layout).into_iter().map(|(key, _)| key));
+        let (mut queue, mut done) = (WalkQueue::default(), Vec::new());
+        queue.add(["large", "missing", "small"].map(key).into(), Round::All);
+        while !queue.queued.is_empty() {
+            done.extend(queue.work(&layout).into_iter().map(|(key, _)| key));
         }
         assert_eq!(done, ["small", "large"].map(key));
-        assert_eq!(survey.paused.keys().collect::<Vec<_>>(), [&key("large")]);
+        assert_eq!(queue.paused.keys().collect::<Vec<_>>(), [&key("large")]);
     }
 }

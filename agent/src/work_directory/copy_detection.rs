@@ -15,46 +15,46 @@ const MACHINE_ID: &str = "/etc/machine-id";
 
 /// What tells a directory from its copies.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Origin {
+struct DirectoryIdentity {
     /// Its number in its file system.
     inode: u64,
     /// When it was made, in nanoseconds since 1970: no copy can have that of another. None: the file system does not say.
-    born: Option<u128>,
+    created: Option<u128>,
     /// The id of the machine that it is on. None: the machine has none.
     machine: Option<String>,
     /// Where it was, for people.
     path: String,
 }
 
-impl Origin {
+impl DirectoryIdentity {
     fn of(directory: &Path, machine: Option<&str>) -> io::Result<Self> {
         let metadata = fs::metadata(directory)?;
-        let born = metadata.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
-        let born = born.map(|since| since.as_nanos());
+        let created = metadata.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+        let created = created.map(|since| since.as_nanos());
         let machine = machine.map(str::to_owned);
-        Ok(Self { inode: metadata.ino(), born, machine, path: directory.display().to_string() })
+        Ok(Self { inode: metadata.ino(), created, machine, path: directory.display().to_string() })
     }
 
     fn print(&self) -> String {
-        let born = self.born.map_or_else(|| "-".to_owned(), |born| born.to_string());
-        format!("{} {born} {} {}\n", self.inode, self.machine.as_deref().unwrap_or("-"), self.path)
+        let created = self.created.map_or_else(|| "-".to_owned(), |created| created.to_string());
+        format!("{} {created} {} {}\n", self.inode, self.machine.as_deref().unwrap_or("-"), self.path)
     }
 
     /// Reads a note, also one of a version that did not note the machine: the path, which begins with a slash, is in its
     /// place then.
     fn read(text: &str) -> Option<Self> {
         let mut words = text.trim_end().splitn(3, ' ');
-        let (inode, born, rest) = (words.next()?.parse().ok()?, words.next()?, words.next()?);
+        let (inode, created, rest) = (words.next()?.parse().ok()?, words.next()?, words.next()?);
         let (machine, path) = if rest.starts_with('/') { ("-", rest) } else { rest.split_once(' ')? };
         let machine = Some(machine).filter(|machine| *machine != "-").map(str::to_owned);
-        Some(Self { inode, born: born.parse().ok(), machine, path: path.to_owned() })
+        Some(Self { inode, created: created.parse().ok(), machine, path: path.to_owned() })
     }
 
     /// A number alone may change where file systems are laid over each other, so both must differ; or the machine, for a
     /// copy of a whole disk keeps both.
     fn is_copied_from(&self, other: &Self) -> bool {
         let elsewhere = self.machine.is_some() && other.machine.is_some() && self.machine != other.machine;
-        let made_anew = self.born.zip(other.born).is_some_and(|(own, others)| own != others);
+        let made_anew = self.created.zip(other.created).is_some_and(|(own, others)| own != others);
         elsewhere || (self.inode != other.inode && made_anew)
     }
 
@@ -80,9 +80,9 @@ pub(crate) fn copied_from(directory: &Path, file: &Path) -> io::Result<Option<St
 }
 
 fn copied_to(machine: Option<&str>, directory: &Path, file: &Path) -> io::Result<Option<String>> {
-    let mut own = Origin::of(directory, machine)?;
+    let mut own = DirectoryIdentity::of(directory, machine)?;
     let noted = match fs::read_to_string(file) {
-        Ok(text) => Origin::read(&text),
+        Ok(text) => DirectoryIdentity::read(&text),
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         Err(error) => return Err(error),
     };
@@ -105,7 +105,7 @@ fn machine_id(text: &str) -> Option<&str> {
 }
 
 /// Writes the note so that a crash leaves the old one or the new one. The id of a machine is nobody else's business.
-fn note(origin: &Origin, directory: &Path, file: &Path) -> io::Result<()> {
+fn note(origin: &DirectoryIdentity, directory: &Path, file: &Path) -> io::Result<()> {
     let draft = file.with_extension("draft");
     // One that a crash left behind may have any mode.
     match fs::remove_file(&draft) {
@@ -153,7 +153,7 @@ mod tests {
         let expected =
             format!("{} of another machine (/etc/machine-id there: {one}, here: {another})", home.path().display());
         assert_eq!(original, expected);
-        assert_eq!(fs::read_to_string(&file).unwrap(), Origin::of(home.path(), Some(one)).unwrap().print());
+        assert_eq!(fs::read_to_string(&file).unwrap(), DirectoryIdentity::of(home.path(), Some(one)).unwrap().print());
         assert_eq!(machine_id(&format!("{one}\n")), Some(one));
         for none in ["", "uninitialized\n", "0123"] {
             assert_eq!(machine_id(none), None, "{none:?}");
@@ -172,22 +172,29 @@ mod tests {
         assert_ne!(metadata.ino(), before, "it is another file");
         assert_eq!(metadata.permissions().mode() & 0o777, 0o600);
         assert!(!draft.exists());
-        assert_eq!(fs::read_to_string(&file).unwrap(), Origin::of(home.path(), None).unwrap().print());
+        assert_eq!(fs::read_to_string(&file).unwrap(), DirectoryIdentity::of(home.path(), None).unwrap().print());
     }
 
     #[test]
     fn what_a_file_system_does_not_say_is_no_sign() {
-        let origin = |inode, born| Origin { inode, born, machine: None, path: "/d".to_owned() };
+        let origin = |inode, created| DirectoryIdentity { inode, created, machine: None, path: "/d".to_owned() };
         assert!(!origin(1, None).is_copied_from(&origin(2, None)));
         assert!(!origin(1, Some(7)).is_copied_from(&origin(2, Some(7))));
         assert!(origin(1, Some(7)).is_copied_from(&origin(2, Some(8))));
-        let on = Origin { machine: Some("m".to_owned()), path: "/d with/a space".to_owned(), ..origin(3, Some(1)) };
+        let on = DirectoryIdentity {
+            machine: Some("m".to_owned()),
+            path: "/d with/a space".to_owned(),
+            ..origin(3, Some(1))
+        };
         for one in [origin(1, None), origin(2, Some(9)), on] {
-            assert_eq!(Origin::read(&one.print()), Some(one));
+            assert_eq!(DirectoryIdentity::read(&one.print()), Some(one));
         }
-        assert_eq!(Origin::read("1 7 /d with/a space\n").map(|old| old.path), Some("/d with/a space".to_owned()));
+        assert_eq!(
+            DirectoryIdentity::read("1 7 /d with/a space\n").map(|old| old.path),
+            Some("/d with/a space".to_owned())
+        );
         for damaged in ["torn", "1 7", "1 7 m"] {
-            assert_eq!(Origin::read(damaged), None);
+            assert_eq!(DirectoryIdentity::read(damaged), None);
         }
     }
 }

@@ -49,12 +49,12 @@ impl AgentService for Service {
             return Err(status::not_leader(Some(leader)));
         }
         let (sender, receiver) = mpsc::channel(64);
-        let (said, hear) = mpsc::unbounded_channel();
-        let _ = self.links.send((sender, hear));
+        let (from_agent, incoming) = mpsc::unbounded_channel();
+        let _ = self.links.send((sender, incoming));
         let mut messages = request.into_inner();
         tokio::spawn(async move {
             while let Ok(Some(message)) = messages.message().await {
-                let _ = said.send(message);
+                let _ = from_agent.send(message);
             }
         });
         Ok(Response::new(ReceiverStream::new(receiver)))
@@ -85,7 +85,7 @@ pub(crate) struct Master {
 /// A link that an agent opened.
 pub(crate) struct Link {
     to_agent: ToAgent,
-    said: mpsc::UnboundedReceiver<AgentMessage>,
+    from_agent: mpsc::UnboundedReceiver<AgentMessage>,
 }
 
 impl Master {
@@ -110,9 +110,11 @@ impl Master {
 
     /// The next link and what the agent registered with.
     pub(crate) async fn link(&mut self) -> (Link, Register) {
-        let (to_agent, said) = within("a link", self.links.recv()).await.unwrap();
-        let mut link = Link { to_agent, said };
-        let agent_message::Message::Register(register) = link.hear().await else { panic!("it did not register first") };
+        let (to_agent, from_agent) = within("a link", self.links.recv()).await.unwrap();
+        let mut link = Link { to_agent, from_agent };
+        let agent_message::Message::Register(register) = link.receive().await else {
+            panic!("it did not register first")
+        };
         (link, register)
     }
 
@@ -124,7 +126,7 @@ impl Master {
     /// The same by a master that asks for tasks that are over.
     pub(crate) async fn admit_asking(&mut self, epoch: u64, past_tasks_max: u32) -> (Link, Register) {
         let (link, register) = self.link().await;
-        link.say(
+        link.send(
             epoch,
             master_message::Message::Registered(Registered {
                 agent_id: "agent-1".to_owned(),
@@ -156,12 +158,12 @@ impl Drop for Master {
 }
 
 impl Link {
-    pub(crate) async fn say(&self, epoch: u64, message: master_message::Message) {
+    pub(crate) async fn send(&self, epoch: u64, message: master_message::Message) {
         self.to_agent.send(Ok(MasterMessage { epoch, message: Some(message) })).await.unwrap();
     }
 
-    pub(crate) async fn hear(&mut self) -> agent_message::Message {
-        within("a message of the agent", self.said.recv()).await.unwrap().message.unwrap()
+    pub(crate) async fn receive(&mut self) -> agent_message::Message {
+        within("a message of the agent", self.from_agent.recv()).await.unwrap().message.unwrap()
     }
 
     /// The agent ends the link.
@@ -171,7 +173,7 @@ impl Link {
 
     /// The next updates, as `task#sequence state`.
     pub(crate) async fn updates(&mut self) -> Vec<String> {
-        let agent_message::Message::Updates(updates) = self.hear().await else { panic!("these are no updates") };
+        let agent_message::Message::Updates(updates) = self.receive().await else { panic!("these are no updates") };
         let statuses = updates.updates.into_iter().filter_map(|update| update.status);
         statuses
             .map(|status| format!("{}#{} {}", status.task_id, status.sequence, status.state().as_str_name()))
@@ -238,7 +240,7 @@ impl Executor {
         Self { calls, events }
     }
 
-    pub(crate) async fn hear(&mut self) -> Result<executor_event::Event, Status> {
+    pub(crate) async fn receive(&mut self) -> Result<executor_event::Event, Status> {
         Ok(within("an event", self.events.message()).await?.expect("the stream goes on").event.unwrap())
     }
 
@@ -274,15 +276,15 @@ pub(crate) fn options(directory: &Path, masters: &[&str]) -> Options {
 
 /// The process ids of executors to end when the test does.
 #[derive(Default, Clone)]
-pub(crate) struct Strays(Arc<Mutex<Vec<PathBuf>>>);
+pub(crate) struct KillExecutorsOnDrop(Arc<Mutex<Vec<PathBuf>>>);
 
-impl Strays {
+impl KillExecutorsOnDrop {
     pub(crate) fn of(directory: &Path) -> Self {
         Self(Arc::new(Mutex::new(vec![directory.join("run")])))
     }
 }
 
-impl Drop for Strays {
+impl Drop for KillExecutorsOnDrop {
     fn drop(&mut self) {
         for run in self.0.lock().unwrap().iter() {
             for pid in pids(run) {

@@ -141,7 +141,7 @@ impl World {
         let (core, effects) = Agent::recover(config, Recovered { facts, rebooted, incomplete: false }, now);
         if rebooted {
             // That the machine was started since is stored together with what follows from it, or not at all.
-            host.journal.compact(core.image());
+            host.journal.compact(core.snapshot());
         }
         host.stored = 0;
         host.durability = Durability::default();
@@ -418,7 +418,7 @@ impl World {
             return;
         }
         let Some(core) = &host.core else { return };
-        host.journal.compact(core.image());
+        host.journal.compact(core.snapshot());
         host.synced = host.journal.safe();
         host.durability.synced_all();
         // A sync of the file before is none of this one.

@@ -1,7 +1,8 @@
 //! Handles the connections of executors: subscription, reconnection and incoming messages.
 
 use crate::{
-    Agent, Body, ConnectionId, Dismissal, executors::Phase, frameworks::Standing, tasks::Delivery, timers::Timer,
+    Agent, Body, ConnectionId, ExecutorCloseReason, executors::Phase, frameworks::FrameworkState, tasks::Delivery,
+    timers::Timer,
 };
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, KillPolicy, TaskId, TaskKey,
@@ -16,15 +17,18 @@ impl Agent {
         match (bound, message) {
             (None, FromExecutor::Subscribe(subscription)) => self.on_subscribe(connection, subscription),
             (Some(_), FromExecutor::Subscribe(_)) => {
-                self.dismiss(connection, Dismissal::Confused("it subscribed twice"));
+                self.close_executor(connection, ExecutorCloseReason::ProtocolError("it subscribed twice"));
                 self.on_executor_closed(connection);
             }
-            (None, _) => self.dismiss(connection, Dismissal::Confused("it sent a message before it subscribed")),
+            (None, _) => self.close_executor(
+                connection,
+                ExecutorCloseReason::ProtocolError("it sent a message before it subscribed"),
+            ),
             (Some((framework, executor)), FromExecutor::Updates(updates)) => {
                 self.on_updates(connection, &framework, &executor, updates);
             }
             (Some((framework, executor)), FromExecutor::Message(data)) => {
-                self.tell_master(None, FromAgent::Message(ExecutorMessage { framework, executor, data }));
+                self.send_to_master(None, FromAgent::Message(ExecutorMessage { framework, executor, data }));
             }
         }
     }
@@ -34,17 +38,17 @@ impl Agent {
         let due = self.now.monotonic + self.config.reconnect_timeout;
         let Some(executor) = self.frameworks.change_executor(&framework, &id) else { return };
         if let Some(message) = executor.exited.take() {
-            executor.phase = Phase::Away;
-            self.conclude(&framework, &id, &message);
+            executor.phase = Phase::Disconnected;
+            self.on_executor_dead(&framework, &id, &message);
             return;
         }
         match executor.phase {
             Phase::Connected(present) if present == connection => {
-                executor.phase = Phase::Away;
+                executor.phase = Phase::Disconnected;
                 let timer = self.timers.set(due, Timer::Executor(framework, id));
                 self.timers.cancel(executor.timer.replace(timer));
             }
-            Phase::Ending(Some(present)) if present == connection => executor.phase = Phase::Ending(None),
+            Phase::ShuttingDown(Some(present)) if present == connection => executor.phase = Phase::ShuttingDown(None),
             _ => {}
         }
     }
@@ -52,25 +56,25 @@ impl Agent {
     fn on_subscribe(&mut self, connection: ConnectionId, subscription: Subscription) {
         let Subscription { framework, executor: id, token, tasks, unacknowledged, pid } = subscription;
         let Some(executor) = self.frameworks.executor(&framework, &id) else {
-            self.tell_executor(None, connection, ToExecutor::Shutdown { grace: None });
-            self.dismiss(connection, Dismissal::Unknown);
+            self.send_to_executor(None, connection, ToExecutor::Shutdown { grace: None });
+            self.close_executor(connection, ExecutorCloseReason::Unknown);
             return;
         };
-        if executor.token != token || matches!(executor.phase, Phase::Dying | Phase::Resting) {
-            self.dismiss(connection, Dismissal::Superseded);
+        if executor.token != token || matches!(executor.phase, Phase::Killing | Phase::RestartBackoff) {
+            self.close_executor(connection, ExecutorCloseReason::Superseded);
             return;
         }
         if let Some(old) = executor.any_connection() {
             self.connections.remove(&old);
-            self.dismiss(old, Dismissal::Replaced);
+            self.close_executor(old, ExecutorCloseReason::Replaced);
         }
         self.bind(connection, &framework, &id, pid);
-        self.welcome(connection);
+        self.send_subscribed(connection);
         if !unacknowledged.is_empty() {
             self.on_updates(connection, &framework, &id, unacknowledged);
         }
-        self.compare(connection, &framework, &id, tasks);
-        self.go_on(&framework, &id);
+        self.reconcile_tasks(connection, &framework, &id, tasks);
+        self.resume_executor(&framework, &id);
     }
 
     fn bind(&mut self, connection: ConnectionId, framework: &FrameworkId, id: &ExecutorId, pid: u32) {
@@ -79,28 +83,34 @@ impl Agent {
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         executor.pid = pid;
         executor.connected_at = Some(now);
-        if let Phase::Ending(_) = executor.phase {
-            executor.phase = Phase::Ending(Some(connection));
+        if let Phase::ShuttingDown(_) = executor.phase {
+            executor.phase = Phase::ShuttingDown(Some(connection));
             return;
         }
         executor.phase = Phase::Connected(connection);
         self.timers.cancel(executor.timer.take());
     }
 
-    fn welcome(&mut self, connection: ConnectionId) {
+    fn send_subscribed(&mut self, connection: ConnectionId) {
         // An agent whose id is dead still has executors to end; to them its name means nothing.
         let Some(agent) = self.id.clone().or_else(|| AgentId::new("none").ok()) else { return };
         let hostname = self.info.hostname.clone();
         let kill_grace = self.config.kill_grace;
-        self.tell_executor(None, connection, ToExecutor::Subscribed { agent, hostname, kill_grace });
+        self.send_to_executor(None, connection, ToExecutor::Subscribed { agent, hostname, kill_grace });
     }
 
     /// Compares what the executor has with what it should have: it gets what it does not know, and ends what it should
     /// not have.
-    fn compare(&mut self, connection: ConnectionId, framework: &FrameworkId, id: &ExecutorId, has: Vec<TaskId>) {
+    fn reconcile_tasks(
+        &mut self,
+        connection: ConnectionId,
+        framework: &FrameworkId,
+        id: &ExecutorId,
+        has: Vec<TaskId>,
+    ) {
         let has: BTreeSet<TaskId> = has.into_iter().collect();
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
-        let ending = matches!(executor.phase, Phase::Ending(_));
+        let ending = matches!(executor.phase, Phase::ShuttingDown(_));
         let key = |task: &TaskId| TaskKey { framework: framework.clone(), task: task.clone() };
         let surplus: Vec<TaskId> = has.iter().filter(|task| !executor.tasks.contains(*task)).cloned().collect();
         let held: Vec<TaskKey> = executor.tasks.iter().map(key).collect();
@@ -110,14 +120,14 @@ impl Agent {
                 && let Some(task) = self.frameworks.change_task(key)
                 && task.delivery == Delivery::Queued
             {
-                task.delivery = Delivery::Given;
+                task.delivery = Delivery::Sent;
             }
         }
         if !surplus.is_empty() {
-            self.tell_executor(None, connection, ToExecutor::Kill { tasks: surplus, policy: KillPolicy::UNDRAINED });
+            self.send_to_executor(None, connection, ToExecutor::Kill { tasks: surplus, policy: KillPolicy::UNDRAINED });
         }
         if ending {
-            self.tell_executor(None, connection, ToExecutor::Shutdown { grace: None });
+            self.send_to_executor(None, connection, ToExecutor::Shutdown { grace: None });
             return;
         }
         self.deliver(connection, missing);
@@ -125,15 +135,15 @@ impl Agent {
     }
 
     /// What an executor that is connected has to do next.
-    fn go_on(&mut self, framework: &FrameworkId, id: &ExecutorId) {
-        let standing = self.frameworks.all.get(framework).map_or(Standing::Active, |known| known.standing);
-        if standing != Standing::Active || self.ending {
-            self.end_executor(framework, id);
+    fn resume_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
+        let framework_state = self.frameworks.all.get(framework).map_or(FrameworkState::Active, |known| known.state);
+        if framework_state != FrameworkState::Active || self.ending {
+            self.shut_down_executor(framework, id);
         }
         self.on_task_over(framework, id);
     }
 
-    pub(crate) fn dismiss(&mut self, connection: ConnectionId, why: Dismissal) {
+    pub(crate) fn close_executor(&mut self, connection: ConnectionId, why: ExecutorCloseReason) {
         self.out.push(None, Body::CloseExecutor(connection, why));
     }
 }

@@ -3,7 +3,7 @@
 use crate::{
     Agent, Body,
     executors::{Executor, Phase},
-    frameworks::Standing,
+    frameworks::FrameworkState,
     journal::fact::{ExecutorStart, Fact},
     tasks::Delivery,
     timers::Timer,
@@ -16,10 +16,10 @@ use sha2::{Digest, Sha256};
 use std::time::Duration;
 
 /// An executor that was connected for so long before it died did come to something: its next start is at once.
-const STEADY: Duration = Duration::from_secs(60);
+const STABLE_UPTIME: Duration = Duration::from_secs(60);
 
 /// How long the connection of a dead executor may take to end. It does so at once unless much waits in it.
-const LAST_WORDS: Duration = Duration::from_secs(2);
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Agent {
     /// Starts the executor unless it is there.
@@ -49,7 +49,7 @@ impl Agent {
             self.set_gpu_variables(&mut start.info.command.environment, &start.gpus, false);
         }
         self.out.push(written, Body::StartExecutor(Box::new(start)));
-        self.enter(framework, id, Phase::Starting, Some(self.config.registration_timeout));
+        self.set_phase(framework, id, Phase::Starting, Some(self.config.registration_timeout));
     }
 
     /// Starts a built-in executor again; what its earlier start had, or may have had, it is to adopt.
@@ -74,7 +74,7 @@ impl Agent {
         for key in self.tasks_of(framework, id) {
             let Some(task) = self.frameworks.change_task(&key) else { continue };
             (task.number, task.outlived) = (0, true);
-            if task.delivery == Delivery::Given {
+            if task.delivery == Delivery::Sent {
                 task.delivery = Delivery::Orphaned;
             }
         }
@@ -89,7 +89,13 @@ impl Agent {
     }
 
     /// Changes an executor's phase, which has to end after `limit`.
-    pub(crate) fn enter(&mut self, framework: &FrameworkId, id: &ExecutorId, phase: Phase, limit: Option<Duration>) {
+    pub(crate) fn set_phase(
+        &mut self,
+        framework: &FrameworkId,
+        id: &ExecutorId,
+        phase: Phase,
+        limit: Option<Duration>,
+    ) {
         let now = self.now.monotonic;
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         executor.phase = phase;
@@ -101,41 +107,46 @@ impl Agent {
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         executor.timer = None;
         if let Some(message) = executor.exited.take() {
-            self.conclude(framework, id, &message);
+            self.on_executor_dead(framework, id, &message);
             return;
         }
         match executor.phase {
             Phase::Starting => {
                 let message = format!("the executor did not subscribe within {:?}", self.config.registration_timeout);
-                self.put_down(framework, id, Some((Reason::ExecutorRegistrationTimeout, message)));
+                self.kill_executor(framework, id, Some((Reason::ExecutorRegistrationTimeout, message)));
             }
-            Phase::Away => {
+            Phase::Disconnected => {
                 let message = format!("the executor did not reconnect within {:?}", self.config.reconnect_timeout);
-                self.put_down(framework, id, Some((Reason::ExecutorReregistrationTimeout, message)));
+                self.kill_executor(framework, id, Some((Reason::ExecutorReregistrationTimeout, message)));
             }
-            Phase::Resting => self.restart(framework, id),
+            Phase::RestartBackoff => self.restart(framework, id),
             Phase::Connected(connection) => {
                 if executor.tasks.is_empty() {
-                    self.tell_executor(None, connection, ToExecutor::Shutdown { grace: None });
-                    self.enter(framework, id, Phase::Ending(Some(connection)), Some(self.config.shutdown_grace));
+                    self.send_to_executor(None, connection, ToExecutor::Shutdown { grace: None });
+                    self.set_phase(
+                        framework,
+                        id,
+                        Phase::ShuttingDown(Some(connection)),
+                        Some(self.config.shutdown_grace),
+                    );
                 }
             }
-            Phase::Ending(_) | Phase::Dying => self.put_down(framework, id, None),
+            Phase::ShuttingDown(_) | Phase::Killing => self.kill_executor(framework, id, None),
         }
     }
 
     /// Has the process of an executor killed; what becomes of its tasks is decided when it is dead.
-    pub(crate) fn put_down(&mut self, framework: &FrameworkId, id: &ExecutorId, fault: Option<(Reason, String)>) {
+    pub(crate) fn kill_executor(&mut self, framework: &FrameworkId, id: &ExecutorId, fault: Option<(Reason, String)>) {
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         executor.fault = fault.or_else(|| executor.fault.take());
         let token = executor.token.clone();
         if let Some(connection) = executor.any_connection() {
             self.connections.remove(&connection);
-            self.dismiss(connection, crate::Dismissal::Superseded);
+            self.close_executor(connection, crate::ExecutorCloseReason::Superseded);
         }
         let (framework_id, executor_id) = (framework.clone(), id.clone());
         self.out.push(None, Body::KillExecutor { framework: framework_id, executor: executor_id, token });
-        self.enter(framework, id, Phase::Dying, Some(self.config.shutdown_grace));
+        self.set_phase(framework, id, Phase::Killing, Some(self.config.shutdown_grace));
     }
 
     pub(crate) fn on_executor_oom_killed(&mut self, framework: &FrameworkId, id: &ExecutorId, token: &str, how: &str) {
@@ -148,17 +159,17 @@ impl Agent {
 
     pub(crate) fn on_executor_exited(&mut self, framework: &FrameworkId, id: &ExecutorId, token: &str, message: &str) {
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
-        if executor.token != token || executor.phase == Phase::Resting {
+        if executor.token != token || executor.phase == Phase::RestartBackoff {
             return;
         }
         if executor.any_connection().is_some() {
             // What it said last may still be on its way; the end of its connection comes after that.
             executor.exited = Some(message.to_owned());
             let phase = executor.phase;
-            self.enter(framework, id, phase, Some(LAST_WORDS));
+            self.set_phase(framework, id, phase, Some(DISCONNECT_TIMEOUT));
             return;
         }
-        self.conclude(framework, id, message);
+        self.on_executor_dead(framework, id, message);
     }
 
     /// Fails the tasks that wait for this start: another try would meet the same disk.
@@ -183,32 +194,32 @@ impl Agent {
         let tasks = self.tasks_of(framework, id);
         for key in &tasks {
             if let Some(task) = self.frameworks.change_task(key)
-                && task.delivery == Delivery::Given
+                && task.delivery == Delivery::Sent
             {
                 task.delivery = Delivery::Queued;
             }
         }
-        let standing = self.frameworks.all.get(framework).map_or(Standing::Active, |known| known.standing);
-        if tasks.is_empty() || standing != Standing::Active || self.ending {
-            self.conclude(framework, id, "it was never started");
+        let framework_state = self.frameworks.all.get(framework).map_or(FrameworkState::Active, |known| known.state);
+        if tasks.is_empty() || framework_state != FrameworkState::Active || self.ending {
+            self.on_executor_dead(framework, id, "it was never started");
         } else {
             self.restart(framework, id);
         }
     }
 
-    /// The executor is dead, and all that it said was heard.
-    pub(crate) fn conclude(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
+    /// The executor is dead, and all its messages have arrived.
+    pub(crate) fn on_executor_dead(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
-        let steady = executor.connected_at.is_some_and(|since| self.now.monotonic.since(since) >= STEADY);
-        let expected = matches!(executor.phase, Phase::Ending(_));
+        let was_stable = executor.connected_at.is_some_and(|since| self.now.monotonic.since(since) >= STABLE_UPTIME);
+        let expected = matches!(executor.phase, Phase::ShuttingDown(_));
         if let Some(connection) = executor.any_connection() {
             self.connections.remove(&connection);
-            self.dismiss(connection, crate::Dismissal::Replaced);
+            self.close_executor(connection, crate::ExecutorCloseReason::Replaced);
         }
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         executor.connected_at = None;
         executor.exited = None;
-        executor.restarts = if steady || expected { 1 } else { executor.restarts + 1 };
+        executor.restarts = if was_stable || expected { 1 } else { executor.restarts + 1 };
         let fault = executor.fault.take();
         if !executor.is_built_in() {
             self.end_with_tasks(framework, id, fault, message);
@@ -217,15 +228,15 @@ impl Agent {
         if let Some((reason @ Reason::ExecutorRegistrationTimeout, why)) = &fault {
             self.fail_queued(framework, id, *reason, why);
         }
-        self.revive(framework, id, message);
+        self.restart_or_remove(framework, id, message);
     }
 
     /// Starts a dead built-in executor again if it has tasks, and lets it go if not. After too many starts in a row that
     /// came to nothing, tasks that no start ever had are given up; of the others nobody can say that they ended, so it
     /// is tried on.
-    fn revive(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
+    fn restart_or_remove(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
-        let (restarts, rest) = (executor.restarts, executor.rest(self.config.restart_backoff));
+        let (restarts, restart_delay) = (executor.restarts, executor.restart_delay(self.config.restart_backoff));
         if self.disk_full && restarts > 1 {
             let why = format!("the agent's disk is full, and the built-in executor keeps ending: {message}");
             self.fail_queued(framework, id, Reason::ExecutorTerminated, &why);
@@ -235,10 +246,10 @@ impl Agent {
         }
         if self.tasks_of(framework, id).is_empty() {
             self.remove_executor(framework, id);
-        } else if rest.is_zero() {
+        } else if restart_delay.is_zero() {
             self.restart(framework, id);
         } else {
-            self.enter(framework, id, Phase::Resting, Some(rest));
+            self.set_phase(framework, id, Phase::RestartBackoff, Some(restart_delay));
         }
     }
 
@@ -259,9 +270,9 @@ impl Agent {
         fault: Option<(Reason, String)>,
         message: &str,
     ) {
-        let standing = self.frameworks.all.get(framework).map_or(Standing::Active, |known| known.standing);
+        let framework_state = self.frameworks.all.get(framework).map_or(FrameworkState::Active, |known| known.state);
         let (state, reason, why) = match fault {
-            _ if standing != Standing::Active => {
+            _ if framework_state != FrameworkState::Active => {
                 (TaskState::Killed, Reason::FrameworkRemoved, "the framework was removed".to_owned())
             }
             _ if self.ending => (TaskState::Killed, Reason::AgentDisconnected, "the agent was stopped".to_owned()),
@@ -274,9 +285,9 @@ impl Agent {
             self.make_update(&key, if overdue { TaskState::Killed } else { state }, reason, &why);
         }
         self.remove_executor(framework, id);
-        if !id.is_built_in() && standing != Standing::Abandoned {
+        if !id.is_built_in() && framework_state != FrameworkState::Abandoned {
             let (framework, executor, message) = (framework.clone(), id.clone(), message.to_owned());
-            self.tell_master(None, FromAgent::ExecutorExited { framework, executor, message });
+            self.send_to_master(None, FromAgent::ExecutorExited { framework, executor, message });
         }
     }
 
@@ -290,17 +301,17 @@ impl Agent {
     /// A task of the executor is over: if that was the last, it idles, or ends if its framework does.
     pub(crate) fn on_task_over(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         let Some(known) = self.frameworks.all.get(framework) else { return };
-        let standing = known.standing;
+        let framework_state = known.state;
         let Some(executor) = known.executors.get(id) else { return };
         let Some(connection) = executor.connection() else { return };
         if !executor.is_built_in() || !executor.tasks.is_empty() || executor.timer.is_some() {
             return;
         }
-        if standing == Standing::Active && !self.ending {
-            self.enter(framework, id, Phase::Connected(connection), Some(self.config.idle_timeout));
+        if framework_state == FrameworkState::Active && !self.ending {
+            self.set_phase(framework, id, Phase::Connected(connection), Some(self.config.idle_timeout));
         } else {
-            self.tell_executor(None, connection, ToExecutor::Shutdown { grace: None });
-            self.enter(framework, id, Phase::Ending(Some(connection)), Some(self.config.shutdown_grace));
+            self.send_to_executor(None, connection, ToExecutor::Shutdown { grace: None });
+            self.set_phase(framework, id, Phase::ShuttingDown(Some(connection)), Some(self.config.shutdown_grace));
         }
     }
 

@@ -20,13 +20,13 @@ pub(crate) enum Phase {
     /// Subscribed.
     Connected(ConnectionId),
     /// It lives, or may live, and should connect again.
-    Away,
+    Disconnected,
     /// It died, and is started again when the timer is due.
-    Resting,
+    RestartBackoff,
     /// It was told to end. With a connection, as long as that lasts.
-    Ending(Option<ConnectionId>),
+    ShuttingDown(Option<ConnectionId>),
     /// Its process is being killed.
-    Dying,
+    Killing,
 }
 
 /// An executor.
@@ -88,7 +88,7 @@ impl Executor {
     /// Any connection it has.
     pub(crate) fn any_connection(&self) -> Option<ConnectionId> {
         match self.phase {
-            Phase::Connected(connection) | Phase::Ending(Some(connection)) => Some(connection),
+            Phase::Connected(connection) | Phase::ShuttingDown(Some(connection)) => Some(connection),
             _ => None,
         }
     }
@@ -104,7 +104,7 @@ impl Executor {
     }
 
     /// How long before the next start after one that came to nothing: the first time at once.
-    pub(crate) fn rest(&self, backoff: Duration) -> Duration {
+    pub(crate) fn restart_delay(&self, backoff: Duration) -> Duration {
         match self.restarts {
             0 | 1 => Duration::ZERO,
             more => backoff.saturating_mul(1 << (more - 2).min(7)),

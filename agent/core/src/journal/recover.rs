@@ -3,10 +3,10 @@
 use super::fact::{ExecutorStart, Fact, LaunchRecord, UpdateRecord};
 use crate::{
     Agent, Body, Config, Effect,
+    effect_queue::EffectQueue,
     executors::{Executor, Phase},
-    frameworks::{Frameworks, Standing},
-    output::Output,
-    tasks::{Delivery, Task, forgotten::Forgotten, successors::Lines},
+    frameworks::{FrameworkState, Frameworks},
+    tasks::{Delivery, Task, forgotten::Forgotten, successors::Chains},
     timers::Timers,
 };
 use proto_types::{
@@ -30,7 +30,7 @@ pub struct Recovered {
     pub facts: Vec<Fact>,
     /// Whether the machine was started since: nothing that ran then runs now.
     pub rebooted: bool,
-    /// Whether records may be missing that were written, and that others have heard of.
+    /// Whether records may be missing that were written, and that others already know of.
     pub incomplete: bool,
 }
 
@@ -50,10 +50,10 @@ impl Agent {
             frameworks: Frameworks::default(),
             connections: BTreeMap::new(),
             forgotten: Forgotten::default(),
-            lines: Lines::default(),
+            chains: Chains::default(),
             wiping: BTreeSet::new(),
             timers: Timers::default(),
-            out: Output::default(),
+            out: EffectQueue::default(),
             starts: 0,
             ending: false,
             shrunk: false,
@@ -67,7 +67,7 @@ impl Agent {
         agent.assign_missing_gpus();
         agent.shrunk = !agent.info.resources.contains(&agent.frameworks.used);
         if recovered.rebooted || recovered.incomplete {
-            agent.number_beyond_the_lost();
+            agent.skip_lost_sequence_numbers();
         }
         agent.resume(recovered.rebooted);
         agent.frameworks.untouch_absent();
@@ -84,7 +84,7 @@ impl Agent {
             }
             Fact::Abandoned => {
                 self.id = None;
-                self.frameworks.all.values_mut().for_each(|framework| framework.standing = Standing::Abandoned);
+                self.frameworks.all.values_mut().for_each(|framework| framework.state = FrameworkState::Abandoned);
             }
             Fact::EpochSeen(epoch) => self.epoch = self.epoch.max(epoch),
             Fact::ExecutorStarting(start) => self.replay_start(*start),
@@ -100,7 +100,7 @@ impl Agent {
             }
             Fact::FrameworkShutDown(framework) => {
                 if let Some(known) = self.frameworks.all.get_mut(&framework) {
-                    known.standing = known.standing.max(Standing::ShutDown);
+                    known.state = known.state.max(FrameworkState::ShutDown);
                 }
             }
             Fact::TasksForgotten { framework, tasks } => {
@@ -117,7 +117,7 @@ impl Agent {
         self.orphan_tasks(&framework, &id);
         match self.frameworks.change_executor(&framework, &id) {
             Some(executor) => executor.token = start.token,
-            None => self.frameworks.insert_executor(&framework, Executor::new(start, Phase::Away)),
+            None => self.frameworks.insert_executor(&framework, Executor::new(start, Phase::Disconnected)),
         }
     }
 
@@ -132,7 +132,7 @@ impl Agent {
             let mut task = Task::new(launch.executor.clone(), launch.role.clone(), staging);
             task.gpus = launch.gpus.remove(&info.id).unwrap_or_default();
             (task.info, task.group, task.user) = (Some(info), group, launch.user.clone());
-            task.delivery = Delivery::Given;
+            task.delivery = Delivery::Sent;
             self.frameworks.insert_task(&key, task);
         }
     }
@@ -150,7 +150,7 @@ impl Agent {
         }
     }
 
-    fn number_beyond_the_lost(&mut self) {
+    fn skip_lost_sequence_numbers(&mut self) {
         for key in self.frameworks.select(|task| !task.is_over()) {
             if let Some(task) = self.frameworks.change_task(&key) {
                 task.sequence += UPDATES_LOST_MAX;
@@ -160,7 +160,7 @@ impl Agent {
 
     /// Goes on where the old process ended: executors that may live are expected, what cannot live has ended.
     fn resume(&mut self, rebooted: bool) {
-        for key in self.frameworks.select(|task| !task.tail.is_empty()) {
+        for key in self.frameworks.select(|task| !task.unacknowledged.is_empty()) {
             self.arm_retry(&key, true);
         }
         for (framework, id) in self.frameworks.all_executors() {
@@ -169,7 +169,7 @@ impl Agent {
                 self.end_with_tasks(&framework, &id, Some((Reason::AgentRestarted, why.clone())), &why);
                 continue;
             }
-            self.enter(&framework, &id, Phase::Away, Some(self.config.reconnect_timeout));
+            self.set_phase(&framework, &id, Phase::Disconnected, Some(self.config.reconnect_timeout));
             let Some(executor) = self.frameworks.executor(&framework, &id) else { continue };
             let token = executor.token.clone();
             self.out.push(None, Body::WatchExecutor { framework, executor: id, token });
@@ -183,7 +183,7 @@ impl Agent {
         }
         let frameworks: Vec<FrameworkId> = self.frameworks.all.keys().cloned().collect();
         for framework in frameworks {
-            self.resume_end(&framework);
+            self.resume_shutdown(&framework);
         }
     }
 }

@@ -4,7 +4,7 @@ use super::fact::{ExecutorStart, Fact, LaunchRecord, UpdateRecord};
 use crate::{
     Agent,
     executors::Executor,
-    frameworks::{Framework, Standing},
+    frameworks::{Framework, FrameworkState},
     tasks::{GroupId, Task},
 };
 use proto_types::{
@@ -22,7 +22,7 @@ type Launched = (ExecutorId, Role, Option<String>, Option<GroupId>);
 impl Agent {
     /// The facts that rebuild the agent as it is after everything that it has appended.
     #[must_use]
-    pub fn image(&self) -> Vec<Fact> {
+    pub fn snapshot(&self) -> Vec<Fact> {
         let mut facts = vec![Fact::EpochSeen(self.epoch)];
         for (framework, tasks) in self.forgotten.by_framework() {
             facts.push(Fact::TasksForgotten { framework, tasks });
@@ -63,7 +63,7 @@ fn framework_facts(id: &FrameworkId, framework: &Framework, facts: &mut Vec<Fact
     for (task_id, task) in &framework.tasks {
         update_facts(&TaskKey { framework: id.clone(), task: task_id.clone() }, task, facts);
     }
-    if framework.standing != Standing::Active {
+    if framework.state != FrameworkState::Active {
         facts.push(Fact::FrameworkShutDown(id.clone()));
     }
 }
@@ -115,10 +115,10 @@ fn update_facts(key: &TaskKey, task: &Task, facts: &mut Vec<Fact>) {
             role: task.role.clone(),
         }))
     };
-    if task.tail.is_empty() {
+    if task.unacknowledged.is_empty() {
         facts.push(record(&task.latest));
         facts.push(Fact::UpdateAcknowledged { key: key.clone(), sequence: task.sequence });
         return;
     }
-    facts.extend(task.tail.iter().map(record));
+    facts.extend(task.unacknowledged.iter().map(record));
 }

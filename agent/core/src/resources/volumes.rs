@@ -50,7 +50,7 @@ impl Agent {
     pub(crate) fn on_volume_wiped(&mut self, volume: VolumeId, gone: bool) {
         if gone {
             self.wiping.remove(&volume);
-            self.tell_master(None, FromAgent::VolumesWiped(vec![volume]));
+            self.send_to_master(None, FromAgent::VolumesWiped(vec![volume]));
         } else {
             self.timers.set(self.now.monotonic + RETRY, Timer::Wipe(volume));
         }

@@ -26,7 +26,7 @@ impl Agent {
         let mut running: BTreeMap<(ConnectionId, KillPolicy), Vec<TaskId>> = BTreeMap::new();
         for task in tasks {
             let key = TaskKey { framework: framework.clone(), task };
-            let policy = max_grace.map_or(policy, |most| self.limited(&key, policy, most));
+            let policy = max_grace.map_or(policy, |most| self.limit_kill_policy(&key, policy, most));
             let connection = self.kill(&key, policy, Reason::TaskKilledDuringLaunch);
             if let Some(most) = max_grace {
                 self.limit_kill(&key, most);
@@ -36,13 +36,13 @@ impl Agent {
             }
         }
         for ((connection, policy), tasks) in running {
-            self.tell_executor(None, connection, ToExecutor::Kill { tasks, policy });
+            self.send_to_executor(None, connection, ToExecutor::Kill { tasks, policy });
         }
     }
 
     /// How long a task gets, whoever says so, but no more than `most` in all: what is too much is taken from its drain, and
     /// only then from its own time to end.
-    fn limited(&self, key: &TaskKey, given: KillPolicy, most: Duration) -> KillPolicy {
+    fn limit_kill_policy(&self, key: &TaskKey, given: KillPolicy, most: Duration) -> KillPolicy {
         let own = self.frameworks.task(key).and_then(|task| task.info.as_ref()).map(|info| info.kill_policy);
         let policy = given.or(own.unwrap_or_default());
         let grace = policy.grace.unwrap_or(self.config.kill_grace).min(most);
@@ -72,11 +72,11 @@ impl Agent {
         let Some(task) = self.frameworks.task(key).filter(|task| !task.is_over()) else { return };
         let id = task.executor.clone();
         let Some(executor) = self.frameworks.executor(&key.framework, &id) else { return };
-        if executor.phase == Phase::Dying || executor.exited.is_some() {
+        if executor.phase == Phase::Killing || executor.exited.is_some() {
             return;
         }
         let message = format!("the executor was killed because it did not stop task {} in time", key.task);
-        self.put_down(&key.framework, &id, Some((Reason::ExecutorTerminated, message)));
+        self.kill_executor(&key.framework, &id, Some((Reason::ExecutorTerminated, message)));
     }
 
     /// Whether the task should have been ended by now.
@@ -85,7 +85,7 @@ impl Agent {
         limit.is_some_and(|limit| limit.due() <= self.now.monotonic)
     }
 
-    /// Notes the kill. Says on which connection the task's executor is to hear of it now.
+    /// Notes the kill. Says on which connection the task's executor is to be notified now.
     pub(crate) fn kill(&mut self, key: &TaskKey, policy: KillPolicy, reason: Reason) -> Option<ConnectionId> {
         let Some(task) = self.frameworks.task(key) else {
             if !self.end_successor(key, TaskState::Killed, reason, KILLED_EARLY) {
@@ -119,7 +119,7 @@ impl Agent {
         }
     }
 
-    /// Tells an executor that has just connected of the kills that it could not hear.
+    /// Tells an executor that has just connected of the kills that it missed.
     pub(crate) fn send_kills(&mut self, connection: ConnectionId, keys: &[TaskKey]) {
         let mut kills: BTreeMap<KillPolicy, Vec<TaskId>> = BTreeMap::new();
         for key in keys {
@@ -128,14 +128,14 @@ impl Agent {
             }
         }
         for (policy, tasks) in kills {
-            self.tell_executor(None, connection, ToExecutor::Kill { tasks, policy });
+            self.send_to_executor(None, connection, ToExecutor::Kill { tasks, policy });
         }
     }
 
     pub(crate) fn on_message_for_executor(&mut self, message: ExecutorMessage) {
         let executor = self.frameworks.executor(&message.framework, &message.executor);
         if let Some(connection) = executor.and_then(Executor::connection) {
-            self.tell_executor(None, connection, ToExecutor::Message(message.data));
+            self.send_to_executor(None, connection, ToExecutor::Message(message.data));
         }
     }
 }

@@ -3,7 +3,7 @@
 use crate::{
     Agent, ConnectionId,
     executors::{Executor, Phase, built_in},
-    frameworks::Standing,
+    frameworks::FrameworkState,
     journal::fact::{Fact, LaunchRecord},
     message_size,
     sabotage::Switch,
@@ -31,7 +31,7 @@ impl Agent {
         let AgentLaunch { framework, user, role, launch } = launch;
         let executor = launch.executor.unwrap_or_else(built_in);
         let total = launch.tasks.len();
-        let new = self.unheard_of(&framework, &executor.id, &role, launch.tasks);
+        let new = self.filter_new_tasks(&framework, &executor.id, &role, launch.tasks);
         let verdict = self.admit_executor(&framework, &executor);
         let mut accepted = match verdict {
             Err(refusal) => self.refuse(&framework, &executor.id, &role, new, &refusal),
@@ -63,7 +63,7 @@ impl Agent {
 
     /// The tasks whose ids were never used here. A launch that comes twice is passed over; an id that was used by a
     /// task that is over and forgotten is refused.
-    fn unheard_of(
+    fn filter_new_tasks(
         &mut self,
         framework: &FrameworkId,
         executor: &ExecutorId,
@@ -102,7 +102,7 @@ impl Agent {
             return dropped(Reason::AgentDisconnected, "the agent is stopping");
         }
         let Some(known) = self.frameworks.all.get(framework) else { return Ok(()) };
-        if known.standing != Standing::Active {
+        if known.state != FrameworkState::Active {
             return dropped(Reason::FrameworkRemoved, "the framework is being shut down on this agent");
         }
         match known.executors.get(&executor.id) {
@@ -111,7 +111,9 @@ impl Agent {
                 reason: Reason::TaskInvalid,
                 message: format!("executor {} already runs here with a different definition", executor.id),
             }),
-            Some(present) if !present.is_built_in() && matches!(present.phase, Phase::Ending(_) | Phase::Dying) => {
+            Some(present)
+                if !present.is_built_in() && matches!(present.phase, Phase::ShuttingDown(_) | Phase::Killing) =>
+            {
                 dropped(Reason::ExecutorTerminated, "the executor is ending")
             }
             _ => Ok(()),
@@ -199,7 +201,7 @@ impl Agent {
     ) -> Vec<Arc<TaskInfo>> {
         for task in tasks {
             let key = TaskKey { framework: framework.clone(), task: task.id.clone() };
-            self.report_unheld(&key, executor, role, refusal.state, refusal.reason, &refusal.message);
+            self.report_not_launched(&key, executor, role, refusal.state, refusal.reason, &refusal.message);
         }
         Vec::new()
     }
@@ -210,12 +212,12 @@ impl Agent {
         if !executor.is_built_in() && self.frameworks.executor(framework, executor).is_none() {
             let message = "none of its tasks was accepted".to_owned();
             let (framework, executor) = (framework.clone(), executor.clone());
-            self.tell_master(None, FromAgent::ExecutorExited { framework, executor, message });
+            self.send_to_master(None, FromAgent::ExecutorExited { framework, executor, message });
         }
     }
 
     /// Reports on a task that is not held: the report itself is held until it is acknowledged.
-    pub(crate) fn report_unheld(
+    pub(crate) fn report_not_launched(
         &mut self,
         key: &TaskKey,
         executor: &ExecutorId,
@@ -259,7 +261,7 @@ impl Agent {
             let Some(info) = task.info.clone() else { continue };
             let adopt = task.delivery == Delivery::Orphaned && adopting;
             if task.delivery == Delivery::Queued {
-                task.delivery = Delivery::Given;
+                task.delivery = Delivery::Sent;
             }
             let (group, written, user, gpus) = (task.group, task.written, task.user.clone(), task.gpus.clone());
             let part = parts.entry(group).or_default();
@@ -270,11 +272,11 @@ impl Agent {
         for (group, (written, tasks)) in parts {
             if group.is_some() {
                 // A group is one message: it was one when it came.
-                self.tell_executor(written, connection, ToExecutor::Launch { tasks, group: true });
+                self.send_to_executor(written, connection, ToExecutor::Launch { tasks, group: true });
                 continue;
             }
-            for parcel in batches_by(tasks, BATCH_MAX, message_size::launch_weight) {
-                self.tell_executor(written, connection, ToExecutor::Launch { tasks: parcel, group: false });
+            for batch in batches_by(tasks, BATCH_MAX, message_size::launch_weight) {
+                self.send_to_executor(written, connection, ToExecutor::Launch { tasks: batch, group: false });
             }
         }
     }

@@ -10,7 +10,7 @@ mod updates;
 use crate::{LogIndex, TaskView, timers::TimerKey};
 use proto_types::{ExecutorId, GpuDevice, KillPolicy, Role, TaskInfo, TaskState, TaskStatus};
 use std::{sync::Arc, time::Duration};
-use unacknowledged::Tail;
+use unacknowledged::UpdateQueue;
 
 /// Tasks of one launch that live and die together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,7 +22,7 @@ pub(crate) enum Delivery {
     /// Never: it waits for its executor.
     Queued,
     /// It was handed to the present start of its executor, or may have been: the journal does not say.
-    Given,
+    Sent,
     /// It was handed to an earlier start, or may have been: it must not be started again.
     Orphaned,
 }
@@ -45,7 +45,7 @@ pub(crate) struct Task {
     /// The executor's number of its newest update that was taken; starts anew with each start of the executor.
     pub(crate) number: u64,
     /// Unacknowledged updates, in order.
-    pub(crate) tail: Tail,
+    pub(crate) unacknowledged: UpdateQueue,
     /// The number of the newest update.
     pub(crate) sequence: u64,
     /// The record of the newest update or of the launch.
@@ -71,7 +71,7 @@ impl Task {
             outlived: false,
             latest,
             number: 0,
-            tail: Tail::default(),
+            unacknowledged: UpdateQueue::default(),
             sequence: 0,
             written: None,
             kill: None,
@@ -89,7 +89,7 @@ impl Task {
     pub(crate) fn push(&mut self, status: TaskStatus) {
         self.sequence = status.sequence;
         self.latest = status.clone();
-        self.tail.push(status);
+        self.unacknowledged.push(status);
         if self.is_over() {
             self.info = None;
             self.kill = None;
@@ -102,7 +102,7 @@ impl Task {
             executor: self.executor.clone(),
             role: self.role.clone(),
             latest: self.latest.clone(),
-            unacknowledged: self.tail.len(),
+            unacknowledged: self.unacknowledged.len(),
         }
     }
 }

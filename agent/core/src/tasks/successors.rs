@@ -16,22 +16,22 @@ use std::{
     sync::Arc,
 };
 
-/// The lines of successors.
+/// The chains of successors.
 #[derive(Debug, Default)]
-pub(crate) struct Lines {
+pub(crate) struct Chains {
     /// By their first tasks.
-    all: BTreeMap<TaskKey, Line>,
+    all: BTreeMap<TaskKey, Chain>,
     waiting: BTreeMap<TaskKey, Successor>,
-    /// The lines that may be able to go on.
-    stirred: Vec<TaskKey>,
+    /// The chains that may be able to go on.
+    to_advance: Vec<TaskKey>,
     /// Updates that the master gets later, together with others.
-    gathered: Vec<(FrameworkId, TaskStatus)>,
+    deferred: Vec<(FrameworkId, TaskStatus)>,
     /// The last record that these rest on.
-    gathered_written: Option<LogIndex>,
+    deferred_written: Option<LogIndex>,
 }
 
 #[derive(Debug)]
-struct Line {
+struct Chain {
     /// The task that was launched last.
     current: TaskId,
     /// May contain successors that were killed.
@@ -46,99 +46,102 @@ struct Successor {
     user: Option<String>,
 }
 
-/// The first task of the line that this task is part of, or could begin.
-fn line_of(framework: &FrameworkId, task: &TaskInfo) -> TaskKey {
+/// The first task of the chain that this task is part of, or could begin.
+fn chain_of(framework: &FrameworkId, task: &TaskInfo) -> TaskKey {
     let first = task.successor_of().and_then(|first| TaskId::new(first).ok());
     TaskKey { framework: framework.clone(), task: first.unwrap_or_else(|| task.id.clone()) }
 }
 
-impl Lines {
+impl Chains {
     /// Notes the end of a task.
     pub(crate) fn on_ended(&mut self, framework: &FrameworkId, task: &TaskInfo) {
         if !self.all.is_empty() {
-            self.stirred.push(line_of(framework, task));
+            self.to_advance.push(chain_of(framework, task));
         }
     }
 
     /// Whether a successor waits behind this task, so that its end frees nothing for the master.
-    pub(crate) fn is_followed(&self, framework: &FrameworkId, task: &TaskInfo) -> bool {
-        !self.all.is_empty() && self.all.get(&line_of(framework, task)).is_some_and(|line| !line.queue.is_empty())
+    pub(crate) fn has_successor(&self, framework: &FrameworkId, task: &TaskInfo) -> bool {
+        !self.all.is_empty() && self.all.get(&chain_of(framework, task)).is_some_and(|chain| !chain.queue.is_empty())
     }
 
-    /// Keeps updates until others are sent, the line ends, or the next tick.
-    pub(crate) fn gather(&mut self, written: Option<LogIndex>, updates: Vec<(FrameworkId, TaskStatus)>) {
-        self.gathered.extend(updates);
-        self.gathered_written = self.gathered_written.max(written);
+    /// Keeps updates until others are sent, the chain ends, or the next tick.
+    pub(crate) fn defer(&mut self, written: Option<LogIndex>, updates: Vec<(FrameworkId, TaskStatus)>) {
+        self.deferred.extend(updates);
+        self.deferred_written = self.deferred_written.max(written);
     }
 
-    /// Takes the gathered updates out, with the last record that they rest on.
-    pub(crate) fn take_gathered(&mut self) -> (Option<LogIndex>, Vec<(FrameworkId, TaskStatus)>) {
-        (self.gathered_written.take(), std::mem::take(&mut self.gathered))
+    /// Takes the deferred updates out, with the last record that they rest on.
+    pub(crate) fn take_deferred(&mut self) -> (Option<LogIndex>, Vec<(FrameworkId, TaskStatus)>) {
+        (self.deferred_written.take(), std::mem::take(&mut self.deferred))
     }
 }
 
 impl Agent {
-    /// Launches the tasks of a master's message, except for the successors among them, which are lined up.
+    /// Launches the tasks of a master's message, except for the successors among them, which are queued.
     pub(crate) fn on_launch(&mut self, mut order: AgentLaunch) {
         let Launch { executor, tasks, group } = &mut order.launch;
         let may_wait = executor.is_none() && !*group;
         let successors: Vec<_> = tasks.extract_if(.., |task| may_wait && task.successor_of().is_some()).collect();
         for info in successors {
-            self.line_up(&order.framework, Successor { info, role: order.role.clone(), user: order.user.clone() });
+            self.enqueue_successor(
+                &order.framework,
+                Successor { info, role: order.role.clone(), user: order.user.clone() },
+            );
         }
         self.launch(order);
     }
 
-    /// A large launch comes in parts, so the first task may have ended, and its line may exist already.
-    fn line_up(&mut self, framework: &FrameworkId, successor: Successor) {
+    /// A large launch comes in parts, so the first task may have ended, and its chain may exist already.
+    fn enqueue_successor(&mut self, framework: &FrameworkId, successor: Successor) {
         let key = TaskKey { framework: framework.clone(), task: successor.info.id.clone() };
-        if self.lines.waiting.contains_key(&key) || self.frameworks.task(&key).is_some() {
+        if self.chains.waiting.contains_key(&key) || self.frameworks.task(&key).is_some() {
             return;
         }
-        let first = line_of(framework, &successor.info);
-        let line = self.lines.all.entry(first.clone()).or_insert_with(|| Line {
+        let first = chain_of(framework, &successor.info);
+        let chain = self.chains.all.entry(first.clone()).or_insert_with(|| Chain {
             current: first.task.clone(),
             queue: VecDeque::new(),
-            expiry: self.timers.set(self.now.monotonic + WAIT_MAX, Timer::Line(first.clone())),
+            expiry: self.timers.set(self.now.monotonic + WAIT_MAX, Timer::Chain(first.clone())),
         });
-        if line.expiry.due() <= self.now.monotonic {
-            let expiry = self.timers.set(self.now.monotonic + WAIT_MAX, Timer::Line(first.clone()));
-            self.timers.cancel(Some(std::mem::replace(&mut line.expiry, expiry)));
+        if chain.expiry.due() <= self.now.monotonic {
+            let expiry = self.timers.set(self.now.monotonic + WAIT_MAX, Timer::Chain(first.clone()));
+            self.timers.cancel(Some(std::mem::replace(&mut chain.expiry, expiry)));
         }
-        line.queue.push_back(key.task.clone());
-        self.lines.waiting.insert(key, successor);
-        self.lines.stirred.push(first);
+        chain.queue.push_back(key.task.clone());
+        self.chains.waiting.insert(key, successor);
+        self.chains.to_advance.push(first);
     }
 
-    /// Launches the next successor of each line whose current task is over.
-    pub(crate) fn advance_lines(&mut self) {
-        while let Some(first) = self.lines.stirred.pop() {
-            let Some(line) = self.lines.all.get_mut(&first) else { continue };
+    /// Launches the next successor of each chain whose current task is over.
+    pub(crate) fn advance_chains(&mut self) {
+        while let Some(first) = self.chains.to_advance.pop() {
+            let Some(chain) = self.chains.all.get_mut(&first) else { continue };
             let key = |task: &TaskId| TaskKey { framework: first.framework.clone(), task: task.clone() };
-            if self.frameworks.task(&key(&line.current)).is_some_and(|task| !task.is_over()) {
+            if self.frameworks.task(&key(&chain.current)).is_some_and(|task| !task.is_over()) {
                 continue;
             }
             let next =
-                std::iter::from_fn(|| line.queue.pop_front()).find_map(|id| self.lines.waiting.remove(&key(&id)));
+                std::iter::from_fn(|| chain.queue.pop_front()).find_map(|id| self.chains.waiting.remove(&key(&id)));
             let Some(Successor { info, role, user }) = next else {
-                self.timers.cancel(self.lines.all.remove(&first).map(|line| line.expiry));
-                self.send_gathered();
+                self.timers.cancel(self.chains.all.remove(&first).map(|chain| chain.expiry));
+                self.send_deferred();
                 continue;
             };
-            line.current = info.id.clone();
+            chain.current = info.id.clone();
             let launch = Launch { executor: None, tasks: vec![info], group: false };
             self.launch(AgentLaunch { framework: first.framework.clone(), user, role, launch });
             // If it was refused, it is the turn of the next one.
-            self.lines.stirred.push(first);
+            self.chains.to_advance.push(first);
         }
     }
 
-    /// Drops the successors of a line that have waited for too long.
-    pub(crate) fn on_line_expired(&mut self, first: &TaskKey) {
-        let Some(line) = self.lines.all.get_mut(first) else { return };
+    /// Drops the successors of a chain that have waited for too long.
+    pub(crate) fn on_chain_expired(&mut self, first: &TaskKey) {
+        let Some(chain) = self.chains.all.get_mut(first) else { return };
         let message =
-            format!("this task waited {WAIT_MAX:?} for task {} to end, but that task was still running", line.current);
-        for task in std::mem::take(&mut line.queue) {
+            format!("this task waited {WAIT_MAX:?} for task {} to end, but that task was still running", chain.current);
+        for task in std::mem::take(&mut chain.queue) {
             let key = TaskKey { framework: first.framework.clone(), task };
             self.end_successor(&key, TaskState::Dropped, Reason::ResourcesUnknown, &message);
         }
@@ -146,15 +149,15 @@ impl Agent {
 
     /// Reports the end of a waiting successor. Returns false if this is none.
     pub(crate) fn end_successor(&mut self, key: &TaskKey, state: TaskState, reason: Reason, message: &str) -> bool {
-        let Some(successor) = self.lines.waiting.remove(key) else { return false };
-        self.report_unheld(key, &ExecutorId::built_in(), &successor.role, state, reason, message);
+        let Some(successor) = self.chains.waiting.remove(key) else { return false };
+        self.report_not_launched(key, &ExecutorId::built_in(), &successor.role, state, reason, message);
         true
     }
 
-    /// The link to the master has ended. The next registration contains the gathered updates.
-    pub(crate) fn forget_lines(&mut self) {
-        for line in std::mem::take(&mut self.lines).all.into_values() {
-            self.timers.cancel(Some(line.expiry));
+    /// The link to the master has ended. The next registration contains the deferred updates.
+    pub(crate) fn forget_chains(&mut self) {
+        for chain in std::mem::take(&mut self.chains).all.into_values() {
+            self.timers.cancel(Some(chain.expiry));
         }
     }
 }

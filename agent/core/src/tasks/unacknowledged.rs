@@ -8,10 +8,10 @@ use std::{collections::VecDeque, ops::Deref};
 
 /// Updates of one task that may wait for an acknowledgement, and what they may weigh. Only progress that an executor
 /// reports on and on makes more while its scheduler is away.
-const TAIL_MAX: Bounds = Bounds { count: 64, weight: BATCH_MAX / 2 };
+const UPDATES_MAX: Bounds = Bounds { count: 64, weight: BATCH_MAX / 2 };
 
 /// The same for updates that carry data, which may be the results that the scheduler is after.
-const TAIL_WITH_DATA_MAX: Bounds = Bounds { count: 10_000, weight: 8 * BATCH_MAX };
+const UPDATES_WITH_DATA_MAX: Bounds = Bounds { count: 10_000, weight: 8 * BATCH_MAX };
 
 /// How many updates, and of what weight.
 struct Bounds {
@@ -21,14 +21,14 @@ struct Bounds {
 
 /// Updates in the order of their numbers, with running sums.
 #[derive(Debug, Default)]
-pub(crate) struct Tail {
+pub(crate) struct UpdateQueue {
     updates: VecDeque<TaskStatus>,
     weight: usize,
     /// The number of updates that carry data.
     with_data: usize,
 }
 
-impl Deref for Tail {
+impl Deref for UpdateQueue {
     type Target = VecDeque<TaskStatus>;
 
     fn deref(&self) -> &Self::Target {
@@ -36,7 +36,7 @@ impl Deref for Tail {
     }
 }
 
-impl Tail {
+impl UpdateQueue {
     /// Adds the newest update.
     pub(crate) fn push(&mut self, status: TaskStatus) {
         self.weight += status.weight();
@@ -55,7 +55,7 @@ impl Tail {
     /// Up to which number updates are let go of, where too many wait: half of them at once, and never the newest, which
     /// says how the task is.
     pub(crate) fn surplus(&self) -> Option<u64> {
-        let most = if self.with_data > 0 { TAIL_WITH_DATA_MAX } else { TAIL_MAX };
+        let most = if self.with_data > 0 { UPDATES_WITH_DATA_MAX } else { UPDATES_MAX };
         if self.updates.len() <= most.count && self.weight <= most.weight {
             return None;
         }

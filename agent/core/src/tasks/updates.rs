@@ -2,7 +2,7 @@
 
 use crate::{
     Agent, Body, ConnectionId, LogIndex,
-    frameworks::Standing,
+    frameworks::FrameworkState,
     journal::fact::{Fact, UpdateRecord},
     message_size,
     sabotage::Switch,
@@ -39,9 +39,9 @@ impl Agent {
             let up_to = safe.entry(status.task.clone()).or_default();
             *up_to = (*up_to).max(number);
             let info = self.frameworks.task(&key).and_then(|task| task.info.as_deref());
-            let is_followed = info.is_some_and(|info| self.lines.is_followed(framework, info));
+            let has_successor = info.is_some_and(|info| self.chains.has_successor(framework, info));
             if let Some(status) = self.take_update(&key, executor, number, status) {
-                can_wait &= is_followed;
+                can_wait &= has_successor;
                 news.push((framework.clone(), status));
             }
             written = written.max(self.frameworks.task(&key).and_then(|task| task.written));
@@ -49,15 +49,15 @@ impl Agent {
         }
         if can_wait {
             // Each message costs the master and the framework more than a short task costs the agent.
-            self.lines.gather(written, news);
+            self.chains.defer(written, news);
         } else {
             self.send_updates(written, news);
         }
         if !safe.is_empty() {
-            self.tell_executor(written, connection, ToExecutor::Acknowledged(safe.into_iter().collect()));
+            self.send_to_executor(written, connection, ToExecutor::Acknowledged(safe.into_iter().collect()));
         }
         for key in over {
-            self.settle(&key);
+            self.after_task_end(&key);
         }
     }
 
@@ -90,7 +90,7 @@ impl Agent {
         let status = self.record_update(key, 0, status);
         let written = self.frameworks.task(key).and_then(|task| task.written);
         self.send_updates(written, vec![(key.framework.clone(), status)]);
-        self.settle(key);
+        self.after_task_end(key);
     }
 
     fn record_update(&mut self, key: &TaskKey, number: u64, mut status: TaskStatus) -> TaskStatus {
@@ -108,8 +108,8 @@ impl Agent {
         let written = self.append(Fact::UpdateMade(Box::new(record)));
         self.apply_update(key, number, status.clone(), written);
         self.arm_retry(key, false);
-        if let Some(surplus) = self.frameworks.task(key).and_then(|task| task.tail.surplus()) {
-            self.let_updates_go(key, surplus);
+        if let Some(surplus) = self.frameworks.task(key).and_then(|task| task.unacknowledged.surplus()) {
+            self.drop_updates(key, surplus);
         }
         if let Some(past) = past {
             self.out.push(written, Body::RetireSandbox(past));
@@ -132,7 +132,7 @@ impl Agent {
         self.timers.cancel(task.kill_limit.take());
         self.frameworks.unindex(key);
         if let Some(info) = freed {
-            self.lines.on_ended(&key.framework, &info);
+            self.chains.on_ended(&key.framework, &info);
             self.frameworks.cores.remove(&info);
             self.frameworks.used = self.frameworks.used.minus(&info.resources.as_registered());
         }
@@ -142,30 +142,30 @@ impl Agent {
     }
 
     /// What follows from a task's being over: an executor without tasks, an update that nobody waits for.
-    fn settle(&mut self, key: &TaskKey) {
+    fn after_task_end(&mut self, key: &TaskKey) {
         let Some(framework) = self.frameworks.all.get(&key.framework) else { return };
         let Some(task) = framework.tasks.get(&key.task).filter(|task| task.is_over()) else { return };
         let (executor, sequence) = (task.executor.clone(), task.sequence);
-        if framework.standing == Standing::Abandoned {
+        if framework.state == FrameworkState::Abandoned {
             self.acknowledge(key, sequence);
         }
         self.on_task_over(&key.framework, &executor);
     }
 
     /// Sends the updates that were kept back.
-    pub(crate) fn send_gathered(&mut self) {
+    pub(crate) fn send_deferred(&mut self) {
         self.send_updates(None, Vec::new());
     }
 
     /// Sends updates, after those that were kept back.
     fn send_updates(&mut self, written: Option<LogIndex>, newest: Vec<(FrameworkId, TaskStatus)>) {
-        let (gathered_written, mut news) = self.lines.take_gathered();
-        let written = written.max(gathered_written);
+        let (deferred_written, mut news) = self.chains.take_deferred();
+        let written = written.max(deferred_written);
         news.extend(newest);
         let known = &self.frameworks.all;
-        news.retain(|(id, _)| known.get(id).is_some_and(|framework| framework.standing != Standing::Abandoned));
-        for parcel in batches_by(news, BATCH_MAX, message_size::update_weight) {
-            self.tell_master(written, FromAgent::Updates(parcel));
+        news.retain(|(id, _)| known.get(id).is_some_and(|framework| framework.state != FrameworkState::Abandoned));
+        for batch in batches_by(news, BATCH_MAX, message_size::update_weight) {
+            self.send_to_master(written, FromAgent::Updates(batch));
         }
     }
 
@@ -179,20 +179,20 @@ impl Agent {
 
     fn acknowledge(&mut self, key: &TaskKey, sequence: u64) {
         let Some(task) = self.frameworks.task(key) else { return };
-        if task.tail.front().is_none_or(|first| first.sequence > sequence) {
+        if task.unacknowledged.front().is_none_or(|first| first.sequence > sequence) {
             return;
         }
         let sequence = sequence.min(task.sequence);
         self.append(Fact::UpdateAcknowledged { key: key.clone(), sequence });
         self.apply_acknowledgement(key, sequence);
-        if self.frameworks.task(key).is_some_and(|task| !task.tail.is_empty()) {
+        if self.frameworks.task(key).is_some_and(|task| !task.unacknowledged.is_empty()) {
             self.arm_retry(key, true);
         }
         self.frameworks.trim(&key.framework);
     }
 
     /// Does without an acknowledgement of these updates, as if it had come.
-    fn let_updates_go(&mut self, key: &TaskKey, sequence: u64) {
+    fn drop_updates(&mut self, key: &TaskKey, sequence: u64) {
         self.append(Fact::UpdateAcknowledged { key: key.clone(), sequence });
         self.apply_acknowledgement(key, sequence);
     }
@@ -200,8 +200,8 @@ impl Agent {
     /// Brings the tables in line with an acknowledgement; also when the journal is read.
     pub(crate) fn apply_acknowledgement(&mut self, key: &TaskKey, sequence: u64) {
         let Some(task) = self.frameworks.change_task(key) else { return };
-        task.tail.acknowledge(sequence);
-        if !task.tail.is_empty() {
+        task.unacknowledged.acknowledge(sequence);
+        if !task.unacknowledged.is_empty() {
             return;
         }
         let (timer, over) = (task.retry.take(), task.is_over());
@@ -236,15 +236,15 @@ impl Agent {
         task.retry_after = (task.retry_after * 2).min(longest);
         task.retry = Some(self.timers.set(now + task.retry_after, Timer::Retry(key.clone())));
         if self.link.is_some() {
-            self.send_tail(key);
+            self.resend_updates(key);
         }
     }
 
-    fn send_tail(&mut self, key: &TaskKey) {
+    fn resend_updates(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.task(key) else { return };
-        let tail = task.tail.iter().map(|status| (key.framework.clone(), status.clone())).collect();
+        let unacknowledged = task.unacknowledged.iter().map(|status| (key.framework.clone(), status.clone())).collect();
         let written = task.written;
-        self.send_updates(written, tail);
+        self.send_updates(written, unacknowledged);
     }
 
     /// Says of a task that the master believes to be here that it is not. If it was, its end is acknowledged already.
@@ -254,6 +254,6 @@ impl Agent {
         }
         let message = "the task never reached the agent";
         let executor = ExecutorId::built_in();
-        self.report_unheld(key, &executor, &Role::any(), TaskState::Dropped, Reason::Reconciliation, message);
+        self.report_not_launched(key, &executor, &Role::any(), TaskState::Dropped, Reason::Reconciliation, message);
     }
 }

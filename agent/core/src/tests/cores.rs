@@ -43,7 +43,7 @@ fn each_core_belongs_to_one_task_over_restarts() {
         world.report(connection, 1, status("two", TaskState::Finished));
         world.launch(&[pinned("next", "cpus:1")]);
         if compact {
-            world.journal = world.agent.image();
+            world.journal = world.agent.snapshot();
         }
         restart(&mut world);
         world.launch(&[pinned("last", "cpus:1")]);

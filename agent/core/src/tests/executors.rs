@@ -103,7 +103,7 @@ fn a_custom_executors_tasks_die_with_it() {
 }
 
 #[test]
-fn the_last_words_of_an_executor_are_heard() {
+fn the_last_updates_of_a_dead_executor_are_received() {
     let mut world = World::new();
     world.launch_on(Some(custom("mine", "cpus:1")), &[task("a", "cpus:1")], false);
     let connection = world.attach("mine", &[], vec![]);
@@ -128,7 +128,7 @@ fn an_executor_that_does_not_subscribe_is_killed_and_its_tasks_fail() {
 }
 
 #[test]
-fn only_the_present_start_of_an_executor_is_heard() {
+fn only_the_present_start_of_an_executor_is_accepted() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     let first = world.token("built-in");
@@ -139,7 +139,7 @@ fn only_the_present_start_of_an_executor_is_heard() {
     world.attach_as("stranger", "x", &["a"], vec![]);
     assert_eq!(world.done(), ["executor: shutdown", "executor: closed, Unknown"]);
     world.report(crate::ConnectionId(99), 1, status("a", Running));
-    assert_eq!(world.done(), ["executor: closed, Confused(\"it sent a message before it subscribed\")"]);
+    assert_eq!(world.done(), ["executor: closed, ProtocolError(\"it sent a message before it subscribed\")"]);
 }
 
 #[test]

@@ -38,7 +38,7 @@ fn each_gpu_belongs_to_one_task_over_restarts() {
     assert_eq!(gpus(&world, ["next"]), ["GPU-a"]);
     for compact in [false, true] {
         if compact {
-            world.journal = world.agent.image();
+            world.journal = world.agent.snapshot();
         }
         restart(&mut world);
         assert_eq!(gpus(&world, ["next", "two"]), ["GPU-a", "GPU-b,GPU-c"]);

@@ -177,7 +177,7 @@ fn a_framework_that_is_gone_is_ended() {
     world.exit("built-in");
     world.give(Input::ExecutorClosed { connection });
     assert!(world.agent.is_idle());
-    assert_eq!(world.agent.image().len(), 3, "{:?}", world.agent.image());
+    assert_eq!(world.agent.snapshot().len(), 3, "{:?}", world.agent.snapshot());
 }
 
 #[test]

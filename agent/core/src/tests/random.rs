@@ -106,7 +106,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn nothing_breaks_the_books(events in proptest::collection::vec(event(), 1..60)) {
+    fn nothing_breaks_the_invariants(events in proptest::collection::vec(event(), 1..60)) {
         let mut world = World::new();
         for event in events {
             apply(&mut world, event);

@@ -112,7 +112,7 @@ fn the_journal_begins_anew_with_records_of_a_bounded_size() {
     world.launch(&[heavy("a"), heavy("b"), heavy("c")]);
     let sizes: Vec<usize> = world
         .agent
-        .image()
+        .snapshot()
         .iter()
         .filter_map(|fact| if let Fact::TaskLaunched(launch) = fact { Some(launch.tasks.len()) } else { None })
         .collect();

@@ -12,7 +12,7 @@ fn successor(name: &str) -> Arc<TaskInfo> {
 }
 
 /// Task a has all cpus, and b and c wait for it.
-fn with_line() -> (World, ConnectionId) {
+fn with_chain() -> (World, ConnectionId) {
     let mut world = World::new();
     world.launch(&[task("a", ALL), successor("b"), successor("c")]);
     let connection = world.attach("built-in", &[], vec![]);
@@ -27,7 +27,7 @@ fn news(world: &mut World) -> Vec<String> {
 
 #[test]
 fn successors_run_in_order_and_their_updates_leave_together() {
-    let (mut world, connection) = with_line();
+    let (mut world, connection) = with_chain();
     world.report(connection, 1, status("a", TaskState::Failed));
     assert_eq!(news(&mut world), ["executor: launch b"]);
     world.report(connection, 1, status("b", TaskState::Finished));
@@ -38,7 +38,7 @@ fn successors_run_in_order_and_their_updates_leave_together() {
 
 #[test]
 fn successors_of_a_long_task_are_dropped() {
-    let (mut world, connection) = with_line();
+    let (mut world, connection) = with_chain();
     world.report(connection, 1, status("a", TaskState::Running));
     world.wait(1);
     let told = ["master: a#1 RUNNING", "master: b#1 DROPPED ResourcesUnknown", "master: c#1 DROPPED ResourcesUnknown"];
@@ -49,7 +49,7 @@ fn successors_of_a_long_task_are_dropped() {
 
 #[test]
 fn a_killed_successor_is_passed_over() {
-    let (mut world, connection) = with_line();
+    let (mut world, connection) = with_chain();
     world.kill("b");
     assert_eq!(news(&mut world), ["master: b#1 KILLED TaskKilledDuringLaunch"]);
     world.report(connection, 1, status("a", TaskState::Finished));
@@ -59,7 +59,7 @@ fn a_killed_successor_is_passed_over() {
 /// The master drops them when the agent registers, and may offer their resources to others.
 #[test]
 fn successors_are_forgotten_with_the_link() {
-    let (mut world, connection) = with_line();
+    let (mut world, connection) = with_chain();
     world.open_link();
     world.register();
     world.done();
@@ -69,8 +69,8 @@ fn successors_are_forgotten_with_the_link() {
 }
 
 #[test]
-fn a_later_part_of_a_launch_joins_its_line_or_starts_at_once() {
-    let (mut world, connection) = with_line();
+fn a_later_part_of_a_launch_joins_its_chain_or_starts_at_once() {
+    let (mut world, connection) = with_chain();
     world.launch(&[successor("c"), successor("d")]);
     for (over, next) in [("a", "b"), ("b", "c"), ("c", "d")] {
         world.report(connection, 1, status(over, TaskState::Finished));

@@ -75,7 +75,7 @@ fn what_is_not_acknowledged_is_sent_again_ever_less_often() {
 }
 
 #[test]
-fn the_unacknowledged_tail_goes_into_the_registration() {
+fn unacknowledged_updates_go_into_the_registration() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     let connection = world.attach("built-in", &[], vec![]);

@@ -152,7 +152,7 @@ impl World {
 
     /// The same, after the journal began a new file with all that the old one amounts to.
     pub(crate) fn restart_rotated(&mut self, rebooted: bool) {
-        self.journal = self.agent.image();
+        self.journal = self.agent.snapshot();
         self.restart(rebooted);
     }
 
@@ -161,7 +161,7 @@ impl World {
         self.agent.handle(self.now, input, &mut effects);
         self.carry_out(effects);
         assert_eq!(self.agent.check(), []);
-        self.check_image();
+        self.check_snapshot();
     }
 
     pub(crate) fn wait(&mut self, seconds: u64) {
@@ -351,13 +351,13 @@ impl World {
     }
 
     /// What a new file of the journal would begin with amounts to the same as the whole journal.
-    fn check_image(&self) {
+    fn check_snapshot(&self) {
         let recover = |facts: Vec<Fact>| {
             let (agent, _) =
                 Agent::recover(self.config.clone(), Recovered { facts, rebooted: false, incomplete: false }, self.now);
-            agent.image()
+            agent.snapshot()
         };
-        assert_eq!(recover(self.agent.image()), recover(self.journal.clone()));
+        assert_eq!(recover(self.agent.snapshot()), recover(self.journal.clone()));
     }
 }
 

@@ -14,7 +14,7 @@ use std::{
 const SCAN_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 
 /// The directories of executors are looked at so many times while they are kept.
-const EXECUTOR_LOOKS: u32 = 30;
+const EXECUTOR_SCANS: u32 = 30;
 
 /// Sandboxes by the time of their last known change. This is only a hint: the disk is asked again before a removal.
 #[derive(Debug, Default)]
@@ -52,7 +52,7 @@ impl Ages {
     /// Whether it is time to look at the directories of all executors, which are kept for `keep`. Each `proffer run` leaves
     /// one, so there may be too many to look at each minute.
     pub(super) fn are_executors_due(&mut self, keep: Duration) -> bool {
-        let is_due = self.executors_seen.is_none_or(|seen| seen.elapsed() >= keep / EXECUTOR_LOOKS);
+        let is_due = self.executors_seen.is_none_or(|seen| seen.elapsed() >= keep / EXECUTOR_SCANS);
         if is_due {
             self.executors_seen = Some(Instant::now());
         }

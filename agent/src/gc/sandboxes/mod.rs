@@ -3,7 +3,7 @@
 mod ages;
 mod secrets;
 
-use crate::{completed_tasks::Past, model::Model, sandbox::executor_files};
+use crate::{completed_tasks::CompletedTasks, model::Model, sandbox::executor_files};
 use agent_executor::{
     layout::Layout,
     sandbox::volumes::{MEMBERS, leads_to},
@@ -23,12 +23,12 @@ use tracing::{info, warn};
 const MARKS_MAX: usize = 1024;
 
 /// What was made so recently is still being made.
-const NEW: Duration = Duration::from_secs(600);
+const AGE_MIN: Duration = Duration::from_secs(600);
 /// Between two times that sandboxes are marked, so that short tasks are marked many at once.
 const MARKS_PAUSE: Duration = Duration::from_millis(100);
 
 /// In the work directory: what is just being removed.
-const ASIDE: &str = "removed";
+const TRASH: &str = "removed";
 
 /// A sandbox whose task is over.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ impl Policy {
     }
 }
 
-/// By which the collector hears of sandboxes whose tasks are over.
+/// The channel that notifies the collector of sandboxes whose tasks are over.
 pub(crate) fn marks() -> (mpsc::Sender<Vec<Retired>>, mpsc::Receiver<Vec<Retired>>) {
     mpsc::channel(MARKS_MAX)
 }
@@ -62,13 +62,13 @@ pub(crate) async fn run(
     mut retired: mpsc::Receiver<Vec<Retired>>,
     layout: Layout,
     model: Model,
-    past: Past,
+    completed_tasks: CompletedTasks,
     policy: Policy,
 ) {
     let (mut marks, mut ages) = (Vec::new(), Ages::default());
-    let mut look = tokio::time::interval(policy.interval);
+    let mut ticker = tokio::time::interval(policy.interval);
     loop {
-        let (layout, past) = (layout.clone(), past.clone());
+        let (layout, completed_tasks) = (layout.clone(), completed_tasks.clone());
         tokio::select! {
             count = retired.recv_many(&mut marks, MARKS_MAX) => {
                 if count == 0 {
@@ -79,16 +79,16 @@ pub(crate) async fn run(
                 let work = move || {
                     secrets::collect(&layout, &model);
                     mark(&layout, &marks, &mut ages);
-                    past.add(marks.into_iter().map(|Retired(task)| *task));
+                    completed_tasks.add(marks.into_iter().map(|Retired(task)| *task));
                     ages
                 };
                 ages = tokio::task::spawn_blocking(work).await.unwrap_or_default();
                 tokio::time::sleep(MARKS_PAUSE).await;
             }
-            _ = look.tick() => {
+            _ = ticker.tick() => {
                 let model = model.clone();
                 let work = move || {
-                    collect(&layout, &model, policy, &past, &mut ages);
+                    collect(&layout, &model, policy, &completed_tasks, &mut ages);
                     ages
                 };
                 ages = tokio::task::spawn_blocking(work).await.unwrap_or_default();
@@ -108,25 +108,25 @@ fn mark(layout: &Layout, retired: &[Retired], ages: &mut Ages) {
     }
 }
 
-fn collect(layout: &Layout, model: &Model, policy: Policy, past: &Past, ages: &mut Ages) {
+fn collect(layout: &Layout, model: &Model, policy: Policy, completed_tasks: &CompletedTasks, ages: &mut Ages) {
     secrets::collect(layout, model);
     let keep = policy.keep(used(layout.root()));
     let scanned = ages.scan_if_due(layout);
     let (mut removed, gone) = ages.collect(layout, model, keep);
     if scanned {
-        past.retain(|key| {
-            layout.sandbox(&key.framework, &key.task).exists() || executor_files::are_kept(layout, past, key)
+        completed_tasks.retain(|key| {
+            layout.sandbox(&key.framework, &key.task).exists() || executor_files::are_kept(layout, completed_tasks, key)
         });
     } else if !gone.is_empty() {
-        past.retain(|key| !gone.contains(key) || executor_files::are_kept(layout, past, key));
+        completed_tasks.retain(|key| !gone.contains(key) || executor_files::are_kept(layout, completed_tasks, key));
     }
     // A shared directory becomes due with its last sandbox, or later if it was still new then.
-    if scanned || removed > 0 || keep < NEW {
+    if scanned || removed > 0 || keep < AGE_MIN {
         removed += collect_shared(layout) + sweep_shared(layout);
     }
     if ages.are_executors_due(keep) {
         for root in [layout.runs(), layout.executor_sandboxes()] {
-            removed += collect_executors(&root, &layout.root().join(ASIDE), model, keep);
+            removed += collect_executors(&root, &layout.root().join(TRASH), model, keep);
         }
     }
     if removed > 0 {
@@ -140,7 +140,7 @@ fn collect_shared(layout: &Layout) -> u32 {
     for (path, framework) in directories(&layout.shared()) {
         let sandboxes = layout.sandboxes().join(framework);
         for (path, _) in directories(&path) {
-            if is_old(&path, NEW) && !has_members(&path, &sandboxes) {
+            if is_old(&path, AGE_MIN) && !has_members(&path, &sandboxes) {
                 removed += remove_shared(&path, layout, &sandboxes);
             }
         }
@@ -160,20 +160,20 @@ fn has_members(common: &Path, sandboxes: &Path) -> bool {
 
 /// Removes a directory that tasks had in common, unless another one has just joined.
 fn remove_shared(common: &Path, layout: &Layout, sandboxes: &Path) -> u32 {
-    let (files, aside) = (leads_to(common, &layout.shared_files()), &layout.root().join(ASIDE));
-    if aside.exists() && remove(aside) == 0 || fs::rename(common, aside).is_err() {
+    let (files, trash) = (leads_to(common, &layout.shared_files()), &layout.root().join(TRASH));
+    if trash.exists() && remove(trash) == 0 || fs::rename(common, trash).is_err() {
         return 0;
     }
-    if has_members(aside, sandboxes) {
-        if fs::rename(aside, common).is_err() {
+    if has_members(trash, sandboxes) {
+        if fs::rename(trash, common).is_err() {
             // Others have made it anew already. Whoever joined this one keeps its files, under a name that is free.
             let free = files.ok().and_then(|files| Some(common.with_extension(files.file_name()?)));
-            free.map(|free| fs::rename(aside, free));
+            free.map(|free| fs::rename(trash, free));
         }
         return 0;
     }
     let removed = files.map_or(0, |files| remove(&files));
-    remove(aside);
+    remove(trash);
     removed
 }
 
@@ -196,11 +196,11 @@ fn sweep_shared(layout: &Layout) -> u32 {
     // Whoever cannot see what is in use removes nothing.
     let Ok(known) = shared_files(layout) else { return 0 };
     let lost = directories(&layout.shared_files()).into_iter().filter(|(path, _)| !known.contains(path));
-    lost.filter(|(path, _)| is_old(path, NEW)).map(|(path, _)| remove(&path)).sum()
+    lost.filter(|(path, _)| is_old(path, AGE_MIN)).map(|(path, _)| remove(&path)).sum()
 }
 
 /// The directories of executors that ended; their time runs from when they were last written.
-fn collect_executors(root: &Path, aside: &Path, model: &Model, keep: Duration) -> u32 {
+fn collect_executors(root: &Path, trash: &Path, model: &Model, keep: Duration) -> u32 {
     let mut removed = 0;
     for (path, framework) in directories(root) {
         let Ok(framework) = framework.parse::<FrameworkId>() else { continue };
@@ -208,7 +208,7 @@ fn collect_executors(root: &Path, aside: &Path, model: &Model, keep: Duration) -
             let Ok(executor) = executor.parse::<ExecutorId>() else { continue };
             let may_live = || model.may_live(&framework, &executor);
             if is_old(&path, keep) && !may_live() {
-                removed += remove_unless(&path, aside, may_live);
+                removed += remove_unless(&path, trash, may_live);
             }
         }
         let _ = fs::remove_dir(&path);
@@ -217,19 +217,19 @@ fn collect_executors(root: &Path, aside: &Path, model: &Model, keep: Duration) -
 }
 
 /// Removes a directory that may be wanted again at any moment: set aside first, and put back if it is.
-fn remove_unless(path: &Path, aside: &Path, wanted: impl Fn() -> bool) -> u32 {
-    if aside.exists() && remove(aside) == 0 {
+fn remove_unless(path: &Path, trash: &Path, wanted: impl Fn() -> bool) -> u32 {
+    if trash.exists() && remove(trash) == 0 {
         return 0;
     }
-    if let Err(error) = fs::rename(path, aside) {
+    if let Err(error) = fs::rename(path, trash) {
         warn!(path = %path.display(), %error, "cannot remove a directory");
         return 0;
     }
     // Whoever wants it only now makes a new one, and then this one does not go back.
-    if wanted() && fs::rename(aside, path).is_ok() {
+    if wanted() && fs::rename(trash, path).is_ok() {
         return 0;
     }
-    remove(aside)
+    remove(trash)
 }
 
 fn is_old(path: &Path, keep: Duration) -> bool {
@@ -277,7 +277,7 @@ mod tests {
 
     /// The first collection after a start.
     fn collect(layout: &Layout, model: &Model, policy: Policy) {
-        super::collect(layout, model, policy, &Past::open(layout.root().join("past")), &mut Ages::default());
+        super::collect(layout, model, policy, &CompletedTasks::open(layout.root().join("past")), &mut Ages::default());
     }
 
     fn key(task: &str) -> TaskKey {
@@ -293,7 +293,7 @@ mod tests {
     }
 
     fn model(task: &str, state: TaskState) -> Model {
-        let model = Model::holding_nothing();
+        let model = Model::empty();
         let view = TaskView {
             info: None,
             executor: ExecutorId::built_in(),
@@ -346,7 +346,7 @@ mod tests {
     fn what_ended_executors_left_goes_and_what_others_need_stays() {
         let directory = tempfile::tempdir().unwrap();
         let layout = Layout::new(directory.path());
-        let model = Model::holding_nothing();
+        let model = Model::empty();
         let view = ExecutorView { resources: "".parse().unwrap(), connected: false, pid: 0, tasks: 0, restarts: 0 };
         let lives = ExecutorId::new("lives").unwrap();
         model.apply(vec![Change::Executor(key("a").framework, lives.clone(), view)]);
@@ -364,22 +364,22 @@ mod tests {
     #[test]
     fn what_is_wanted_again_while_it_is_removed_is_there() {
         let directory = tempfile::tempdir().unwrap();
-        let (path, aside) = (directory.path().join("run"), directory.path().join(ASIDE));
+        let (path, trash) = (directory.path().join("run"), directory.path().join(TRASH));
         let make = |name: &str| {
             fs::create_dir_all(&path).unwrap();
             fs::write(path.join(name), "").unwrap();
         };
         let names = || fs::read_dir(&path).map_or(0, |entries| entries.count());
         make("old");
-        assert_eq!((remove_unless(&path, &aside, || true), names()), (0, 1), "it is put back");
+        assert_eq!((remove_unless(&path, &trash, || true), names()), (0, 1), "it is put back");
         let made_anew = || {
             make("one");
             make("two");
             true
         };
-        assert_eq!((remove_unless(&path, &aside, made_anew), names()), (1, 2), "the new one stays");
-        assert_eq!((remove_unless(&path, &aside, || false), names()), (1, 0));
-        assert!(!aside.exists());
+        assert_eq!((remove_unless(&path, &trash, made_anew), names()), (1, 2), "the new one stays");
+        assert_eq!((remove_unless(&path, &trash, || false), names()), (1, 0));
+        assert!(!trash.exists());
     }
 
     #[test]
@@ -390,7 +390,7 @@ mod tests {
         let policy = Policy { delay: 7 * DAY, headroom: 0.0, interval: DAY };
         collect(&layout, &Model::default(), policy);
         assert!(path.exists());
-        collect(&layout, &Model::holding_nothing(), policy);
+        collect(&layout, &Model::empty(), policy);
         assert!(!path.exists());
     }
 
@@ -412,7 +412,7 @@ mod tests {
             Retired(Box::new(PastTask::new(key(task), ExecutorId::built_in(), Role::any(), None, latest)))
         };
         mark(&layout, &[retired("silent"), retired("never started")], &mut Ages::default());
-        collect(&layout, &Model::holding_nothing(), Policy { delay: 1000 * DAY, headroom: 0.0, interval: DAY });
+        collect(&layout, &Model::empty(), Policy { delay: 1000 * DAY, headroom: 0.0, interval: DAY });
         assert!(path.exists());
     }
 
@@ -429,7 +429,7 @@ mod tests {
             sandbox(&layout, task, days * DAY);
         }
         assert_eq!(ages.collect(&layout, &model("running", TaskState::Running), 7 * DAY).0, 0);
-        let idle = Model::holding_nothing();
+        let idle = Model::empty();
         assert_eq!(ages.collect(&layout, &idle, 7 * DAY), (1, [key("running")].into()));
         assert_eq!(ages.collect(&layout, &idle, DAY / 2), (2, [key("written"), key("young")].into()));
     }

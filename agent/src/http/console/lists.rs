@@ -16,9 +16,9 @@ use web_console::{Body, Cell, Filter, List, PageRequest, Places, Section, Tone};
 const EXECUTORS_MAX: usize = 100;
 
 /// The tasks that have not ended. The master's pages have the others.
-pub(super) fn tasks(model: &Model, current: &Current, places: &Places, visit: &PageRequest) -> Section {
-    let shown = model.read();
-    let tasks = current.tasks.iter().filter_map(|(key, amounts)| Some((key, &**shown.tasks.get(key)?, amounts)));
+pub(super) fn tasks(model: &Model, current: &Current, places: &Places, request: &PageRequest) -> Section {
+    let data = model.read();
+    let tasks = current.tasks.iter().filter_map(|(key, amounts)| Some((key, &**data.tasks.get(key)?, amounts)));
     let passes = |filter: &Filter, (key, task, _): &(&TaskKey, &TaskView, &Amounts)| {
         filter.admits(&[key.task.as_str(), name(task), state(task).1, key.framework.as_str()])
     };
@@ -36,13 +36,13 @@ pub(super) fn tasks(model: &Model, current: &Current, places: &Places, visit: &P
         ]
     };
     let columns = ["Task", "Name", "State", "Framework", "CPUs", "Memory", "Disk", "Threads"];
-    Section::new("Tasks", List::new(visit, &columns, "No tasks run here.").of(tasks, passes, row))
+    Section::new("Tasks", List::new(request, &columns, "No tasks run here.").of(tasks, passes, row))
         .note("CPUs and memory show the amount used and the amount requested")
 }
 
 /// The filter of the tasks also applies here.
-pub(super) fn executors(model: &Model, current: &Current, places: &Places, visit: &PageRequest) -> Section {
-    let (shown, filter) = (model.read(), visit.filter());
+pub(super) fn executors(model: &Model, current: &Current, places: &Places, request: &PageRequest) -> Section {
+    let (data, filter) = (model.read(), request.filter());
     let row = |(key, view): (&(FrameworkId, ExecutorId), &ExecutorView)| {
         let used = current.executors.get(key).map(|amounts| amounts.used).unwrap_or_default();
         let (tone, state) = if view.connected { (Tone::Good, "connected") } else { (Tone::Busy, "connecting") };
@@ -60,12 +60,12 @@ pub(super) fn executors(model: &Model, current: &Current, places: &Places, visit
         })
     };
     let columns = ["Executor", "State", "Framework", "Tasks", "Restarts", "CPUs", "Memory", "Threads"];
-    let none = if shown.executors.is_empty() { "No executors run here." } else { "No executor matches the filter." };
+    let none = if data.executors.is_empty() { "No executors run here." } else { "No executor matches the filter." };
     let section = Section::new(
         "Executors",
-        Body::table(&columns, shown.executors.iter().filter_map(row).take(EXECUTORS_MAX), none),
+        Body::table(&columns, data.executors.iter().filter_map(row).take(EXECUTORS_MAX), none),
     );
-    match shown.executors.len() {
+    match data.executors.len() {
         0..=EXECUTORS_MAX => section,
         all => section.note(format!("at most {EXECUTORS_MAX} of {all}")),
     }

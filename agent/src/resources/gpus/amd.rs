@@ -1,6 +1,6 @@
 //! Detects AMD's GPUs from the files of the ROCm driver.
 
-use super::scan::{Found, device, field, numbered};
+use super::scan::{DetectedGpu, device, field, numbered};
 use proffer_proto::storage::v1::{DeviceNumber, GpuFile};
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use std::path::Path;
 const MAJOR: u32 = 226;
 
 /// The GPUs, in the order of the driver's nodes, as ROCm numbers them.
-pub(super) fn find(root: &Path) -> Vec<Found> {
+pub(super) fn find(root: &Path) -> Vec<DetectedGpu> {
     let nodes = root.join("sys/class/kfd/kfd/topology/nodes");
     let gpu = |node: u32| {
         let properties = nodes.join(format!("{node}/properties"));
@@ -18,7 +18,7 @@ pub(super) fn find(root: &Path) -> Vec<Found> {
         let own = device(&root.join(format!("dev/dri/renderD{minor}")), Some(DeviceNumber { major: MAJOR, minor }));
         let shared = GpuFile { path: root.join("dev/kfd").display().to_string(), number: None };
         let uuid = field::<u64>(&properties, "unique_id").filter(|id| *id != 0).map(|id| format!("GPU-{id:016x}"));
-        Some(Found { names: uuid.into_iter().collect(), files: vec![own, shared], is_instance: false })
+        Some(DetectedGpu { names: uuid.into_iter().collect(), files: vec![own, shared], is_instance: false })
     };
     numbered(&nodes, "").into_iter().filter_map(gpu).collect()
 }

@@ -1,6 +1,6 @@
 //! The names of NVIDIA's GPUs in the files of the Container Device Interface (CDI).
 
-use super::scan::{Found, entries};
+use super::scan::{DetectedGpu, entries};
 use serde::Deserialize;
 use std::{fs, path::Path};
 
@@ -34,13 +34,13 @@ struct Node {
 }
 
 /// The name of each GPU; empty if no file describes it.
-pub(super) fn names(root: &Path, gpus: &[Found]) -> Vec<String> {
+pub(super) fn names(root: &Path, gpus: &[DetectedGpu]) -> Vec<String> {
     let devices = devices(root);
-    let has_files = |device: &Device, gpu: &Found| {
+    let has_files = |device: &Device, gpu: &DetectedGpu| {
         let has = |path: &str| device.edits.nodes.iter().any(|node| path.ends_with(&node.path));
         gpu.files.iter().all(|file| has(&file.path))
     };
-    let name = |gpu: &Found| {
+    let name = |gpu: &DetectedGpu| {
         let is_only_its = |device: &&Device| {
             has_files(device, gpu) && gpus.iter().filter(|other| has_files(device, other)).count() == 1
         };

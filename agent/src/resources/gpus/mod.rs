@@ -9,7 +9,7 @@ use crate::{options::Options, start::AgentError};
 use agent_executor::{isolation::Isolation, layout::Layout};
 use proffer_proto::v1::AgentProblem;
 use proto_types::{GpuDevice, Resources};
-use scan::Machine;
+use scan::DetectedGpus;
 use std::path::Path;
 
 /// More GPUs than a machine has.
@@ -19,13 +19,13 @@ const RANGE_MAX: usize = 1024;
 /// doesn't tell the UUID.
 #[must_use]
 pub fn detected() -> Vec<GpuDevice> {
-    Machine::scan(Path::new("/")).usable()
+    DetectedGpus::scan(Path::new("/")).usable()
 }
 
 /// The GPUs at the start of an agent.
 #[derive(Debug)]
 pub(crate) struct Gpus {
-    pub(crate) machine: Machine,
+    pub(crate) detected: DetectedGpus,
     /// Those of `--gpu-devices`.
     pub(crate) named: Option<Vec<GpuDevice>>,
 }
@@ -35,9 +35,9 @@ impl Gpus {
     pub(crate) fn find(options: &Options, isolation: &Isolation, layout: &Layout) -> Result<Self, AgentError> {
         let named = options.gpu_devices.as_deref().map(named).transpose();
         let named = named.map_err(|problem| AgentError::Option { option: "--gpu-devices", problem })?;
-        let machine = Machine::scan(&std::path::absolute(&options.gpu_root).unwrap_or_default());
+        let detected = DetectedGpus::scan(&std::path::absolute(&options.gpu_root).unwrap_or_default());
         let may_restrict = isolation.hierarchy().is_some() && nix::unistd::geteuid().is_root();
-        let inventory = machine.inventory(options.unrestricted_gpus || !may_restrict);
+        let inventory = detected.inventory(options.unrestricted_gpus || !may_restrict);
         if !inventory.gpus.is_empty() && !options.unrestricted_gpus && !may_restrict {
             tracing::warn!("every process task can open every GPU, because restricting them needs root and cgroups");
         }
@@ -45,12 +45,12 @@ impl Gpus {
         if let Err(error) = agent_executor::host::gpus::publish(layout, &inventory) {
             tracing::warn!(%error, "cannot tell the executors about the GPUs; restart the agent when the disk has room");
         }
-        Ok(Self { machine, named })
+        Ok(Self { detected, named })
     }
 
     /// What `proffer status` lists.
     pub(crate) fn problems(&self) -> Vec<AgentProblem> {
-        let missing: Vec<&str> = self.machine.missing_files(self.named.as_deref()).into_iter().collect();
+        let missing: Vec<&str> = self.detected.missing_files(self.named.as_deref()).into_iter().collect();
         let Some(first) = missing.first() else { return Vec::new() };
         let others = if missing.len() > 1 { format!(" and {} more", missing.len() - 1) } else { String::new() };
         let reason = format!(
@@ -58,7 +58,7 @@ impl Gpus {
              agent, or name the GPUs to use with --gpu-devices."
         );
         tracing::warn!("{reason}");
-        let command = if self.machine.is_amd { "ls -l /dev/kfd /dev/dri" } else { "nvidia-smi -L" };
+        let command = if self.detected.is_amd { "ls -l /dev/kfd /dev/dri" } else { "nvidia-smi -L" };
         vec![AgentProblem { state: "has GPUs without device files".to_owned(), reason, command: command.to_owned() }]
     }
 }

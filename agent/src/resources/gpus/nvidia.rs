@@ -1,6 +1,6 @@
 //! NVIDIA's GPUs, and the instances of those that are divided with MIG.
 
-use super::scan::{Found, device, entries, field, numbered};
+use super::scan::{DetectedGpu, device, entries, field, numbered};
 use proffer_proto::storage::v1::{DeviceNumber, GpuFile};
 use proto_types::GpuDevice;
 use std::{
@@ -15,10 +15,10 @@ use std::{
 const MAJOR: u32 = 195;
 
 /// How long `nvidia-smi` may take. It initialises each GPU.
-const PATIENCE: Duration = Duration::from_secs(30);
+const NVIDIA_SMI_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The GPUs, in the order of their addresses on the bus, as NVIDIA numbers them.
-pub(super) fn find(root: &Path) -> Vec<Found> {
+pub(super) fn find(root: &Path) -> Vec<DetectedGpu> {
     let gpus = described(root);
     let lacks_driver = gpus.is_empty() && has_card_without_driver(root);
     if !lacks_driver && gpus.iter().all(|gpu| gpu.missing_files().next().is_none()) {
@@ -42,7 +42,7 @@ fn has_card_without_driver(root: &Path) -> bool {
     })
 }
 
-fn described(root: &Path) -> Vec<Found> {
+fn described(root: &Path) -> Vec<DetectedGpu> {
     let driver = root.join("proc/driver/nvidia/gpus");
     let read = |address: &String| {
         let information = driver.join(address).join("information");
@@ -57,17 +57,17 @@ fn described(root: &Path) -> Vec<Found> {
     gpus.into_iter().flat_map(|(minor, uuid)| whole_or_instances(root, minor, uuid.as_ref())).collect()
 }
 
-fn whole_or_instances(root: &Path, minor: u32, uuid: Option<&GpuDevice>) -> Vec<Found> {
+fn whole_or_instances(root: &Path, minor: u32, uuid: Option<&GpuDevice>) -> Vec<DetectedGpu> {
     let file = device(&root.join(format!("dev/nvidia{minor}")), Some(DeviceNumber { major: MAJOR, minor }));
     let instances = uuid.map(|uuid| instances(root, minor, uuid, &file)).unwrap_or_default();
     if !instances.is_empty() {
         return instances;
     }
-    vec![Found { names: uuid.iter().map(ToString::to_string).collect(), files: vec![file], is_instance: false }]
+    vec![DetectedGpu { names: uuid.iter().map(ToString::to_string).collect(), files: vec![file], is_instance: false }]
 }
 
 /// Each compute instance of each GPU instance. A program needs a capability file for both.
-fn instances(root: &Path, minor: u32, uuid: &GpuDevice, of_gpu: &GpuFile) -> Vec<Found> {
+fn instances(root: &Path, minor: u32, uuid: &GpuDevice, of_gpu: &GpuFile) -> Vec<DetectedGpu> {
     let capability = |place: &Path| {
         let minor: u32 = field(&place.join("access"), "DeviceFileMinor")?;
         Some(device(&root.join(format!("dev/nvidia-caps/nvidia-cap{minor}")), None))
@@ -80,7 +80,7 @@ fn instances(root: &Path, minor: u32, uuid: &GpuDevice, of_gpu: &GpuFile) -> Vec
             let files =
                 [Some(of_gpu.clone()), capability(&place), capability(&place.join(format!("ci{compute_instance}")))];
             let names = vec![format!("MIG-{uuid}/{gpu_instance}/{compute_instance}")];
-            instances.push(Found { names, files: files.into_iter().flatten().collect(), is_instance: true });
+            instances.push(DetectedGpu { names, files: files.into_iter().flatten().collect(), is_instance: true });
         }
     }
     instances
@@ -91,7 +91,7 @@ fn create_device_files() {
     let mut command = Command::new("nvidia-smi");
     let started = command.arg("-L").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
     let Ok(mut program) = started else { return };
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + NVIDIA_SMI_TIMEOUT;
     while matches!(program.try_wait(), Ok(None)) {
         if Instant::now() > deadline {
             // It is not waited for: with a broken GPU it may hang in the kernel.

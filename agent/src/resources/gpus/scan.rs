@@ -13,7 +13,7 @@ use std::{
 
 /// A GPU that a driver describes.
 #[derive(Debug, Default)]
-pub(super) struct Found {
+pub(super) struct DetectedGpu {
     /// Empty: the driver tells none.
     pub(super) names: Vec<String>,
     pub(super) files: Vec<GpuFile>,
@@ -21,7 +21,7 @@ pub(super) struct Found {
     pub(super) is_instance: bool,
 }
 
-impl Found {
+impl DetectedGpu {
     pub(super) fn missing_files(&self) -> impl Iterator<Item = &str> {
         self.files.iter().map(|file| file.path.as_str()).filter(|path| !Path::new(path).exists())
     }
@@ -33,14 +33,14 @@ impl Found {
 
 /// The GPUs of a machine.
 #[derive(Debug)]
-pub(crate) struct Machine {
-    gpus: Vec<Found>,
+pub(crate) struct DetectedGpus {
+    gpus: Vec<DetectedGpu>,
     pub(crate) is_amd: bool,
     /// The names of the GPUs in CDI files, by position. Empty: no file describes that one.
     cdi_names: Vec<String>,
 }
 
-impl Machine {
+impl DetectedGpus {
     /// Looks at `proc`, `sys`, `dev` and the CDI files below `root`. A machine with NVIDIA's GPUs often has one of AMD
     /// in its processor, which is left alone.
     pub(crate) fn scan(root: &Path) -> Self {
@@ -74,7 +74,7 @@ impl Machine {
         if named.is_some_and(|named| named.iter().map(ToString::to_string).all(is_usable)) {
             return BTreeSet::new();
         }
-        self.gpus.iter().flat_map(Found::missing_files).collect()
+        self.gpus.iter().flat_map(DetectedGpu::missing_files).collect()
     }
 
     /// The index of each name. CUDA only finds the instances of divided GPUs by name, and then counts the others differently.
@@ -87,7 +87,7 @@ impl Machine {
 
     /// What executors need to know. It has the GPUs without device files too, because the files may appear later.
     pub(crate) fn inventory(&self, unrestricted: bool) -> GpuInventory {
-        let gpu = |(gpu, cdi_name): (&Found, &String)| Gpu {
+        let gpu = |(gpu, cdi_name): (&DetectedGpu, &String)| Gpu {
             names: gpu.names.clone(),
             files: gpu.files.clone(),
             cdi_name: cdi_name.clone(),
@@ -140,11 +140,11 @@ mod tests {
     }
 
     fn usable(root: &TempDir) -> Vec<String> {
-        Machine::scan(root.path()).usable().iter().map(ToString::to_string).collect()
+        DetectedGpus::scan(root.path()).usable().iter().map(ToString::to_string).collect()
     }
 
     fn indexes(root: &TempDir) -> String {
-        format!("{:?}", Machine::scan(root.path()).indexes())
+        format!("{:?}", DetectedGpus::scan(root.path()).indexes())
     }
 
     #[test]
@@ -168,14 +168,14 @@ mod tests {
         describe(&root, "0000:01:00.0", "GPU-a", 0);
         describe(&root, "0000:02:00.0", "GPU-b", 1);
         write(&root, "dev/nvidia0", "");
-        let machine = Machine::scan(root.path());
+        let detected = DetectedGpus::scan(root.path());
         let missing = |named: Option<&str>| {
             let named = named.map(|text| crate::resources::gpus::named(text).unwrap());
-            machine.missing_files(named.as_deref()).into_iter().collect::<String>()
+            detected.missing_files(named.as_deref()).into_iter().collect::<String>()
         };
         assert!(missing(None).ends_with("/dev/nvidia1") && missing(Some("0,1")) == missing(None));
         assert_eq!(missing(Some("GPU-a")) + &missing(Some("none")), "");
-        assert_eq!(machine.inventory(false).gpus[1].files[0].number, Some(DeviceNumber { major: 195, minor: 1 }));
+        assert_eq!(detected.inventory(false).gpus[1].files[0].number, Some(DeviceNumber { major: 195, minor: 1 }));
     }
 
     #[test]
@@ -197,7 +197,7 @@ mod tests {
         };
         let devices = format!("- name: \"0:0\"\n  {}\n- name: \"0:1\"\n  {}\n", nodes(103), nodes(22));
         write(&root, "etc/cdi/nvidia.yaml", &format!("kind: nvidia.com/gpu\ndevices:\n{devices}"));
-        assert_eq!(Machine::scan(root.path()).cdi_names, ["nvidia.com/gpu=0:1", "nvidia.com/gpu=0:0", ""]);
+        assert_eq!(DetectedGpus::scan(root.path()).cdi_names, ["nvidia.com/gpu=0:1", "nvidia.com/gpu=0:0", ""]);
     }
 
     #[test]
@@ -212,7 +212,7 @@ mod tests {
         write(&root, "etc/cdi/b.yaml", "\u{feff}---\r\nkind: nvidia.com/gpu\r\ndevices:\r\n- name: \"1\"\r\n");
         write(&root, "etc/cdi/broken.yaml", "[");
         write(&root, "etc/cdi/a.yaml", "kind: example.com/net\ndevices: [{name: \"1\"}]");
-        assert_eq!(Machine::scan(root.path()).cdi_names, ["nvidia.com/gpu=GPU-0x", "nvidia.com/gpu=1"]);
+        assert_eq!(DetectedGpus::scan(root.path()).cdi_names, ["nvidia.com/gpu=GPU-0x", "nvidia.com/gpu=1"]);
     }
 
     #[test]
@@ -223,9 +223,9 @@ mod tests {
             write(&root, &format!("sys/class/kfd/kfd/topology/nodes/{node}/properties"), &text);
             write(&root, &format!("dev/dri/renderD{minor}"), "");
         }
-        assert!(Machine::scan(root.path()).missing_files(None).iter().any(|path| path.ends_with("/dev/kfd")));
+        assert!(DetectedGpus::scan(root.path()).missing_files(None).iter().any(|path| path.ends_with("/dev/kfd")));
         write(&root, "dev/kfd", "");
-        assert!(Machine::scan(root.path()).is_amd);
+        assert!(DetectedGpus::scan(root.path()).is_amd);
         assert_eq!(usable(&root), ["0", "1"]);
         assert_eq!(indexes(&root), "{0: 0, 1: 1, GPU-0000000000000080: 1, GPU-0000000000000088: 0}");
     }

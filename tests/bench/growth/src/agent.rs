@@ -78,7 +78,7 @@ fn restart(count: usize) -> Result<Cost> {
     let (mut world, tasks, config) = (World::new()?, tasks(count)?, config()?);
     world.hand_over(&tasks)?;
     tasks.iter().for_each(|task| world.report(task, 1, TaskState::Running));
-    let recovered = Recovered { facts: world.agent.image(), ..Recovered::default() };
+    let recovered = Recovered { facts: world.agent.snapshot(), ..Recovered::default() };
     let mut effects = Vec::new();
     let cost = Cost::time(|| {
         let (mut agent, first) = Agent::recover(config, recovered, NOW);

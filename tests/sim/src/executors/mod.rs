@@ -4,7 +4,7 @@
 mod tasks;
 
 use crate::{hosts::AgentIndex, kernel::Event, time::Time, world::World};
-use agent_core::{ConnectionId, Dismissal, Input, journal::fact::ExecutorStart};
+use agent_core::{ConnectionId, ExecutorCloseReason, Input, journal::fact::ExecutorStart};
 use proto_types::{
     ExecutorId, FrameworkId, KillPolicy, TaskId, TaskInfo, TaskKey,
     executing::{FromExecutor, NumberedStatus, Subscription, ToExecutor},
@@ -26,7 +26,7 @@ pub enum ExecutorEvent {
     /// It hears from the agent.
     Hears(ConnectionId, ToExecutor),
     /// Its connection is gone.
-    Closed(ConnectionId, Option<Dismissal>),
+    Closed(ConnectionId, Option<ExecutorCloseReason>),
     /// The agent hears from it.
     Says(ConnectionId, FromExecutor),
     /// The agent sees that its connection is gone.
@@ -199,7 +199,7 @@ impl World {
         self.kernel.queue.plan(at, Event::Executor(index, id, event));
     }
 
-    pub(crate) fn dismiss_executor(&mut self, index: AgentIndex, connection: ConnectionId, why: &Dismissal) {
+    pub(crate) fn dismiss_executor(&mut self, index: AgentIndex, connection: ConnectionId, why: &ExecutorCloseReason) {
         let Some(id) = self.machine(index).connections.get(&connection).copied() else { return };
         self.pipe(index, id, 0, ExecutorEvent::Closed(connection, Some(why.clone())));
     }
@@ -312,7 +312,13 @@ impl World {
         }
     }
 
-    fn executor_closed(&mut self, index: AgentIndex, id: ProcessId, connection: ConnectionId, why: Option<Dismissal>) {
+    fn executor_closed(
+        &mut self,
+        index: AgentIndex,
+        id: ProcessId,
+        connection: ConnectionId,
+        why: Option<ExecutorCloseReason>,
+    ) {
         let machine = self.machine(index);
         machine.connections.remove(&connection);
         let Some(process) = machine.processes.get_mut(&id) else { return };
@@ -321,17 +327,17 @@ impl World {
         }
         process.connection = None;
         match why {
-            Some(Dismissal::Superseded | Dismissal::Confused(_)) => {
+            Some(ExecutorCloseReason::Superseded | ExecutorCloseReason::ProtocolError(_)) => {
                 self.end_process(index, id, "another took its place")
             }
-            Some(Dismissal::Unknown) => {
+            Some(ExecutorCloseReason::Unknown) => {
                 let tasks: Vec<TaskId> = self.tasks_held(index, id);
                 for task in tasks {
                     self.executor_killed(index, id, &task);
                 }
                 self.end_process(index, id, "the agent does not know it");
             }
-            Some(Dismissal::Replaced) | None => {
+            Some(ExecutorCloseReason::Replaced) | None => {
                 let pause = self.kernel.chances.backoff.between(Duration::from_millis(50), Duration::from_millis(300));
                 self.kernel.after(pause, Event::Executor(index, id, ExecutorEvent::Connects));
             }

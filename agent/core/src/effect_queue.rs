@@ -1,21 +1,21 @@
-//! Effects on their way out.
+//! Collects the effects of one input, each with the journal record that must be stored before it is carried out.
 
 use crate::{
-    Agent, AgentView, Body, Change, ConnectionId, Effect, LinkId, LogIndex, journal::fact::Fact, link::Admission,
-    sabotage::Switch,
+    Agent, AgentView, Body, Change, ConnectionId, Effect, LinkId, LogIndex, journal::fact::Fact,
+    link::RegistrationState, sabotage::Switch,
 };
 use proto_types::{executing::ToExecutor, link::FromAgent};
 use std::sync::Arc;
 
 #[derive(Debug, Default)]
-pub(crate) struct Output {
+pub(crate) struct EffectQueue {
     pub(crate) effects: Vec<Effect>,
     appended: u64,
     /// The record of the highest epoch seen: nothing leaves before it is stored.
     fence: Option<LogIndex>,
 }
 
-impl Output {
+impl EffectQueue {
     pub(crate) fn push(&mut self, after: Option<LogIndex>, body: Body) {
         self.effects.push(Effect { after: after.max(self.fence), body });
     }
@@ -47,14 +47,14 @@ impl Agent {
         if self.breaks(Switch::SendBeforeJournal) { None } else { Some(index) }
     }
 
-    /// Says something to the master, if there is a link. A refused or broken one hears nothing.
-    pub(crate) fn tell_master(&mut self, after: Option<LogIndex>, message: FromAgent) {
+    /// Sends a message to the master, if there is a link. Nothing is sent on a refused or broken one.
+    pub(crate) fn send_to_master(&mut self, after: Option<LogIndex>, message: FromAgent) {
         if let Some(link) = &self.link {
             self.out.push(after, Body::ToMaster(link.id, message));
         }
     }
 
-    pub(crate) fn tell_executor(&mut self, after: Option<LogIndex>, connection: ConnectionId, message: ToExecutor) {
+    pub(crate) fn send_to_executor(&mut self, after: Option<LogIndex>, connection: ConnectionId, message: ToExecutor) {
         self.out.push(after, Body::ToExecutor(connection, message));
     }
 
@@ -99,7 +99,7 @@ impl Agent {
             epoch: self.epoch,
             info: Arc::clone(&self.info),
             used: self.frameworks.used.clone(),
-            registered: self.link.as_ref().is_some_and(|link| link.admission == Admission::Given),
+            registered: self.link.as_ref().is_some_and(|link| link.registration_state == RegistrationState::Accepted),
             disk_full: self.disk_full,
         }
     }
