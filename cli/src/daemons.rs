@@ -77,7 +77,7 @@ pub(crate) struct HaproxyGenRole {
 #[derive(Debug, Args)]
 pub(crate) struct DnsRole {
     #[command(flatten)]
-    options: haproxy_gen::dns::Options,
+    options: haproxy_gen_dns::Options,
     #[command(flatten)]
     log: LogOptions,
 }
@@ -183,8 +183,8 @@ pub(crate) async fn dns(role: Box<DnsRole>) -> Result<ExitCode> {
     proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
     let stop = proffer_server::shutdown::on_signal()?;
     let ready =
-        |bound: haproxy_gen::dns::Bound| tracing::info!(dns = %bound.dns, http = %bound.http, "names are served");
-    match Box::pin(haproxy_gen::dns::run(role.options, stop, ready)).await {
+        |bound: haproxy_gen_dns::Bound| tracing::info!(dns = %bound.dns, http = %bound.http, "names are served");
+    match Box::pin(haproxy_gen_dns::run(role.options, stop, ready)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
         Err(error) => Ok(proffer_client::exit::failed(&error)),

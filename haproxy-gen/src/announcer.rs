@@ -14,13 +14,13 @@ const PROBLEMS_MAX: usize = 200;
 
 /// Keeps a server's list of problems, and announces it.
 #[derive(Debug)]
-pub(crate) struct Announcer {
+pub struct Announcer {
     problems: Problems,
     announcements: watch::Sender<Announcement>,
 }
 
 /// Describes a server whose pages listen at `listen`.
-pub(crate) fn reporter(role: &'static str, listen: SocketAddr, source: &SourceOptions, directory: &Path) -> Reporter {
+pub fn reporter(role: &'static str, listen: SocketAddr, source: &SourceOptions, directory: &Path) -> Reporter {
     let outward =
         listen.ip().is_unspecified().then(|| proffer_client::own_address::outward_address(listen.ip())).flatten();
     Reporter {
@@ -33,7 +33,7 @@ pub(crate) fn reporter(role: &'static str, listen: SocketAddr, source: &SourceOp
 
 impl Announcer {
     /// Announces the server until `stop`, if `member` knows a master.
-    pub(crate) fn start(reporter: Reporter, member: &Member, stop: &CancellationToken) -> Self {
+    pub fn start(reporter: Reporter, member: &Member, stop: &CancellationToken) -> Self {
         let (announcements, announced) = watch::channel(Announcement {
             role: reporter.role.to_owned(),
             address: reporter.address.clone(),
@@ -45,7 +45,7 @@ impl Announcer {
     }
 
     /// The current problems. The master hears of them if they have changed.
-    pub(crate) fn update(&mut self, findings: Findings<'_>) -> Vec<Problem> {
+    pub fn update(&mut self, findings: Findings<'_>) -> Vec<Problem> {
         let problems = self.problems.update(findings, Wall(proffer_client::datetime::now()));
         let announced: Vec<_> = problems.iter().take(PROBLEMS_MAX).cloned().map(Into::into).collect();
         self.announcements.send_if_modified(|announcement| {

@@ -33,7 +33,7 @@ struct Host {
 
 /// The addresses that names had last. One that cannot be looked up any more stays.
 #[derive(Debug, Default)]
-pub(crate) struct Hosts {
+pub struct Hosts {
     known: BTreeMap<String, Host>,
     lookups: JoinSet<(String, Vec<IpAddr>)>,
 }
@@ -61,7 +61,7 @@ impl Hosts {
     }
 
     /// The addresses that these names are known to have. Where none is known, or for long, they are looked up meanwhile.
-    pub(crate) fn known(&mut self, names: &BTreeSet<&str>) -> BTreeMap<String, IpAddr> {
+    pub fn known(&mut self, names: &BTreeSet<&str>) -> BTreeMap<String, IpAddr> {
         self.known.retain(|name, _| names.contains(name.as_str()));
         let now = Instant::now();
         for name in names {
@@ -88,7 +88,7 @@ impl Hosts {
     }
 
     /// Waits until another name was looked up.
-    pub(crate) async fn found(&mut self) {
+    pub async fn found(&mut self) {
         match self.lookups.join_next().await {
             Some(Ok((name, found))) => self.take(&name, &found),
             Some(Err(_)) => {}

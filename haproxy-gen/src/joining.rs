@@ -24,19 +24,19 @@ pub enum JoinError {
 }
 
 /// The flags of a role that matter for joining.
-pub(crate) struct Applicant<'a> {
-    pub(crate) options: &'a membership::Options,
-    pub(crate) directory: &'a Path,
+pub struct Applicant<'a> {
+    pub options: &'a membership::Options,
+    pub directory: &'a Path,
     /// None: the operator has named none.
-    pub(crate) master: Option<&'a str>,
-    pub(crate) listen: SocketAddr,
-    pub(crate) guard: &'a HostOptions,
-    pub(crate) is_insecure: bool,
+    pub master: Option<&'a str>,
+    pub listen: SocketAddr,
+    pub guard: &'a HostOptions,
+    pub is_insecure: bool,
 }
 
 impl Applicant<'_> {
     /// Joins if the flags say so. None: it was stopped while it waited for a master.
-    pub(crate) async fn join(self, stop: &CancellationToken) -> Result<Option<Member>, JoinError> {
+    pub async fn join(self, stop: &CancellationToken) -> Result<Option<Member>, JoinError> {
         let has_credentials = self.directory.join(membership::DIRECTORY).try_exists();
         let is_asked = self.options.join.is_some() || self.options.ca.is_some();
         let masters = match is_asked || matches!(has_credentials, Ok(true)) {

@@ -12,14 +12,13 @@
 //! **Architecture invariant:** nothing that goes wrong (a source, a label, a template, a file, HAProxy itself) takes away
 //! what is served already.
 
-mod announcer;
+pub mod announcer;
 mod apply;
 mod compose;
-mod console;
-pub mod dns;
+pub mod console;
 mod driver;
-mod hosts;
-mod joining;
+pub mod hosts;
+pub mod joining;
 mod memory;
 mod metrics;
 mod notices;

@@ -1,13 +1,11 @@
-//! Traffic as a function of what runs: from the answers of Marathon's API to a configuration of HAProxy, to the commands
-//! that bring a running HAProxy there, and to the records of a name server.
+//! Computes HAProxy's configuration from the answers of Marathon's API, and the commands that update a running HAProxy.
 //!
 //! ```text
 //!   answers, events          labels                 templates         HAProxy's own word
 //!         |                    |                        |                     |
 //!         v                    v                        v                     v
 //!      source  -- Known -->  model  -- Model -->  render  -- Rendered -->  apply -> Plan: commands, or why to reload
-//!         |                                                                 drain -> who is free of sessions
-//!         `------------->  dns  -> Zone: records
+//!                                                                           drain -> who is free of sessions
 //! ```
 //!
 //! **Architecture invariant:** no clock, no chance, no disk, no socket, no logging. What is wrong with an app is a
@@ -18,7 +16,6 @@
 pub mod apply;
 pub mod availability;
 pub mod certificates;
-pub mod dns;
 pub mod labels;
 pub mod model;
 pub mod problems;

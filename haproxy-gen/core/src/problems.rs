@@ -1,14 +1,15 @@
 //! The problems of a load balancer or a name server: wrong labels, a rejected configuration, an unreachable source.
 
 mod certificates;
-mod forwarding;
+mod dns;
 mod servers;
+
+pub use dns::{Unnamed, UpstreamFault};
 
 use crate::{
     apply::Process,
     availability::Outage,
     certificates::Certificate,
-    dns::{Unnamed, UpstreamFault},
     labels::Effect,
     model::Report,
     source::{AppId, Refused},
@@ -157,8 +158,8 @@ impl Reporter {
         drafts.extend(self.old_workers(findings.old_workers));
         drafts.extend(findings.upstreams.map(|fault| self.forwarding(fault)));
         drafts.extend(by_app.into_values().filter_map(|reports| misrouted(&reports)));
-        drafts.extend(findings.unnamed.iter().filter_map(unnamed_app));
-        drafts.extend(unnamed_agents(findings.unnamed));
+        drafts.extend(findings.unnamed.iter().filter_map(dns::unnamed_app));
+        drafts.extend(dns::unnamed_agents(findings.unnamed));
         drafts
     }
 
@@ -255,28 +256,6 @@ fn misrouted(reports: &[&Report]) -> Option<Draft> {
             true => format!("proffer app update {app} {}", shell_word(&format!("labels.{label}=VALUE"))),
             false => format!("proffer app show {app}"),
         },
-    })
-}
-
-fn unnamed_app(unnamed: &Unnamed) -> Option<Draft> {
-    let app = unnamed.app.as_ref()?;
-    Some(Draft {
-        cause: Cause::App(app.clone()),
-        severity: Severity::Warning,
-        title: format!("{app} has no DNS name"),
-        reason: format!("{}. Choose a shorter or simpler id.", sentence(&unnamed.why)),
-        remedy: format!("proffer app show {app}"),
-    })
-}
-
-fn unnamed_agents(unnamed: &[Unnamed]) -> Option<Draft> {
-    let agents: Vec<&Unnamed> = unnamed.iter().filter(|unnamed| unnamed.app.is_none()).collect();
-    Some(Draft {
-        cause: Cause::AgentNames,
-        severity: Severity::Warning,
-        title: format!("DNS has no name for {}", count(agents.len() as u64, "agent")),
-        reason: format!("The first reason is: {}. Start the agent with a simpler --hostname.", agents.first()?.why),
-        remedy: "proffer agents".to_owned(),
     })
 }
 

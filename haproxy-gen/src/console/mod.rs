@@ -14,18 +14,18 @@ use web_console::{Body, Cell, Cluster, Frame, Page, PageRequest, Places, Section
 
 /// The surroundings of a server's pages. Cheap to clone.
 #[derive(Debug, Clone)]
-pub(crate) struct Console {
+pub struct Console {
     /// `haproxy-gen` or `dns`.
-    pub(crate) role: &'static str,
+    pub role: &'static str,
     /// None: it knows no master, as beside a real Marathon.
-    pub(crate) cluster: Option<Cluster>,
+    pub cluster: Option<Cluster>,
     /// Ends the streams of open pages.
-    pub(crate) stop: CancellationToken,
+    pub stop: CancellationToken,
 }
 
 impl Console {
     /// The navigation, which leads to the master's pages if there is a master.
-    pub(crate) async fn frame(&self, visit: &PageRequest) -> Frame {
+    pub async fn frame(&self, visit: &PageRequest) -> Frame {
         match &self.cluster {
             Some(cluster) => cluster.frame(self.role, visit).await,
             None => Frame::new(self.role, Places::default()),
@@ -33,13 +33,13 @@ impl Console {
     }
 
     /// The answer to `GET /ui/changes`.
-    pub(crate) fn changes(&self, ticks: Ticks) -> Response {
+    pub fn changes(&self, ticks: Ticks) -> Response {
         web_console::changes([ticks.take_until(self.stop.clone().cancelled_owned()).boxed()])
     }
 }
 
 /// A page that begins with the server's state and problems. `has_apps`: whether the source has ever answered.
-pub(crate) fn page(title: &str, problems: &[Problem], has_apps: bool, places: &Places) -> Page {
+pub fn page(title: &str, problems: &[Problem], has_apps: bool, places: &Places) -> Page {
     let counted = count(problems.len() as u64, "problem");
     let (tone, state) = match problems.first().map(|worst| worst.severity) {
         Some(Severity::Critical) => (Tone::Bad, counted.as_str()),
@@ -52,7 +52,7 @@ pub(crate) fn page(title: &str, problems: &[Problem], has_apps: bool, places: &P
 }
 
 /// The state of the connection to Marathon.
-pub(crate) fn source(away: Option<&str>, apps: Option<usize>) -> Cell {
+pub fn source(away: Option<&str>, apps: Option<usize>) -> Cell {
     match (away, apps) {
         (Some(why), _) => Cell::state(Tone::Warn, "unreachable").note(why),
         (None, Some(apps)) => Cell::state(Tone::Good, "connected").note(count(apps as u64, "app")),

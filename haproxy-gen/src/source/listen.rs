@@ -3,7 +3,7 @@
 use super::{
     api::Api,
     frames::{Frame, Frames},
-    pause::{PAUSE_MAX, pauses},
+    pause::{BACKOFF, PAUSE_MAX},
 };
 use haproxy_gen_core::source::{Event, read_event};
 use reqwest::Response;
@@ -44,7 +44,7 @@ pub(super) enum Heard {
 /// Listens until nobody wants to hear it any more.
 pub(super) async fn listen(mut api: Api, heard: mpsc::Sender<Heard>) {
     let mut last = None;
-    let mut waits = pauses();
+    let mut backoff = BACKOFF;
     while !heard.is_closed() {
         let begun = Instant::now();
         let why = match timeout(OPENING_MAX, api.events(last.as_deref())).await {
@@ -64,9 +64,9 @@ pub(super) async fn listen(mut api: Api, heard: mpsc::Sender<Heard>) {
         }
         api.turn();
         if begun.elapsed() > PAUSE_MAX {
-            waits = pauses();
+            backoff.reset();
         }
-        tokio::time::sleep(waits.next().unwrap_or(PAUSE_MAX)).await;
+        tokio::time::sleep(backoff.next_pause()).await;
     }
 }
 

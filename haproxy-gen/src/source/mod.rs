@@ -22,7 +22,7 @@ mod releases;
 
 pub(crate) use api::no_credential;
 pub use metrics::SourceMetrics;
-pub(crate) use pause::pauses;
+pub use pause::BACKOFF;
 pub use releases::{Releases, Speaker, release};
 
 use api::Api;
@@ -87,7 +87,8 @@ impl SourceOptions {
 
 impl Source {
     /// The same for a DNS server, which marathon-lite must not take for a load balancer.
-    pub(crate) fn for_dns(self) -> Self {
+    #[must_use]
+    pub fn for_dns(self) -> Self {
         Self { user_agent: proffer_client::framework_api::DNS_USER_AGENT, ..self }
     }
 
@@ -118,7 +119,8 @@ pub struct Snapshot {
 
 impl Snapshot {
     /// The facts about the source from which the core computes problems.
-    pub(crate) fn findings(&self) -> Findings<'_> {
+    #[must_use]
+    pub fn findings(&self) -> Findings<'_> {
         let apps = self.apps.as_ref().map(Apps::len);
         Findings { away: self.away.as_deref(), apps, unread: &self.unread, ..Findings::default() }
     }

@@ -1,8 +1,8 @@
 //! What is to be asked of the source, and when.
 
-use super::pause::{PAUSE_MAX, pauses};
-use backon::ExponentialBackoff;
+use super::pause::{BACKOFF, PAUSE_MAX};
 use haproxy_gen_core::source::AppId;
+use proto_types::retry::Backoff;
 use std::collections::BTreeSet;
 use tokio::time::{Duration, Instant};
 
@@ -24,13 +24,13 @@ pub(super) struct Questions {
     all: bool,
     apps: BTreeSet<AppId>,
     due: Instant,
-    pauses: ExponentialBackoff,
+    backoff: Backoff,
 }
 
 impl Questions {
     /// Nothing is to be asked yet.
     pub(super) fn new(now: Instant) -> Self {
-        Self { all: false, apps: BTreeSet::new(), due: now, pauses: pauses() }
+        Self { all: false, apps: BTreeSet::new(), due: now, backoff: BACKOFF }
     }
 
     /// Which apps there are is to be asked.
@@ -68,7 +68,7 @@ impl Questions {
 
     /// A question was answered. The source has as much time for others as it took.
     pub(super) fn answered(&mut self, now: Instant, took: Duration) {
-        self.pauses = pauses();
+        self.backoff.reset();
         self.due = now + took.min(PAUSE_MAX);
     }
 
@@ -78,7 +78,7 @@ impl Questions {
             Question::All => self.want_all(),
             Question::App(app) => self.want([app]),
         }
-        self.due = now + self.pauses.next().unwrap_or(PAUSE_MAX);
+        self.due = now + self.backoff.next_pause();
     }
 }
 

@@ -1,9 +1,8 @@
 //! Telling the source which tasks nobody uses any more, so that those that are being killed may end at once.
 
 use super::{
-    Source,
+    BACKOFF, Source,
     api::{Api, Error},
-    pauses,
 };
 use clap::Args;
 use futures::{StreamExt, stream};
@@ -102,18 +101,18 @@ struct Teller {
 
 impl Teller {
     async fn run(mut self, mut unused: watch::Receiver<BTreeSet<TaskId>>) {
-        let mut waits = pauses();
+        let mut backoff = BACKOFF;
         loop {
             let now = unused.borrow_and_update().clone();
             self.told.retain(|task, _| now.contains(task));
             let pause = match self.tell(&now).await {
                 true => {
-                    waits = pauses();
+                    backoff.reset();
                     None
                 }
                 false => {
                     self.api.turn();
-                    waits.next()
+                    Some(backoff.next_pause())
                 }
             };
             let again = self.told.values().min().copied();

@@ -31,27 +31,27 @@ struct Told {
 }
 
 /// An event stream that a client opened. It ends when this is dropped.
-pub(crate) struct Stream {
+pub struct Stream {
     /// What the client saw last.
-    pub(crate) last: Option<String>,
+    pub last: Option<String>,
     sender: mpsc::UnboundedSender<Bytes>,
 }
 
 impl Stream {
-    pub(crate) fn send(&self, text: &str) {
+    pub fn send(&self, text: &str) {
         self.sender.send(Bytes::copy_from_slice(text.as_bytes())).expect("a client");
     }
 
     /// Tells an event, with a number or without.
-    pub(crate) fn tell(&self, id: Option<&str>, event: &Value) {
+    pub fn tell(&self, id: Option<&str>, event: &Value) {
         let id = id.map(|id| format!("id: {id}\r\n")).unwrap_or_default();
         self.send(&format!("{id}event: x\r\ndata: {event}\r\n\r\n"));
     }
 }
 
 /// The API. It ends when this is dropped.
-pub(crate) struct FakeApi {
-    pub(crate) address: String,
+pub struct FakeApi {
+    pub address: String,
     told: Arc<Mutex<Told>>,
     serving: JoinHandle<()>,
 }
@@ -63,7 +63,7 @@ impl Drop for FakeApi {
 }
 
 impl FakeApi {
-    pub(crate) async fn start() -> Self {
+    pub async fn start() -> Self {
         let told = Arc::new(Mutex::new(Told::default()));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = format!("http://{}", listener.local_addr().expect("an address"));
@@ -73,7 +73,7 @@ impl FakeApi {
     }
 
     /// From now on this is said of all apps, and of each.
-    pub(crate) fn has(&self, apps: &[Value]) {
+    pub fn has(&self, apps: &[Value]) {
         let each =
             apps.iter().map(|app| (format!("/v2/apps{}", app["id"].as_str().expect("an id")), json!({"app": app})));
         let all = ("/v2/apps".to_owned(), json!({"apps": apps}));
@@ -82,23 +82,23 @@ impl FakeApi {
     }
 
     /// From now on this is answered to whatever is asked.
-    pub(crate) fn babbles(&self, text: &str) {
+    pub fn babbles(&self, text: &str) {
         self.told.lock().expect("a lock").answers = vec![(String::new(), text.to_owned())];
     }
 
     /// The next stream that a client opened.
-    pub(crate) async fn stream(&self) -> Stream {
+    pub async fn stream(&self) -> Stream {
         let next = || async { self.told.lock().expect("a lock").streams.pop_front() };
         until("a client listens", next).await.expect("a stream")
     }
 
     /// How often a client had the answer already.
-    pub(crate) fn spared(&self) -> usize {
+    pub fn spared(&self) -> usize {
         self.told.lock().expect("a lock").spared
     }
 
     /// How often this was asked for.
-    pub(crate) fn asked(&self, path: &str) -> usize {
+    pub fn asked(&self, path: &str) -> usize {
         self.told.lock().expect("a lock").asked.iter().filter(|asked| *asked == path).count()
     }
 }

@@ -1,11 +1,9 @@
 //! haproxy-gen with a real HAProxy and with sources that break the rules, one binary of tests so that it is linked once.
 
-mod api;
+pub mod api;
 mod balancer;
 mod certificates;
 mod listeners;
-mod name_server;
-mod names;
 mod outages;
 mod reloads;
 mod source;

@@ -533,29 +533,3 @@ fn an_old_worker_sends_its_last_requests_to_a_current_server() {
         assert_eq!(commands(&[(3, false), (4, false)]), "");
     }
 }
-
-#[test]
-fn servers_follow_the_address_of_their_task() {
-    let task = |host: &str| json!({"id": "web.1", "host": host, "ports": [31000], "state": "TASK_RUNNING"});
-    let answer = |host| {
-        let apps = json!({"apps": [{"id": "/web", "portDefinitions": [{"port": 10000}], "tasks": [task(host)]}]});
-        read_apps(apps.to_string().as_bytes()).expect("apps")
-    };
-    let mut zone = crate::dns::Zone::new(crate::dns::DnsOptions::new("proffer", "marathon").expect("names"));
-    let mut addresses = |known: &Known| {
-        known.apps().values().for_each(|app| assert_eq!(zone.update_app(app), None));
-        let name = crate::dns::Name::new("web.marathon.proffer").expect("a name");
-        let model = build(known.apps(), &Options::default()).model;
-        let servers: Vec<_> = model.services["web_10000"].servers.values().map(|server| server.address).collect();
-        format!("{servers:?} {:?}", zone.lookup(&name, crate::dns::Kind::A))
-    };
-    let mut known = Known::default();
-    known.merge(answer("10.0.0.1"));
-    assert_eq!(addresses(&known), "[10.0.0.1] Records([A(10.0.0.1)])");
-    known.merge(answer("10.0.0.2"));
-    assert_eq!(addresses(&known), "[10.0.0.2] Records([A(10.0.0.2)])");
-    let event = json!({"eventType": "status_update_event", "appId": "/web", "taskId": "web.1", "host": "10.0.0.3",
-                       "taskStatus": "TASK_RUNNING"});
-    known.apply(crate::source::read_event(event.to_string().as_bytes()).expect("an event"));
-    assert_eq!(addresses(&known), "[10.0.0.3] Records([A(10.0.0.3)])");
-}

@@ -46,7 +46,7 @@ impl Role {
             Self::Marathon => marathon_lite::routes(),
             Self::Batch => batch::routes(),
             Self::HaproxyGen => haproxy_gen::routes(),
-            Self::Dns => haproxy_gen::dns::routes(),
+            Self::Dns => haproxy_gen_dns::routes(),
         };
         routes
     }

@@ -3,10 +3,10 @@
 use crate::{Cost, Operation};
 use anyhow::{Error, Result, ensure};
 use haproxy_gen_core::{
-    dns::{Agent, Answer, DnsOptions, Kind, Name, Zone},
     model::{Built, Options, build},
     source::{Event, Known, read_apps, read_event, verdicts},
 };
+use haproxy_gen_dns_core::{Agent, Answer, DnsOptions, Kind, Name, Zone};
 use serde_json::{Value, json};
 
 pub(crate) fn operations() -> Vec<Operation> {

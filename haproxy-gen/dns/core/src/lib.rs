@@ -1,0 +1,25 @@
+//! The DNS records of apps, agents and masters, as in Mesos-DNS: `web.marathon.proffer` has the addresses of the app `/web`,
+//! `_web._tcp.marathon.proffer` also its ports; groups come reversed, as in `web.shop.marathon.proffer`.
+
+mod agents;
+mod apps;
+mod machines;
+mod name;
+mod options;
+mod records;
+mod table;
+mod tasks;
+mod upstreams;
+mod zone;
+
+pub use agents::Agent;
+pub use haproxy_gen_core::problems::{Unnamed, UpstreamFault};
+pub use machines::{Master, Scheduler};
+pub use name::Name;
+pub use options::DnsOptions;
+pub use records::{Kind, Record};
+pub use upstreams::{Probe, Upstreams};
+pub use zone::{Answer, Zone};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,82 @@
+//! The records of masters, name servers and schedulers.
+
+use super::{DnsOptions, Name, Record};
+use std::{collections::BTreeMap, net::IpAddr};
+
+/// A master.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Master {
+    /// Its address.
+    pub address: IpAddr,
+    /// Its port.
+    pub port: u16,
+    /// Whether it leads.
+    pub leading: bool,
+}
+
+/// Where a framework's scheduler is.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Scheduler {
+    /// The framework's name.
+    pub framework: String,
+    /// Its address.
+    pub address: IpAddr,
+    /// The port at which people find it; none if that is not known.
+    pub port: Option<u16>,
+}
+
+/// Records by name.
+pub(crate) type Records = BTreeMap<Name, Vec<Record>>;
+
+/// `leader.proffer` has the leading master, `master.proffer` all, `master0.proffer` one.
+pub(crate) fn masters(masters: &[Master], options: &DnsOptions) -> Result<Records, String> {
+    let mut records = Records::new();
+    let mut sorted: Vec<&Master> = masters.iter().collect();
+    sorted.sort();
+    for (number, master) in sorted.into_iter().enumerate() {
+        let own = options.machine(&format!("master{number}"))?;
+        records.entry(own.clone()).or_default().push(Record::address(master.address));
+        for (word, is_one) in [("master", true), ("leader", master.leading)] {
+            if is_one {
+                records.entry(options.machine(word)?).or_default().push(Record::address(master.address));
+                // Tools of Mesos find the leader by both protocols.
+                let protocols: &[&str] = if word == "leader" { &["tcp", "udp"] } else { &["tcp"] };
+                for protocol in protocols {
+                    let ports = options.machine(&format!("_{word}._{protocol}"))?;
+                    records.entry(ports).or_default().push(Record::Srv { port: master.port, target: own.clone() });
+                }
+            }
+        }
+    }
+    Ok(records)
+}
+
+/// `marathon.proffer` has the scheduler of the framework `marathon`.
+pub(crate) fn schedulers(schedulers: &[Scheduler], options: &DnsOptions) -> Records {
+    let mut records = Records::new();
+    for Scheduler { framework, address, port } in schedulers {
+        // What cannot be written as a name has none: nobody would look for it.
+        let Ok(own) = options.machine(&plain(framework)) else { continue };
+        if let (Some(port), Ok(ports)) = (*port, options.machine(&format!("_framework._tcp.{}", plain(framework)))) {
+            records.entry(ports).or_default().push(Record::Srv { port, target: own.clone() });
+        }
+        records.entry(own).or_default().push(Record::address(*address));
+    }
+    records
+}
+
+/// The name server itself.
+pub(crate) fn server(addresses: &[IpAddr], options: &DnsOptions) -> Records {
+    let addresses = addresses.iter().copied().map(Record::address).collect();
+    Records::from([(options.server().clone(), addresses)])
+}
+
+/// What Mesos-DNS makes of a framework's name: letters, digits and hyphens in labels.
+fn plain(name: &str) -> String {
+    let letters = name.to_ascii_lowercase().replace(['_', ' '], "-");
+    let labels = letters.split('.').map(|label| {
+        let kept: String = label.chars().filter(|letter| letter.is_ascii_alphanumeric() || *letter == '-').collect();
+        kept.trim_matches('-').to_owned()
+    });
+    labels.filter(|label| !label.is_empty()).collect::<Vec<_>>().join(".")
+}

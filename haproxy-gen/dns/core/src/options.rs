@@ -1,0 +1,51 @@
+//! The domain and the other settings that shape the names.
+
+use super::Name;
+
+/// What the operator wants of names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DnsOptions {
+    domain: Name,
+    server: Name,
+    framework: String,
+    /// Whether only tasks that pass a health check have names, where there are health checks.
+    pub healthy_only: bool,
+}
+
+impl DnsOptions {
+    /// Names below this domain, as in `proffer`, and those of apps below this name in it, as in `marathon`.
+    ///
+    /// # Errors
+    /// What is wrong with the names.
+    pub fn new(domain: &str, framework: &str) -> Result<Self, String> {
+        let domain = Name::new(domain)?;
+        let server = Name::new(&format!("ns1.{domain}"))?;
+        Name::new(&format!("{framework}.{domain}"))?;
+        Ok(Self { domain, server, framework: framework.to_owned(), healthy_only: true })
+    }
+
+    /// The domain that is answered for.
+    #[must_use]
+    pub fn domain(&self) -> &Name {
+        &self.domain
+    }
+
+    /// The name of the name server.
+    #[must_use]
+    pub fn server(&self) -> &Name {
+        &self.server
+    }
+
+    pub(crate) fn machine(&self, name: &str) -> Result<Name, String> {
+        Name::new(&format!("{name}.{}", self.domain))
+    }
+
+    pub(crate) fn task(&self, name: &str) -> Result<Name, String> {
+        Name::new(&format!("{name}.{}.{}", self.framework, self.domain))
+    }
+
+    /// A name of the agent under a task, whatever address the task has of its own.
+    pub(crate) fn task_agent(&self, name: &str) -> Result<Name, String> {
+        Name::new(&format!("{name}.{}.slave.{}", self.framework, self.domain))
+    }
+}

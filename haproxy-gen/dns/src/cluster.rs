@@ -1,0 +1,206 @@
+//! Watches the master for the addresses of agents, masters and schedulers.
+
+use haproxy_gen::source::BACKOFF;
+use imbl::OrdMap;
+use proffer_framework::{
+    MasterAddress,
+    operator::{
+        Operator, OperatorError,
+        v1::{AgentRecord, AgentState, FrameworkRecord, WatchKind, watch_event::Change},
+    },
+};
+use std::{sync::Arc, time::Duration};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
+
+/// How long a master may be silent: a sign of life comes every fifteen seconds.
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+
+/// Where something listens, as it says itself: a name or an address, and a port.
+pub(crate) type Place = (String, u16);
+
+/// A cluster as far as names go.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Cluster {
+    /// The agents that are there, by id.
+    pub(crate) agents: OrdMap<String, Agent>,
+    /// Where masters listen that are known.
+    pub(crate) masters: Vec<Place>,
+    /// Where the one listens that leads.
+    pub(crate) leader: Option<Place>,
+    /// Where schedulers are found, by the id of their framework: its name, and where.
+    pub(crate) schedulers: OrdMap<String, (String, Place)>,
+}
+
+/// An agent.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Agent {
+    /// Its host name.
+    pub(crate) host: String,
+    /// Where it listens itself, which may be for its own machine alone.
+    pub(crate) listens: Place,
+}
+
+/// Follows the masters for as long as somebody watches. What was known stays while none answers.
+pub(crate) fn follow(masters: Vec<MasterAddress>) -> watch::Receiver<Arc<Cluster>> {
+    let (sender, receiver) = watch::channel(Arc::default());
+    tokio::spawn(async move {
+        tokio::select! {
+            () = sender.closed() => {}
+            () = keep_watching(masters, &sender) => {}
+        }
+    });
+    receiver
+}
+
+async fn keep_watching(masters: Vec<MasterAddress>, sender: &watch::Sender<Arc<Cluster>>) {
+    let mut backoff = BACKOFF;
+    let mut away = false;
+    loop {
+        let mut operator = Operator::of(masters.clone());
+        let mut told = false;
+        let ended = listen(&mut operator, &masters, sender, &mut told).await;
+        if told {
+            backoff.reset();
+            away = false;
+        }
+        if let Err(error) = ended
+            && !away
+        {
+            tracing::warn!(%error, "cannot get the agents from a master; keeping the last known machine names");
+            away = true;
+        }
+        sleep(backoff.next_pause()).await;
+    }
+}
+
+/// Tells what a master tells until it leads no more.
+async fn listen(
+    operator: &mut Operator,
+    masters: &[MasterAddress],
+    sender: &watch::Sender<Arc<Cluster>>,
+    told: &mut bool,
+) -> Result<(), OperatorError> {
+    let mut changes = operator.watch(&[WatchKind::Agents, WatchKind::Frameworks]).await?;
+    let leader = place(&operator.cluster().await?.leader);
+    let listed = masters.iter().filter(|master| !master.is_elected()).filter_map(|master| place(master.as_str()));
+    let learned = operator.discovery().masters();
+    let listed = listed.filter(|_| learned.is_empty()).chain(learned.iter().filter_map(|master| place(master)));
+    let mut cluster = Cluster { masters: listed.chain(leader.clone()).collect(), leader, ..Cluster::default() };
+    cluster.masters.sort();
+    cluster.masters.dedup();
+    let mut replaced = Box::pin(operator.leader_changed());
+    loop {
+        let event = tokio::select! {
+            event = timeout(SILENCE_MAX, changes.message()) => event,
+            () = &mut replaced => break,
+        };
+        let Ok(Ok(Some(event))) = event else { break };
+        let changed = match event.change {
+            Some(Change::Agent(agent)) => cluster.take_agent(agent),
+            Some(Change::Framework(framework)) => cluster.take_framework(framework),
+            Some(Change::Removed(removed)) if removed.kind() == WatchKind::Agents => {
+                set(&mut cluster.agents, removed.id, None)
+            }
+            Some(Change::Removed(removed)) if removed.kind() == WatchKind::Frameworks => {
+                set(&mut cluster.schedulers, removed.id, None)
+            }
+            Some(Change::Synced(_)) => !std::mem::replace(told, true),
+            _ => false,
+        };
+        // Before everything was told, agents would seem to be gone. Most changes are about what agents have left.
+        if *told && changed {
+            sender.send_replace(Arc::new(cluster.clone()));
+        }
+    }
+    Ok(())
+}
+
+impl Cluster {
+    /// Returns whether the cluster changed.
+    fn take_agent(&mut self, agent: AgentRecord) -> bool {
+        let is_there = !matches!(agent.state(), AgentState::Unreachable | AgentState::Gone);
+        let info = agent.info.filter(|_| is_there);
+        let known = info.map(|info| Agent { listens: place(&info.address).unwrap_or_default(), host: info.hostname });
+        set(&mut self.agents, agent.id, known)
+    }
+
+    /// Returns whether the cluster changed.
+    fn take_framework(&mut self, framework: FrameworkRecord) -> bool {
+        let info = framework.info.filter(|_| framework.connected && !framework.removed).unwrap_or_default();
+        set(&mut self.schedulers, framework.id, web_place(&info.webui_url).map(|place| (info.name, place)))
+    }
+}
+
+/// Sets or removes an entry. Returns whether it changed.
+fn set<T: Clone + PartialEq>(map: &mut OrdMap<String, T>, id: String, value: Option<T>) -> bool {
+    if map.get(&id) == value.as_ref() {
+        return false;
+    }
+    match value {
+        Some(value) => map.insert(id, value),
+        None => map.remove(&id),
+    };
+    true
+}
+
+/// Reads `host:port`.
+fn place(text: &str) -> Option<Place> {
+    let (host, port) = text.rsplit_once(':')?;
+    let host = host.trim_start_matches('[').trim_end_matches(']');
+    Some((host.to_owned(), port.parse().ok()?)).filter(|_| !host.is_empty())
+}
+
+/// Where a page is found.
+fn web_place(url: &str) -> Option<Place> {
+    let url = reqwest::Url::parse(url).ok()?;
+    let host = url.host_str()?.trim_start_matches('[').trim_end_matches(']').to_owned();
+    Some((host, url.port_or_known_default()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proffer_framework::operator::v1::{AgentInfo, FrameworkInfo};
+
+    #[test]
+    fn places_are_read() {
+        assert_eq!(place("m1:5050"), Some(("m1".to_owned(), 5050)));
+        assert_eq!(place("[::1]:5050"), Some(("::1".to_owned(), 5050)));
+        assert_eq!(web_place("http://[::1]:8080/ui"), Some(("::1".to_owned(), 8080)));
+        assert_eq!(web_place("https://m1"), Some(("m1".to_owned(), 443)));
+        for wrong in ["", "m1", "m1:", ":5050", "m1:x"] {
+            assert_eq!((place(wrong), web_place(wrong)), (None, None), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn only_who_is_there_is_known() {
+        let mut cluster = Cluster::default();
+        let agent = |state: AgentState| AgentRecord {
+            id: "a".to_owned(),
+            info: Some(AgentInfo { hostname: "agent1".to_owned(), ..AgentInfo::default() }),
+            state: state.into(),
+            ..AgentRecord::default()
+        };
+        let framework = |connected, webui_url: &str| FrameworkRecord {
+            id: "f".to_owned(),
+            info: Some(FrameworkInfo { webui_url: webui_url.to_owned(), ..FrameworkInfo::default() }),
+            connected,
+            ..FrameworkRecord::default()
+        };
+        let steps = [
+            (AgentState::Connected, framework(true, "http://m1:8080"), 1),
+            (AgentState::Unreachable, framework(false, "http://m1:8080"), 0),
+            (AgentState::Disconnected, framework(true, "http://m2:8080"), 1),
+            (AgentState::Gone, framework(true, ""), 0),
+        ];
+        for (state, framework, count) in steps {
+            assert!(cluster.take_agent(agent(state)) && cluster.take_framework(framework.clone()));
+            assert!(!cluster.take_agent(agent(state)) && !cluster.take_framework(framework), "a repeat is no change");
+            assert_eq!((cluster.agents.len(), cluster.schedulers.len()), (count, count), "{state:?}");
+        }
+    }
+}

@@ -1,0 +1,328 @@
+//! Forwards queries for external names to upstream name servers.
+
+use super::{answer::Reply, probe, server::DATAGRAM_BYTES_MAX};
+use arc_swap::ArcSwap;
+use futures::{StreamExt, future::join_all};
+use haproxy_gen_dns_core::{Probe, UpstreamFault, Upstreams};
+use hickory_server::{
+    net::{DnsError, NetError, runtime::TokioRuntimeProvider, xfer::DnsHandle},
+    proto::op::{DnsRequest, DnsRequestOptions, Edns, Message, Query, ResponseCode},
+    resolver::{
+        NameServerPool, PoolContext, TlsConfig,
+        config::{NameServerConfig, ResolverOpts},
+        system_conf::read_system_conf,
+    },
+    server::Request,
+};
+use std::{
+    fmt, fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    str::FromStr,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+use tokio::{
+    sync::{Semaphore, watch},
+    time::{sleep, timeout},
+};
+
+/// How long others have to answer. Most of those who ask here wait for five seconds, and shall hear that nobody knows
+/// before they give up.
+const PATIENCE: Duration = Duration::from_secs(4);
+
+/// Questions that may wait for others at once. More are answered with a failure, so that a dead name server cannot fill
+/// the memory.
+const WAITING_MAX: usize = 4096;
+
+/// How often the system is asked for its name servers, and how often these are probed.
+const LOOK: Duration = Duration::from_secs(10);
+
+/// The same while it is not clear whether the upstreams work.
+const LOOK_UNSETTLED: Duration = Duration::from_secs(2);
+
+/// The file in `--dir` with the last working upstreams.
+const MEMORY: &str = "upstreams.json";
+
+/// The port of name servers.
+const PORT: u16 = 53;
+
+/// The connections to name servers.
+type Pool = NameServerPool<TokioRuntimeProvider>;
+
+/// Who is asked about names elsewhere.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Forward {
+    /// The name servers of `/etc/resolv.conf`.
+    #[default]
+    System,
+    /// These.
+    Servers(Vec<SocketAddr>),
+    /// Nobody.
+    Nobody,
+}
+
+impl FromStr for Forward {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let server = |text: &str| {
+            let address = text.parse().or_else(|_| text.parse().map(|ip| SocketAddr::new(ip, PORT)));
+            address.map_err(|_| format!("{text:?} is not an address such as 10.0.0.53 or 10.0.0.53:5353"))
+        };
+        match text {
+            "system" => Ok(Self::System),
+            "none" => Ok(Self::Nobody),
+            _ => text.split(',').map(|part| server(part.trim())).collect::<Result<_, _>>().map(Self::Servers),
+        }
+    }
+}
+
+impl fmt::Display for Forward {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::System => f.write_str("system"),
+            Self::Nobody => f.write_str("none"),
+            Self::Servers(servers) => {
+                let servers: Vec<String> = servers.iter().map(ToString::to_string).collect();
+                f.write_str(&servers.join(","))
+            }
+        }
+    }
+}
+
+/// Asks others.
+pub(crate) struct Forwarder {
+    own: SocketAddr,
+    id: String,
+    is_system: bool,
+    /// Where the last working upstreams are stored, if they are.
+    memory: Option<PathBuf>,
+    upstreams: watch::Sender<Upstreams>,
+    fault: watch::Sender<Option<UpstreamFault>>,
+    /// False until a loop is possible, so that an unused server sends no probes.
+    should_probe: watch::Sender<bool>,
+    /// Whether the last forwarded query failed.
+    is_failing: AtomicBool,
+    asked: ArcSwap<Asked>,
+    places: Semaphore,
+}
+
+/// The name servers that are asked; none without a pool.
+#[derive(Default)]
+struct Asked {
+    servers: Vec<SocketAddr>,
+    pool: Option<Pool>,
+}
+
+impl Forwarder {
+    /// Asks those, but never the server at `own`, which is this one.
+    pub(crate) fn new(forward: &Forward, own: SocketAddr, directory: &Path) -> Self {
+        let servers = match forward {
+            Forward::Nobody => Vec::new(),
+            Forward::Servers(servers) => servers.clone(),
+            Forward::System => system(),
+        };
+        // Only a server on the standard port can be listed in resolv.conf.
+        let (is_system, is_listable) = (*forward == Forward::System, own.port() == PORT);
+        let memory = (is_system && is_listable).then(|| directory.join(MEMORY));
+        let id = probe::random_id();
+        let mut upstreams = Upstreams::new(id.clone(), memory.as_deref().map(stored).unwrap_or_default());
+        upstreams.configure(servers);
+        let forwarder = Self {
+            own,
+            id,
+            is_system,
+            memory,
+            upstreams: watch::Sender::new(upstreams),
+            fault: watch::Sender::new(None),
+            should_probe: watch::Sender::new(!is_system || is_listable),
+            is_failing: AtomicBool::new(false),
+            asked: ArcSwap::default(),
+            places: Semaphore::new(WAITING_MAX),
+        };
+        forwarder.apply();
+        if *forward != Forward::Nobody && !forwarder.asks_others() {
+            tracing::warn!(%forward, "there is no other name server to ask for external names; set one with --forward");
+        }
+        forwarder
+    }
+
+    /// Keeps probing the upstreams, and follows changes of the system's name servers.
+    pub(crate) async fn follow(&self) {
+        let mut should_probe = self.should_probe.subscribe();
+        loop {
+            // A file that is just being written says nothing.
+            if let Some(found) = self.is_system.then(system).filter(|found| !found.is_empty()) {
+                self.upstreams.send_modify(|upstreams| upstreams.configure(found));
+            }
+            if timeout(LOOK, should_probe.wait_for(|should| *should)).await.is_err() {
+                self.apply();
+                continue;
+            }
+            self.probe().await;
+            self.apply();
+            let is_unsettled = self.upstreams.borrow().is_unsettled();
+            sleep(if is_unsettled { LOOK_UNSETTLED } else { LOOK }).await;
+        }
+    }
+
+    /// Why the configured upstreams are not used, while that is so.
+    pub(crate) fn faults(&self) -> watch::Receiver<Option<UpstreamFault>> {
+        self.fault.subscribe()
+    }
+
+    /// Whether questions about names elsewhere are answered at all.
+    pub(crate) fn asks_others(&self) -> bool {
+        self.asked.load().pool.is_some()
+    }
+
+    /// Asks the question of a request elsewhere.
+    pub(crate) async fn ask(&self, question: &Query, request: &Request) -> Reply {
+        self.should_probe.send_if_modified(|should| !std::mem::replace(should, true));
+        if probe::is_probe(question) {
+            return probe::answer(question, &self.upstreams.borrow().path());
+        }
+        let reply = self.forward(question, request).await;
+        self.is_failing.store(!probe::is_success(reply.code), Ordering::Relaxed);
+        reply
+    }
+
+    async fn forward(&self, question: &Query, request: &Request) -> Reply {
+        let Some(pool) = self.asked.load().pool.clone() else { return Reply::bare(ResponseCode::Refused) };
+        let Ok(_place) = self.places.try_acquire() else { return Reply::bare(ResponseCode::ServFail) };
+        let mut edns = Edns::new();
+        edns.set_max_payload(DATAGRAM_BYTES_MAX);
+        edns.set_dnssec_ok(request.edns.as_ref().is_some_and(|edns| edns.flags().dnssec_ok));
+        let mut message = Message::query();
+        message.metadata.recursion_desired = request.metadata.recursion_desired;
+        message.metadata.checking_disabled = request.metadata.checking_disabled;
+        message.add_query(question.clone());
+        message.set_edns(edns);
+        match pool.send(DnsRequest::new(message, DnsRequestOptions::default())).next().await {
+            Some(Ok(answer)) => {
+                let Message { metadata, answers, authorities, additionals, .. } = answer.into_message();
+                let (code, authentic) = (metadata.response_code, metadata.authentic_data);
+                Reply { code, authoritative: false, authentic, answers, authorities, additionals }
+            }
+            Some(Err(NetError::Dns(DnsError::NoRecordsFound(none)))) => {
+                let authorities = none.authorities.map(|records| records.to_vec()).unwrap_or_default();
+                Reply { code: none.response_code, authorities, ..Reply::default() }
+            }
+            Some(Err(NetError::Dns(DnsError::ResponseCode(code)))) => Reply::bare(code),
+            Some(Err(error)) => {
+                tracing::debug!(%error, "no name server answers");
+                Reply::bare(ResponseCode::ServFail)
+            }
+            None => Reply::bare(ResponseCode::ServFail),
+        }
+    }
+
+    async fn probe(&self) {
+        let probe = |server| async move {
+            let is_own = without(self.own, &[server]).is_empty();
+            (server, if is_own { Probe::Forwarder(vec![self.id.clone()]) } else { probe::probe(server).await })
+        };
+        let candidates = self.upstreams.borrow().candidates();
+        let probes = join_all(candidates.into_iter().map(probe)).await;
+        self.upstreams.send_modify(|upstreams| upstreams.note(probes));
+        let working = self.upstreams.borrow().last_working().to_vec();
+        if let Some(path) = self.memory.as_ref().filter(|path| stored(path) != working)
+            && let Err(error) = store(path, &working)
+        {
+            tracing::warn!(path = %path.display(), %error, "cannot store the working name servers");
+        }
+    }
+
+    /// Turns to the upstreams that the core has chosen.
+    fn apply(&self) {
+        let upstreams = self.upstreams.borrow().clone();
+        self.turn_to(without(self.own, &upstreams.in_use()));
+        let fault = upstreams.fault(self.is_failing.load(Ordering::Relaxed));
+        if *self.fault.borrow() != fault {
+            if let Some(UpstreamFault { looping, silent, fallback }) = &fault {
+                tracing::warn!(
+                    ?looping,
+                    ?silent,
+                    ?fallback,
+                    "no configured name server works for external names; set one with --forward"
+                );
+            }
+            self.fault.send_replace(fault);
+        }
+    }
+
+    fn turn_to(&self, servers: Vec<SocketAddr>) {
+        if self.asked.load().servers == servers {
+            return;
+        }
+        let config = |server: &SocketAddr| {
+            let mut config = NameServerConfig::udp_and_tcp(server.ip());
+            config.connections.iter_mut().for_each(|connection| connection.port = server.port());
+            config
+        };
+        let mut options = ResolverOpts::default();
+        options.timeout = PATIENCE;
+        // Without TLS nothing of it can fail.
+        let context = TlsConfig::new().ok().filter(|_| !servers.is_empty());
+        let pool = context.map(|tls| {
+            let context = Arc::new(PoolContext::new(options, tls));
+            Pool::from_config(servers.iter().map(config), context, TokioRuntimeProvider::default())
+        });
+        tracing::info!(?servers, "forwarding queries for external names");
+        self.asked.store(Arc::new(Asked { servers, pool }));
+    }
+}
+
+fn system() -> Vec<SocketAddr> {
+    let config = read_system_conf().map(|(config, _)| config);
+    let found = config.iter().flat_map(|config| config.name_servers());
+    found.map(|server| SocketAddr::new(server.ip, PORT)).collect()
+}
+
+fn stored(path: &Path) -> Vec<SocketAddr> {
+    fs::read(path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+}
+
+fn store(path: &Path, servers: &[SocketAddr]) -> std::io::Result<()> {
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    let draft = path.with_extension("new");
+    fs::write(&draft, serde_json::to_vec(servers)?)?;
+    fs::rename(draft, path)
+}
+
+/// Those that are not this server itself: what it asked itself would go round and round.
+fn without(own: SocketAddr, servers: &[SocketAddr]) -> Vec<SocketAddr> {
+    let is_own = |server: &SocketAddr| {
+        let is_here =
+            server.ip() == own.ip() || own.ip().is_unspecified() && proffer_client::own_address::is_here(server.ip());
+        server.port() == own.port() && is_here
+    };
+    servers.iter().filter(|server| !is_own(server)).copied().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn servers_are_read() {
+        let read = |text: &str| text.parse::<Forward>().map(|forward| forward.to_string());
+        assert_eq!(read("10.0.0.53, [::1]:5353").as_deref(), Ok("10.0.0.53:53,[::1]:5353"));
+        assert_eq!((read("none").as_deref(), read("system").as_deref()), (Ok("none"), Ok("system")));
+        for wrong in ["", "dns.example.com", "10.0.0.53:x", "10.0.0.53,"] {
+            assert!(read(wrong).unwrap_err().contains("10.0.0.53:5353"), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn nobody_asks_itself() {
+        let own: SocketAddr = "127.0.0.1:53".parse().unwrap();
+        let others = ["10.0.0.53:53", "127.0.0.1:5353"].map(|text| text.parse().unwrap());
+        assert_eq!(without(own, &[others[0], own, others[1]]), others);
+        assert_eq!(without("0.0.0.0:53".parse().unwrap(), &[own, others[1]]), others[1..]);
+    }
+}

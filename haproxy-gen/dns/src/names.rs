@@ -1,0 +1,57 @@
+//! Shares the current zone with the DNS and HTTP handlers.
+
+use arc_swap::ArcSwap;
+use haproxy_gen::source::Snapshot;
+use haproxy_gen_dns_core::Zone;
+use proto_types::problem::Problem;
+use std::sync::Arc;
+use tokio::sync::watch;
+use web_console::Ticks;
+
+/// The names at one moment.
+#[derive(Debug, Clone)]
+pub(crate) struct Names {
+    /// All records.
+    pub(crate) zone: Zone,
+    /// The apps that they follow from.
+    pub(crate) snapshot: Arc<Snapshot>,
+    /// The current problems, the worst first.
+    pub(crate) problems: Vec<Problem>,
+}
+
+impl Names {
+    /// Whether a name that is not here is nowhere. Before the source has told its apps nobody knows.
+    pub(crate) fn are_complete(&self) -> bool {
+        self.snapshot.apps.is_some()
+    }
+}
+
+/// Where the last names stand.
+#[derive(Debug, Clone)]
+pub(crate) struct Board {
+    names: Arc<ArcSwap<Names>>,
+    changes: watch::Sender<()>,
+}
+
+impl Board {
+    /// Shows the first names.
+    pub(crate) fn new(names: Names) -> Self {
+        Self { names: Arc::new(ArcSwap::from_pointee(names)), changes: watch::Sender::default() }
+    }
+
+    /// Shows other names.
+    pub(crate) fn show(&self, names: Names) {
+        self.names.store(Arc::new(names));
+        self.changes.send_replace(());
+    }
+
+    /// The last names.
+    pub(crate) fn read(&self) -> Arc<Names> {
+        self.names.load_full()
+    }
+
+    /// One tick whenever names are shown.
+    pub(crate) fn ticks(&self) -> Ticks {
+        web_console::ticks(self.changes.subscribe())
+    }
+}

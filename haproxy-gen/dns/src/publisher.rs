@@ -1,0 +1,192 @@
+//! The task that updates the zone from Marathon's apps and the master's agents, and publishes it.
+
+use super::{
+    cluster::{Cluster, Place},
+    metrics::Metrics,
+    names::{Board, Names},
+};
+use haproxy_gen::{announcer::Announcer, hosts::Hosts, source::Snapshot};
+use haproxy_gen_core::{
+    problems::{Findings, SOURCE_PATIENCE},
+    source::{App, AppId},
+};
+use haproxy_gen_dns_core::{Agent, Master, Scheduler, Unnamed, UpstreamFault, Zone};
+use imbl::ordmap::DiffItem;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+    time::Duration,
+};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, sleep_until},
+};
+
+/// How often addresses of hosts are looked up again although nothing happened.
+const LOOK: Duration = Duration::from_secs(60);
+
+/// The addresses of hosts.
+type Addresses = BTreeMap<String, IpAddr>;
+
+/// The one task that owns the names.
+pub(crate) struct Publisher {
+    snapshots: watch::Receiver<Arc<Snapshot>>,
+    clusters: watch::Receiver<Arc<Cluster>>,
+    upstreams: watch::Receiver<Option<UpstreamFault>>,
+    hosts: Hosts,
+    names: Names,
+    /// What the names of machines follow from.
+    cluster: Arc<Cluster>,
+    found: Addresses,
+    /// When to check the addresses of hosts again.
+    look_at: Instant,
+    /// The apps without a name, and the agents.
+    unnamed_apps: BTreeMap<AppId, Unnamed>,
+    unnamed_agents: Vec<Unnamed>,
+    metrics: Metrics,
+    announcer: Announcer,
+    board: Board,
+}
+
+impl Publisher {
+    pub(crate) fn new(
+        names: Names,
+        snapshots: watch::Receiver<Arc<Snapshot>>,
+        clusters: watch::Receiver<Arc<Cluster>>,
+        upstreams: watch::Receiver<Option<UpstreamFault>>,
+        metrics: Metrics,
+        announcer: Announcer,
+    ) -> Self {
+        let board = Board::new(names.clone());
+        Self {
+            snapshots,
+            clusters,
+            upstreams,
+            hosts: Hosts::default(),
+            names,
+            cluster: Arc::default(),
+            found: Addresses::new(),
+            look_at: Instant::now(),
+            unnamed_apps: BTreeMap::new(),
+            unnamed_agents: Vec::new(),
+            metrics,
+            announcer,
+            board,
+        }
+    }
+
+    /// Where the names stand.
+    pub(crate) fn board(&self) -> Board {
+        self.board.clone()
+    }
+
+    /// Publishes until nothing is heard any more.
+    pub(crate) async fn run(mut self) {
+        loop {
+            self.update();
+            let is_failing = self.names.snapshot.away.is_some() || self.upstreams.borrow().is_some();
+            tokio::select! {
+                changed = self.snapshots.changed() => if changed.is_err() { return },
+                changed = self.clusters.changed() => if changed.is_err() { return },
+                Ok(()) = self.upstreams.changed() => {}
+                () = self.hosts.found() => self.look_at = Instant::now(),
+                () = sleep_until(self.look_at) => {}
+                // An unreachable source or upstream becomes a problem by lasting.
+                () = sleep(SOURCE_PATIENCE / 3), if is_failing => {}
+            }
+        }
+    }
+
+    fn update(&mut self) {
+        let snapshot = Arc::clone(&self.snapshots.borrow_and_update());
+        let cluster = Arc::clone(&self.clusters.borrow_and_update());
+        let serial = self.names.zone.serial();
+        self.take_apps(&snapshot);
+        self.names.snapshot = snapshot;
+        let is_other_cluster = !Arc::ptr_eq(&cluster, &self.cluster);
+        if self.names.zone.take_has_new_hosts() || is_other_cluster || Instant::now() >= self.look_at {
+            let found = self.hosts.known(&hosts(&self.names.zone, &cluster));
+            self.look_at = Instant::now() + LOOK;
+            if is_other_cluster || found != self.found {
+                self.take_machines(cluster, found);
+            }
+        }
+        if self.names.zone.serial() != serial {
+            tracing::debug!(serial = self.names.zone.serial(), "names changed");
+        }
+        let unnamed: Vec<Unnamed> = self.unnamed_apps.values().chain(&self.unnamed_agents).cloned().collect();
+        let upstreams = self.upstreams.borrow_and_update().clone();
+        let findings = Findings { unnamed: &unnamed, upstreams: upstreams.as_ref(), ..self.names.snapshot.findings() };
+        self.names.problems = self.announcer.update(findings);
+        self.metrics.on_names(&self.names, unnamed.len());
+        self.board.show(self.names.clone());
+    }
+
+    /// Takes in the machines and the addresses of hosts.
+    fn take_machines(&mut self, cluster: Arc<Cluster>, found: Addresses) {
+        let address = |host: &str| host.parse().ok().or_else(|| found.get(host).copied());
+        let agents = cluster.agents.iter().filter_map(|(id, agent)| {
+            let (listens, port) = &agent.listens;
+            // What an agent listens at for itself alone says nothing to others; what this machine takes its name for may
+            // be wrong elsewhere.
+            let own = listens.parse().ok().filter(|own: &IpAddr| !own.is_loopback() && !own.is_unspecified());
+            let address = agent.host.parse().ok().or(own).or_else(|| address(&agent.host))?;
+            Some(Agent { id: id.clone(), host: agent.host.clone(), address, port: *port })
+        });
+        let agents: Vec<Agent> = agents.collect();
+        let masters = cluster.masters.iter().filter_map(|place| {
+            Some(Master { address: address(&place.0)?, port: place.1, leading: cluster.leader.as_ref() == Some(place) })
+        });
+        let schedulers = cluster.schedulers.values().filter_map(|(framework, (host, port))| {
+            Some(Scheduler { framework: framework.clone(), address: address(host)?, port: Some(*port) })
+        });
+        let zone = &mut self.names.zone;
+        zone.set_masters(&masters.collect::<Vec<_>>());
+        zone.set_schedulers(&schedulers.collect::<Vec<_>>());
+        let unnamed = zone.set_agents(&agents);
+        for unnamed in unnamed.iter().filter(|unnamed| !self.unnamed_agents.contains(unnamed)) {
+            tracing::warn!("an agent has no name: {unnamed}");
+        }
+        self.unnamed_agents = unnamed;
+        let mut addresses = found.clone();
+        addresses.extend(agents.into_iter().map(|agent| (agent.host, agent.address)));
+        (self.cluster, self.found) = (cluster, found);
+        self.names.zone.set_hosts(addresses);
+    }
+
+    /// Takes in the apps that are different, new or gone.
+    fn take_apps(&mut self, snapshot: &Snapshot) {
+        let before = self.names.snapshot.apps.clone().unwrap_or_default();
+        for change in snapshot.apps.iter().flat_map(|apps| before.diff(apps)) {
+            match change {
+                DiffItem::Add(_, app) | DiffItem::Update { new: (_, app), .. } => self.take_app(app),
+                DiffItem::Remove(id, _) => {
+                    self.names.zone.remove_app(id);
+                    self.unnamed_apps.remove(id);
+                }
+            }
+        }
+    }
+
+    fn take_app(&mut self, app: &Arc<App>) {
+        let before = self.unnamed_apps.remove(&app.id);
+        if let Some(unnamed) = self.names.zone.update_app(app) {
+            if before.as_ref() != Some(&unnamed) {
+                tracing::warn!("an app has no name: {unnamed}");
+            }
+            self.unnamed_apps.insert(app.id.clone(), unnamed);
+        }
+    }
+}
+
+/// The hosts whose addresses are wanted.
+fn hosts<'a>(zone: &'a Zone, cluster: &'a Cluster) -> BTreeSet<&'a str> {
+    let of_place = |(host, _): &'a Place| host.as_str();
+    let machines = cluster.agents.values().map(|agent| agent.host.as_str());
+    let machines = machines.chain(cluster.masters.iter().map(of_place));
+    let machines = machines.chain(cluster.schedulers.values().map(|(_, place)| of_place(place)));
+    let mut hosts: BTreeSet<&str> = zone.hosts_named().collect();
+    hosts.extend(machines.filter(|host| !host.is_empty() && host.parse::<IpAddr>().is_err()));
+    hosts
+}

@@ -1,0 +1,159 @@
+//! The HTTP API of Mesos-DNS.
+
+use super::names::{Board, Names};
+use axum::{
+    Json, Router,
+    extract::{Path, State},
+    routing::get,
+};
+use haproxy_gen_core::source::App;
+use haproxy_gen_dns_core::{Answer, Kind, Name, Record};
+use proffer_server::gate::{Need, Route, Table};
+use prometheus_client::registry::Registry;
+use serde_json::{Value, json};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// What answers are made of.
+#[derive(Clone)]
+pub(crate) struct Asked {
+    pub(crate) board: Board,
+    /// The settings, by the names that Mesos-DNS has for them.
+    pub(crate) config: Arc<Value>,
+    pub(crate) framework: Arc<str>,
+    /// The base of the zone's serial numbers.
+    pub(crate) serial_base: u32,
+}
+
+/// Who may call what on the name server's HTTP port.
+#[must_use]
+pub fn routes() -> Table {
+    let paths = [
+        "/",
+        "/v1/version",
+        "/v1/config",
+        "/v1/hosts/{host}",
+        "/v1/hosts/{host}/ports",
+        "/v1/services/{service}",
+        "/v1/enumerate",
+        "/v1/axfr",
+    ];
+    Table::new(&[&paths.map(|path| Route::new("GET", path, Need::View))[..], &web_console::ROUTES].concat())
+}
+
+/// All that can be asked.
+pub(crate) fn router(asked: Asked, metrics: Arc<Registry>) -> Router {
+    let own = Router::new()
+        .route("/v1/version", get(version))
+        .route("/v1/config", get(|State(asked): State<Asked>| async move { Json(Value::clone(&asked.config)) }))
+        .route("/v1/hosts/{host}", get(host))
+        .route("/v1/hosts/{host}/ports", get(ports))
+        .route("/v1/services/{service}", get(service))
+        .route("/v1/enumerate", get(enumerate))
+        .route("/v1/axfr", get(zone));
+    own.with_state(asked).merge(proffer_server::web::router(metrics))
+}
+
+async fn version() -> Json<Value> {
+    Json(json!({"Service": "Proffer", "Version": env!("CARGO_PKG_VERSION"), "URL": ""}))
+}
+
+/// The addresses of a name; one without any if there are none.
+async fn host(State(asked): State<Asked>, Path(host): Path<String>) -> Json<Value> {
+    let names = asked.board.read();
+    let found = addresses(&names, &host).into_iter().map(|ip| json!({"host": dotted(&host), "ip": ip}));
+    or_one(found.collect(), json!({"host": "", "ip": ""}))
+}
+
+/// The ports at which a name is reached; one entry without any if there are none. Mesos-DNS has this path, but no answer.
+async fn ports(State(asked): State<Asked>, Path(host): Path<String>) -> Json<Value> {
+    let ports = Name::new(&plain(&host)).map(|name| asked.board.read().zone.ports_of(&name)).unwrap_or_default();
+    let found = ports.iter().map(|(ip, port)| json!({"host": dotted(&host), "ip": ip, "port": port.to_string()}));
+    or_one(found.collect(), json!({"host": "", "ip": "", "port": ""}))
+}
+
+/// The ports of a service and where they are; one without any if there are none.
+async fn service(State(asked): State<Asked>, Path(service): Path<String>) -> Json<Value> {
+    let names = asked.board.read();
+    let mut found = Vec::new();
+    for record in lookup(&names, &service, Kind::Srv) {
+        let Record::Srv { port, target } = record else { continue };
+        let host = dotted(&target.to_string());
+        // Tools take ports for texts.
+        let place = |ip| json!({"service": service, "host": host, "ip": ip, "port": port.to_string()});
+        found.extend(addresses(&names, &host).into_iter().map(place));
+    }
+    or_one(found, json!({"service": "", "host": "", "ip": "", "port": ""}))
+}
+
+/// All names of tasks.
+async fn enumerate(State(asked): State<Asked>) -> Json<Value> {
+    let names = asked.board.read();
+    let apps = names.snapshot.apps.iter().flat_map(|apps| apps.values());
+    let tasks: Vec<Value> = apps.flat_map(|app| tasks(&names, app)).collect();
+    Json(json!({"frameworks": [{"name": &*asked.framework, "tasks": tasks}]}))
+}
+
+/// All records, as a name server's copy would have them.
+async fn zone(State(asked): State<Asked>) -> Json<Value> {
+    let names = asked.board.read();
+    let mut records: BTreeMap<&str, BTreeMap<String, Vec<String>>> =
+        ["As", "AAAAs", "SRVs"].map(|kind| (kind, BTreeMap::new())).into();
+    for (name, record) in names.zone.iter().flat_map(|(name, found)| found.into_iter().map(move |one| (name, one))) {
+        let (kind, text) = told(record);
+        records.entry(kind).or_default().entry(format!("{name}.")).or_default().push(text);
+    }
+    let config = &asked.config;
+    Json(json!({
+        "TTL": config["TTL"], "Serial": asked.serial_base.wrapping_add(names.zone.serial()),
+        "RefreshSeconds": config["RefreshSeconds"], "Mname": config["SOAMname"], "Rname": config["SOARname"],
+        "Domain": config["Domain"], "Records": records,
+    }))
+}
+
+fn tasks(names: &Names, app: &App) -> Vec<Value> {
+    let name = app.id.segments().rev().collect::<Vec<_>>().join(".");
+    let task = |task| {
+        let records = names.zone.of_task(app, task);
+        let records: Vec<Value> = records.iter().map(|(name, record)| written(name, record)).collect();
+        json!({"name": name, "id": task.id.0, "records": records})
+    };
+    app.tasks.values().map(AsRef::as_ref).map(task).collect()
+}
+
+fn written(name: &Name, record: &Record) -> Value {
+    let (kinds, host) = told(record);
+    json!({"name": format!("{name}."), "host": host, "rtype": kinds.trim_end_matches('s')})
+}
+
+/// Mesos-DNS's word for records of this kind, and its text for this one.
+fn told(record: &Record) -> (&'static str, String) {
+    match record {
+        Record::A(address) => ("As", address.to_string()),
+        Record::Aaaa(address) => ("AAAAs", address.to_string()),
+        Record::Srv { port, target } => ("SRVs", format!("{target}.:{port}")),
+    }
+}
+
+fn addresses(names: &Names, name: &str) -> Vec<String> {
+    lookup(names, name, Kind::Any).iter().filter_map(Record::ip).map(|address| address.to_string()).collect()
+}
+
+fn lookup(names: &Names, name: &str, kind: Kind) -> Vec<Record> {
+    match Name::new(&plain(name)).map(|name| names.zone.lookup(&name, kind)) {
+        Ok(Answer::Records(records)) => records,
+        _ => Vec::new(),
+    }
+}
+
+fn dotted(name: &str) -> String {
+    format!("{}.", plain(name).trim_end_matches('.').to_ascii_lowercase())
+}
+
+/// The name without the wildcards that tools write into it.
+fn plain(name: &str) -> String {
+    name.replace(".*", "")
+}
+
+fn or_one(found: Vec<Value>, none: Value) -> Json<Value> {
+    Json(Value::Array(if found.is_empty() { vec![none] } else { found }))
+}
