@@ -110,9 +110,9 @@ async fn ask_health(asker: Asker, check: usize, probe: Probe) {
         // The wait for a permit is not the instance's fault, and does not count.
         let begin = Instant::now();
         let asked = health(&asker.client, &probe.target);
-        let result = tokio::time::timeout(probe.timeout, asked).await.unwrap_or_else(|_| {
-            ProbeResult::Failed(format!("no answer within {}", humantime::format_duration(probe.timeout)))
-        });
+        let result = tokio::time::timeout(probe.timeout, asked)
+            .await
+            .unwrap_or_else(|_| ProbeResult::Failed(format!("no answer within {} s", probe.timeout.as_secs_f64())));
         drop(permit);
         if !asker.inbox.put(Input::Health { instance: asker.task.clone(), check, result }).await {
             return;
@@ -130,7 +130,7 @@ async fn ask_readiness(asker: Asker, probe: Probe) {
         let asked = readiness(&asker.client, &probe.target);
         let response = tokio::time::timeout(probe.timeout, asked)
             .await
-            .unwrap_or_else(|_| Err(format!("no answer within {}", humantime::format_duration(probe.timeout))));
+            .unwrap_or_else(|_| Err(format!("no answer within {} s", probe.timeout.as_secs_f64())));
         drop(permit);
         if !asker.inbox.put(Input::Readiness { instance: asker.task.clone(), response }).await {
             return;
@@ -231,7 +231,7 @@ mod tests {
             ("/ok", ProbeResult::Passed),
             ("/moved", ProbeResult::Passed),
             ("/sick", ProbeResult::Failed("HTTP status 503".into())),
-            ("/slow", ProbeResult::Failed("no answer within 300ms".into())),
+            ("/slow", ProbeResult::Failed("no answer within 0.3 s".into())),
         ] {
             probes.start_health(&task, 2, http(&address, path));
             for _ in 0..2 {

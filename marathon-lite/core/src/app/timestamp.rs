@@ -1,12 +1,13 @@
-//! Moments, which are also the names of versions.
+//! Timestamps, which are also the names of versions.
 
+use jiff::{
+    SignedDuration,
+    civil::{self, Date, DateTime, Time},
+};
 use std::{fmt, str::FromStr, time::Duration};
 
-/// Days from 0000-03-01 to 1970-01-01. Years that begin in March end with the leap day, which keeps the sums simple.
-const DAYS_BEFORE_1970: i64 = 719_468;
-/// Days of 400 years, after which the calendar repeats.
-const DAYS_OF_ERA: i64 = 146_097;
-const MILLIS_OF_DAY: i64 = 86_400_000;
+/// A civil time needs no time zone, and unlike `jiff::Timestamp` it reaches the end of the year 9999.
+const EPOCH: DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
 /// Last millisecond of the year 9999, which is the last that four digits can write.
 const MILLIS_MAX: u64 = 253_402_300_799_999;
 
@@ -14,7 +15,7 @@ const MILLIS_MAX: u64 = 253_402_300_799_999;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp(u64);
 
-/// Why a text is no moment.
+/// A text that is not a timestamp.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("Invalid timestamp provided '{0}'. Expecting ISO-8601 datetime string.")]
 pub struct InvalidTimestamp(pub String);
@@ -51,47 +52,9 @@ impl Timestamp {
     }
 }
 
-/// Year, month and day of a day counted from 1970.
-fn civil_from_days(days: i64) -> (i64, i64, i64) {
-    let shifted = days + DAYS_BEFORE_1970;
-    let era = shifted.div_euclid(DAYS_OF_ERA);
-    let day_of_era = shifted.rem_euclid(DAYS_OF_ERA);
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    (year_of_era + era * 400 + i64::from(month <= 2), month, day)
-}
-
-/// The day, counted from 1970, of a date.
-fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
-    let year = year - i64::from(month <= 2);
-    let era = year.div_euclid(400);
-    let year_of_era = year.rem_euclid(400);
-    let day_of_year = (153 * (month + if month > 2 { -3 } else { 9 }) + 2) / 5 + day - 1;
-    era * DAYS_OF_ERA + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year - DAYS_BEFORE_1970
-}
-
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let millis = i64::try_from(self.0).unwrap_or(0);
-        let (year, month, day) = civil_from_days(millis.div_euclid(MILLIS_OF_DAY));
-        let rest = millis.rem_euclid(MILLIS_OF_DAY);
-        let (hour, minute, second) = (rest / 3_600_000, rest / 60_000 % 60, rest / 1000 % 60);
-        // Every event has several moments, and `format!` is slow with this many padded numbers.
-        let mut text = *b"0000-00-00T00:00:00.000Z";
-        let places = text.split_mut(|byte| *byte != b'0');
-        places.zip([year, month, day, hour, minute, second, rest % 1000]).for_each(write_digits);
-        f.pad(str::from_utf8(&text).map_err(|_| fmt::Error)?)
-    }
-}
-
-/// Fills a place with the last digits of a number that is not negative.
-fn write_digits((place, mut number): (&mut [u8], i64)) {
-    for digit in place.iter_mut().rev() {
-        *digit = b'0' + (number % 10) as u8;
-        number /= 10;
+        write!(f, "{:.3}Z", EPOCH.saturating_add(SignedDuration::from_millis(self.0.cast_signed())))
     }
 }
 
@@ -104,29 +67,25 @@ impl FromStr for Timestamp {
     }
 }
 
+/// Splits the text by hand, because jiff's parser accepts other forms, such as leap seconds and names of time zones.
 fn parse(text: &str) -> Option<Timestamp> {
     if !text.is_ascii() {
         return None;
     }
     let (date, time) = text.split_once(['T', 't']).unwrap_or((text, "00:00:00Z"));
     let mut parts = date.splitn(3, '-');
-    let (year, month, day) = (digits(parts.next()?, 4)?, digits(parts.next()?, 2)?, digits(parts.next()?, 2)?);
-    if !(1..=12).contains(&month) || day < 1 || civil_from_days(days_from_civil(year, month, day)) != (year, month, day)
-    {
-        return None;
-    }
+    let date = Date::new(digits(parts.next()?, 4)?, digits(parts.next()?, 2)?, digits(parts.next()?, 2)?).ok()?;
     let (clock, offset_minutes) = split_offset(time)?;
     let (clock, fraction) = clock.split_once('.').unwrap_or((clock, "0"));
     let mut parts = clock.splitn(3, ':');
     let (hour, minute) = (digits(parts.next()?, 2)?, digits(parts.next()?, 2)?);
     let second = parts.next().map_or(Some(0), |part| digits(part, 2))?;
-    if hour > 23 || minute > 59 || second > 59 || fraction.is_empty() || !fraction.bytes().all(|b| b.is_ascii_digit()) {
+    if fraction.is_empty() || !fraction.bytes().all(|b| b.is_ascii_digit()) {
         return None;
     }
     let millis: i64 = format!("{fraction:0<3}")[..3].parse().ok()?;
-    let minutes = hour * 60 + minute - offset_minutes;
-    let total = days_from_civil(year, month, day) * MILLIS_OF_DAY + minutes * 60_000 + second * 1000 + millis;
-    let total = u64::try_from(total).ok()?;
+    let local = date.to_datetime(Time::new(hour, minute, second, 0).ok()?).duration_since(EPOCH);
+    let total = u64::try_from(local.as_secs() * 1000 + millis - offset_minutes * 60_000).ok()?;
     (total <= MILLIS_MAX).then_some(Timestamp(total))
 }
 
@@ -137,12 +96,12 @@ fn split_offset(time: &str) -> Option<(&str, i64)> {
     }
     let Some(sign) = time.find(['+', '-']) else { return Some((time, 0)) };
     let zone = time[sign + 1..].replace(':', "");
-    let (hours, minutes) = (digits(zone.get(..2)?, 2)?, zone.get(2..).filter(|rest| !rest.is_empty()));
-    let minutes = hours * 60 + minutes.map_or(Some(0), |part| digits(part, 2))?;
+    let (hours, minutes) = (digits::<i64>(zone.get(..2)?, 2)?, zone.get(2..).filter(|rest| !rest.is_empty()));
+    let minutes = hours * 60 + minutes.map_or(Some(0), |part| digits::<i64>(part, 2))?;
     Some((&time[..sign], if time.as_bytes()[sign] == b'-' { -minutes } else { minutes }))
 }
 
-fn digits(text: &str, count: usize) -> Option<i64> {
+fn digits<T: FromStr>(text: &str, count: usize) -> Option<T> {
     (text.len() == count && text.bytes().all(|byte| byte.is_ascii_digit())).then(|| text.parse().ok())?
 }
 

@@ -4,13 +4,11 @@ use crate::{
     app::Timestamp,
     instances::{Deadlines, Instance},
 };
-use proto_types::{KillPolicy, TaskId};
+use proto_types::{KillPolicy, TaskId, retry::Backoff};
 use std::{collections::BTreeMap, time::Duration};
 
-/// Until a kill is repeated first, beyond the time that the task gets.
-const REPEAT_AFTER: Duration = Duration::from_secs(10);
-/// No longer than this between two repetitions.
-const REPEAT_AFTER_MAX: Duration = Duration::from_secs(300);
+/// The pauses between the repetitions of a kill, beyond the time that the task gets.
+const RETRY: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
 /// A task that nobody knows is killed so often at most: should it still run, its next report begins anew.
 const ATTEMPTS_OF_UNKNOWN_MAX: u32 = 8;
 
@@ -116,9 +114,9 @@ impl PendingKills {
 
 /// How long after an attempt the next one follows.
 fn wait(pending: Pending) -> Duration {
-    let doubled = REPEAT_AFTER.saturating_mul(1 << pending.attempts.saturating_sub(1).min(16));
+    let pause = RETRY.pause_after(pending.attempts.saturating_sub(1));
     let KillPolicy { drain, grace } = pending.policy;
-    [drain, grace].into_iter().flatten().fold(doubled.min(REPEAT_AFTER_MAX), Duration::saturating_add)
+    [drain, grace].into_iter().flatten().fold(pause, Duration::saturating_add)
 }
 
 #[cfg(test)]

@@ -22,7 +22,6 @@ mod tasks;
 pub(crate) use dry_run::{Outcome, Stage};
 pub use explain::explain;
 pub use explain::shortage::Shortage;
-pub(crate) use explain::span;
 pub use make_room::Old;
 pub use matching::Situation;
 pub use offers::offer_use::{NewInstance, OfferUse};

@@ -4,10 +4,13 @@ use super::View;
 use crate::{
     app::{PathId, Timestamp},
     instances::{Instance, Restarts, TaskFailure},
-    launch::{self, span},
+    launch,
     run_spec::RunSpec,
 };
-use proto_types::{TaskState, wording::count};
+use proto_types::{
+    TaskState,
+    wording::{count, span},
+};
 
 /// So many instances are named one by one.
 const NAMED_MAX: usize = 3;

@@ -5,7 +5,10 @@ pub(crate) mod unused_offers;
 
 use super::{QueueItem, Shortage};
 use crate::app::Timestamp;
-use proto_types::{Scalar, wording::count};
+use proto_types::{
+    Scalar,
+    wording::{count, span},
+};
 use shortage::{amount, constraint_text, some_ports};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -18,7 +21,9 @@ pub fn explain(item: &QueueItem, now: Timestamp) -> Vec<String> {
     }
     let delay = item.delay(now);
     if delay > Duration::ZERO {
-        lines.push(format!("the next launch is delayed by {}, because earlier instances failed", span(delay)));
+        // Rounded up, so that a delay is never "0 s".
+        let delay = span(delay + Duration::from_millis(999));
+        lines.push(format!("the next launch is delayed by {delay}, because earlier instances failed"));
     }
     if item.processed == 0 {
         if item.blocked.is_none() && delay == Duration::ZERO {
@@ -151,16 +156,5 @@ fn free(shortage: &Shortage) -> u64 {
         Shortage::Amount { free, .. } => free.milli(),
         Shortage::Ports { free, .. } => *free,
         _ => 0,
-    }
-}
-
-/// `4.2 s`, `3 min`, `2 h`.
-pub(crate) fn span(duration: Duration) -> String {
-    let seconds = duration.as_secs();
-    match seconds {
-        0..10 => format!("{}.{} s", seconds, duration.subsec_millis() / 100),
-        10..120 => format!("{seconds} s"),
-        120..7200 => format!("{} min", seconds / 60),
-        _ => format!("{} h", seconds / 3600),
     }
 }

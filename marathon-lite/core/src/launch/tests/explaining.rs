@@ -70,7 +70,7 @@ fn words_name_numbers_and_agents() {
     let why = |world: &World| explain(world.item("/a"), world.now).join("\n");
     assert_eq!(
         why(&world),
-        "no offers for 5.0 s: no agent has free resources for this framework, or the master has not answered yet"
+        "no offers for 5 s: no agent has free resources for this framework, or the master has not answered yet"
     );
     world.offered(&[
         ("h1;rack:b1", "cpus:1;mem:2000;ports:[1-9]"),
@@ -88,10 +88,7 @@ fn words_name_numbers_and_agents() {
     );
     world.queue.failed(spec.id(), spec.config_version(), spec.backoff(), Default::default(), world.now);
     let delayed = why(&world);
-    assert!(
-        delayed.starts_with("the next launch is delayed by 1.0 s, because earlier instances failed\n"),
-        "{delayed}"
-    );
+    assert!(delayed.starts_with("the next launch is delayed by 1 s, because earlier instances failed\n"), "{delayed}");
 }
 
 #[test]
@@ -111,7 +108,7 @@ fn those_that_cannot_start_beside_the_others_are_explained() {
     assert_eq!(
         why(json!({"id": "/a", "cmd": "x", "constraints": [["hostname", "UNIQUE"]]})),
         "constraint [hostname, UNIQUE] is not met on 2 of 2 agents (h1, h2)\n\
-         2 of 4 offers did not fit\nthe last offer was used 0.0 s ago"
+         2 of 4 offers did not fit\nthe last offer was used 0 s ago"
     );
     assert!(why(json!({"id": "/a", "cmd": "x", "cpus": 3})).starts_with("each instance needs 3 cpus, but the"));
 }
