@@ -3,7 +3,7 @@
 use crate::leader::driver::Message;
 use framework_durable::Inbox;
 use marathon_lite_core::{
-    health::{Probe, ProbeResult, ProbeTarget},
+    health::{Probe, ProbeResult, ProbeTarget, ReadinessError, ReadinessResponse},
     scheduler::Input,
 };
 use proto_types::TaskId;
@@ -128,9 +128,7 @@ async fn ask_readiness(asker: Asker, probe: Probe) {
         let Ok(permit) = asker.permits.acquire().await else { return };
         let begin = Instant::now();
         let asked = readiness(&asker.client, &probe.target);
-        let response = tokio::time::timeout(probe.timeout, asked)
-            .await
-            .unwrap_or_else(|_| Err(format!("no answer within {} s", probe.timeout.as_secs_f64())));
+        let response = tokio::time::timeout(probe.timeout, asked).await.unwrap_or(Err(ReadinessError::Timeout));
         drop(permit);
         if !asker.inbox.put(Input::Readiness { instance: asker.task.clone(), response }).await {
             return;
@@ -152,9 +150,9 @@ async fn health(client: &Client, target: &ProbeTarget) -> ProbeResult {
     }
 }
 
-async fn readiness(client: &Client, target: &ProbeTarget) -> Result<(u16, String, String), String> {
-    let ProbeTarget::Http { url, .. } = target else { return Err("readiness checks only support HTTP".to_owned()) };
-    let failed = |error: reqwest::Error| proffer_client::exit::chain(&error);
+async fn readiness(client: &Client, target: &ProbeTarget) -> ReadinessResponse {
+    let ProbeTarget::Http { url, .. } = target else { return Err(ReadinessError::NotHttp) };
+    let failed = |error: reqwest::Error| ReadinessError::Request(proffer_client::exit::chain(&error));
     let mut response = client.get(url).send().await.map_err(failed)?;
     let kind = response.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     let kind = kind.unwrap_or("text/plain").to_owned();
@@ -272,6 +270,6 @@ mod tests {
         assert!(probes.running.is_empty());
         probes.start_readiness(&task, http("127.0.0.1:1", "/"));
         let Input::Readiness { response, .. } = next(&mut messages).await else { panic!("no readiness") };
-        assert!(response.unwrap_err().contains("refused"));
+        assert!(response.unwrap_err().to_string().contains("refused"));
     }
 }

@@ -77,13 +77,28 @@ fn keep_reading(directory: &Path, files: &Weak<ArcSwap<Files>>) {
     }
 }
 
+/// Why a file is no secret. Apps show this text, so it includes the cause.
+#[derive(Debug, thiserror::Error)]
+enum FileError {
+    #[error("cannot follow {0}: {1}")]
+    Follow(PathBuf, io::Error),
+    #[error("cannot read {0}: {1}")]
+    Read(PathBuf, io::Error),
+    #[error("{0} is a link that leads out of the directory of secrets")]
+    Outside(PathBuf),
+    #[error("{0} is a link to a directory above it")]
+    Cycle(PathBuf),
+    #[error("it is more than {max} directories deep", max = DEPTH_MAX)]
+    TooDeep,
+}
+
 /// The directory at one moment.
 #[derive(Debug, Default)]
 struct Files {
     /// Its path as the operator wrote it, and its real one.
     paths: [PathBuf; 2],
     /// The content of each file, or why it is no secret.
-    files: BTreeMap<PathBuf, Result<Arc<[u8]>, String>>,
+    files: BTreeMap<PathBuf, Result<Arc<[u8]>, FileError>>,
     /// Each directory, and why not all of it was read.
     directories: BTreeMap<PathBuf, Option<String>>,
 }
@@ -104,10 +119,10 @@ impl Files {
         let below = self.paths.iter().find_map(|root| Path::new(path).strip_prefix(root).ok()?.to_str());
         let name = Path::new(below.unwrap_or(path).trim_start_matches('/'));
         if let Some(file) = self.files.get(name) {
-            return file.clone().map_err(Unavailable::Unusable);
+            return file.as_ref().cloned().map_err(|error| Unavailable::Unusable(error.to_string()));
         }
         let why_not = |above: &Path| match self.files.get(above) {
-            Some(file) => file.clone().err(),
+            Some(file) => file.as_ref().err().map(FileError::to_string),
             None => self.directories.get(above)?.clone(),
         };
         let directory = || self.directories.contains_key(name).then(|| "it is a directory".to_owned());
@@ -135,27 +150,26 @@ impl Files {
         Ok(())
     }
 
-    fn add(&mut self, name: &Path, path: &Path, way: &mut Vec<PathBuf>) -> Result<(), String> {
-        let shown = name.display();
-        let real = path.canonicalize().map_err(|error| format!("cannot follow {shown}: {error}"))?;
+    fn add(&mut self, name: &Path, path: &Path, way: &mut Vec<PathBuf>) -> Result<(), FileError> {
+        let real = path.canonicalize().map_err(|error| FileError::Follow(name.to_owned(), error))?;
         if !real.starts_with(&way[0]) {
-            return Err(format!("{shown} is a link that leads out of the directory of secrets"));
+            return Err(FileError::Outside(name.to_owned()));
         }
         if !real.is_dir() {
-            let content = read(&real).map_err(|error| format!("cannot read {shown}: {error}"))?;
+            let content = read(&real).map_err(|error| FileError::Read(name.to_owned(), error))?;
             self.files.insert(name.to_owned(), Ok(content.into()));
             return Ok(());
         }
         if way.contains(&real) {
-            return Err(format!("{shown} is a link to a directory above it"));
+            return Err(FileError::Cycle(name.to_owned()));
         }
         if way.len() > DEPTH_MAX {
-            return Err(format!("it is more than {DEPTH_MAX} directories deep"));
+            return Err(FileError::TooDeep);
         }
         way.push(real);
         let added = self.add_directory(name, way);
         way.pop();
-        added.map_err(|error| format!("cannot read {shown}: {error}"))
+        added.map_err(|error| FileError::Read(name.to_owned(), error))
     }
 }
 

@@ -12,7 +12,6 @@ use crate::{
 use imbl::OrdMap;
 use proto_types::{
     AgentId, OfferId, ReservationId, ReservationInfo, Resource, ResourceName, Resources, Role, Scalar, VolumeId,
-    ids::ID_BYTES_MAX,
     resources::{Kind, Ranges, Value},
 };
 use std::sync::Arc;
@@ -189,16 +188,4 @@ pub fn persistent(app: &AppDefinition) -> impl Iterator<Item = (&str, Scalar)> {
 #[must_use]
 pub fn volume_id(home: &ReservationId, index: usize) -> Option<VolumeId> {
     VolumeId::new(format!("{home}.{index}")).ok()
-}
-
-/// The volume of this name in an instance's home.
-///
-/// # Errors
-/// The volume's id would be too long.
-pub(crate) fn volume_of(instance: &Instance, name: &str) -> Result<VolumeId, String> {
-    let index = instance.volumes.iter().position(|own| own == name);
-    let id = instance.home.as_ref().zip(index).and_then(|(home, index)| volume_id(home, index));
-    id.ok_or_else(|| {
-        format!("the id of persistent volume '{name}' would exceed {ID_BYTES_MAX} bytes; use a shorter id")
-    })
 }

@@ -1,14 +1,32 @@
 //! Stored JSON, field by field. What is stored was written by this program, so a field that is missing or wrong is an
 //! error and never a default: a leader that misreads what runs would kill it.
 
-use crate::app::{PathId, Timestamp};
+use crate::{
+    app::{PathId, Timestamp},
+    json::Refusal,
+};
 use serde_json::{Map, Value};
 
 /// What is wrong with a stored object, and where.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Wrong(pub(crate) String);
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Malformed {
+    #[error(transparent)]
+    Json(serde_json::Error),
+    #[error("{0}")]
+    Definition(Refusal),
+    #[error("it has format {found}, this release reads up to {known}")]
+    Format { found: u64, known: u64 },
+    #[error("{0}")]
+    Invalid(&'static str),
+    #[error(": cannot be {0}")]
+    Value(Value),
+    #[error("/{0}: not defined")]
+    Missing(String),
+    #[error("/{0}{1}")]
+    Field(String, Box<Self>),
+}
 
-pub(crate) type Read<T> = Result<T, Wrong>;
+pub(crate) type Read<T> = Result<T, Malformed>;
 
 /// JSON as it is stored.
 pub(crate) fn bytes(value: &Value) -> Vec<u8> {
@@ -18,7 +36,7 @@ pub(crate) fn bytes(value: &Value) -> Vec<u8> {
 
 /// The JSON of a stored object.
 pub(crate) fn parse(bytes: &[u8]) -> Read<Value> {
-    serde_json::from_slice(bytes).map_err(|error| Wrong(error.to_string()))
+    serde_json::from_slice(bytes).map_err(Malformed::Json)
 }
 
 /// The fields of a stored object.
@@ -27,7 +45,7 @@ pub(crate) struct Stored<'a>(&'a Map<String, Value>);
 
 impl<'a> Stored<'a> {
     pub(crate) fn of(value: &'a Value) -> Read<Self> {
-        value.as_object().map(Self).ok_or_else(|| Wrong("must be an object".into()))
+        value.as_object().map(Self).ok_or(Malformed::Invalid("must be an object"))
     }
 
     /// The value, if there is one.
@@ -37,7 +55,7 @@ impl<'a> Stored<'a> {
 
     /// What `read` makes of the value, which must be there.
     pub(crate) fn need<T>(self, key: &str, read: impl FnOnce(&'a Value) -> Option<T>) -> Read<T> {
-        let value = self.get(key).ok_or_else(|| Wrong(format!("/{key}: not defined")))?;
+        let value = self.get(key).ok_or_else(|| Malformed::Missing(key.to_owned()))?;
         sound(value, read).map_err(|wrong| wrong.under(key))
     }
 
@@ -57,16 +75,16 @@ impl<'a> Stored<'a> {
     }
 }
 
-impl Wrong {
+impl Malformed {
     /// The same, seen from outside of `key`.
     fn under(self, key: &str) -> Self {
-        Self(format!("/{key}{}", self.0))
+        Self::Field(key.to_owned(), Box::new(self))
     }
 }
 
 /// What `read` makes of a value, which must be right.
 pub(crate) fn sound<'a, T>(value: &'a Value, read: impl FnOnce(&'a Value) -> Option<T>) -> Read<T> {
-    read(value).ok_or_else(|| Wrong(format!(": cannot be {value}")))
+    read(value).ok_or_else(|| Malformed::Value(value.clone()))
 }
 
 pub(crate) fn text(value: &Value) -> Option<String> {

@@ -31,21 +31,22 @@ pub(crate) struct Orders {
 /// Everything that is stored, by key.
 pub(crate) type Stored = BTreeMap<String, Vec<u8>>;
 
+#[derive(Debug, thiserror::Error)]
+#[error("must be a file on the next leader's machine, such as file:///backups/marathon, not {address:?}")]
+pub(crate) struct NotAFile {
+    address: String,
+}
+
 /// The path of an address such as `file:///backups/today`.
-///
-/// # Errors
-/// How it must be written.
-pub(crate) fn path_of(address: &str) -> Result<PathBuf, String> {
+pub(crate) fn path_of(address: &str) -> Result<PathBuf, NotAFile> {
     let path =
         reqwest::Url::parse(address).ok().filter(|url| url.scheme() == "file").and_then(|url| url.to_file_path().ok());
-    path.ok_or_else(|| {
-        format!("must be a file on the next leader's machine, such as file:///backups/marathon, not {address:?}")
-    })
+    path.ok_or_else(|| NotAFile { address: address.to_owned() })
 }
 
 /// Carries out the orders of the last leader and returns the resulting objects. Failures are logged and change nothing.
 /// `check` says why a leader could not start with a backup: such a backup would stop every leader.
-pub(crate) fn carry_out(objects: &Objects, check: impl Fn(&Stored) -> Result<(), String>) -> Stored {
+pub(crate) fn carry_out(objects: &Objects, check: impl Fn(&Stored) -> io::Result<()>) -> Stored {
     let mut stored: Stored = objects.list("").map(|(key, object)| (key.to_owned(), object.value.to_vec())).collect();
     let orders = stored.remove(ORDERS_KEY).and_then(|orders| serde_json::from_slice::<Orders>(&orders).ok());
     let Orders { backup, restore } = orders.unwrap_or_default();
@@ -90,9 +91,9 @@ fn write(path: &Path, stored: &Stored) -> io::Result<()> {
     fs::rename(&draft, path)
 }
 
-fn restorable(path: &Path, check: impl Fn(&Stored) -> Result<(), String>) -> io::Result<Stored> {
+fn restorable(path: &Path, check: impl Fn(&Stored) -> io::Result<()>) -> io::Result<Stored> {
     let stored = read(path)?;
-    check(&stored).map_err(io::Error::other)?;
+    check(&stored)?;
     Ok(stored)
 }
 
@@ -116,7 +117,9 @@ mod tests {
         write(&path, &Stored::new()).unwrap();
         write(&path, &stored).unwrap();
         assert_eq!(restorable(&path, |_| Ok(())).unwrap(), stored);
-        let error = restorable(&path, |stored| Err(format!("{} are of a later version", stored.len()))).unwrap_err();
+        let error =
+            restorable(&path, |stored| Err(io::Error::other(format!("{} are of a later version", stored.len()))))
+                .unwrap_err();
         assert_eq!(error.to_string(), "2 are of a later version");
         fs::write(&path, "something else").unwrap();
         assert!(read(&path).unwrap_err().to_string().contains("not a marathon-lite backup"));
@@ -128,6 +131,6 @@ mod tests {
         for wrong in ["", "/backups/x", "s3://bucket/x", "file://host/x", "file:x"] {
             let _ = path_of(wrong).map(|path| assert!(path.is_absolute(), "{wrong}"));
         }
-        assert!(path_of("s3://bucket/x").unwrap_err().contains("file:///"));
+        assert!(path_of("s3://bucket/x").unwrap_err().to_string().contains("file:///"));
     }
 }

@@ -43,7 +43,7 @@ impl Office for MarathonOffice {
         let settings = || self.options.core(self.secrets.clone());
         let after = backup::carry_out(&objects, |stored| {
             let core = Marathon::recover(settings(), stored, 0, framework_durable::now());
-            core.map(drop).map_err(|error| error.to_string())
+            core.map(drop).map_err(std::io::Error::other)
         });
         let changes = backup::changes(&objects, &after);
         for (key, value) in after {

@@ -24,10 +24,26 @@ enum Test {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("Can not parse label selector '{selector}': {reason}. Write for example: env==prod, tier in (web,db), canary")]
 pub struct InvalidSelector {
-    /// The text.
-    pub selector: String,
-    /// What is wrong with it.
-    pub reason: String,
+    selector: String,
+    reason: SyntaxError,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+enum SyntaxError {
+    #[error("expected ',' or the end, but found '{0}'")]
+    Separator(char),
+    #[error("expected '==', '!=', 'in' or 'notin', but found '{0}'")]
+    Operator(String),
+    #[error("expected ',' or ')' in a list of values")]
+    List,
+    #[error("it ends with a backslash")]
+    Backslash,
+    #[error("expected a label or a value")]
+    NoWord,
+    #[error("expected '{0}', but found '{1}'")]
+    Unexpected(char, char),
+    #[error("expected '{0}', but found the end")]
+    End(char),
 }
 
 impl LabelSelector {
@@ -58,18 +74,18 @@ struct Parser<'a> {
 }
 
 impl Parser<'_> {
-    fn selector(&mut self) -> Result<Vec<Requirement>, String> {
+    fn selector(&mut self) -> Result<Vec<Requirement>, SyntaxError> {
         let mut requirements = vec![self.requirement()?];
         loop {
             match self.next_after_blanks() {
                 None => return Ok(requirements),
                 Some(',') => requirements.push(self.requirement()?),
-                Some(other) => return Err(format!("expected ',' or the end, but found '{other}'")),
+                Some(other) => return Err(SyntaxError::Separator(other)),
             }
         }
     }
 
-    fn requirement(&mut self) -> Result<Requirement, String> {
+    fn requirement(&mut self) -> Result<Requirement, SyntaxError> {
         let key = self.word()?;
         self.skip_blanks();
         let test = match self.letters.peek() {
@@ -87,14 +103,14 @@ impl Parser<'_> {
             Some(_) => match self.word()?.as_str() {
                 "in" => Test::Among(self.values()?),
                 "notin" => Test::NotAmong(self.values()?),
-                other => return Err(format!("expected '==', '!=', 'in' or 'notin', but found '{other}'")),
+                other => return Err(SyntaxError::Operator(other.to_owned())),
             },
         };
         Ok(Requirement { key, test })
     }
 
     /// `(a, b)`.
-    fn values(&mut self) -> Result<BTreeSet<String>, String> {
+    fn values(&mut self) -> Result<BTreeSet<String>, SyntaxError> {
         self.skip_blanks();
         self.expect('(')?;
         let mut values = BTreeSet::from([self.word()?]);
@@ -104,19 +120,19 @@ impl Parser<'_> {
                 Some(',') => {
                     values.insert(self.word()?);
                 }
-                _ => return Err("expected ',' or ')' in a list of values".into()),
+                _ => return Err(SyntaxError::List),
             }
         }
     }
 
-    fn word(&mut self) -> Result<String, String> {
+    fn word(&mut self) -> Result<String, SyntaxError> {
         self.skip_blanks();
         let mut word = String::new();
         while let Some(letter) = self.letters.peek().copied() {
             match letter {
                 '\\' => {
                     self.letters.next();
-                    word.push(self.letters.next().ok_or("it ends with a backslash")?);
+                    word.push(self.letters.next().ok_or(SyntaxError::Backslash)?);
                 }
                 ' ' | '\t' | ',' | '(' | ')' | '=' | '!' => break,
                 letter => {
@@ -125,14 +141,14 @@ impl Parser<'_> {
                 }
             }
         }
-        if word.is_empty() { Err("expected a label or a value".into()) } else { Ok(word) }
+        if word.is_empty() { Err(SyntaxError::NoWord) } else { Ok(word) }
     }
 
-    fn expect(&mut self, letter: char) -> Result<(), String> {
+    fn expect(&mut self, letter: char) -> Result<(), SyntaxError> {
         match self.letters.next() {
             Some(found) if found == letter => Ok(()),
-            Some(found) => Err(format!("expected '{letter}', but found '{found}'")),
-            None => Err(format!("expected '{letter}', but found the end")),
+            Some(found) => Err(SyntaxError::Unexpected(letter, found)),
+            None => Err(SyntaxError::End(letter)),
         }
     }
 

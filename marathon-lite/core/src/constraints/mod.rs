@@ -25,7 +25,7 @@ mod surplus;
 
 pub use agent::Place;
 pub(crate) use agent_index::Places;
-pub use pattern::check;
+pub use pattern::{InvalidPattern, check};
 pub use placed::Placed;
 pub use rules::{Broken, Penalty, Rules, Verdict};
 pub use surplus::surplus;

@@ -6,39 +6,43 @@ use regex::{Regex, RegexBuilder};
 /// Compiled patterns are at most so large: enough for any list of hosts, and a few of them fit into memory.
 const COMPILED_BYTES_MAX: usize = 1 << 20;
 
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub enum InvalidPattern {
+    #[error("A regular expression value must be provided")]
+    Missing,
+    #[error("'{pattern}' is not a valid regular expression: {}", one_line(.cause))]
+    Regex { pattern: String, cause: regex::Error },
+}
+
 /// Checks what the form of a constraint alone does not show: whether its pattern can be read.
-///
-/// # Errors
-/// What is wrong with the value.
-pub fn check(constraint: &Constraint) -> Result<(), String> {
+pub fn check(constraint: &Constraint) -> Result<(), InvalidPattern> {
     match (constraint.operator, &constraint.value) {
         (Operator::Like | Operator::Unlike, Some(pattern)) => compile(pattern).map(drop),
-        (Operator::Like | Operator::Unlike, None) => Err("A regular expression value must be provided".to_owned()),
+        (Operator::Like | Operator::Unlike, None) => Err(InvalidPattern::Missing),
         _ => Ok(()),
     }
 }
 
 /// The pattern, for texts as a whole.
-pub(super) fn compile(pattern: &str) -> Result<Regex, String> {
+pub(super) fn compile(pattern: &str) -> Result<Regex, InvalidPattern> {
     let build = |text: &str| {
         let built = RegexBuilder::new(text).size_limit(COMPILED_BYTES_MAX).build();
-        built.map_err(|error| refused(pattern, &error))
+        built.map_err(|cause| InvalidPattern::Regex { pattern: pattern.to_owned(), cause })
     };
     // Alone first: within the group that makes it match whole texts, an unopened parenthesis would close that group.
     build(pattern)?;
     build(&format!("^(?:{pattern})$"))
 }
 
-fn refused(pattern: &str, error: &regex::Error) -> String {
-    let why = match error {
+fn one_line(error: &regex::Error) -> String {
+    match error {
         regex::Error::CompiledTooBig(_) => "it is too large; use smaller repetitions".to_owned(),
         other => {
             let text = other.to_string();
             let last = text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("it cannot be parsed");
             last.trim().trim_start_matches("error: ").to_owned()
         }
-    };
-    format!("'{pattern}' is not a valid regular expression: {why}")
+    }
 }
 
 /// A number as attributes show it: at most three decimals, none of them a last zero; none: the text is no number.
@@ -69,7 +73,7 @@ mod tests {
     #[test]
     fn wrong_patterns_are_refused_with_a_reason() {
         for wrong in ["(", ")", "a)(b", "[", "*", "(?=a)", "\\1", "(?:a{1000}){1000}", "a(?#"] {
-            let refused = check(&constraint(Operator::Like, wrong)).unwrap_err();
+            let refused = check(&constraint(Operator::Like, wrong)).unwrap_err().to_string();
             assert!(refused.starts_with(&format!("'{wrong}' is not a valid regular expression: ")), "{refused}");
             assert!(!refused.contains('\n'), "{refused}");
             assert!(check(&constraint(Operator::Unlike, wrong)).is_err());

@@ -8,7 +8,7 @@ use crate::{
     app::{AppDefinition, PathId, Timestamp},
     group::{Changed, Group, Root},
     pods::PodDefinition,
-    stored::{Read, Stored, Wrong, bytes, moment, number, parse, path, sound, text},
+    stored::{Malformed, Read, Stored, bytes, moment, number, parse, path, sound, text},
 };
 use serde_json::{Map, Value, json};
 use std::{collections::BTreeMap, sync::Arc};
@@ -25,10 +25,10 @@ pub(crate) trait Versions {
 }
 
 /// Why a stored deployment cannot be gone on with.
-#[derive(Debug, PartialEq)]
+#[derive(Debug)]
 pub(crate) enum Unrecoverable {
     /// What is stored is not what this program writes.
-    Wrong(Wrong),
+    Malformed(Malformed),
     /// It needs a version that is not kept.
     NoSuchVersion,
 }
@@ -229,9 +229,9 @@ fn groups_in(value: &Value) -> Read<(PathId, Sides<Group>)> {
     Ok((id, sides))
 }
 
-impl From<Wrong> for Unrecoverable {
-    fn from(wrong: Wrong) -> Self {
-        Self::Wrong(wrong)
+impl From<Malformed> for Unrecoverable {
+    fn from(wrong: Malformed) -> Self {
+        Self::Malformed(wrong)
     }
 }
 

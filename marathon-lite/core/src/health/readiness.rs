@@ -11,6 +11,20 @@ use crate::{
 use serde_json::{Value, json};
 use std::time::Duration;
 
+/// The HTTP status, content type and body of a readiness check.
+pub type ReadinessResponse = Result<(u16, String, String), ReadinessError>;
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ReadinessError {
+    #[error("no answer in time")]
+    Timeout,
+    #[error("readiness checks only support HTTP")]
+    NotHttp,
+    /// The text of the HTTP client's error, whose type a core cannot name.
+    #[error("{0}")]
+    Request(String),
+}
+
 /// The probe of a readiness check for an instance, which runs.
 ///
 /// # Errors
@@ -36,11 +50,7 @@ pub fn readiness_probe(app: &AppDefinition, check: &ReadinessCheck, instance: &I
 /// What is known of an instance's readiness after an answer: status, content type and body; or why there is none. Once it
 /// is ready it stays so.
 #[must_use]
-pub fn judge_readiness(
-    check: &ReadinessCheck,
-    before: &Readiness,
-    response: Result<(u16, String, String), String>,
-) -> Readiness {
+pub fn judge_readiness(check: &ReadinessCheck, before: &Readiness, response: ReadinessResponse) -> Readiness {
     if before.ready {
         return before.clone();
     }
@@ -90,7 +100,7 @@ mod tests {
         let check = ReadinessCheck { preserve_last_response: true, ..ReadinessCheck::default() };
         let waiting = judge_readiness(&check, &Readiness::default(), answer(503));
         assert_eq!(waiting.last_response.as_ref().map(|response| response.0), Some(503));
-        let kept = judge_readiness(&check, &waiting, Err("refused".into()));
+        let kept = judge_readiness(&check, &waiting, Err(ReadinessError::Request("refused".into())));
         assert_eq!(kept, waiting);
         let ready = judge_readiness(&check, &kept, answer(200));
         assert!(ready.ready);

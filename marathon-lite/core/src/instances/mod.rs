@@ -31,7 +31,6 @@ pub use render::statistics::statistics;
 pub use render::task_info::{TaskInfo, Volumes};
 pub use rules::Rules;
 pub use run_once::RunProgress;
-pub use status::checks::ReadinessResponse;
 pub(crate) use stored::{read_instance, write_instance};
 pub use table::counts::Counts;
 pub(crate) use table::deadlines::Deadlines;

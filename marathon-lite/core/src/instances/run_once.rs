@@ -198,7 +198,7 @@ mod tests {
         }
         progress.ended(&task(0), TaskState::Failed, policy);
         progress.ended(&task(1), TaskState::Finished, policy);
-        assert_eq!(RunProgress::read(&progress.write()), Ok(progress));
+        assert_eq!(RunProgress::read(&progress.write()).unwrap(), progress);
         assert!(RunProgress::read(b"{}").is_err());
     }
 }

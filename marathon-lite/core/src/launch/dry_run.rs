@@ -39,6 +39,14 @@ pub(crate) struct Outcome {
     pub(crate) reason: String,
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("each instance needs {needed}, but limits and guarantees leave role {role} only {left}")]
+struct OverQuota {
+    role: Role,
+    needed: String,
+    left: String,
+}
+
 type Outcomes = BTreeMap<PathId, Outcome>;
 
 impl Stage<'_> {
@@ -126,21 +134,22 @@ impl Stage<'_> {
         for one in uses {
             if let Some(claim) = one.claim {
                 let outcome = outcomes.entry(claim.home.place.app.clone()).or_default();
-                has_changed |= self.make_home(role, claim).map_err(|reason| outcome.reason = reason).is_ok();
+                has_changed |=
+                    self.make_home(role, claim).map_err(|reason| outcome.reason = reason.to_string()).is_ok();
             }
             for new in one.launched {
                 let outcome = outcomes.entry(new.instance.app.clone()).or_default();
                 has_changed = true;
                 match self.start(role, new) {
                     Ok(place) => outcome.placed.push(place),
-                    Err(reason) => outcome.reason = reason,
+                    Err(reason) => outcome.reason = reason.to_string(),
                 }
             }
         }
         has_changed
     }
 
-    fn start(&mut self, role: &Role, new: NewInstance) -> Result<(AgentId, Vec<Resources>), String> {
+    fn start(&mut self, role: &Role, new: NewInstance) -> Result<(AgentId, Vec<Resources>), OverQuota> {
         let NewInstance { instance, tasks, .. } = new;
         self.take(role, &instance.agent, &tasks.iter().flat_map(|task| task.resources.iter().cloned()).collect())?;
         let place = (instance.agent.clone(), tasks.iter().map(|task| task.resources.clone()).collect());
@@ -149,7 +158,7 @@ impl Stage<'_> {
     }
 
     /// Makes or changes a home, as the master would.
-    fn make_home(&mut self, role: &Role, Claim { home, reservation }: Claim) -> Result<(), String> {
+    fn make_home(&mut self, role: &Role, Claim { home, reservation }: Claim) -> Result<(), OverQuota> {
         let is_of_home = |resource: &&Resource| {
             resource.kind.reservation.as_ref().is_some_and(|reserved| reserved.id.as_ref() == Some(&home.id))
         };
@@ -165,14 +174,12 @@ impl Stage<'_> {
     }
 
     /// Takes resources of an agent, unless the role may not have them.
-    fn take(&mut self, role: &Role, agent: &AgentId, resources: &Resources) -> Result<(), String> {
+    fn take(&mut self, role: &Role, agent: &AgentId, resources: &Resources) -> Result<(), OverQuota> {
         if let Some(headroom) = self.scenario.headrooms.get_mut(role) {
             let needed = resources.unreserved().quantities();
             if !headroom.admit(&needed) {
                 let (needed, left) = (in_words(needed.iter()), in_words(headroom.iter()));
-                return Err(format!(
-                    "each instance needs {needed}, but limits and guarantees leave role {role} only {left}"
-                ));
+                return Err(OverQuota { role: role.clone(), needed, left });
             }
             *headroom =
                 headroom.iter().map(|(name, most)| (name.clone(), most.saturating_sub(needed.get(name)))).collect();

@@ -3,7 +3,7 @@
 use crate::{
     app::{PathId, Timestamp},
     deployment::DeploymentId,
-    health::ProbeResult,
+    health::{ProbeResult, ReadinessResponse},
     reservations::Word,
 };
 use access::Identity;
@@ -88,7 +88,7 @@ pub enum Input {
         /// Which instance.
         instance: TaskId,
         /// The answer.
-        response: Result<(u16, String, String), String>,
+        response: ReadinessResponse,
     },
     /// The master has answered [`super::Body::ListVacancies`].
     Vacancies {

@@ -76,7 +76,7 @@ fn resources(app: &AppDefinition, at: &str, support: &Support, report: &Report) 
 pub(crate) fn patterns(constraints: &[Constraint], path: &str, report: &Report) {
     for (index, constraint) in constraints.iter().enumerate() {
         if let Err(why) = constraints::check(constraint) {
-            report.refuse(&format!("{path}({index})"), why);
+            report.refuse(&format!("{path}({index})"), why.to_string());
         }
     }
 }

@@ -21,7 +21,7 @@ pub(super) fn check(app: &AppDefinition, at: &str, report: &Report) {
 /// Checks how long instances are drained, which a label says.
 pub(crate) fn drain(labels: &Labels, at: &str, report: &Report) {
     if let Err(why) = read_drain(labels) {
-        report.refuse(&format!("{at}/labels/{DRAIN_LABEL}"), why);
+        report.refuse(&format!("{at}/labels/{DRAIN_LABEL}"), why.to_string());
     }
 }
 

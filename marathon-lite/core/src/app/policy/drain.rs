@@ -17,14 +17,17 @@ pub(crate) fn drain(labels: &Labels) -> Option<Duration> {
     read_drain(labels).ok().flatten()
 }
 
-/// What labels say about it; none: nothing.
-///
-/// # Errors
-/// What must stand there instead.
-pub(crate) fn read_drain(labels: &Labels) -> Result<Option<Duration>, String> {
+#[derive(Debug, thiserror::Error)]
+#[error("must be a whole number of seconds from 0 to {max}, but is '{text}'", max = SECONDS_MAX)]
+pub(crate) struct InvalidDrain {
+    text: String,
+}
+
+/// The drain time in these labels, if they set one.
+pub(crate) fn read_drain(labels: &Labels) -> Result<Option<Duration>, InvalidDrain> {
     let Some(text) = labels.get(DRAIN_LABEL) else { return Ok(None) };
     match text.parse::<u64>() {
         Ok(seconds @ 0..=SECONDS_MAX) => Ok(Some(Duration::from_secs(seconds))),
-        _ => Err(format!("must be a whole number of seconds from 0 to {SECONDS_MAX}, but is '{text}'")),
+        _ => Err(InvalidDrain { text: text.clone() }),
     }
 }

@@ -90,11 +90,20 @@ fn what_is_missing_or_wrong_is_named() {
     let (original, target) = (tree(&["/a*2@1"]), tree(&["/a*3@2/1"]));
     let deployment = deployment("d", &original, &target);
     let (plan, progress) = (deployment.stored_plan(), deployment.stored_progress());
-    let read = |plan: &[u8], progress: &[u8]| {
-        recover(DeploymentId("d".into()), plan, progress, &target, &Kept(Vec::new())).unwrap_err()
+    let read = |plan: &[u8], progress: &[u8]| match recover(
+        DeploymentId("d".into()),
+        plan,
+        progress,
+        &target,
+        &Kept(Vec::new()),
+    )
+    .unwrap_err()
+    {
+        Unrecoverable::Malformed(error) => Some(error.to_string()),
+        Unrecoverable::NoSuchVersion => None,
     };
-    assert_eq!(read(&plan, &progress), Unrecoverable::NoSuchVersion);
-    let wrong = |why: &str| Unrecoverable::Wrong(Wrong(why.into()));
+    assert_eq!(read(&plan, &progress), None);
+    let wrong = |why: &str| Some(why.to_owned());
     assert_eq!(read(b"{}", &progress), wrong("/version: not defined"));
     let plan = br#"{"version":1,"apps":[],"pods":[],"groups":[],"steps":[[["ScaleApplication","/a",false]]]}"#;
     assert_eq!(read(plan, br#"{"currentStep":2,"open":[]}"#), wrong("/currentStep: cannot be 2"));

@@ -4,14 +4,11 @@ use super::update::health_change;
 use crate::{
     app::{HealthCheck, ReadinessCheck, Timestamp},
     events::{Event, failed_health_check, health_status_changed, unhealthy_instance_kill},
-    health::{Judged, Outcome, ProbeResult, Subject, judge, judge_readiness, judge_reported},
+    health::{Judged, Outcome, ProbeResult, ReadinessResponse, Subject, judge, judge_readiness, judge_reported},
     instances::{Instance, Instances, Rules, Transition, TransitionKind},
 };
 use proto_types::{KillPolicy, TaskId, TaskStatus};
 use std::{sync::Arc, time::Duration};
-
-/// The answer of a readiness check: HTTP status, content type and body; or why there is none.
-pub type ReadinessResponse = Result<(u16, String, String), String>;
 
 impl Instances {
     /// A health check that the scheduler makes was answered; `check` is the one with that index in the version that the

@@ -162,7 +162,7 @@ mod tests {
             let mut value: Value = serde_json::from_slice(&bytes).unwrap();
             value[field] = serde_json::json!(-1.5);
             let error = read_instance(&id, value.to_string().as_bytes()).unwrap_err();
-            prop_assert_eq!(error.0, format!("/{field}: cannot be -1.5"));
+            prop_assert_eq!(error.to_string(), format!("/{field}: cannot be -1.5"));
         }
     }
 
@@ -190,7 +190,7 @@ mod tests {
         let bytes = String::from_utf8(write_instance(&sample())).unwrap();
         let later = bytes.replace("\"format\":1", "\"format\":2");
         let error = read_instance(&sample().id, later.as_bytes()).unwrap_err();
-        assert_eq!(error.0, "it has format 2, this release reads up to 1");
+        assert_eq!(error.to_string(), "it has format 2, this release reads up to 1");
         let with_more = bytes.replace("\"format\":1", "\"format\":1,\"news\":[7]");
         assert_eq!(read_instance(&sample().id, with_more.as_bytes()).unwrap(), sample());
     }

@@ -3,7 +3,7 @@
 use super::{FORMAT, condition_of};
 use crate::{
     instances::{CheckHealth, ContainerTask, Instance, Readiness},
-    stored::{Read, Stored, Wrong, moment, number, parse, path, sound, text},
+    stored::{Malformed, Read, Stored, moment, number, parse, path, sound, text},
 };
 use proto_types::{AgentId, Attribute, Attributes, Scalar, TaskId, attributes::AttributeValue, resources::Ranges};
 use serde_json::Value;
@@ -15,7 +15,7 @@ pub(crate) fn read_instance(id: &TaskId, bytes: &[u8]) -> Read<Instance> {
     let stored = Stored::of(&value)?;
     let format: u64 = stored.need("format", number)?;
     if format > FORMAT {
-        return Err(Wrong(format!("it has format {format}, this release reads up to {FORMAT}")));
+        return Err(Malformed::Format { found: format, known: FORMAT });
     }
     Ok(Instance {
         id: id.clone(),

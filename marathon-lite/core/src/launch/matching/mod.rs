@@ -18,7 +18,7 @@ use super::{
         offered_resources::Lot,
     },
     queue::{demand::Demand, instance_counts::Tally},
-    tasks::{self, Circumstances, Secrets},
+    tasks::{self, Circumstances, LaunchError, Secrets},
 };
 use crate::{
     app::{PathId, Timestamp},
@@ -145,7 +145,7 @@ impl LaunchQueue {
                 |lot: &mut Lot| tasks::launch(&item.spec, &demand.needs, lot, None, next_id(id), &circumstances);
             match placing.launch(batch, rank.lot, launch) {
                 Ok(()) => count -= 1,
-                Err(why) => blocked = Some(why),
+                Err(error) => blocked = Some(error.to_string()),
             }
         }
         if !placing.used.is_empty() {
@@ -180,8 +180,8 @@ impl Placing {
         &mut self,
         batch: &mut Batch,
         index: usize,
-        make: impl FnOnce(&mut Lot) -> Result<NewInstance, String>,
-    ) -> Result<(), String> {
+        make: impl FnOnce(&mut Lot) -> Result<NewInstance, LaunchError>,
+    ) -> Result<(), LaunchError> {
         batch.change(index, |lot| {
             let launched = make(lot)?;
             self.tally.launched(&launched.instance);

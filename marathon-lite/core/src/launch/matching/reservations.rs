@@ -60,7 +60,7 @@ impl LaunchQueue {
                 |lot: &mut Lot| tasks::launch(&item.spec, &demand.needs, lot, Some(home), next_id(id), &circumstances);
             match placing.launch(batch, index, launch) {
                 Ok(()) => missing -= 1,
-                Err(why) => blocked = Some(why),
+                Err(error) => blocked = Some(error.to_string()),
             }
         }
         // Those that are not offered are waited for, and as many as are needed changed if the app needs more or less now.

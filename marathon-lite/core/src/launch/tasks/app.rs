@@ -1,7 +1,7 @@
 //! The task of an app's instance.
 
 use super::{
-    Circumstances,
+    Circumstances, LaunchError,
     command::{self, Run},
     container, health, port, secrets, task_labels,
 };
@@ -23,7 +23,7 @@ pub(super) fn task(
     host_ports: &[Option<u16>],
     resources: Resources,
     circumstances: &Circumstances<'_>,
-) -> Result<TaskInfo, String> {
+) -> Result<TaskInfo, LaunchError> {
     let id = instance.id.as_str();
     let ports = app.task_ports(host_ports);
     let prefix = &circumstances.settings.environment_prefix;

@@ -1,10 +1,10 @@
 //! The container of an app's task.
 
-use super::{Secrets, port, secrets};
+use super::{LaunchError, Secrets, port, secrets};
 use crate::{
     app::{self, AppDefinition, Container, Docker, Parameter, ReadMode, TaskPort, Volume},
     instances::Instance,
-    reservations::{persistent, volume_of},
+    reservations::{persistent, volume_id},
 };
 use proto_types::{
     Labels,
@@ -49,7 +49,7 @@ pub(super) fn of_app<'a>(
     task: &str,
     ports: &[TaskPort<'_>],
     secrets: Secrets<'_>,
-) -> Result<Option<(container::Docker, &'a Docker)>, String> {
+) -> Result<Option<(container::Docker, &'a Docker)>, LaunchError> {
     let Some(Container { docker: Some(docker), volumes, linux_info, .. }) = &app.container else { return Ok(None) };
     let labels = parameters(docker, "label").filter_map(|label| label.split_once('='));
     let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
@@ -83,9 +83,9 @@ pub(super) fn of_app<'a>(
 
 /// What an instance finds in its sandbox: its volumes, and a process also what it wants of the agent. An app with an image
 /// that mounts a volume from there once more, as Marathon has it done for paths outside of the sandbox, has it there too.
-pub(super) fn directories(app: &AppDefinition, instance: &Instance) -> Result<Vec<Directory>, String> {
+pub(super) fn directories(app: &AppDefinition, instance: &Instance) -> Result<Vec<Directory>, LaunchError> {
     let in_image = app.container.as_ref().is_some_and(|container| container.docker.is_some());
-    let volume = |path: &str| volume_of(instance, path).map(DirectorySource::Volume);
+    let volume = |path: &str| persistent_volume(instance, path);
     let mut directories = Vec::new();
     let options = app.container.iter().filter_map(|container| container.docker.as_ref()).flat_map(option_volumes);
     let volumes: Vec<Volume> = app.volumes().iter().cloned().chain(options).collect();
@@ -139,4 +139,11 @@ fn mount(app: &AppDefinition, volume: &Volume) -> Option<Mount> {
         Volume::Persistent(_) => return None,
     };
     Some(Mount { source: source.to_owned(), container_path: volume.container_path().to_owned(), read_only })
+}
+
+/// The volume with this name in an instance's reservation.
+pub(super) fn persistent_volume(instance: &Instance, name: &str) -> Result<DirectorySource, LaunchError> {
+    let index = instance.volumes.iter().position(|own| own == name);
+    let id = instance.home.as_ref().zip(index).and_then(|(home, index)| volume_id(home, index));
+    id.map(DirectorySource::Volume).ok_or_else(|| LaunchError::PersistentVolumeId(name.to_owned()))
 }

@@ -3,6 +3,7 @@
 mod app;
 mod command;
 mod container;
+mod error;
 mod health;
 mod pod;
 mod port;
@@ -25,6 +26,7 @@ use access::tasks::{OWNER_LABEL, PATH_LABEL};
 use proto_types::{Labels, Resources, TaskId};
 use std::sync::Arc;
 
+pub(crate) use error::LaunchError;
 pub(crate) use sample::sample_tasks;
 pub use secrets::Unavailable;
 pub(super) use secrets::blocked;
@@ -40,9 +42,6 @@ pub(crate) struct Circumstances<'a> {
 }
 
 /// Makes an instance and its tasks of what is left of a lot, in its home if it has data.
-///
-/// # Errors
-/// What is in the way, in words: nothing that other offers would change.
 pub(super) fn launch(
     spec: &RunSpec,
     needs: &Needs,
@@ -50,12 +49,12 @@ pub(super) fn launch(
     home: Option<&Home>,
     id: TaskId,
     circumstances: &Circumstances<'_>,
-) -> Result<NewInstance, String> {
+) -> Result<NewInstance, LaunchError> {
     let ports = match home {
         Some(home) => lot.home_ports(home, needs),
         None => lot.pick_ports(needs, ports::seed_of(id.as_str())),
     };
-    let ports = ports.ok_or("the ports are taken")?;
+    let ports = ports.ok_or(LaunchError::PortsTaken)?;
     let mut instance = instance(spec, lot, id, circumstances.now);
     instance.host_ports = ports.iter().copied().flatten().collect();
     let Some(home) = home else {
@@ -64,7 +63,7 @@ pub(super) fn launch(
         });
     };
     instance.home = Some(home.id.clone());
-    let mut left = lot.take_home(&home.id).ok_or("the resources are taken")?;
+    let mut left = lot.take_home(&home.id).ok_or(LaunchError::ResourcesTaken)?;
     with_tasks(spec, instance, &ports, circumstances, |amounts, ports| take::take_of_home(&mut left, amounts, ports))
 }
 
@@ -75,11 +74,11 @@ fn with_tasks(
     ports: &[Option<u16>],
     circumstances: &Circumstances<'_>,
     mut take: impl FnMut(&AppResources, &[u16]) -> Option<Resources>,
-) -> Result<NewInstance, String> {
+) -> Result<NewInstance, LaunchError> {
     instance.volumes = spec.persistent_volumes().into_iter().map(|(name, _)| name.to_owned()).collect();
     match spec {
         RunSpec::App(app) => {
-            let resources = take(&app.resources, &instance.host_ports).ok_or("the resources are taken")?;
+            let resources = take(&app.resources, &instance.host_ports).ok_or(LaunchError::ResourcesTaken)?;
             instance.health = vec![Default::default(); app.health_checks.len()];
             let task = app::task(app, &instance, ports, resources, circumstances)?;
             Ok(NewInstance { instance, tasks: vec![Arc::new(task)], group: false })

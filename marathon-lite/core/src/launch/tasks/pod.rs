@@ -1,7 +1,7 @@
 //! The tasks of a pod's instance, one for each container.
 
 use super::{
-    Circumstances,
+    Circumstances, LaunchError,
     command::{self, Run},
     container, health, port, secrets,
     sharing::{self, Shared},
@@ -11,7 +11,6 @@ use crate::{
     app::TaskPort,
     instances::{Condition, ContainerTask, Instance, container_task_id},
     pods::{PodCommand, PodContainer, PodDefinition, PodVolume, PodVolumeSource, VolumeMount},
-    reservations::volume_of,
 };
 use proto_types::{
     DirectoryId, KillPolicy, Labels, Resources, TaskId, TaskInfo,
@@ -28,7 +27,7 @@ pub(super) fn tasks(
     host_ports: &[Option<u16>],
     circumstances: &Circumstances<'_>,
     mut take: impl FnMut(&PodContainer, &[u16]) -> Option<Resources>,
-) -> Result<Vec<Arc<TaskInfo>>, String> {
+) -> Result<Vec<Arc<TaskInfo>>, LaunchError> {
     let mut rest = host_ports.iter().copied();
     let ports: Vec<Vec<TaskPort<'_>>> = pod
         .containers
@@ -45,7 +44,7 @@ pub(super) fn tasks(
     let mut tasks = Vec::with_capacity(pod.containers.len());
     for (container, ports) in pod.containers.iter().zip(&ports) {
         let id = container_task_id(&instance.id, &container.name)
-            .map_err(|why| format!("the task id of container '{}' {why}; use shorter names", container.name))?;
+            .map_err(|why| LaunchError::ContainerId(container.name.clone(), why))?;
         // The container that has the network of all has their ports.
         let own = match (sharing::has_own_network(pod), tasks.is_empty()) {
             (false, _) => std::slice::from_ref(ports),
@@ -53,7 +52,7 @@ pub(super) fn tasks(
             (true, false) => &[],
         };
         let on_host: Vec<u16> = own.iter().flatten().filter_map(|port| port.on_host).collect();
-        let resources = take(container, &on_host).ok_or("the resources are taken")?;
+        let resources = take(container, &on_host).ok_or(LaunchError::ResourcesTaken)?;
         let environment = pod.task_environment(container, id.as_str(), &instance.host, &by_name);
         let environment = secrets::resolve(environment, &pod.secrets, circumstances.secrets)?;
         let pull_secret = container.image.as_ref().and_then(|image| image.pull_secret.as_ref());
@@ -157,16 +156,20 @@ fn mounted(pod: &PodDefinition, mount: &VolumeMount) -> Option<Mount> {
 }
 
 /// What a container has in common with the others of its instance, and what a process finds of the agent in its sandbox.
-fn directories(pod: &PodDefinition, container: &PodContainer, instance: &Instance) -> Result<Vec<Directory>, String> {
+fn directories(
+    pod: &PodDefinition,
+    container: &PodContainer,
+    instance: &Instance,
+) -> Result<Vec<Directory>, LaunchError> {
     let directory = |mount: &VolumeMount| {
         let source = match &volume(pod, mount)?.source {
             PodVolumeSource::Host(_) if container.image.is_some() => return None,
             PodVolumeSource::Secret(_) => return None,
             PodVolumeSource::Host(path) => Ok(DirectorySource::Host(path.clone())),
-            PodVolumeSource::Persistent(_) => volume_of(instance, &mount.name).map(DirectorySource::Volume),
+            PodVolumeSource::Persistent(_) => super::container::persistent_volume(instance, &mount.name),
             PodVolumeSource::Ephemeral => DirectoryId::new(format!("{}.{}", instance.id, mount.name))
                 .map(DirectorySource::Shared)
-                .map_err(|why| format!("the name of volume '{}' combined with its instance's id {why}", mount.name)),
+                .map_err(|why| LaunchError::SharedVolumeId(mount.name.clone(), why)),
         };
         let read_only = mount.read_only.unwrap_or(false);
         Some(source.map(|source| Directory { source, path: mount.mount_path.clone(), read_only }))

@@ -1,6 +1,6 @@
 //! The tasks of an instance that is never launched. They show at request time whether real ones could be.
 
-use super::{Circumstances, secrets::SOME_UUID, with_tasks};
+use super::{Circumstances, LaunchError, secrets::SOME_UUID, with_tasks};
 use crate::{
     instances::{Instance, instance_id},
     launch::{Settings, matching::ports},
@@ -13,9 +13,9 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// Why no instance can be launched on any agent.
-pub(crate) fn sample_tasks(spec: &RunSpec) -> Result<Vec<Arc<TaskInfo>>, String> {
-    let id = instance_id(spec.id(), SOME_UUID).map_err(|why| why.to_string())?;
-    let agent = AgentId::new(SOME_UUID).map_err(|why| why.to_string())?;
+pub(crate) fn sample_tasks(spec: &RunSpec) -> Result<Vec<Arc<TaskInfo>>, LaunchError> {
+    let id = instance_id(spec.id(), SOME_UUID)?;
+    let agent = AgentId::new(SOME_UUID)?;
     let home = ReservationId::new(id.as_str()).ok();
     let instance = Instance { home, ..Instance::new(id, spec.id().clone(), agent, String::new(), spec.version()) };
     let ports = vec![Some(u16::MAX); ports::wishes(spec).len()];

@@ -1,6 +1,6 @@
 //! Secrets: what they hold is put in when a task is made, and is stored nowhere.
 
-use super::Secrets;
+use super::{LaunchError, Secrets};
 use crate::{
     app::{AppDefinition, EnvironmentValue, Volume},
     instances::container_task_id,
@@ -24,7 +24,7 @@ pub(super) const SOME_UUID: &str = "00000000-0000-0000-0000-000000000000";
 
 /// What keeps an app or a pod from being launched whatever is offered, in words; none: nothing.
 pub(in crate::launch) fn blocked(spec: &RunSpec, secrets: Secrets<'_>) -> Option<String> {
-    match spec {
+    let error = match spec {
         RunSpec::App(app) => {
             let docker = app.container.as_ref().and_then(|container| container.docker.as_ref());
             let pull = docker.and_then(|docker| docker.pull_secret.as_ref());
@@ -42,11 +42,12 @@ pub(in crate::launch) fn blocked(spec: &RunSpec, secrets: Secrets<'_>) -> Option
                 let instance = TaskId::new(format!("{}.{SOME_UUID}", pod.id.safe_path())).ok()?;
                 pod.containers.iter().find_map(|container| {
                     let why = container_task_id(&instance, &container.name).err()?;
-                    Some(format!("the task id of container '{}' {why}; use shorter names", container.name))
+                    Some(LaunchError::ContainerId(container.name.clone(), why))
                 })
             })
         }
-    }
+    };
+    error.as_ref().map(LaunchError::to_string)
 }
 
 /// An environment with what its secrets hold.
@@ -54,7 +55,7 @@ pub(super) fn resolve(
     environment: BTreeMap<String, EnvironmentValue>,
     sources: &BTreeMap<String, String>,
     secrets: Secrets<'_>,
-) -> Result<BTreeMap<String, String>, String> {
+) -> Result<BTreeMap<String, String>, LaunchError> {
     let text = |(name, value)| match value {
         EnvironmentValue::Plain(text) => Ok((name, text)),
         EnvironmentValue::Secret(secret) => held(&secret, sources, secrets).map(|text| (name, text)),
@@ -63,38 +64,42 @@ pub(super) fn resolve(
 }
 
 /// What a secret holds, as the text of a variable.
-pub(super) fn held(secret: &str, sources: &BTreeMap<String, String>, secrets: Secrets<'_>) -> Result<String, String> {
+pub(super) fn held(
+    secret: &str,
+    sources: &BTreeMap<String, String>,
+    secrets: Secrets<'_>,
+) -> Result<String, LaunchError> {
     let content = content(secret, sources, secrets)?;
     let source = &sources[secret];
-    let text = text(&content).map_err(|why| unusable(secret, source, why))?;
+    let text = text(&content, |why| unusable(secret, source, why))?;
     // Editors add these to a file.
     let bare = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
     Ok(if source.starts_with("env:") { text } else { bare }.to_owned())
 }
 
-fn content(secret: &str, sources: &BTreeMap<String, String>, secrets: Secrets<'_>) -> Result<Arc<[u8]>, String> {
-    let source = sources.get(secret).ok_or_else(|| absent(secret, sources))?;
+fn content(secret: &str, sources: &BTreeMap<String, String>, secrets: Secrets<'_>) -> Result<Arc<[u8]>, LaunchError> {
+    let source = sources.get(secret).ok_or_else(|| LaunchError::SecretUndefined(secret.to_owned()))?;
     secrets(source).map_err(|unavailable| match unavailable {
-        Unavailable::NotFound => absent(secret, sources),
+        Unavailable::NotFound => LaunchError::SecretNotFound { secret: secret.to_owned(), origin: source.clone() },
         Unavailable::Unusable(why) => unusable(secret, source, &why),
     })
 }
 
-fn text(content: &[u8]) -> Result<&str, &'static str> {
-    match str::from_utf8(content) {
-        Ok(text) if text.contains('\0') => Err("it has a zero byte, which a variable cannot hold; mount it as a file"),
-        Ok(text) => Ok(text),
-        Err(_) if matches!(content, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => Err("it is UTF-16; save it as UTF-8"),
-        Err(_) => Err("it is not UTF-8; save it as UTF-8, or mount it as a file"),
-    }
+fn text(content: &[u8], unusable: impl FnOnce(&str) -> LaunchError) -> Result<&str, LaunchError> {
+    Err(unusable(match str::from_utf8(content) {
+        Ok(text) if text.contains('\0') => "it has a zero byte, which a variable cannot hold; mount it as a file",
+        Ok(text) => return Ok(text),
+        Err(_) if matches!(content, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => "it is UTF-16; save it as UTF-8",
+        Err(_) => "it is not UTF-8; save it as UTF-8, or mount it as a file",
+    }))
 }
 
-fn unusable(secret: &str, source: &str, why: &str) -> String {
-    format!("secret '{secret}' cannot be used from its source '{source}': {why}")
+fn unusable(secret: &str, source: &str, why: &str) -> LaunchError {
+    LaunchError::SecretUnusable { secret: secret.to_owned(), origin: source.to_owned(), why: why.to_owned() }
 }
 
 /// The secret volumes of an app whose contents this server provides.
-pub(super) fn files_of_app(app: &AppDefinition, secrets: Secrets<'_>) -> Result<Vec<Uri>, String> {
+pub(super) fn files_of_app(app: &AppDefinition, secrets: Secrets<'_>) -> Result<Vec<Uri>, LaunchError> {
     let file = |volume: &Volume| match volume {
         Volume::Secret(volume) if app.secret_on_agents(&volume.secret).is_none() => {
             Some(file(&volume.secret, &volume.container_path, &app.secrets, secrets))
@@ -109,7 +114,7 @@ pub(super) fn files_of_pod(
     pod: &PodDefinition,
     container: &PodContainer,
     secrets: Secrets<'_>,
-) -> Result<Vec<Uri>, String> {
+) -> Result<Vec<Uri>, LaunchError> {
     let file = |mount: &VolumeMount| {
         let volume = pod.volumes.iter().find(|volume| volume.name == mount.name)?;
         let PodVolumeSource::Secret(secret) = &volume.source else { return None };
@@ -118,7 +123,12 @@ pub(super) fn files_of_pod(
     container.volume_mounts.iter().filter_map(file).collect()
 }
 
-fn file(secret: &str, path: &str, sources: &BTreeMap<String, String>, secrets: Secrets<'_>) -> Result<Uri, String> {
+fn file(
+    secret: &str,
+    path: &str,
+    sources: &BTreeMap<String, String>,
+    secrets: Secrets<'_>,
+) -> Result<Uri, LaunchError> {
     content(secret, sources, secrets).map(|content| Uri::secret(path, &content))
 }
 
@@ -129,18 +139,11 @@ fn secret_of(value: &EnvironmentValue) -> Option<&String> {
     }
 }
 
-fn absent(secret: &str, sources: &BTreeMap<String, String>) -> String {
-    match sources.get(secret) {
-        Some(source) => format!("secret '{secret}' was not found at its source '{source}'"),
-        None => format!("secret '{secret}' is not defined in '/secrets'"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn variable(source: &str, content: &[u8]) -> Result<String, String> {
+    fn variable(source: &str, content: &[u8]) -> Result<String, LaunchError> {
         held("pw", &[("pw".to_owned(), source.to_owned())].into(), &|_| Ok(content.into()))
     }
 
@@ -154,7 +157,7 @@ mod tests {
         for (saved, why) in
             [(&b"\xff\xfea\0"[..], "UTF-16"), (&b"caf\xe9"[..], "not UTF-8"), (&b"a\0"[..], "zero byte")]
         {
-            assert!(variable("file:pw", saved).unwrap_err().contains(why), "{why}");
+            assert!(variable("file:pw", saved).unwrap_err().to_string().contains(why), "{why}");
         }
     }
 }

@@ -15,20 +15,18 @@ use crate::{
         instances::transitions::rules,
         stored::{self, Key, Undo},
     },
-    stored::Wrong,
+    stored::Malformed,
 };
 use imbl::OrdMap;
 use proto_types::{FrameworkId, Now, TaskId, time::Wall};
 use std::{collections::BTreeMap, num::NonZeroU32, sync::Arc};
 
 /// A stored object that this program cannot read. Going on without it could kill what runs.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, thiserror::Error)]
 #[error("the stored object {key:?} cannot be read: {why}; a newer version may have written it")]
 pub struct Unreadable {
-    /// Which.
     pub key: String,
-    /// What is wrong with it.
-    pub why: String,
+    why: Malformed,
 }
 
 /// What was found so far.
@@ -62,7 +60,7 @@ impl Marathon {
             let (key, bytes) = (key.as_ref(), bytes.as_ref());
             // A key of another form was written by a later version, for something that this one does not have.
             let Some(name) = Key::parse(key) else { continue };
-            found.take(name, bytes, &config).map_err(|Wrong(why)| Unreadable { key: key.to_owned(), why })?;
+            found.take(name, bytes, &config).map_err(|why| Unreadable { key: key.to_owned(), why })?;
         }
         let root = found.root();
         found.view.root_versions = root_versions(&root, &found.undos);
@@ -117,16 +115,16 @@ impl Found {
         }
     }
 
-    fn take(&mut self, key: Key, bytes: &[u8], config: &Config) -> Result<(), Wrong> {
+    fn take(&mut self, key: Key, bytes: &[u8], config: &Config) -> Result<(), Malformed> {
         let support = &config.support;
         match key {
             Key::Framework => {
                 let id = std::str::from_utf8(bytes).ok().and_then(|text| FrameworkId::new(text).ok());
-                self.view.framework = Some(id.ok_or_else(|| Wrong("must be a framework id".into()))?);
+                self.view.framework = Some(id.ok_or(Malformed::Invalid("must be a framework id"))?);
             }
             Key::Handover => self.view.restore.holds_balancers = true,
             Key::Restored => {
-                let at = serde_json::from_slice(bytes).map_err(|error| Wrong(error.to_string()))?;
+                let at = serde_json::from_slice(bytes).map_err(Malformed::Json)?;
                 self.view.restore.restored = Some(Wall(at));
             }
             Key::App(_) => self.apps.push(stored::read_app(bytes, support)?),
@@ -157,7 +155,7 @@ impl Found {
             }
             Key::Home(id) => {
                 let home = Home::new(read_instance(&id, bytes)?);
-                self.homes.put(home.ok_or_else(|| Wrong("its name is not a valid reservation".into()))?);
+                self.homes.put(home.ok_or(Malformed::Invalid("its name is not a valid reservation"))?);
             }
             Key::Failure(id) => {
                 self.view.failures.insert(id, stored::read_failure(bytes)?);
@@ -169,7 +167,7 @@ impl Found {
                 self.view.restarts.insert(id, stored::read_restarts(bytes)?);
             }
             Key::Attempt(id) => {
-                let attempt = serde_json::from_slice(bytes).map_err(|error| Wrong(error.to_string()))?;
+                let attempt = serde_json::from_slice(bytes).map_err(Malformed::Json)?;
                 self.attempts.push((id, attempt));
             }
             Key::Runs(id) => {
@@ -199,15 +197,18 @@ impl Found {
     fn deployments(&mut self, now: Timestamp) -> Result<Vec<DeploymentId>, Unreadable> {
         let mut lost = Vec::new();
         for (id, plan) in std::mem::take(&mut self.plans) {
-            let unreadable = |why: String| Unreadable { key: Key::Deployment(id.clone()).to_string(), why };
-            let progress = self.progress.get(&id).ok_or_else(|| unreadable("its progress record is missing".into()))?;
+            let unreadable = |why| Unreadable { key: Key::Deployment(id.clone()).to_string(), why };
+            let progress = self
+                .progress
+                .get(&id)
+                .ok_or_else(|| unreadable(Malformed::Invalid("its progress record is missing")))?;
             let mut deployment = match recover(id.clone(), &plan, progress, &self.view.root, &self.view) {
                 Ok(deployment) => deployment,
                 Err(Unrecoverable::NoSuchVersion) => {
                     lost.push(id);
                     continue;
                 }
-                Err(Unrecoverable::Wrong(Wrong(why))) => return Err(unreadable(why)),
+                Err(Unrecoverable::Malformed(why)) => return Err(unreadable(why)),
             };
             deployment.resume(now);
             self.view.locks.extend(deployment.locks());

@@ -3,7 +3,7 @@
 use super::transitions::rules;
 use crate::{
     app::{PathId, UnreachableStrategy},
-    health::{Probe, ProbeResult, probe, readiness_probe},
+    health::{Probe, ProbeResult, ReadinessResponse, probe, readiness_probe},
     instances::{Instance, TaskFailure},
     run_spec::RunSpec,
     scheduler::{Body, Marathon, failover::unconfirmed::Word},
@@ -84,7 +84,7 @@ impl Marathon {
         }
     }
 
-    pub(crate) fn on_readiness(&mut self, id: &TaskId, response: Result<(u16, String, String), String>) {
+    pub(crate) fn on_readiness(&mut self, id: &TaskId, response: ReadinessResponse) {
         let Some(RunSpec::App(app)) = self.instances.get(id).cloned().and_then(|instance| self.spec_of(&instance))
         else {
             return;

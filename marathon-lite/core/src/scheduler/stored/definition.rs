@@ -5,7 +5,7 @@ use crate::{
     capabilities::Support,
     group::Group,
     pods::{self, PodDefinition},
-    stored::{Read, Stored, Wrong, bytes, moment, parse, path, sound},
+    stored::{Malformed, Read, Stored, bytes, moment, parse, path, sound},
 };
 use serde_json::{Value, json};
 
@@ -38,7 +38,7 @@ pub(super) fn app_value(app: &AppDefinition) -> Value {
 }
 
 pub(super) fn app_of(value: &Value, support: &Support) -> Read<AppDefinition> {
-    app::restore(value, support).map_err(|refusal| Wrong(refusal.to_string()))
+    app::restore(value, support).map_err(Malformed::Definition)
 }
 
 /// A pod does not show when what of it changed, so that stands beside it.
@@ -53,7 +53,7 @@ pub(super) fn pod_value(pod: &PodDefinition) -> Value {
 
 pub(super) fn pod_of(value: &Value, support: &Support) -> Read<PodDefinition> {
     let stored = Stored::of(value)?;
-    let pod = pods::restore(stored.need("pod", Some)?, support).map_err(|refusal| Wrong(refusal.to_string()))?;
+    let pod = pods::restore(stored.need("pod", Some)?, support).map_err(Malformed::Definition)?;
     let version_info = VersionInfo {
         last_scaling_at: stored.need("lastScalingAt", moment)?,
         last_config_change_at: stored.need("lastConfigChangeAt", moment)?,
