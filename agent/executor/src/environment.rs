@@ -7,9 +7,9 @@ use std::{
     sync::LazyLock,
 };
 
-/// Where tasks are, and what they get there.
+/// What all tasks of an executor have in common.
 #[derive(Debug, Clone)]
-pub(crate) struct Place {
+pub(crate) struct ExecutorContext {
     pub(crate) framework: FrameworkId,
     pub(crate) agent: Option<AgentId>,
     pub(crate) hostname: String,
@@ -18,18 +18,18 @@ pub(crate) struct Place {
 }
 
 /// The environment of a task whose sandbox it knows by this path: what Proffer says, then what its framework says.
-pub(crate) fn environment(place: &Place, launch: &TaskLaunch, sandbox: &Path) -> BTreeMap<String, String> {
+pub(crate) fn environment(context: &ExecutorContext, launch: &TaskLaunch, sandbox: &Path) -> BTreeMap<String, String> {
     let task = &launch.task;
     let mut environment = BTreeMap::new();
     let mut set = |name: &str, value: String| drop(environment.insert(name.to_owned(), value));
     set("PROFFER_TASK_ID", task.id.to_string());
     set("PROFFER_TASK_NAME", task.name.clone());
-    set("PROFFER_FRAMEWORK_ID", place.framework.to_string());
-    set("PROFFER_HOSTNAME", place.hostname.clone());
+    set("PROFFER_FRAMEWORK_ID", context.framework.to_string());
+    set("PROFFER_HOSTNAME", context.hostname.clone());
     set("PROFFER_SANDBOX", sandbox.display().to_string());
     // What was written for Mesos looks for it.
     set("MESOS_SANDBOX", sandbox.display().to_string());
-    if let Some(agent) = &place.agent {
+    if let Some(agent) = &context.agent {
         set("PROFFER_AGENT_ID", agent.to_string());
     }
     for (name, variable) in [

@@ -6,7 +6,7 @@ mod session_limits;
 use crate::model::Model;
 use agent_executor::{
     docker::Engine,
-    exec::{Visit, visit_container, visit_process},
+    exec::{ExecSession, start_in_container, start_in_process},
     layout::Layout,
 };
 use proffer_proto::v1::{AgentData, MasterData, exec_input::Input};
@@ -44,18 +44,18 @@ impl Sessions {
         relay::relay(self.begin(key, first).await?, from, to).await
     }
 
-    async fn begin(&self, key: &TaskKey, first: MasterData) -> Result<Visit, String> {
+    async fn begin(&self, key: &TaskKey, first: MasterData) -> Result<ExecSession, String> {
         let Some(Input::Start(start)) = first.input.and_then(|input| input.input) else {
             return Err("the first message must be start".to_owned());
         };
         let known = self.model.read().tasks.get(key).and_then(|task| Some((task.executor.clone(), task.info.clone()?)));
         let (executor, task) = known.ok_or("the task is not running")?;
         if task.container.is_some() {
-            Box::pin(visit_container(&self.engine, &self.layout.sandbox(&key.framework, &key.task), start))
+            Box::pin(start_in_container(&self.engine, &self.layout.sandbox(&key.framework, &key.task), start))
                 .await
                 .map_err(|error| error.to_string())
         } else {
-            Box::pin(visit_process(&self.layout, (key, &executor, task), start, first.only_user))
+            Box::pin(start_in_process(&self.layout, (key, &executor, task), start, first.only_user))
                 .await
                 .map_err(|error| error.to_string())
         }

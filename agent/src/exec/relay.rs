@@ -3,7 +3,7 @@
 //! The stream is always read, also while the process takes no input, because its end must be noticed at once. So callers
 //! may only send a limited amount ahead, and are told how much was taken.
 
-use agent_executor::exec::{CHUNK_BYTES, INPUT_BYTES_AHEAD, Outputs, Visit, Window};
+use agent_executor::exec::{CHUNK_BYTES, ExecSession, INPUT_BYTES_AHEAD, Outputs, Window};
 use futures::StreamExt;
 use proffer_proto::v1::{AgentData, ExecOutput, MasterData, agent_data::Data, exec_input::Input, exec_output::Output};
 use std::pin::Pin;
@@ -18,11 +18,11 @@ const END_OF_INPUT: u8 = 4;
 
 /// Runs until the process's last output is sent, or the caller is gone.
 pub(super) async fn relay(
-    visit: Visit,
+    session: ExecSession,
     from: &mut Streaming<MasterData>,
     to: &mpsc::Sender<AgentData>,
 ) -> Result<(), String> {
-    let Visit { input, outputs, window } = visit;
+    let ExecSession { input, outputs, window } = session;
     let (queue, queued) = tokio::io::duplex(INPUT_BYTES_AHEAD);
     let room = Semaphore::new(INPUT_BYTES_AHEAD);
     let feeding = async {

@@ -30,7 +30,7 @@ fn name(text: &str) -> Option<PathBuf> {
 
 fn read(hierarchy: &Hierarchy, name: &Path) -> Option<Sample> {
     // Where cpuacct shares the tree of cpu, its name is a link to that tree.
-    let [cpu, memory, pids] = ["cpuacct", "memory", "pids"].map(|controller| hierarchy.home(controller).join(name));
+    let [cpu, memory, pids] = ["cpuacct", "memory", "pids"].map(|controller| hierarchy.base(controller).join(name));
     let text = |directory: &Path, file| fs::read_to_string(directory.join(file)).ok();
     let number = |directory: &Path, file| text(directory, file)?.trim().parse::<u64>().ok();
     let (memory_bytes, _) = hierarchy.memory_bytes(name)?;

@@ -3,7 +3,7 @@
 use crate::{
     Effect, Executor,
     status_updates::running,
-    task::{Phase, Why},
+    task::{KillReason, Phase},
 };
 use proto_types::{KillPolicy, TaskId, health::HealthCheck, status::Reason, time::Monotonic};
 use std::sync::Arc;
@@ -89,7 +89,7 @@ impl Executor {
             self.report(id, status);
         }
         if let (true, Err(answer)) = (change.fatal, result) {
-            self.kill_task(id, Why::Unhealthy(answer), KillPolicy::UNDRAINED);
+            self.kill_task(id, KillReason::Unhealthy(answer), KillPolicy::UNDRAINED);
         }
     }
 }

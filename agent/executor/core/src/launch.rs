@@ -4,7 +4,7 @@ use crate::{
     Adoption, Effect, Executor,
     health::Health,
     status_updates::{running, status},
-    task::{Phase, Task, Why},
+    task::{KillReason, Phase, Task},
 };
 use proto_types::{
     KillPolicy, Labels, Resources, TaskId, TaskInfo, TaskState,
@@ -20,19 +20,19 @@ impl Executor {
         match message {
             ToExecutor::Subscribed { agent, kill_grace, .. } => {
                 (self.agent, self.kill_grace) = (Some(agent), kill_grace);
-                (self.welcome, self.unknown) = (true, false);
+                (self.subscribed, self.unknown) = (true, false);
             }
             ToExecutor::Launch { tasks, group } => self.on_launch(tasks, group),
             ToExecutor::Kill { tasks, policy } => {
                 for task in tasks {
-                    self.kill_task(&task, Why::Asked, policy);
+                    self.kill_task(&task, KillReason::Asked, policy);
                 }
             }
             ToExecutor::Acknowledged(numbers) => self.on_acknowledged(numbers),
             // The built-in executor has nobody to talk to.
             ToExecutor::Message(_) => {}
             ToExecutor::Shutdown { grace } => {
-                self.unknown = !self.welcome;
+                self.unknown = !self.subscribed;
                 self.on_shutdown(grace);
             }
         }
@@ -81,7 +81,7 @@ impl Executor {
         if self.tasks.contains_key(&id) || self.ended.contains(&id) {
             return;
         }
-        let task = Task::new(Arc::new(nothing_known(id.clone())), None, Phase::Adopting);
+        let task = Task::new(Arc::new(placeholder(id.clone())), None, Phase::Adopting);
         let status = status(&task, TaskState::Error, self.now.wall).because(Reason::TaskInvalid, message);
         self.tasks.insert(id.clone(), task);
         self.effects.push(Effect::Signal { task: id.clone(), hard: true });
@@ -160,13 +160,13 @@ impl Executor {
         self.shutting_down = true;
         let running: Vec<TaskId> = self.tasks.keys().cloned().collect();
         for id in running {
-            self.kill_task(&id, Why::Asked, KillPolicy { grace, ..KillPolicy::UNDRAINED });
+            self.kill_task(&id, KillReason::Asked, KillPolicy { grace, ..KillPolicy::UNDRAINED });
         }
     }
 }
 
 /// The launch of a task of which only the id could be read.
-fn nothing_known(id: TaskId) -> TaskLaunch {
+fn placeholder(id: TaskId) -> TaskLaunch {
     let task = TaskInfo {
         name: id.to_string(),
         id,

@@ -63,7 +63,7 @@ pub struct Executor {
     agent: Option<AgentId>,
     connected: bool,
     /// Whether the agent welcomed it on this connection.
-    welcome: bool,
+    subscribed: bool,
     /// Whether the agent does not know it: nobody will acknowledge its updates.
     unknown: bool,
     kill_grace: Duration,
@@ -86,7 +86,7 @@ impl Executor {
             identity,
             agent: None,
             connected: false,
-            welcome: false,
+            subscribed: false,
             unknown: false,
             kill_grace: KILL_GRACE,
             tasks: Tasks::default(),

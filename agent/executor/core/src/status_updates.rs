@@ -31,7 +31,7 @@ impl Executor {
     }
 
     pub(crate) fn on_connected(&mut self) {
-        (self.connected, self.welcome) = (true, false);
+        (self.connected, self.subscribed) = (true, false);
         self.fresh.clear();
         let running = self.tasks.iter().filter(|(_, task)| !task.is_over());
         let subscription = Subscription {

@@ -11,7 +11,7 @@ use proto_types::{
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 /// Between hard kills of a task whose end is not seen: one that came while its engine or launcher was away is lost.
-const HARD_AGAIN: Duration = Duration::from_secs(5);
+const SIGKILL_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(crate) struct Task {
@@ -48,7 +48,7 @@ pub(crate) enum Phase {
 /// A kill on its way.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Kill {
-    pub(crate) why: Why,
+    pub(crate) why: KillReason,
     pub(crate) stage: Stage,
 }
 
@@ -65,7 +65,7 @@ pub(crate) enum Stage {
 
 /// Why a task is killed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Why {
+pub(crate) enum KillReason {
     /// Somebody asked for it.
     Asked,
     /// Another task of its group ended otherwise than well.
@@ -132,14 +132,14 @@ impl Stage {
         match self {
             Self::Draining { until, grace } if until <= now => Self::Asked { until: now + grace }.at(now),
             Self::Asked { until } | Self::Hard { again: until } if until <= now => {
-                Self::Hard { again: now + HARD_AGAIN }
+                Self::Hard { again: now + SIGKILL_INTERVAL }
             }
             Self::Draining { .. } | Self::Asked { .. } | Self::Hard { .. } => self,
         }
     }
 
     /// What another kill makes of it: only less time.
-    pub(crate) fn hastened(self, policy: KillPolicy, now: Monotonic) -> Self {
+    pub(crate) fn shortened(self, policy: KillPolicy, now: Monotonic) -> Self {
         let sooner = |until: Monotonic, time: Option<Duration>| time.map_or(until, |time| until.min(now + time));
         match self {
             Self::Draining { until, grace } => Self::Draining {

@@ -3,7 +3,7 @@
 use crate::{
     Effect, Executor, Exit,
     status_updates::status,
-    task::{Kill, Phase, Stage, Why},
+    task::{Kill, KillReason, Phase, Stage},
 };
 use proto_types::{
     KillPolicy, TaskId, TaskState, TaskStatus,
@@ -24,17 +24,17 @@ impl Executor {
         if task.kill.is_some() {
             self.continue_kill(id);
         } else if task.deadline.is_some_and(|deadline| deadline <= self.now.monotonic) {
-            self.kill_task(id, Why::TooLong, KillPolicy::UNDRAINED);
+            self.kill_task(id, KillReason::TooLong, KillPolicy::UNDRAINED);
         }
     }
 
     /// Ends a task: it is drained if it may be in use, then asked to end, then ended hard. A second kill can only leave it
     /// less time.
-    pub(crate) fn kill_task(&mut self, id: &TaskId, why: Why, policy: KillPolicy) {
+    pub(crate) fn kill_task(&mut self, id: &TaskId, why: KillReason, policy: KillPolicy) {
         let now = self.now.monotonic;
         let Some(task) = self.tasks.get_mut(id).filter(|task| !task.is_over()) else { return };
         if let Some(kill) = &mut task.kill {
-            kill.stage = kill.stage.hastened(policy, now);
+            kill.stage = kill.stage.shortened(policy, now);
             return self.continue_kill(id);
         }
         let policy = policy.or(task.launch.task.kill_policy);
@@ -128,26 +128,26 @@ impl Executor {
         let Some(kill) = &task.kill else { return };
         let mut status = status(task, TaskState::Killed, self.now.wall);
         match (&kill.why, &exit) {
-            (Why::Asked, None) => {
+            (KillReason::Asked, None) => {
                 status = status.because(Reason::TaskKilledDuringLaunch, "killed before it was started");
             }
-            (Why::Asked, Some(exit)) => match exit.oom_cause() {
+            (KillReason::Asked, Some(exit)) => match exit.oom_cause() {
                 Some(why) => {
                     let message = format!("killed on request; one of its processes was killed before, because {why}");
                     status = status.because(Reason::ContainerLimitationMemory, message);
                 }
                 None => "killed on request".clone_into(&mut status.message),
             },
-            (Why::Group, _) => {
+            (KillReason::Group, _) => {
                 status = status.because(Reason::TaskGroupInvalid, "killed because another task of its group ended");
             }
-            (Why::TooLong, _) => {
+            (KillReason::TooLong, _) => {
                 let time = task.launch.task.max_completion_time.unwrap_or_default();
                 let message = format!("killed because it ran longer than {} s", time.as_secs_f64());
                 status.state = TaskState::Failed;
                 status = status.because(Reason::MaxCompletionTimeReached, message);
             }
-            (Why::Unhealthy(answer), _) => {
+            (KillReason::Unhealthy(answer), _) => {
                 let message = format!("killed because its health check failed: {answer}");
                 status = status.because(Reason::TaskHealthCheckStatusUpdated, message);
                 status.healthy = Some(false);
@@ -174,7 +174,7 @@ impl Executor {
         self.report(id, status);
         let Some(group) = group.filter(|_| !well) else { return };
         for other in self.tasks.dissolve(group) {
-            self.kill_task(&other, Why::Group, KillPolicy::UNDRAINED);
+            self.kill_task(&other, KillReason::Group, KillPolicy::UNDRAINED);
         }
     }
 }

@@ -18,7 +18,7 @@ impl Hierarchy {
             return None;
         }
         match self {
-            Self::V1 { .. } => Some(format!("/{}", super::HOME)),
+            Self::V1 { .. } => Some(format!("/{}", super::BASE)),
             // systemd puts containers only in slices.
             Self::V2 { .. } if self.scope().is_some() => Some(format!("/{SLICE}")),
             Self::V2 { root, .. } => Some(format!("/{}", root.strip_prefix(CGROUPS).ok()?.display())),

@@ -15,7 +15,7 @@ impl Hierarchy {
     /// The directory of the cgroup `name` in the tree that restricts devices. It may not exist.
     #[must_use]
     pub fn device_cgroup(&self, name: &Path) -> PathBuf {
-        self.home("devices").join(name)
+        self.base("devices").join(name)
     }
 
     /// Denies reading and writing these character devices in the new cgroup `name`. Returns the directory to enter.

@@ -31,7 +31,7 @@ impl Hierarchy {
     pub fn set_limits(&self, name: &Path, limits: Limits) -> io::Result<()> {
         let is_unified = matches!(self, Self::V2 { .. });
         let [cpu, memory, pids] =
-            ["cpu", "memory", "pids"].map(|controller| self.has(controller).then(|| self.home(controller).join(name)));
+            ["cpu", "memory", "pids"].map(|controller| self.has(controller).then(|| self.base(controller).join(name)));
         match cpu {
             Some(cpu) if is_unified => fs::write(cpu.join("cpu.weight"), cpu_weight(limits.cpus_milli).to_string())?,
             // One cpu has 1024 shares, as in Mesos and Docker.
@@ -104,7 +104,7 @@ mod tests {
         let hierarchy = Hierarchy::V1 { mounts: mounts.path().into(), controllers: vec!["cpu", "memory"] };
         hierarchy.trees().iter().for_each(|tree| fs::create_dir_all(tree).unwrap());
         hierarchy.set_limits(Path::new(""), LIMITS).unwrap();
-        let read = |(tree, file)| fs::read_to_string(hierarchy.home(tree).join(file)).unwrap();
+        let read = |(tree, file)| fs::read_to_string(hierarchy.base(tree).join(file)).unwrap();
         let files = [("cpu", "cpu.shares"), ("memory", "memory.limit_in_bytes"), ("memory", "memory.swappiness")];
         assert_eq!(files.map(read), ["512", "4096", "0"]);
     }

@@ -31,7 +31,7 @@ pub const SLICE: &str = "system.slice";
 const USER_UNIT: (&str, &str) = ("proffer.slice", "proffer-tasks.service");
 
 /// The directory below each root in which Proffer's cgroups lie.
-const HOME: &str = "proffer";
+const BASE: &str = "proffer";
 
 /// The cgroup beside it for the processes that were in the one above.
 pub const OTHERS: &str = "proffer-others";
@@ -67,7 +67,7 @@ pub enum Hierarchy {
     },
     /// Version 2: one tree.
     V2 {
-        /// The home of Proffer's cgroups.
+        /// The base directory of Proffer's cgroups.
         root: PathBuf,
         /// Those of cpu, memory and pids that can be used. At least one.
         controllers: Vec<&'static str>,
@@ -87,7 +87,7 @@ impl Hierarchy {
         let mut why = Error::NotMounted(root.to_owned());
         let mut controllers = Vec::new();
         for controller in CONTROLLERS.into_iter().filter(|name| root.join(name).join("cgroup.procs").exists()) {
-            match make_home(&root.join(controller)) {
+            match make_base(&root.join(controller)) {
                 Ok(_) => controllers.push(controller),
                 Err(denied) => why = denied,
             }
@@ -95,13 +95,13 @@ impl Hierarchy {
         if controllers.is_empty() { Err(why) } else { Ok(Self::V1 { mounts: root.to_owned(), controllers }) }
     }
 
-    /// The home in systemd's scope for tasks, or else as far up as this process may make it, where no supervisor ends it. For
+    /// The base directory in systemd's scope for tasks, or else as far up as this process may make it, where no supervisor ends it. For
     /// other users than root, that is the unit of their session, or that of the agent if it says `Delegate=yes`.
     fn find_unified(root: &Path, own: &Path) -> Result<Self, Error> {
         let mut why = Error::NotDelegated(root.to_owned());
         let places: Vec<&Path> = own.ancestors().collect();
         for place in scope_in(root).into_iter().chain(places.into_iter().rev().map(|place| root.join(place))) {
-            match make_home(&place).and_then(|home| Self::unified(&place, home)) {
+            match make_base(&place).and_then(|base| Self::unified(&place, base)) {
                 Ok(found) => return Ok(found),
                 Err(refusal) => why = refusal,
             }
@@ -109,21 +109,21 @@ impl Hierarchy {
         Err(why)
     }
 
-    /// Passes the controllers that `place` has on to the children of its home.
-    fn unified(place: &Path, home: PathBuf) -> Result<Self, Error> {
+    /// Passes the controllers that `place` has on to the children of its base directory.
+    fn unified(place: &Path, base: PathBuf) -> Result<Self, Error> {
         let listed = fs::read_to_string(place.join("cgroup.controllers")).unwrap_or_default();
         let mut controllers = CONTROLLERS.to_vec();
         controllers.retain(|name| listed.split_whitespace().any(|other| other == *name));
         let mut why = Error::NotDelegated(place.to_owned());
         controllers.retain(|&name| {
-            let enabled = enable_for_home(place, name).and_then(|()| enable(&home, name));
+            let enabled = enable_for_base(place, name).and_then(|()| enable(&base, name));
             enabled.map_err(|source| why = Error::Enable { controller: name, path: place.to_owned(), source }).is_ok()
         });
         if controllers.is_empty() {
-            let _ = fs::remove_dir(home);
+            let _ = fs::remove_dir(base);
             return Err(why);
         }
-        Ok(Self::V2 { root: home, controllers })
+        Ok(Self::V2 { root: base, controllers })
     }
 
     fn controllers(&self) -> &[&'static str] {
@@ -145,27 +145,27 @@ impl Hierarchy {
 
     /// The directory of Proffer's cgroups in the tree with this controller. It may not exist.
     #[must_use]
-    pub fn home(&self, controller: &str) -> PathBuf {
+    pub fn base(&self, controller: &str) -> PathBuf {
         match self {
-            Self::V1 { mounts, .. } => mounts.join(controller).join(HOME),
+            Self::V1 { mounts, .. } => mounts.join(controller).join(BASE),
             Self::V2 { root, .. } => root.clone(),
         }
     }
 
-    /// The homes in which each cgroup has a directory.
+    /// The base directories in which each cgroup has a directory.
     #[must_use]
     pub fn trees(&self) -> Vec<PathBuf> {
-        let mut homes: Vec<_> = self.controllers().iter().map(|controller| self.home(controller)).collect();
-        homes.dedup();
-        homes
+        let mut bases: Vec<_> = self.controllers().iter().map(|controller| self.base(controller)).collect();
+        bases.dedup();
+        bases
     }
 
     /// The name under which an earlier launcher's cgroups are found. It is an absolute path if that launcher started before
     /// systemd's scope existed.
     pub(crate) fn earlier(&self, name: &str) -> PathBuf {
         let Self::V2 { root, .. } = self else { return name.into() };
-        let mut above = root.ancestors().skip(2).map(|place| place.join(HOME).join(name));
-        above.find(|home| !self.cgroups_of(home).is_empty()).unwrap_or_else(|| name.into())
+        let mut above = root.ancestors().skip(2).map(|place| place.join(BASE).join(name));
+        above.find(|base| !self.cgroups_of(base).is_empty()).unwrap_or_else(|| name.into())
     }
 
     /// The names of a launcher's cgroups: `LAUNCHER-N`, or `LAUNCHER/N` up to version 0.2.
@@ -186,12 +186,12 @@ impl Hierarchy {
     /// The file with the memory that a cgroup uses, in bytes.
     pub(crate) fn memory_usage(&self, name: &Path) -> PathBuf {
         let file = if matches!(self, Self::V1 { .. }) { "memory.usage_in_bytes" } else { "memory.current" };
-        self.home("memory").join(name).join(file)
+        self.base("memory").join(name).join(file)
     }
 
     /// The file that says what the memory is used for.
     pub(crate) fn memory_stat(&self, name: &Path) -> PathBuf {
-        self.home("memory").join(name).join("memory.stat")
+        self.base("memory").join(name).join("memory.stat")
     }
 
     /// A cgroup's memory without the file cache, and the part of that cache which processes have mapped, in bytes.
@@ -207,7 +207,7 @@ impl Hierarchy {
     /// The processes of a cgroup that were killed for lack of memory.
     #[must_use]
     pub fn oom_kills(&self, name: &Path) -> OomKills {
-        OomKills::read(&self.home("memory").join(name))
+        OomKills::read(&self.base("memory").join(name))
     }
 }
 
@@ -221,17 +221,17 @@ pub fn scope_in(root: &Path) -> Option<PathBuf> {
     Some(of_user.unwrap_or_else(|| root.join(SLICE).join(SCOPE))).filter(|scope| scope.is_dir())
 }
 
-/// Makes the home of Proffer's cgroups in `place`, and tries the permission with a cgroup in it.
-fn make_home(place: &Path) -> Result<PathBuf, Error> {
-    let home = place.join(HOME);
-    let probe = home.join(format!("probe-{}-{}", std::process::id(), nix::unistd::gettid().as_raw()));
+/// Makes the base directory of Proffer's cgroups in `place`, and tries the permission with a cgroup in it.
+fn make_base(place: &Path) -> Result<PathBuf, Error> {
+    let base = place.join(BASE);
+    let probe = base.join(format!("probe-{}-{}", std::process::id(), nix::unistd::gettid().as_raw()));
     let made = fs::create_dir_all(&probe).and_then(|()| fs::remove_dir(&probe));
-    made.map(|()| home).map_err(|source| Error::Create { path: place.to_owned(), source })
+    made.map(|()| base).map_err(|source| Error::Create { path: place.to_owned(), source })
 }
 
-/// Lets the children of the cgroup above the home have a controller. That only works while the cgroup itself has no
-/// processes, but the topmost one of a container and the unit of a service do. They go into a cgroup beside the home.
-fn enable_for_home(above: &Path, controller: &str) -> io::Result<()> {
+/// Lets the children of the cgroup above the base directory have a controller. That only works while the cgroup itself has no
+/// processes, but the topmost one of a container and the unit of a service do. They go into a cgroup beside the base directory.
+fn enable_for_base(above: &Path, controller: &str) -> io::Result<()> {
     // The root of the machine has no type, and may have processes.
     let is_root = !above.join("cgroup.type").exists();
     for _ in 0..MOVES_MAX {
@@ -284,7 +284,7 @@ mod tests {
         delegate(root, "cpuset memory pids\n");
         let hierarchy = Hierarchy::find(root).unwrap();
         assert_eq!((hierarchy.to_string().as_str(), hierarchy.missing()), ("cgroups v2: memory, pids", vec!["cpu"]));
-        assert_eq!(hierarchy.trees(), [root.join(HOME)]);
+        assert_eq!(hierarchy.trees(), [root.join(BASE)]);
         delegate(root, "io\n");
         assert!(
             Hierarchy::find(root)
@@ -304,28 +304,28 @@ mod tests {
     }
 
     #[test]
-    fn the_home_is_where_the_agent_may_make_it() {
+    fn the_base_directory_is_where_the_agent_may_make_it() {
         let directory = tempfile::tempdir().unwrap();
         let user = directory.path().join("user.slice/user@1000.service");
         delegate(&user, "cpu memory pids");
         // Root may write everywhere, but even root cannot make a directory in place of a file.
-        fs::write(directory.path().join(HOME), "").unwrap();
-        fs::write(directory.path().join("user.slice").join(HOME), "").unwrap();
+        fs::write(directory.path().join(BASE), "").unwrap();
+        fs::write(directory.path().join("user.slice").join(BASE), "").unwrap();
         let own = Path::new("user.slice/user@1000.service/agent.service");
-        let expected = Hierarchy::V2 { root: user.join(HOME), controllers: CONTROLLERS.into() };
+        let expected = Hierarchy::V2 { root: user.join(BASE), controllers: CONTROLLERS.into() };
         assert_eq!(Hierarchy::find_unified(directory.path(), own).unwrap(), expected);
     }
 
     #[test]
     fn the_scope_of_systemd_is_preferred_and_groups_from_before_are_found() {
         let directory = tempfile::tempdir().unwrap();
-        let (scope, before) = (directory.path().join(SLICE).join(SCOPE), directory.path().join(HOME));
+        let (scope, before) = (directory.path().join(SLICE).join(SCOPE), directory.path().join(BASE));
         delegate(&scope, "cpu memory pids");
         for cgroup in [before.join("launcher-1/1"), before.join("launcher-2-1"), scope.join("proffer/launcher-3-1")] {
             fs::create_dir_all(cgroup).unwrap();
         }
         let hierarchy = Hierarchy::find_unified(directory.path(), Path::new("system.slice/agent.service")).unwrap();
-        assert_eq!(hierarchy.trees(), [scope.join(HOME)]);
+        assert_eq!(hierarchy.trees(), [scope.join(BASE)]);
         assert!(!directory.path().join("cgroup.subtree_control").exists(), "the top belongs to systemd");
         let cgroups = |launcher| hierarchy.cgroups_of(&hierarchy.earlier(launcher));
         assert_eq!(cgroups("launcher-1"), [before.join("launcher-1/1")]);

@@ -4,7 +4,7 @@ use super::{
     error::{Error, has_ended, status},
     logs::follow::Follow,
     state::{self, Exit},
-    version::{self, Brand},
+    version::{self, EngineKind},
 };
 use crate::output::retention::Rotation;
 use bollard::{API_DEFAULT_VERSION, Docker, query_parameters::KillContainerOptionsBuilder};
@@ -25,8 +25,8 @@ const SOCKET: &str = "/var/run/docker.sock";
 const STARTS: usize = 8;
 const PULLS: usize = 4;
 /// Creating and starting may take long on a busy machine.
-pub(crate) const SLOW: Duration = Duration::from_secs(120);
-pub(crate) const QUICK: Duration = Duration::from_secs(30);
+pub(crate) const LONG_TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A Docker engine. Clones are the same one.
 #[derive(Debug, Clone)]
@@ -52,7 +52,7 @@ pub struct Settings {
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) settings: Settings,
-    docker: OnceCell<(Docker, Brand)>,
+    docker: OnceCell<(Docker, EngineKind)>,
     /// The parent cgroup as this engine names it.
     pub(crate) cgroup_parent: OnceCell<Option<String>>,
     pub(crate) starts: Arc<Semaphore>,
@@ -88,7 +88,7 @@ impl Engine {
             return Ok(docker.clone());
         }
         let socket = self.shared.settings.socket.as_deref().unwrap_or(Path::new(SOCKET)).to_string_lossy();
-        Docker::connect_with_unix(&socket, SLOW.as_secs(), API_DEFAULT_VERSION)
+        Docker::connect_with_unix(&socket, LONG_TIMEOUT.as_secs(), API_DEFAULT_VERSION)
             .map_err(|error| Error::of("be reached", &error))
     }
 
@@ -97,12 +97,12 @@ impl Engine {
     /// # Errors
     /// If there is no such container. An engine that does not answer is waited for.
     pub async fn wait(&self, id: &str) -> Result<Exit, Error> {
-        let docker = self.ready_at_last().await;
+        let docker = self.wait_until_ready().await;
         let exit = state::exit(&docker, id).await;
         let rest = self.follows().get(id).map(Follow::rest);
         let was_killed = exit.as_ref().is_ok_and(|exit| exit.code > 128);
         if let Some(rest) = rest
-            && !rest.comes(was_killed).await
+            && !rest.wait(was_killed).await
         {
             let follow = self.follows().remove(id);
             follow.into_iter().for_each(Follow::give_up);
@@ -117,7 +117,7 @@ impl Engine {
     pub async fn signal(&self, id: &str, signal: &str) -> Result<(), Error> {
         let docker = self.ready().await?;
         let options = KillContainerOptionsBuilder::default().signal(signal).build();
-        let answer = call(QUICK, docker.kill_container(id, Some(options))).await?;
+        let answer = call(SHORT_TIMEOUT, docker.kill_container(id, Some(options))).await?;
         answer.or_else(|error| match status(&error) {
             Some(404) => Err(Error::Gone(id.to_owned())),
             Some(409) => Ok(()),
@@ -127,24 +127,24 @@ impl Engine {
     }
 
     pub(crate) async fn ready(&self) -> Result<Docker, Error> {
-        Ok(self.known().await?.0)
+        Ok(self.connect().await?.0)
     }
 
     /// The client, and what it talks to.
-    pub(crate) async fn known(&self) -> Result<(Docker, Brand), Error> {
-        let agree = || async {
+    pub(crate) async fn connect(&self) -> Result<(Docker, EngineKind), Error> {
+        let negotiate = || async {
             let docker = self.docker()?;
-            let agreed = call(QUICK, async {
-                let docker = version::agree(docker).await?;
+            let agreed = call(SHORT_TIMEOUT, async {
+                let docker = version::negotiate(docker).await?;
                 let version = docker.version().await?;
-                Ok::<_, bollard::errors::Error>((docker, Brand::of(&version)))
+                Ok::<_, bollard::errors::Error>((docker, EngineKind::of(&version)))
             });
             agreed.await?.map_err(|error| Error::of("be reached", &error))
         };
-        self.shared.docker.get_or_try_init(agree).await.cloned()
+        self.shared.docker.get_or_try_init(negotiate).await.cloned()
     }
 
-    pub(crate) async fn ready_at_last(&self) -> Docker {
+    pub(crate) async fn wait_until_ready(&self) -> Docker {
         loop {
             match self.ready().await {
                 Ok(docker) => return docker,
@@ -165,5 +165,5 @@ impl Engine {
 }
 
 pub(crate) async fn call<T>(limit: Duration, answer: impl Future<Output = T>) -> Result<T, Error> {
-    timeout(limit, answer).await.map_err(|_| Error::late(limit))
+    timeout(limit, answer).await.map_err(|_| Error::timed_out(limit))
 }

@@ -50,7 +50,7 @@ pub enum Error {
     },
     /// It was given up while its image was waited for.
     #[error("the container is no longer needed")]
-    Unwanted,
+    Cancelled,
     /// The user cannot be looked up.
     #[error(transparent)]
     User(crate::host::users::Error),
@@ -82,7 +82,7 @@ impl Error {
         matches!(self, Self::Unreachable(_))
     }
 
-    pub(crate) fn late(limit: Duration) -> Self {
+    pub(crate) fn timed_out(limit: Duration) -> Self {
         Self::Unreachable(format!("timed out after {}", span(limit)))
     }
 

@@ -2,7 +2,7 @@
 
 use super::{
     create::{KEEP_OUTPUT_LABEL, SANDBOX_LABEL},
-    engine::{Engine, QUICK, call},
+    engine::{Engine, SHORT_TIMEOUT, call},
     error::Error,
     state::{self, Exit},
 };
@@ -34,7 +34,7 @@ pub struct Found {
 
 /// A container, known by its sandbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Contained {
+pub struct ListedContainer {
     /// Its id.
     pub id: String,
     /// Its sandbox.
@@ -70,11 +70,11 @@ impl Engine {
     ///
     /// # Errors
     /// If the engine does not answer.
-    pub async fn in_directory(&self, directory: &Path) -> Result<Vec<Contained>, Error> {
+    pub async fn in_directory(&self, directory: &Path) -> Result<Vec<ListedContainer>, Error> {
         let listed = self.list(vec![SANDBOX_LABEL.to_owned()]).await?;
         let contained = listed.into_iter().filter_map(|found| {
             let sandbox = PathBuf::from(found.labels?.remove(SANDBOX_LABEL)?);
-            Some(Contained { id: found.id?, sandbox }).filter(|found| found.sandbox.starts_with(directory))
+            Some(ListedContainer { id: found.id?, sandbox }).filter(|found| found.sandbox.starts_with(directory))
         });
         Ok(contained.collect())
     }
@@ -83,7 +83,7 @@ impl Engine {
     ///
     /// # Errors
     /// Why one of them is left.
-    pub async fn remove_all(&self, containers: impl IntoIterator<Item = Contained>) -> Result<(), Error> {
+    pub async fn remove_all(&self, containers: impl IntoIterator<Item = ListedContainer>) -> Result<(), Error> {
         let mut result = Ok(());
         for container in containers {
             result = self.remove(&container.id).await.and(result);
@@ -96,7 +96,7 @@ impl Engine {
         let docker = self.ready().await?;
         let filters = HashMap::from([("label".to_owned(), labels)]);
         let options = ListContainersOptionsBuilder::default().all(true).filters(&filters).build();
-        let listed = call(QUICK, docker.list_containers(Some(options))).await?;
+        let listed = call(SHORT_TIMEOUT, docker.list_containers(Some(options))).await?;
         listed.map_err(|error| Error::of("list containers", &error))
     }
 }

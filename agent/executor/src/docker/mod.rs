@@ -27,11 +27,11 @@ pub(crate) use create::init::not_started;
 pub use create::{SANDBOX, SANDBOX_LABEL};
 pub use engine::{Engine, Settings};
 pub use error::Error;
-pub use list::{Contained, Found};
+pub use list::{Found, ListedContainer};
 pub use start::{Spec, Started};
 
 pub use logs::{Output, RotatingFile};
 pub use state::Exit;
-pub use version::agree;
+pub use version::negotiate;
 
 pub use crate::output::retention::Rotation;

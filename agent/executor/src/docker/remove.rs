@@ -1,7 +1,7 @@
 //! Removes containers, and retries if the engine fails.
 
 use super::{
-    engine::{Engine, SLOW, call},
+    engine::{Engine, LONG_TIMEOUT, call},
     error::{Error, status},
 };
 use bollard::{Docker, query_parameters::RemoveContainerOptionsBuilder};
@@ -25,8 +25,8 @@ impl Engine {
     }
 
     /// Removes a container for as long as it takes: an engine that cannot now is asked again.
-    pub async fn remove_at_last(&self, id: &str) {
-        remove_at_last(&self.ready_at_last().await, id).await;
+    pub async fn remove_with_retries(&self, id: &str) {
+        remove_with_retries(&self.wait_until_ready().await, id).await;
         self.follows().remove(id);
     }
 }
@@ -36,11 +36,11 @@ pub(super) async fn discard(docker: &Docker, id: &str) {
     if let Err(error) = remove(docker, id).await {
         tracing::warn!(container = id, %error, "cannot remove an unneeded container; retrying later");
         let (docker, id) = (docker.clone(), id.to_owned());
-        tokio::spawn(async move { remove_at_last(&docker, &id).await });
+        tokio::spawn(async move { remove_with_retries(&docker, &id).await });
     }
 }
 
-async fn remove_at_last(docker: &Docker, id: &str) {
+async fn remove_with_retries(docker: &Docker, id: &str) {
     let mut backoff = BACKOFF;
     while let Err(error) = remove(docker, id).await {
         tracing::warn!(container = id, %error, "cannot remove a container; retrying");
@@ -50,7 +50,7 @@ async fn remove_at_last(docker: &Docker, id: &str) {
 
 async fn remove(docker: &Docker, id: &str) -> Result<(), Error> {
     let options = RemoveContainerOptionsBuilder::default().force(true).v(true).build();
-    let answer = call(SLOW, docker.remove_container(id, Some(options))).await?;
+    let answer = call(LONG_TIMEOUT, docker.remove_container(id, Some(options))).await?;
     answer.or_else(|error| match status(&error) {
         // Gone already.
         Some(404) => Ok(()),

@@ -2,13 +2,13 @@
 
 use super::{
     create::{self, SANDBOX, gpus, init::add_init},
-    engine::{Engine, QUICK, SLOW, call},
+    engine::{Engine, LONG_TIMEOUT, SHORT_TIMEOUT, call},
     error::{Error, lacks_image, lacks_init, status},
     logs::Output,
     pull::{self, credentials},
     remove::discard,
     shared_namespaces, state,
-    version::Brand,
+    version::EngineKind,
 };
 use crate::output::retention::Rotation;
 use bollard::{
@@ -21,7 +21,7 @@ use proto_types::{GpuDevice, TaskInfo, container};
 use std::{path::PathBuf, sync::Arc};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-const PULLED_IN_VAIN: &str = "the image is missing although it was pulled";
+const MISSING_AFTER_PULL: &str = "the image is missing although it was pulled";
 
 /// A container to start.
 #[derive(Debug, Clone)]
@@ -77,21 +77,21 @@ impl Engine {
         &self,
         spec: &Spec,
         progress: &(dyn Fn(String) + Send + Sync),
-        unwanted: &CancellationToken,
+        cancelled: &CancellationToken,
     ) -> Result<Started, Error> {
-        let (docker, brand) = self.known().await?;
-        let mut body = self.prepare(spec, brand).await?;
-        unless(unwanted, Box::pin(self.set_cgroup_parent(&docker, brand, &mut body))).await?;
-        Box::pin(gpus::add(&docker, brand, spec, &mut body)).await?;
+        let (docker, engine_kind) = self.connect().await?;
+        let mut body = self.prepare(spec, engine_kind).await?;
+        unless_cancelled(cancelled, Box::pin(self.set_cgroup_parent(&docker, engine_kind, &mut body))).await?;
+        Box::pin(gpus::add(&docker, engine_kind, spec, &mut body)).await?;
         if spec.docker.force_pull {
-            unless(unwanted, self.pull(&docker, spec, false, progress)).await?;
+            unless_cancelled(cancelled, self.pull(&docker, spec, false, progress)).await?;
         }
         // On the heap: what it waits for has room for every kind of answer.
-        unless(unwanted, Box::pin(shared_namespaces::wait(&docker, spec))).await?;
-        let mut launched = self.launch(&docker, spec, body.clone(), unwanted).await;
+        unless_cancelled(cancelled, Box::pin(shared_namespaces::wait(&docker, spec))).await?;
+        let mut launched = self.launch(&docker, spec, body.clone(), cancelled).await;
         if let Err(Failure::LacksImage(_)) = launched {
-            unless(unwanted, self.pull(&docker, spec, true, progress)).await?;
-            launched = self.launch(&docker, spec, body, unwanted).await;
+            unless_cancelled(cancelled, self.pull(&docker, spec, true, progress)).await?;
+            launched = self.launch(&docker, spec, body, cancelled).await;
         }
         let ContainerCreateResponse { id, warnings } = launched.map_err(|failure| match failure {
             Failure::LacksImage(reason) => Error::MissingImage { image: spec.docker.image.clone(), reason },
@@ -108,13 +108,13 @@ impl Engine {
     }
 
     /// Everything on disk that a container needs.
-    async fn prepare(&self, spec: &Spec, brand: Brand) -> Result<ContainerCreateBody, Error> {
+    async fn prepare(&self, spec: &Spec, engine_kind: EngineKind) -> Result<ContainerCreateBody, Error> {
         let (owned, rotation) = (spec.clone(), self.rotation(&spec.task));
         let work = move || {
             // Made now, so that a sandbox that cannot be written fails the start and not the output.
             Output::open(&owned.sandbox, rotation)
                 .map_err(|source| Error::Output { path: owned.sandbox.clone(), source })?;
-            create::body(&owned, brand)
+            create::body(&owned, engine_kind)
         };
         let prepared = tokio::task::spawn_blocking(work).await;
         prepared.unwrap_or_else(|error| {
@@ -128,21 +128,21 @@ impl Engine {
         docker: &Docker,
         spec: &Spec,
         mut body: ContainerCreateBody,
-        unwanted: &CancellationToken,
+        cancelled: &CancellationToken,
     ) -> Result<ContainerCreateResponse, Failure> {
         let image = inspect_image(docker, &spec.docker.image).await?;
         if begins_in_sandbox(&image, spec) {
             body.working_dir = Some(SANDBOX.to_owned());
         }
         add_init(&mut body, &image);
-        let permit = unless(unwanted, self.permit(&self.shared.starts)).await.map_err(Failure::Other)?;
+        let permit = unless_cancelled(cancelled, self.permit(&self.shared.starts)).await.map_err(Failure::Other)?;
         let (answer, launched) = oneshot::channel();
         let (docker, name) = (docker.clone(), spec.name.clone());
         tokio::spawn(async move {
             let launched = create_and_start(&docker, &name, body).await;
             drop(permit);
-            if let Err(Ok(unwanted)) = answer.send(launched) {
-                discard(&docker, &unwanted.id).await;
+            if let Err(Ok(cancelled)) = answer.send(launched) {
+                discard(&docker, &cancelled.id).await;
             }
         });
         launched.await.unwrap_or_else(|error| Err(Failure::Other(Error::Unreachable(error.to_string()))))
@@ -173,9 +173,9 @@ impl Engine {
 }
 
 async fn inspect_image(docker: &Docker, image: &str) -> Result<ImageConfig, Failure> {
-    match call(QUICK, docker.inspect_image(image)).await.map_err(Failure::Other)? {
+    match call(SHORT_TIMEOUT, docker.inspect_image(image)).await.map_err(Failure::Other)? {
         Ok(image) => Ok(image.config.unwrap_or_default()),
-        Err(error) if lacks_image(&error) => Err(Failure::LacksImage(PULLED_IN_VAIN.to_owned())),
+        Err(error) if lacks_image(&error) => Err(Failure::LacksImage(MISSING_AFTER_PULL.to_owned())),
         Err(error) => Err(Failure::Other(Error::of("inspect the image", &error))),
     }
 }
@@ -214,10 +214,10 @@ async fn try_to_start(
     body: ContainerCreateBody,
 ) -> Result<ContainerCreateResponse, Failure> {
     let options = CreateContainerOptionsBuilder::default().name(name).build();
-    let created = match call(SLOW, Box::pin(docker.create_container(Some(options), body))).await {
+    let created = match call(LONG_TIMEOUT, Box::pin(docker.create_container(Some(options), body))).await {
         Ok(Ok(created)) => created,
         Ok(Err(error)) if lacks_image(&error) => {
-            return Err(Failure::LacksImage(PULLED_IN_VAIN.to_owned()));
+            return Err(Failure::LacksImage(MISSING_AFTER_PULL.to_owned()));
         }
         Ok(Err(error)) if lacks_init(&error) => return Err(Failure::Other(Error::LacksInit(error.to_string()))),
         Ok(Err(error)) if status(&error).is_some() => {
@@ -228,12 +228,12 @@ async fn try_to_start(
             discard(docker, name).await;
             return Err(Failure::Other(Error::of("create the container", &error)));
         }
-        Err(late) => {
+        Err(timed_out) => {
             discard(docker, name).await;
-            return Err(Failure::Other(late));
+            return Err(Failure::Other(timed_out));
         }
     };
-    let started = call(SLOW, docker.start_container(&created.id, None)).await;
+    let started = call(LONG_TIMEOUT, docker.start_container(&created.id, None)).await;
     match started.and_then(|answer| answer.map_err(|error| Error::of_start(&error))) {
         Ok(()) => Ok(created),
         Err(error) => {
@@ -244,6 +244,9 @@ async fn try_to_start(
 }
 
 /// Does it as long as it is wanted.
-async fn unless<T>(unwanted: &CancellationToken, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    unwanted.run_until_cancelled(work).await.unwrap_or(Err(Error::Unwanted))
+async fn unless_cancelled<T>(
+    cancelled: &CancellationToken,
+    work: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
+    cancelled.run_until_cancelled(work).await.unwrap_or(Err(Error::Cancelled))
 }

@@ -13,8 +13,8 @@ use std::time::{Duration, UNIX_EPOCH};
 use tokio::time::{sleep, timeout};
 
 /// An engine that forgot to tell of an end is asked after so long.
-const ASK_ANYWAY: Duration = Duration::from_secs(60);
-const ANSWER: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(30);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
 /// How a container ended.
@@ -84,7 +84,9 @@ fn since(stamp: &str) -> Duration {
 }
 
 pub(crate) async fn inspect(docker: &Docker, id: &str) -> Result<ContainerInspectResponse, Error> {
-    let answer = timeout(ANSWER, docker.inspect_container(id, None)).await.map_err(|_| Error::late(ANSWER))?;
+    let answer = timeout(ENGINE_TIMEOUT, docker.inspect_container(id, None))
+        .await
+        .map_err(|_| Error::timed_out(ENGINE_TIMEOUT))?;
     answer.map_err(|error| match status(&error) {
         Some(404) => Error::Gone(id.to_owned()),
         _ => Error::of("inspect the container", &error),
@@ -95,15 +97,15 @@ pub(crate) async fn inspect(docker: &Docker, id: &str) -> Result<ContainerInspec
 pub(crate) async fn exit(docker: &Docker, id: &str) -> Result<Exit, Error> {
     let mut backoff = BACKOFF;
     loop {
-        let told = told(docker, id).await;
+        let reported_exit = reported_exit(docker, id).await;
         // Whether memory ran out is known only to those who ask, as is everything if nobody told.
         match state(docker, id).await {
             Ok(state) if !state.running => return Ok(state.exit),
             Ok(_) => backoff.reset(),
-            Err(error @ Error::Gone(_)) => return told.ok_or(error),
+            Err(error @ Error::Gone(_)) => return reported_exit.ok_or(error),
             // Podman describes containers that it has not cleaned up yet in its own words, so the earlier answer
             // counts.
-            Err(error) if told.is_some() && !error.is_passing() => return told.ok_or(error),
+            Err(error) if reported_exit.is_some() && !error.is_passing() => return reported_exit.ok_or(error),
             Err(error) => tracing::warn!(container = id, %error, "waiting for the Docker engine"),
         }
         sleep(backoff.next_pause()).await;
@@ -111,10 +113,10 @@ pub(crate) async fn exit(docker: &Docker, id: &str) -> Result<Exit, Error> {
 }
 
 /// What the engine tells by itself, if it does within a time.
-async fn told(docker: &Docker, id: &str) -> Option<Exit> {
+async fn reported_exit(docker: &Docker, id: &str) -> Option<Exit> {
     let options = WaitContainerOptionsBuilder::default().condition("not-running").build();
     let mut waiting = Box::pin(docker.wait_container(id, Some(options)));
-    let (code, error) = match timeout(ASK_ANYWAY, waiting.next()).await.ok()?? {
+    let (code, error) = match timeout(POLL_INTERVAL, waiting.next()).await.ok()?? {
         Ok(answer) => (answer.status_code, answer.error.and_then(|error| error.message).unwrap_or_default()),
         Err(Api::DockerContainerWaitError { error, code }) => (code, error),
         Err(_) => return None,

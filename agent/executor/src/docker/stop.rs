@@ -4,7 +4,7 @@
 //! there are others, the init process is paused until they have ended.
 
 use super::{
-    engine::{Engine, QUICK, call},
+    engine::{Engine, SHORT_TIMEOUT, call},
     error::Error,
     state,
 };
@@ -30,7 +30,7 @@ const INITS: [&str; 5] = ["tini", "tini-static", "docker-init", "dumb-init", "ca
 const SHELLS: [&str; 8] = ["sh", "ash", "dash", "bash", "ksh", "mksh", "zsh", "busybox"];
 
 /// Between looks at processes that were asked to end.
-const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A process of a container, by its number on this machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -140,9 +140,10 @@ impl Shutdown {
         let shell = if shell.ends_with("busybox") { "sh" } else { shell };
         let command = vec![shell.to_owned(), "-c".to_owned(), format!("kill -{} -1", self.signal as i32)];
         let configuration = ExecConfig { cmd: Some(command), ..ExecConfig::default() };
-        let created = call(QUICK, Box::pin(docker.create_exec(&self.id, configuration))).await?.map_err(failed)?;
+        let created =
+            call(SHORT_TIMEOUT, Box::pin(docker.create_exec(&self.id, configuration))).await?.map_err(failed)?;
         let options = StartExecOptions { detach: true, ..StartExecOptions::default() };
-        call(QUICK, Box::pin(docker.start_exec(&created.id, Some(options)))).await?.map(drop).map_err(failed)
+        call(SHORT_TIMEOUT, Box::pin(docker.start_exec(&created.id, Some(options)))).await?.map(drop).map_err(failed)
     }
 }
 
@@ -180,7 +181,7 @@ impl Process {
 
     async fn wait(self) {
         while self.lives() {
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }

@@ -5,7 +5,7 @@ use http::{HeaderValue, Uri};
 
 /// Engines that speak Docker's interface and differ in what they accept.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Brand {
+pub(crate) enum EngineKind {
     /// Docker's own, and everything that is not known to differ.
     #[default]
     Docker,
@@ -13,7 +13,7 @@ pub(crate) enum Brand {
     Podman,
 }
 
-impl Brand {
+impl EngineKind {
     pub(crate) fn of(version: &SystemVersion) -> Self {
         let mut components = version.components.iter().flatten();
         let is_podman = components.any(|component| component.name.to_ascii_lowercase().contains("podman"));
@@ -26,7 +26,7 @@ impl Brand {
 ///
 /// # Errors
 /// The engine does not answer.
-pub async fn agree(docker: Docker) -> Result<Docker, Api> {
+pub async fn negotiate(docker: Docker) -> Result<Docker, Api> {
     let docker = docker.negotiate_version().await?;
     let version = docker.client_version();
     let prefix = format!("/v{}.{}", version.major_version, version.minor_version);
@@ -82,7 +82,10 @@ mod tests {
             "Components": [{"Name": "Podman Engine", "Version": "4.3.1"}, {"Name": "Conmon", "Version": "2.1.6"}]}"#;
         let docker = r#"{"Platform": {"Name": ""}, "ApiVersion": "1.41",
             "Components": [{"Name": "Engine", "Version": "20.10.24"}, {"Name": "runc", "Version": "1.1.5"}]}"#;
-        let brand = |text| Brand::of(&serde_json::from_str(text).unwrap());
-        assert_eq!([podman, docker, "{}"].map(brand), [Brand::Podman, Brand::Docker, Brand::Docker]);
+        let engine_kind = |text| EngineKind::of(&serde_json::from_str(text).unwrap());
+        assert_eq!(
+            [podman, docker, "{}"].map(engine_kind),
+            [EngineKind::Podman, EngineKind::Docker, EngineKind::Docker]
+        );
     }
 }

@@ -15,8 +15,8 @@ use proto_types::{
 ///
 /// # Errors
 /// It cannot be read, and is of no single task.
-pub(crate) fn events(said: ExecutorEvent) -> Result<Vec<Event>, Invalid> {
-    match said.event {
+pub(crate) fn events(message: ExecutorEvent) -> Result<Vec<Event>, Invalid> {
+    match message.event {
         Some(Wire::Launch(launch)) => Ok(launches(launch)),
         event => Ok(vec![Event::Agent(ToExecutor::try_from(ExecutorEvent { event })?)]),
     }

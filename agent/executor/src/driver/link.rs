@@ -14,16 +14,16 @@ const CALLS_MAX: usize = 1024;
 
 /// The largest message that is heard: an agent may hand over many tasks at once. Smaller, and a message that is refused is
 /// sent again and refused for ever.
-const HEARD_BYTES_MAX: usize = 64 * 1024 * 1024;
+const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Between attempts to connect. An agent that restarts is back within a second.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
 
 /// Connects to the agent and passes on what it says, until the driver is gone.
-pub(crate) async fn keep(options: Options, events: mpsc::Sender<Event>) {
+pub(crate) async fn run(options: Options, events: mpsc::Sender<Event>) {
     let mut backoff = BACKOFF;
     while !events.is_closed() {
-        match converse(options.socket.clone(), &events).await {
+        match run_session(options.socket.clone(), &events).await {
             Ok(()) => backoff.reset(),
             Err(error) if is_superseded(&error) => {
                 tracing::warn!("a newer process of this executor has taken over its tasks");
@@ -66,12 +66,12 @@ fn is_rejected(error: &Fault) -> bool {
     status.is_some_and(|status| matches!(status.code(), tonic::Code::InvalidArgument | tonic::Code::OutOfRange))
 }
 
-async fn converse(socket: PathBuf, events: &mpsc::Sender<Event>) -> Result<(), Fault> {
+async fn run_session(socket: PathBuf, events: &mpsc::Sender<Event>) -> Result<(), Fault> {
     let channel = proffer_client::channel::unix(socket).await?;
     let (calls, outgoing) = mpsc::channel::<ExecutorCall>(CALLS_MAX);
     // The driver says first who this is: the agent answers only then.
     events.send(Event::Connected(calls)).await?;
-    let mut client = ExecutorServiceClient::new(channel).max_decoding_message_size(HEARD_BYTES_MAX);
+    let mut client = ExecutorServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
     let mut incoming = client.attach(ReceiverStream::new(outgoing)).await?.into_inner();
     while let Some(message) = incoming.next().await {
         for event in agent_messages::events(message?)? {

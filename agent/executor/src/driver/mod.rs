@@ -17,7 +17,7 @@ use proto_types::{
     executing::{FromExecutor, ToExecutor},
     time::{Monotonic, Wall},
 };
-use runtimes::Works;
+use runtimes::Runtimes;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::{sync::mpsc, time::Instant};
 
@@ -31,11 +31,11 @@ const BATCH_MAX: usize = 512;
 const FOREVER: Duration = Duration::from_secs(24 * 3600);
 
 /// How long the last message to the agent has to leave.
-const FAREWELL: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 struct Driver {
     core: Executor,
-    works: Works,
+    runtimes: Runtimes,
     oom_watch: OomWatch,
     calls: Option<mpsc::Sender<ExecutorCall>>,
     abandoned: bool,
@@ -54,14 +54,14 @@ pub async fn run(options: Options) -> Result<(), Error> {
     let start = Instant::now();
     let driver = Driver {
         core: Executor::new(options.identity.clone(), now(start)),
-        works: Works::new(&options, events.clone()),
+        runtimes: Runtimes::new(&options, events.clone()),
         oom_watch: OomWatch::new(&options),
         calls: None,
         abandoned: false,
         start,
     };
     let oom_watch = tokio::spawn(driver.oom_watch.clone().run(events.clone()));
-    let link = tokio::spawn(link::keep(options, events));
+    let link = tokio::spawn(link::run(options, events));
     driver.run(incoming).await;
     link.abort();
     oom_watch.abort();
@@ -90,14 +90,14 @@ impl Driver {
             self.core.handle(now(self.start), inputs, &mut effects);
             for effect in effects.drain(..) {
                 if effect == Effect::Exit {
-                    self.works.end().await;
+                    self.runtimes.end().await;
                     self.drain().await;
                     return;
                 }
                 self.carry_out(effect);
             }
             if self.abandoned && self.core.runs_nothing() {
-                self.works.end().await;
+                self.runtimes.end().await;
                 return;
             }
         }
@@ -111,12 +111,12 @@ impl Driver {
             }
             Event::Disconnected => {
                 self.calls = None;
-                self.works.on_disconnected();
+                self.runtimes.on_disconnected();
                 Some(Input::Disconnected)
             }
             Event::Agent(message) => {
                 if let ToExecutor::Subscribed { agent, hostname, .. } = &message {
-                    self.works.on_subscribed(agent.clone(), hostname.clone());
+                    self.runtimes.on_subscribed(agent.clone(), hostname.clone());
                 }
                 Some(Input::FromAgent(message))
             }
@@ -134,19 +134,19 @@ impl Driver {
 
     fn carry_out(&mut self, effect: Effect) {
         match effect {
-            Effect::ToAgent(message) => self.tell(message),
-            Effect::Prepare(launch) => self.works.prepare(self.core.sharing_with(&launch.task), launch),
-            Effect::Start(launch) => self.works.start(self.core.sharing_with(&launch.task), launch),
-            Effect::Adopt(launch) => self.works.adopt(launch),
-            Effect::Abandon(task) => self.works.abandon(&task),
-            Effect::Signal { task, hard } => self.works.signal(&task, hard),
-            Effect::Probe(launch, container) => self.works.probe(launch, container),
-            Effect::Release(task) => self.works.release(&task),
+            Effect::ToAgent(message) => self.send_to_agent(message),
+            Effect::Prepare(launch) => self.runtimes.prepare(self.core.sharing_with(&launch.task), launch),
+            Effect::Start(launch) => self.runtimes.start(self.core.sharing_with(&launch.task), launch),
+            Effect::Adopt(launch) => self.runtimes.adopt(launch),
+            Effect::Abandon(task) => self.runtimes.abandon(&task),
+            Effect::Signal { task, hard } => self.runtimes.signal(&task, hard),
+            Effect::Probe(launch, container) => self.runtimes.probe(launch, container),
+            Effect::Release(task) => self.runtimes.release(&task),
             Effect::Exit => {}
         }
     }
 
-    fn tell(&mut self, message: FromExecutor) {
+    fn send_to_agent(&mut self, message: FromExecutor) {
         // A link whose queue is full is as good as broken; it is opened again and everything is sent again.
         if self.calls.as_ref().is_some_and(|calls| calls.try_send(message.into()).is_err()) {
             self.calls = None;
@@ -156,7 +156,7 @@ impl Driver {
     /// Lets the last messages leave.
     async fn drain(&mut self) {
         if let Some(calls) = self.calls.take() {
-            let _ = tokio::time::timeout(FAREWELL, calls.reserve_many(calls.max_capacity())).await;
+            let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, calls.reserve_many(calls.max_capacity())).await;
         }
     }
 }

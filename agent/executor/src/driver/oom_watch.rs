@@ -56,7 +56,7 @@ impl OomWatch {
                 continue;
             }
             let watch = self.clone();
-            let Ok((inputs, now)) = spawn_blocking(move || watch.look(seen)).await else { return };
+            let Ok((inputs, now)) = spawn_blocking(move || watch.poll(seen)).await else { return };
             seen = now;
             for input in inputs {
                 let _ = events.send(Event::Input(input)).await;
@@ -64,7 +64,7 @@ impl OomWatch {
         }
     }
 
-    fn look(&self, mut before: Seen) -> (Vec<Input>, Seen) {
+    fn poll(&self, mut before: Seen) -> (Vec<Input>, Seen) {
         let running = self.running().clone();
         let (mut inputs, mut seen) = (Vec::new(), Seen::new());
         for (task, container) in running {

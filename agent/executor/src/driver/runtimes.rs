@@ -2,7 +2,7 @@
 
 use crate::{
     docker::{self, Engine, tasks::Containers},
-    environment::{Place, environment, with_machine},
+    environment::{ExecutorContext, environment, with_machine},
     event::Event,
     health::{Commands, Target, probe},
     options::Options,
@@ -21,9 +21,9 @@ use std::{
 };
 use tokio::{sync::mpsc, task::AbortHandle};
 
-/// The hands of the executor.
-pub(crate) struct Works {
-    place: Place,
+/// The process launcher and the Docker engine, with the tasks that they run.
+pub(crate) struct Runtimes {
+    context: ExecutorContext,
     options: Options,
     events: mpsc::Sender<Event>,
     processes: Option<Client>,
@@ -36,19 +36,19 @@ pub(crate) struct Works {
     fetches: BTreeMap<TaskId, AbortHandle>,
 }
 
-impl Works {
+impl Runtimes {
     pub(crate) fn new(options: &Options, events: mpsc::Sender<Event>) -> Self {
-        let place = Place {
+        let context = ExecutorContext {
             framework: options.identity.framework.clone(),
             agent: None,
             hostname: String::new(),
             pids_max: options.pids_max,
         };
         let engine = Engine::new(options.docker.clone());
-        let sandboxes = options.layout().sandboxes().join(place.framework.as_str());
+        let sandboxes = options.layout().sandboxes().join(context.framework.as_str());
         Self {
             containers: Containers::new(engine, sandboxes, events.clone()),
-            place,
+            context,
             options: options.clone(),
             events,
             processes: None,
@@ -60,7 +60,7 @@ impl Works {
     }
 
     pub(crate) fn on_subscribed(&mut self, agent: AgentId, hostname: String) {
-        (self.place.agent, self.place.hostname) = (Some(agent), hostname);
+        (self.context.agent, self.context.hostname) = (Some(agent), hostname);
         self.containers.on_subscribed();
     }
 
@@ -97,7 +97,7 @@ impl Works {
         };
         if launch.task.container.is_some() {
             self.contained.insert(launch.task.id.clone(), Arc::clone(&launch));
-            self.containers.start(&self.place, launch, group);
+            self.containers.start(&self.context, launch, group);
             return;
         }
         let ipc = match self.namespaces.open(&launch.task) {
@@ -105,9 +105,9 @@ impl Works {
             Err(error) => return self.fail(launch.task.id.clone(), chain(&error)),
         };
         self.rotations.add(launch.task.id.clone(), launch.sandbox.clone(), rotation);
-        let (client, events, place) = (self.processes().clone(), self.events.clone(), self.place.clone());
+        let (client, events, context) = (self.processes().clone(), self.events.clone(), self.context.clone());
         tokio::spawn(async move {
-            match process::spec(&place, &launch, ipc).await {
+            match process::spec(&context, &launch, ipc).await {
                 Ok(spec) => client.start(spec).await,
                 Err(error) => {
                     let (task, message) = (launch.task.id.clone(), chain(&error));
@@ -126,7 +126,7 @@ impl Works {
     pub(crate) fn adopt(&mut self, launch: Arc<TaskLaunch>) {
         if launch.task.container.is_some() {
             self.contained.insert(launch.task.id.clone(), Arc::clone(&launch));
-            self.containers.adopt(&self.place, launch);
+            self.containers.adopt(&self.context, launch);
             return;
         }
         let otherwise = self.options.docker.rotation;
@@ -180,7 +180,7 @@ impl Works {
             Commands::Container { docker: self.containers.docker()?, id: container.container_id.clone() }
         } else {
             let sandbox = launch.sandbox.clone();
-            let environment = with_machine(environment(&self.place, launch, &sandbox), &sandbox);
+            let environment = with_machine(environment(&self.context, launch, &sandbox), &sandbox);
             let user = launch.task.command.user.clone().or_else(|| launch.user.clone());
             Commands::Process { sandbox, environment: environment.into_iter().collect(), user }
         };

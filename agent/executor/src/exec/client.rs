@@ -1,8 +1,8 @@
 //! Starts supervisors and cleaners from the agent, and connects their input and output.
 
 use super::{
-    CHUNK_BYTES, COMMAND, Error, Outputs, Visit, Window,
-    request::{CONTROL, Plan},
+    CHUNK_BYTES, COMMAND, Error, ExecSession, Outputs, Window,
+    request::{CONTROL, Request},
     terminal,
 };
 use crate::process::launcher::Frames;
@@ -21,13 +21,13 @@ use tokio::{
     process::{Child, Command},
 };
 
-/// How long output is waited for after the visitor's end. It may have passed its descriptors to a process of the task.
+/// How long output is waited for after the worker's end. It may have passed its descriptors to a process of the task.
 const LINGER: Duration = Duration::from_secs(1);
 
 /// How a supervisor has ended: with an exit code, or with its message, which is empty if it was killed.
 type End = Shared<BoxFuture<'static, (Option<i32>, String)>>;
 
-/// A supervisor or sweeper. Dropping this tells it to end the visit.
+/// A supervisor or cleaner. Dropping this tells it to end the session.
 pub(super) struct Helper {
     child: Child,
     control: UnixStream,
@@ -35,7 +35,7 @@ pub(super) struct Helper {
 
 impl Helper {
     /// Starts one with this standard input, output and error.
-    pub(super) async fn start(plan: &Plan, [input, output, errors]: [Stdio; 3]) -> io::Result<Self> {
+    pub(super) async fn start(request: &Request, [input, output, errors]: [Stdio; 3]) -> io::Result<Self> {
         let (control, inner) = std::os::unix::net::UnixStream::pair()?;
         control.set_nonblocking(true)?;
         let mut command = Command::new("/proc/self/exe");
@@ -53,13 +53,13 @@ impl Helper {
         let mut helper = Self { child: command.spawn()?, control: UnixStream::from_std(control)? };
         // It holds the helper's ends of all channels.
         drop(command);
-        helper.tell(plan).await?;
+        helper.send(request).await?;
         Ok(helper)
     }
 
-    pub(super) async fn tell(&mut self, plan: &Plan) -> io::Result<()> {
+    pub(super) async fn send(&mut self, request: &Request) -> io::Result<()> {
         let mut bytes = Vec::new();
-        Frames::write(plan, &mut bytes);
+        Frames::write(request, &mut bytes);
         self.control.write_all(&bytes).await
     }
 
@@ -71,7 +71,7 @@ impl Helper {
     }
 }
 
-/// The last output of a visit.
+/// The last output of an exec session.
 async fn last(end: End) -> Result<Output, Error> {
     match end.await {
         (_, failure) if !failure.is_empty() => Err(Error::Supervisor(failure)),
@@ -79,31 +79,31 @@ async fn last(end: End) -> Result<Output, Error> {
     }
 }
 
-/// Starts a supervisor and its visitor, with a terminal of this size or else with pipes.
-pub(super) async fn supervised(plan: &Plan, size: Option<TerminalSize>) -> Result<Visit, Error> {
-    let visit = match size {
-        Some(size) => with_terminal(plan, size).await,
-        None => with_pipes(plan).await,
+/// Starts a supervisor and its worker, with a terminal of this size or else with pipes.
+pub(super) async fn supervised(request: &Request, size: Option<TerminalSize>) -> Result<ExecSession, Error> {
+    let session = match size {
+        Some(size) => with_terminal(request, size).await,
+        None => with_pipes(request).await,
     };
-    visit.map_err(Error::Spawn)
+    session.map_err(Error::Spawn)
 }
 
-async fn with_pipes(plan: &Plan) -> io::Result<Visit> {
+async fn with_pipes(request: &Request) -> io::Result<ExecSession> {
     let (input, output, errors) = (io::pipe()?, io::pipe()?, io::pipe()?);
-    let end = Helper::start(plan, [input.0.into(), output.1.into(), errors.1.into()]).await?.end().boxed().shared();
+    let end = Helper::start(request, [input.0.into(), output.1.into(), errors.1.into()]).await?.end().boxed().shared();
     let read = |from: OwnedFd, kind| pipe::Receiver::from_owned_fd(from).map(|from| chunks(from, kind, end.clone()));
     let both = stream::select(read(output.0.into(), Output::Stdout)?, read(errors.0.into(), Output::Stderr)?);
     let input = Box::pin(pipe::Sender::from_owned_fd(input.1.into())?);
-    Ok(Visit { input, outputs: both.chain(stream::once(last(end))).boxed(), window: None })
+    Ok(ExecSession { input, outputs: both.chain(stream::once(last(end))).boxed(), window: None })
 }
 
-async fn with_terminal(plan: &Plan, size: TerminalSize) -> io::Result<Visit> {
+async fn with_terminal(request: &Request, size: TerminalSize) -> io::Result<ExecSession> {
     let (outer, inner) = terminal::open(size)?;
     let standard = [inner.try_clone()?.into(), inner.try_clone()?.into(), inner.into()];
-    let end = Helper::start(plan, standard).await?.end().boxed().shared();
+    let end = Helper::start(request, standard).await?.end().boxed().shared();
     let output = chunks(pipe::Receiver::from_owned_fd_unchecked(outer.try_clone()?)?, Output::Stdout, end.clone());
     let input = Box::pin(pipe::Sender::from_owned_fd_unchecked(outer.try_clone()?)?);
-    Ok(Visit { input, outputs: output.chain(stream::once(last(end))).boxed(), window: Some(Window::Own(outer)) })
+    Ok(ExecSession { input, outputs: output.chain(stream::once(last(end))).boxed(), window: Some(Window::Own(outer)) })
 }
 
 /// What arrives on a pipe or terminal. A terminal reports its end as an error.

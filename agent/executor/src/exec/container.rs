@@ -2,10 +2,10 @@
 //! engine would copy as root, and would write to a file's final name.
 
 use super::{
-    CHUNK_BYTES, Error, NOT_FOUND, NOT_RUNNABLE, Outputs, Visit, Window,
+    CHUNK_BYTES, Error, ExecSession, NOT_FOUND, NOT_RUNNABLE, Outputs, Window,
     client::{Helper, supervised},
     engine_copy,
-    request::{MARK, Plan},
+    request::{MARK, Request},
     terminal_type,
 };
 use crate::{
@@ -27,7 +27,7 @@ use std::{path::Path, process::Stdio, time::Duration};
 use tokio::time::{sleep, timeout};
 
 /// How long the engine may take to answer, or to start a command.
-pub(super) const ANSWER: Duration = Duration::from_secs(30);
+pub(super) const ENGINE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Between polls of a command's state.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(500));
@@ -42,11 +42,11 @@ pub(super) struct Container {
     pub(super) id: String,
 }
 
-/// Begins a visit to the container with this sandbox.
+/// Begins an exec session to the container with this sandbox.
 ///
 /// # Errors
-/// Why the container cannot be visited, for people.
-pub async fn visit_container(engine: &Engine, sandbox: &Path, start: ExecStart) -> Result<Visit, Error> {
+/// Why the container cannot be entered, for people.
+pub async fn start_in_container(engine: &Engine, sandbox: &Path, start: ExecStart) -> Result<ExecSession, Error> {
     let listed = engine.list(vec![format!("{SANDBOX_LABEL}={}", sandbox.display())]).await;
     let mut listed = listed?.into_iter();
     let running = listed.find(|found| found.state == Some(ContainerSummaryStateEnum::RUNNING));
@@ -60,7 +60,9 @@ pub async fn visit_container(engine: &Engine, sandbox: &Path, start: ExecStart) 
     let directory = directory.unwrap_or_else(|| "/".to_owned());
     let layout = Layout::around(sandbox);
     match container.reach(found.state.and_then(|state| state.pid)) {
-        Some(plan) => supervised(&Plan { start: Some(start), is_container: true, directory, ..plan }, None).await,
+        Some(request) => {
+            supervised(&Request { start: Some(start), is_container: true, directory, ..request }, None).await
+        }
         None if layout.is_secured() => Err(Error::CopyNeedsRoot),
         None => engine_copy::begin(container, Path::new(&directory), start, layout.root()).await,
     }
@@ -68,24 +70,24 @@ pub async fn visit_container(engine: &Engine, sandbox: &Path, start: ExecStart) 
 
 /// The engine's answer.
 pub(super) async fn ask<T>(question: impl Future<Output = Result<T, Api>>) -> Result<T, Error> {
-    timeout(ANSWER, Box::pin(question)).await.map_err(|_| Error::EngineTimeout)?.map_err(Error::from)
+    timeout(ENGINE_TIMEOUT, Box::pin(question)).await.map_err(|_| Error::EngineTimeout)?.map_err(Error::from)
 }
 
 impl Container {
-    /// A plan with a process that the engine has named, if the agent can reach it. An agent that is in a container itself
+    /// A request with a process that the engine has named, if the agent can reach it. An agent that is in a container itself
     /// may know another process by this number.
-    fn reach(&self, pid: Option<i64>) -> Option<Plan> {
+    fn reach(&self, pid: Option<i64>) -> Option<Request> {
         let pid = i32::try_from(pid?).ok().filter(|_| users::own() == 0)?;
         let start_ticks = Stat::of(pid)?.start_ticks;
         let is_inside = std::fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?.contains(&self.id);
-        is_inside.then(|| Plan { pid, start_ticks, ..Plan::default() })
+        is_inside.then(|| Request { pid, start_ticks, ..Request::default() })
     }
 
-    async fn run(self, command: ExecCommand) -> Result<Visit, Error> {
+    async fn run(self, command: ExecCommand) -> Result<ExecSession, Error> {
         let mark = uuid::Uuid::new_v4().to_string();
-        let plan = Plan { mark: mark.clone(), ..Plan::default() };
-        let sweeper = Helper::start(&plan, [Stdio::null(), Stdio::null(), Stdio::null()]).await;
-        let mut traces = Traces { sweeper: sweeper.map_err(Error::Spawn)?, unreachable: None };
+        let request = Request { mark: mark.clone(), ..Request::default() };
+        let cleaner = Helper::start(&request, [Stdio::null(), Stdio::null(), Stdio::null()]).await;
+        let mut cleanup = Cleanup { cleaner: cleaner.map_err(Error::Spawn)?, unreachable: None };
         let id = ask(self.docker.create_exec(&self.id, configuration(&command, &mark))).await?.id;
         // Without `tty` here, the output of a terminal comes in frames too, and none of its bytes is taken for a header.
         let options = StartExecOptions { output_capacity: Some(CHUNK_BYTES), ..StartExecOptions::default() };
@@ -94,14 +96,14 @@ impl Container {
             return Err(Error::NotAttached);
         };
         let started = self.wait(&id, |state| state.pid.is_some_and(|pid| pid > 0) || has_ended(state));
-        let started = timeout(ANSWER, started).await.map_err(|_| Error::EngineTimeout)??;
+        let started = timeout(ENGINE_TIMEOUT, started).await.map_err(|_| Error::EngineTimeout)??;
         if started.pid == Some(0) && started.exit_code.is_some_and(|code| code == i64::from(NOT_RUNNABLE)) {
-            return Ok(Visit { input, outputs: not_started(output).await, window: None });
+            return Ok(ExecSession { input, outputs: not_started(output).await, window: None });
         }
         match self.reach(started.pid) {
-            Some(plan) => traces.sweeper.tell(&Plan { mark, ..plan }).await.map_err(Error::Spawn)?,
+            Some(request) => cleanup.cleaner.send(&Request { mark, ..request }).await.map_err(Error::Spawn)?,
             None if has_ended(&started) && users::own() == 0 => {}
-            None => traces.unreachable = Some((self.clone(), mark)),
+            None => cleanup.unreachable = Some((self.clone(), mark)),
         }
         let window = command.terminal.map(|size| (Window::Engine(self.docker.clone(), id.clone()), size));
         if let Some((window, size)) = &window {
@@ -109,18 +111,18 @@ impl Container {
         }
         let end = async move {
             let code = self.wait(&id, has_ended).await?.exit_code.and_then(|code| u32::try_from(code).ok());
-            drop(traces);
+            drop(cleanup);
             code.map(Output::ExitCode).ok_or(Error::NoExitCode)
         };
         let outputs = output.flat_map(|said| stream::iter(pieces(said))).chain(stream::once(end)).boxed();
-        Ok(Visit { input, outputs, window: window.map(|(window, _)| window) })
+        Ok(ExecSession { input, outputs, window: window.map(|(window, _)| window) })
     }
 
     /// Asks for the state of a command until it is as wanted.
     async fn wait(&self, id: &str, is_wanted: fn(&ExecInspectResponse) -> bool) -> Result<ExecInspectResponse, Error> {
         let mut backoff = BACKOFF;
         loop {
-            let state = match timeout(ANSWER, Box::pin(self.docker.inspect_exec(id)))
+            let state = match timeout(ENGINE_TIMEOUT, Box::pin(self.docker.inspect_exec(id)))
                 .await
                 .map_err(|_| Error::EngineTimeout)?
             {
@@ -171,7 +173,7 @@ fn pieces(said: Result<LogOutput, Api>) -> Vec<Result<Output, Error>> {
 
 /// The engine writes why a command did not start to standard output, with the same exit code for all reasons.
 async fn not_started(mut output: impl Stream<Item = Result<LogOutput, Api>> + Unpin) -> Outputs {
-    let said = timeout(ANSWER, output.next()).await.ok().flatten().and_then(Result::ok);
+    let said = timeout(ENGINE_TIMEOUT, output.next()).await.ok().flatten().and_then(Result::ok);
     let said = said.map(|said| said.to_string()).unwrap_or_default();
     let reason = said.rsplit("exec: ").next().unwrap_or_default().trim().trim_end_matches(": unknown");
     let is_missing = ["not found", "no such file"].iter().any(|words| reason.contains(words));
@@ -181,13 +183,13 @@ async fn not_started(mut output: impl Stream<Item = Result<LogOutput, Api>> + Un
 }
 
 /// Dropping this kills what is left of a command.
-struct Traces {
-    sweeper: Helper,
-    /// The container and the mark, if the sweeper cannot reach the processes. The container's shell does its work then.
+struct Cleanup {
+    cleaner: Helper,
+    /// The container and the mark, if the cleaner cannot reach the processes. The container's shell does its work then.
     unreachable: Option<(Container, String)>,
 }
 
-impl Drop for Traces {
+impl Drop for Cleanup {
     fn drop(&mut self) {
         let Some((Container { docker, id }, mark)) = self.unreachable.take() else { return };
         let script = format!(

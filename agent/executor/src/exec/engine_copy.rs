@@ -2,7 +2,7 @@
 //! clusters without users.
 
 use super::{
-    CHUNK_BYTES, Error, Visit, archive,
+    CHUNK_BYTES, Error, ExecSession, archive,
     container::{Container, ask},
 };
 use bollard::query_parameters::{ContainerArchiveInfoOptions, DownloadFromContainerOptions, UploadToContainerOptions};
@@ -25,7 +25,7 @@ pub(super) async fn begin(
     directory: &Path,
     start: ExecStart,
     scratch: &Path,
-) -> Result<Visit, Error> {
+) -> Result<ExecSession, Error> {
     match start.action {
         Some(Action::CopyOut(path)) => Ok(download(&container, &directory.join(path))),
         Some(Action::CopyIn(path)) => upload(container, &directory.join(path), scratch).await,
@@ -33,7 +33,7 @@ pub(super) async fn begin(
     }
 }
 
-fn download(container: &Container, source: &Path) -> Visit {
+fn download(container: &Container, source: &Path) -> ExecSession {
     let options = DownloadFromContainerOptions { path: source.display().to_string() };
     let pieces = container.docker.download_from_container(&container.id, Some(options)).flat_map(|bytes| {
         stream::iter(match bytes {
@@ -42,10 +42,10 @@ fn download(container: &Container, source: &Path) -> Visit {
         })
     });
     let outputs = pieces.chain(stream::iter([Ok(Output::ExitCode(0))])).boxed();
-    Visit { input: Box::pin(tokio::io::sink()), outputs, window: None }
+    ExecSession { input: Box::pin(tokio::io::sink()), outputs, window: None }
 }
 
-async fn upload(container: Container, destination: &Path, scratch: &Path) -> Result<Visit, Error> {
+async fn upload(container: Container, destination: &Path, scratch: &Path) -> Result<ExecSession, Error> {
     let options = ContainerArchiveInfoOptions { path: format!("{}/", destination.display()) };
     let found = ask(container.docker.get_container_archive_info(&container.id, Some(options))).await;
     let is_directory = found.is_ok_and(|found| found.file_mode & DIRECTORY != 0);
@@ -79,7 +79,7 @@ async fn upload(container: Container, destination: &Path, scratch: &Path) -> Res
         uploading.await??;
         Ok(Output::ExitCode(0))
     };
-    Ok(Visit { input, outputs: stream::once(end).boxed(), window: None })
+    Ok(ExecSession { input, outputs: stream::once(end).boxed(), window: None })
 }
 
 /// Unpacks an archive as `name` below `home`, and returns an archive of the result.

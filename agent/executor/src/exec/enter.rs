@@ -3,7 +3,7 @@
 //! The task controls much of what `/proc` says about it. So nothing from there is used before this process has given up
 //! its own rights, unless it can only take rights away.
 
-use super::{NOT_RUNNING, request::Plan};
+use super::{NOT_RUNNING, request::Request};
 use crate::{
     cgroup::mounts::Tree,
     host::{
@@ -36,10 +36,10 @@ use std::{
 pub(super) type Environment = BTreeMap<OsString, OsString>;
 
 /// How often, and with which pause, a task is looked at that is still preparing its mounts.
-const LOOKS_MAX: usize = 500;
+const POLLS_MAX: usize = 500;
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// The namespaces that a visitor shares with its task. `/proc` may be another one after the last.
+/// The namespaces that a worker shares with its task. `/proc` may be another one after the last.
 const NAMESPACES: [(&str, CloneFlags); 4] = [
     ("ipc", CloneFlags::CLONE_NEWIPC),
     ("uts", CloneFlags::CLONE_NEWUTS),
@@ -48,24 +48,24 @@ const NAMESPACES: [(&str, CloneFlags); 4] = [
 ];
 
 /// Gives this process the cgroups, limits, namespaces, user and directory of the task. Returns the task's variables.
-pub(super) fn enter(plan: &Plan) -> io::Result<Environment> {
-    let task = Task(plan.pid);
+pub(super) fn enter(request: &Request) -> io::Result<Environment> {
+    let task = Task(request.pid);
     setsid()?;
     task.wait_for_program()?;
-    let entrance = step("inspect the task's process", Entrance::of(&task, plan))?;
-    let environment = task.environment(plan, entrance.account.is_none() && users::own() == 0);
+    let context = step("inspect the task's process", TaskContext::of(&task, request))?;
+    let environment = task.environment(request, context.account.is_none() && users::own() == 0);
     step("join the task's cgroups", task.join_cgroups())?;
     // A cgroup is used again after its task. While the task runs, its end still kills all that is in there.
-    if !is_running(plan.pid, plan.start_ticks) {
+    if !is_running(request.pid, request.start_ticks) {
         return Err(io::Error::other(NOT_RUNNING));
     }
-    // If the memory runs out, the kernel kills the visitor and spares the task.
+    // If the memory runs out, the kernel kills the worker and spares the task.
     let _ = fs::write("/proc/self/oom_score_adj", "1000");
-    step("apply the task's limits", task.take_limits(entrance.account.is_some()))?;
-    step("enter the task", entrance.pass())?;
+    step("apply the task's limits", task.take_limits(context.account.is_some()))?;
+    step("enter the task", context.enter())?;
     // Changing the user has reset this.
     prctl::set_pdeathsig(Signal::SIGKILL)?;
-    step(&format!("enter the directory {}", plan.directory), std::env::set_current_dir(&plan.directory))?;
+    step(&format!("enter the directory {}", request.directory), std::env::set_current_dir(&request.directory))?;
     Ok(environment)
 }
 
@@ -84,7 +84,7 @@ impl Task {
     /// A task with mounts counts as running before it has them.
     fn wait_for_program(&self) -> io::Result<()> {
         let preparing = format!("proffer\0{}\0", mounts::COMMAND);
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..POLLS_MAX {
             let line = fs::read(self.path("cmdline")).map_err(|_| io::Error::other(NOT_RUNNING))?;
             if !line.is_empty() && !line.starts_with(preparing.as_bytes()) {
                 return Ok(());
@@ -94,15 +94,15 @@ impl Task {
         Err(io::Error::other("the task's program has not started yet; try again"))
     }
 
-    /// A visitor that stays root does not take the variables of a setuid program, because another user has chosen them.
-    fn environment(&self, plan: &Plan, stays_root: bool) -> Environment {
+    /// A worker that stays root does not take the variables of a setuid program, because another user has chosen them.
+    fn environment(&self, request: &Request, stays_root: bool) -> Environment {
         let is_trusted = !stays_root || fs::read(self.path("auxv")).is_ok_and(|vector| is_ordinary_program(&vector));
         let text = if is_trusted { fs::read(self.path("environ")).unwrap_or_default() } else { Vec::new() };
         let present = text.split(|byte| *byte == 0).filter_map(|variable| {
             let (name, value) = variable.split_at(variable.iter().position(|byte| *byte == b'=')?);
             (!name.is_empty()).then(|| (OsStr::from_bytes(name).into(), OsStr::from_bytes(&value[1..]).into()))
         });
-        plan.environment.iter().map(|(name, value)| (name.into(), value.into())).chain(present).collect()
+        request.environment.iter().map(|(name, value)| (name.into(), value.into())).chain(present).collect()
     }
 
     /// The task's namespace of this kind, if it is another than that of this process.
@@ -114,7 +114,7 @@ impl Task {
     }
 
     fn join_cgroups(&self) -> io::Result<()> {
-        for tree in Tree::apart(self.0)? {
+        for tree in Tree::of_process(self.0)? {
             fs::write(tree.mount().join(tree.own()).join("cgroup.procs"), "0")?;
         }
         // Its cores may be gone.
@@ -166,7 +166,7 @@ fn limits(text: &str) -> impl Iterator<Item = (Resource, u64, u64)> {
 }
 
 /// All that is needed to enter a task, collected while the machine's `/proc` is in sight.
-struct Entrance {
+struct TaskContext {
     namespaces: Vec<(File, CloneFlags)>,
     /// The root directory of a container, and its capabilities.
     container: Option<(File, u64)>,
@@ -174,15 +174,15 @@ struct Entrance {
     forbids_new_privileges: bool,
 }
 
-impl Entrance {
-    fn of(task: &Task, plan: &Plan) -> io::Result<Self> {
+impl TaskContext {
+    fn of(task: &Task, request: &Request) -> io::Result<Self> {
         // Other agents give their tasks no namespaces, and cannot enter any.
         let is_root = users::own() == 0;
         let mut namespaces = Vec::new();
         for (name, kind) in NAMESPACES.into_iter().filter(|_| is_root) {
             namespaces.extend(task.namespace(name)?.map(|namespace| (namespace, kind)));
         }
-        let root = plan.is_container.then(|| File::open(task.path("root"))).transpose()?;
+        let root = request.is_container.then(|| File::open(task.path("root"))).transpose()?;
         let status = String::from_utf8_lossy(&fs::read(task.path("status"))?).into_owned();
         // In a user namespace, a task has all capabilities and can make mounts that would deceive su. It cannot leave one,
         // so this is asked last.
@@ -190,7 +190,7 @@ impl Entrance {
         let forbids_new_privileges = has_own_users || field(&status, "NoNewPrivs:").next() != Some("0");
         let (present, capabilities) = credentials(&status).ok_or(io::ErrorKind::InvalidData)?;
         let Some(root) = root else {
-            let account = plan.user.as_ref().map(|user| account(user.uid, user.gid, user.groups.iter().copied()));
+            let account = request.user.as_ref().map(|user| account(user.uid, user.gid, user.groups.iter().copied()));
             // A task that was started as root may have become another user.
             let account = account.or_else(|| (is_root && !present.user.is_root()).then_some(present));
             return Ok(Self { namespaces, container: None, account, forbids_new_privileges });
@@ -199,7 +199,7 @@ impl Entrance {
         Ok(Self { namespaces, container, account: Some(present), forbids_new_privileges })
     }
 
-    fn pass(self) -> io::Result<()> {
+    fn enter(self) -> io::Result<()> {
         for (namespace, kind) in self.namespaces {
             setns(namespace, kind)?;
         }

@@ -1,6 +1,6 @@
 //! The errors of exec sessions. Their texts include the cause, because they go to the caller as they are.
 
-use super::{NOT_RUNNING, container::ANSWER};
+use super::{NOT_RUNNING, container::ENGINE_TIMEOUT};
 use crate::{docker, host::users};
 use bollard::errors::Error as Api;
 use proto_types::wording::span;
@@ -30,7 +30,7 @@ pub enum Error {
     CopyNeedsRoot,
     #[error("start.action: must be a copy")]
     NotACopy,
-    #[error("the container engine does not answer within {}", span(ANSWER))]
+    #[error("the container engine does not answer within {}", span(ENGINE_TIMEOUT))]
     EngineTimeout,
     #[error("the container engine refuses: {0}")]
     EngineRefused(String),

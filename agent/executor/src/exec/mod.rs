@@ -1,11 +1,11 @@
 //! `proffer exec` and `proffer cp`: runs commands in running tasks, and copies files in and out.
 //!
 //! ```text
-//! agent ── supervisor ── visitor, with the task's cgroups, namespaces and user      processes, and copies for containers
-//! agent ── engine ────── command in the container, and a sweeper beside the agent
+//! agent ── supervisor ── worker, with the task's cgroups, namespaces and user      processes, and copies for containers
+//! agent ── engine ────── command in the container, and a cleaner beside the agent
 //! ```
 //!
-//! Supervisor and sweeper are this program, outside the task. They end all that a visit has started when their socket to
+//! Supervisor and cleaner are this program, outside the task. They end all that an exec session has started when their socket to
 //! the agent closes, so also when the agent is killed. Executors take no part, so their version does not matter.
 
 pub mod archive;
@@ -19,9 +19,9 @@ mod request;
 mod supervisor;
 mod terminal;
 
-pub use container::visit_container;
+pub use container::start_in_container;
 pub use error::Error;
-pub use process::visit_process;
+pub use process::start_in_process;
 pub use supervisor::run;
 pub use terminal::Window;
 
@@ -30,7 +30,7 @@ use proffer_proto::v1::{ExecCommand, exec_output::Output};
 use std::pin::Pin;
 use tokio::io::AsyncWrite;
 
-/// The first argument of the program that supervises a visit.
+/// The first argument of the program that supervises an exec session.
 pub const COMMAND: &str = "visit";
 
 /// The most bytes of input or output in one message.
@@ -45,14 +45,14 @@ const NOT_FOUND: u8 = 127;
 
 const NOT_RUNNING: &str = "the task is not running";
 
-/// What a visitor writes, and at last its exit code or why it failed.
+/// What a worker writes, and at last its exit code or why it failed.
 pub type Outputs = BoxStream<'static, Result<Output, Error>>;
 
-/// A visit that has begun.
-pub struct Visit {
-    /// The visitor's standard input.
+/// An exec session that has begun.
+pub struct ExecSession {
+    /// The worker's standard input.
     pub input: Pin<Box<dyn AsyncWrite + Send>>,
-    /// Dropping this ends the visitor and all that it has started.
+    /// Dropping this ends the worker and all that it has started.
     pub outputs: Outputs,
     /// Its terminal, if it has one.
     pub window: Option<Window>,

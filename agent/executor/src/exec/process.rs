@@ -1,6 +1,6 @@
 //! Starts exec sessions in process tasks.
 
-use super::{Error, Visit, client::supervised, request::Plan};
+use super::{Error, ExecSession, client::supervised, request::Request};
 use crate::{
     environment::with_machine,
     host::users,
@@ -14,27 +14,27 @@ use proffer_proto::v1::{ExecStart, exec_start::Action};
 use proto_types::{ExecutorId, TaskInfo, TaskKey};
 use std::{os::unix::fs::MetadataExt, path::Path, sync::Arc};
 
-/// Begins a visit to a process task of this executor. With `only_user`, the task must run as that user.
+/// Begins an exec session to a process task of this executor. With `only_user`, the task must run as that user.
 ///
 /// # Errors
-/// Why the task cannot be visited, for people.
-pub async fn visit_process(
+/// Why the task cannot be entered, for people.
+pub async fn start_in_process(
     layout: &Layout,
     (key, executor, task): (&TaskKey, &ExecutorId, Arc<TaskInfo>),
     start: ExecStart,
     only_user: Option<String>,
-) -> Result<Visit, Error> {
+) -> Result<ExecSession, Error> {
     let size = match &start.action {
         Some(Action::Command(command)) => command.terminal,
         _ => None,
     };
     let (run, sandbox) = (layout.run(&key.framework, executor), layout.sandbox(&key.framework, &key.task));
-    let planned = tokio::task::spawn_blocking(move || plan(&run, &sandbox, &task, only_user.as_deref())).await;
-    let plan = planned??;
-    supervised(&Plan { start: Some(start), ..plan }, size).await
+    let planned = tokio::task::spawn_blocking(move || request(&run, &sandbox, &task, only_user.as_deref())).await;
+    let request = planned??;
+    supervised(&Request { start: Some(start), ..request }, size).await
 }
 
-fn plan(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>) -> Result<Plan, Error> {
+fn request(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>) -> Result<Request, Error> {
     let started = match read_records(run).tasks.remove(task.id.as_str()) {
         Some(Recorded::Started(started)) => started,
         Some(Recorded::Exited(_) | Recorded::Failed(_)) => return Err(Error::NotRunning),
@@ -51,7 +51,7 @@ fn plan(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>) ->
     {
         return Err(Error::OtherUser(only.to_owned()));
     }
-    Ok(Plan {
+    Ok(Request {
         pid: started.pid,
         start_ticks: started.start_ticks,
         user: user.as_ref().map(to_process_user),
@@ -60,6 +60,6 @@ fn plan(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>) ->
             .into_iter()
             .chain(with_machine(task.command.environment.clone(), sandbox))
             .collect(),
-        ..Plan::default()
+        ..Request::default()
     })
 }

@@ -4,7 +4,7 @@
 use super::{
     CHUNK_BYTES, NOT_FOUND, NOT_RUNNABLE, NOT_RUNNING, archive,
     enter::{Environment, enter},
-    request::{CONTROL, MARK, Plan},
+    request::{CONTROL, MARK, Request},
     terminal_type,
 };
 use crate::{
@@ -40,17 +40,17 @@ use std::{
 };
 
 /// Time for an interrupted copy to remove its incomplete file, in milliseconds.
-const TIDYING_MS: u16 = 2000;
+const CLEANUP_MS: u16 = 2000;
 
-/// The exit code of a visitor that was killed.
+/// The exit code of a worker that was killed.
 const KILLED: u8 = 128 + 9;
 
-/// Runs a supervisor or sweeper for the agent that has started this process, which must have a single thread.
+/// Runs a supervisor or cleaner for the agent that has started this process, which must have a single thread.
 #[must_use]
 pub fn run() -> ExitCode {
     let mut frames = Frames::default();
-    let first = control().and_then(|mut control| Ok((receive::<Plan>(&mut control, &mut frames)?, control)));
-    let Ok((plan, mut control)) = first else {
+    let first = control().and_then(|mut control| Ok((receive::<Request>(&mut control, &mut frames)?, control)));
+    let Ok((request, mut control)) = first else {
         eprintln!("proffer: only agents use this command; see `proffer exec --help`");
         return ExitCode::from(proffer_client::exit::USAGE);
     };
@@ -58,12 +58,12 @@ pub fn run() -> ExitCode {
     // Signals for the agent must not end this process before it has tidied up.
     let _ = setsid();
     let _ = SigSet::all().thread_block();
-    if plan.start.is_none() {
-        let last = std::iter::from_fn(|| receive::<Plan>(&mut control, &mut frames).ok()).last();
-        sweep(&last.unwrap_or(plan));
+    if request.start.is_none() {
+        let last = std::iter::from_fn(|| receive::<Request>(&mut control, &mut frames).ok()).last();
+        kill_leftovers(&last.unwrap_or(request));
         return ExitCode::SUCCESS;
     }
-    ExitCode::from(supervise(&plan, control))
+    ExitCode::from(supervise(&request, control))
 }
 
 /// The socket to the agent. All other descriptors that the agent may have inherited are closed.
@@ -77,40 +77,40 @@ fn control() -> io::Result<UnixStream> {
     }
 }
 
-/// Kills the processes of a visit in a container. The engine has no call for that.
-fn sweep(plan: &Plan) {
-    if plan.pid > 0 && is_running(plan.pid, plan.start_ticks) {
-        for pid in Parents::default().descendants(plan.pid).into_iter().chain([plan.pid]) {
+/// Kills the processes of an exec session in a container. The engine has no call for that.
+fn kill_leftovers(request: &Request) {
+    if request.pid > 0 && is_running(request.pid, request.start_ticks) {
+        for pid in Parents::default().descendants(request.pid).into_iter().chain([request.pid]) {
             let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
         }
     }
-    kill_all_with(MARK, &plan.mark);
+    kill_all_with(MARK, &request.mark);
 }
 
-/// Returns the exit code, in the supervisor and in a visitor that has not become a command.
-fn supervise(plan: &Plan, mut control: UnixStream) -> u8 {
+/// Returns the exit code, in the supervisor and in a worker that has not become a command.
+fn supervise(request: &Request, mut control: UnixStream) -> u8 {
     let fail = |control: &mut UnixStream, error: io::Error| {
         let _ = write!(control, "{error}");
         proffer_client::exit::FAILED
     };
-    let launcher = descendants::parent_of(plan.pid).filter(|pid| *pid > 0 && !plan.is_container);
-    let (task, children, forked) = match prepare(plan) {
+    let launcher = descendants::parent_of(request.pid).filter(|pid| *pid > 0 && !request.is_container);
+    let (task, children, forked) = match prepare(request) {
         Ok(prepared) => prepared,
         Err(error) => return fail(&mut control, error),
     };
     let ForkResult::Parent { child } = forked else {
-        return match enter(plan) {
+        return match enter(request) {
             Ok(environment) => {
                 drop((control, task, children));
-                visit(plan, environment)
+                run_action(request, environment)
             }
             Err(error) => fail(&mut control, error),
         };
     };
     let code = wait(child, &children, [control.as_fd(), task.as_fd()]);
-    let is_copy = matches!(action(plan), Some(Action::CopyIn(_)));
+    let is_copy = matches!(action(request), Some(Action::CopyIn(_)));
     if code.is_none() && is_copy {
-        let _ = poll(&mut [PollFd::new(children.as_fd(), PollFlags::POLLIN)], TIDYING_MS);
+        let _ = poll(&mut [PollFd::new(children.as_fd(), PollFlags::POLLIN)], CLEANUP_MS);
     }
     descendants::end_all();
     if let Some(launcher) = launcher {
@@ -120,15 +120,15 @@ fn supervise(plan: &Plan, mut control: UnixStream) -> u8 {
     code.unwrap_or(KILLED)
 }
 
-/// Opens descriptors that tell of the end of the task and of children, and forks the visitor.
-fn prepare(plan: &Plan) -> io::Result<(OwnedFd, SignalFd, ForkResult)> {
+/// Opens descriptors that tell of the end of the task and of children, and forks the worker.
+fn prepare(request: &Request) -> io::Result<(OwnedFd, SignalFd, ForkResult)> {
     prctl::set_child_subreaper(true)?;
     let children = children::watch()?;
     // SAFETY: the new descriptor has no other owner. This process has one thread, so its copy may do anything.
     #[expect(unsafe_code, reason = "there is no safe form of these calls")]
     unsafe {
-        let opened = Errno::result(libc::syscall(libc::SYS_pidfd_open, plan.pid, 0));
-        if !is_running(plan.pid, plan.start_ticks) {
+        let opened = Errno::result(libc::syscall(libc::SYS_pidfd_open, request.pid, 0));
+        if !is_running(request.pid, request.start_ticks) {
             return Err(io::Error::other(NOT_RUNNING));
         }
         let task = OwnedFd::from_raw_fd(i32::try_from(opened?).map_err(io::Error::other)?);
@@ -136,15 +136,15 @@ fn prepare(plan: &Plan) -> io::Result<(OwnedFd, SignalFd, ForkResult)> {
     }
 }
 
-/// Waits for the visitor's exit code. None: the agent or the task went away first.
-fn wait(visitor: Pid, children: &SignalFd, [agent, task]: [BorrowedFd<'_>; 2]) -> Option<u8> {
+/// Waits for the worker's exit code. None: the agent or the task went away first.
+fn wait(worker: Pid, children: &SignalFd, [agent, task]: [BorrowedFd<'_>; 2]) -> Option<u8> {
     loop {
         let mut watched = [children.as_fd(), agent, task].map(|one| PollFd::new(one, PollFlags::POLLIN));
         if poll(&mut watched, PollTimeout::NONE).is_err_and(|error| error != Errno::EINTR) {
             return None;
         }
         let _ = children.read_signal();
-        if let Some((_, ended)) = std::iter::from_fn(children::next_ended).find(|(pid, _)| *pid == visitor) {
+        if let Some((_, ended)) = std::iter::from_fn(children::next_ended).find(|(pid, _)| *pid == worker) {
             return u8::try_from(ended.code.or(ended.signal.map(|signal| 128 + signal))?).ok();
         }
         if watched[1..].iter().any(|one| one.any().unwrap_or(true)) {
@@ -153,15 +153,15 @@ fn wait(visitor: Pid, children: &SignalFd, [agent, task]: [BorrowedFd<'_>; 2]) -
     }
 }
 
-fn action(plan: &Plan) -> Option<&Action> {
-    plan.start.as_ref()?.action.as_ref()
+fn action(request: &Request) -> Option<&Action> {
+    request.start.as_ref()?.action.as_ref()
 }
 
-/// Does what the visit is for, inside the task.
-fn visit(plan: &Plan, environment: Environment) -> u8 {
+/// Does what the session is for, inside the task.
+fn run_action(request: &Request, environment: Environment) -> u8 {
     umask::set_usual();
     let mut warn = |line: String| drop(writeln!(io::stderr(), "{line}"));
-    let copied = match action(plan) {
+    let copied = match action(request) {
         Some(Action::Command(command)) => return execute(command, environment),
         Some(Action::CopyIn(path)) => {
             archive::unpack(BufReader::with_capacity(CHUNK_BYTES, io::stdin()), Path::new(path), None, &mut warn)

@@ -82,7 +82,7 @@ fn is_tar(first: &[u8]) -> bool {
     // The sum counts its own eight bytes as spaces.
     let sum: u32 =
         header.iter().enumerate().map(|(at, byte)| if (148..156).contains(&at) { 32 } else { u32::from(*byte) }).sum();
-    tar::Header::from_byte_slice(header).cksum().is_ok_and(|said| said == sum)
+    tar::Header::from_byte_slice(header).cksum().is_ok_and(|stored| stored == sum)
 }
 
 /// Says what is there instead of an archive, such as the error page of a server.

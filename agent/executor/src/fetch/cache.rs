@@ -36,10 +36,10 @@ pub(super) fn take(kept: &Path, target: &Path) -> bool {
     let Ok(mut file) = File::open(kept) else { return false };
     // What is used stays longest.
     let _ = file.set_modified(SystemTime::now());
-    pour(&mut file, target).is_ok()
+    copy_to(&mut file, target).is_ok()
 }
 
-fn pour(from: &mut File, target: &Path) -> io::Result<()> {
+fn copy_to(from: &mut File, target: &Path) -> io::Result<()> {
     let mut to = File::create(target)?;
     io::copy(from, &mut to)?;
     to.set_permissions(from.metadata()?.permissions())

@@ -125,7 +125,7 @@ async fn copy(path: &Path, target: &Path, owner: Option<Owner>) -> Result<(), Fa
         return Err(Fault::Read(io::Error::other("it is not a regular file")));
     }
     match owner {
-        None => pour(File::open(path).await.map_err(Fault::Read)?, target).await?,
+        None => copy_to(File::open(path).await.map_err(Fault::Read)?, target).await?,
         Some(owner) => copy_as(path, target, owner).await?,
     }
     let mode = fs::Permissions::from_mode(metadata.permissions().mode() & 0o777);
@@ -150,21 +150,21 @@ async fn copy_as(path: &Path, target: &Path, owner: Owner) -> Result<(), Fault> 
         .spawn()
         .map_err(Fault::Reader)?;
     if let Some(output) = reader.stdout.take() {
-        pour(output, target).await?;
+        copy_to(output, target).await?;
     }
-    let mut said = String::new();
+    let mut message = String::new();
     if let Some(errors) = reader.stderr.take() {
-        errors.take(PIECE as u64).read_to_string(&mut said).await.map_err(Fault::Read)?;
+        errors.take(PIECE as u64).read_to_string(&mut message).await.map_err(Fault::Read)?;
     }
     if reader.wait().await.map_err(Fault::Read)?.success() {
         return Ok(());
     }
     // `cat: PATH: WHY`.
-    let why = said.lines().next().unwrap_or_default().rsplit(": ").next().unwrap_or_default();
+    let why = message.lines().next().unwrap_or_default().rsplit(": ").next().unwrap_or_default();
     Err(Fault::Read(io::Error::other(if why.is_empty() { "it cannot be read" } else { why })))
 }
 
-async fn pour(mut from: impl AsyncRead + Unpin, target: &Path) -> Result<(), Fault> {
+async fn copy_to(mut from: impl AsyncRead + Unpin, target: &Path) -> Result<(), Fault> {
     let mut file = File::create(target).await.map_err(unwritten)?;
     let mut piece = vec![0; PIECE];
     loop {
@@ -196,13 +196,13 @@ fn decoded(text: &str) -> String {
 }
 
 /// The cause that a person understands: the innermost.
-pub(crate) fn words(error: &(dyn std::error::Error + 'static)) -> String {
+pub(crate) fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
     let innermost = std::iter::successors(Some(error), |cause| cause.source()).last().unwrap_or(error);
-    innermost.downcast_ref::<io::Error>().map_or_else(|| innermost.to_string(), plain)
+    innermost.downcast_ref::<io::Error>().map_or_else(|| innermost.to_string(), io_message)
 }
 
 /// What the machine says, without its number.
-pub(crate) fn plain(error: &io::Error) -> String {
+pub(crate) fn io_message(error: &io::Error) -> String {
     use io::ErrorKind;
     match error.kind() {
         kind @ (ErrorKind::ConnectionRefused

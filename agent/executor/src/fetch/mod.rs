@@ -8,7 +8,7 @@ mod sandbox;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use download::{plain, words};
+pub(crate) use download::{io_message, root_cause};
 
 use crate::host::users::Owner;
 use download::Source;
@@ -55,18 +55,18 @@ pub enum Fault {
     #[error("{0}")]
     Answer(reqwest::StatusCode),
     /// No answer, or it broke off.
-    #[error("{}", words(.0.as_ref()))]
+    #[error("{}", root_cause(.0.as_ref()))]
     Transfer(Box<dyn std::error::Error + Send + Sync>),
     /// Nothing came for too long.
     #[error("no data arrived for {}", span(*.0))]
     Stalled(Duration),
     /// It cannot be read on this machine.
-    #[error("{}", plain(.0))]
+    #[error("{}", io_message(.0))]
     Read(io::Error),
-    #[error("cannot execute /bin/cat: {}", plain(.0))]
+    #[error("cannot execute /bin/cat: {}", io_message(.0))]
     Reader(io::Error),
     /// It cannot be written to the sandbox.
-    #[error("cannot write {name:?}: {}", plain(.cause))]
+    #[error("cannot write {name:?}: {}", io_message(.cause))]
     Write {
         /// Its name in the sandbox.
         name: String,
@@ -81,14 +81,14 @@ pub enum Fault {
         wanted: String,
     },
     /// It cannot be unpacked, or must not be.
-    #[error("cannot unpack it: {}", plain(.0))]
+    #[error("cannot unpack it: {}", io_message(.0))]
     Unpack(io::Error),
     /// It cannot be handed over.
-    #[error("cannot change its owner to the task's user: {}", plain(.0))]
+    #[error("cannot change its owner to the task's user: {}", io_message(.0))]
     Own(io::Error),
     /// The process is ending.
     #[error("the operation was interrupted")]
-    BrokenOff,
+    Interrupted,
 }
 
 /// Fetches everything into the sandbox, side by side. With an owner, what was fetched is the owner's, and files of this
@@ -101,7 +101,7 @@ pub async fn fetch(uris: &[Uri], sandbox: &Path, owner: Option<Owner>, cache: &P
     let all = futures::stream::iter(uris.iter().cloned())
         .map(|uri| async move {
             let value = uri.value.clone();
-            let one = One { uri, sandbox: sandbox.to_owned(), owner, cache: cache.to_owned() };
+            let one = Fetch { uri, sandbox: sandbox.to_owned(), owner, cache: cache.to_owned() };
             one.fetch().await.map_err(|fault| Error { uri: value, fault })
         })
         .buffer_unordered(PARALLEL);
@@ -109,14 +109,14 @@ pub async fn fetch(uris: &[Uri], sandbox: &Path, owner: Option<Owner>, cache: &P
 }
 
 /// One fetch.
-struct One {
+struct Fetch {
     uri: Uri,
     sandbox: PathBuf,
     owner: Option<Owner>,
     cache: PathBuf,
 }
 
-impl One {
+impl Fetch {
     async fn fetch(self) -> Result<(), Fault> {
         let source = Source::of(&self.uri.value)?;
         let name = self.name(&source)?;
@@ -229,7 +229,7 @@ impl One {
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, Fault> + Send + 'static) -> Result<T, Fault> {
-    tokio::task::spawn_blocking(work).await.unwrap_or(Err(Fault::BrokenOff))
+    tokio::task::spawn_blocking(work).await.unwrap_or(Err(Fault::Interrupted))
 }
 
 fn checksum(file: &Path) -> io::Result<String> {

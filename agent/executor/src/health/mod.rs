@@ -1,7 +1,7 @@
 //! Runs one health check of a task: HTTP, TCP, gRPC or a command.
 
 use crate::{
-    fetch::{plain, words},
+    fetch::{io_message, root_cause},
     host::users::{self, Account},
 };
 use bollard::{
@@ -21,19 +21,19 @@ use std::{
     process::Stdio,
     sync::OnceLock,
 };
-use subreaper::guard;
+use subreaper::run_under_subreaper;
 use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient};
 
 /// Why a check has failed. The text includes the cause, because it becomes the message of the task.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("{}", words(.cause.as_ref()))]
+    #[error("{}", root_cause(.cause.as_ref()))]
     Connection { cause: Box<dyn std::error::Error + Send + Sync> },
-    #[error("{}", plain(.0))]
+    #[error("{}", io_message(.0))]
     Io(std::io::Error),
     #[error("{0}")]
     HttpStatus(reqwest::StatusCode),
-    #[error("{}", said(.0))]
+    #[error("{}", grpc_message(.0))]
     Grpc(Box<tonic::Status>),
     #[error("{}", .0.as_str_name())]
     NotServing(ServingStatus),
@@ -41,7 +41,7 @@ pub(crate) enum Error {
     NoCommand,
     #[error(transparent)]
     User(#[from] users::Error),
-    #[error("cannot execute {program:?}: {}", plain(.cause))]
+    #[error("cannot execute {program:?}: {}", io_message(.cause))]
     Spawn { program: String, cause: std::io::Error },
     #[error("{}", refused(.0))]
     Engine(Box<bollard::errors::Error>),
@@ -133,18 +133,18 @@ async fn grpc(address: SocketAddr, service: &str) -> Result<(), Error> {
 }
 
 /// What a failed call means: what broke the connection, what the server says, or at least its code.
-fn said(status: &tonic::Status) -> String {
+fn grpc_message(status: &tonic::Status) -> String {
     match (std::error::Error::source(status), status.message()) {
-        (Some(cause), _) => words(cause),
+        (Some(cause), _) => root_cause(cause),
         (None, "") => status.code().description().to_owned(),
         (None, message) => message.replace(['\n', '\r'], " "),
     }
 }
 
-/// The guard of a command. It is told when nobody waits for the command any more, and then kills what is left of it.
-struct Guard(Pid);
+/// The subreaper of a command. It is told when nobody waits for the command any more, and then kills what is left of it.
+struct Subreaper(Pid);
 
-impl Drop for Guard {
+impl Drop for Subreaper {
     fn drop(&mut self) {
         let _ = kill(self.0, Signal::SIGTERM);
     }
@@ -171,15 +171,15 @@ async fn process(
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null());
-    guard(&mut starting);
+    run_under_subreaper(&mut starting);
     if let Some(user) = user {
         run_as(&mut starting, user);
     }
     let mut child = starting.spawn().map_err(|cause| Error::Spawn { program: program.clone(), cause })?;
-    let guard = child.id().and_then(|pid| i32::try_from(pid).ok()).map(|pid| Guard(Pid::from_raw(pid)));
+    let subreaper = child.id().and_then(|pid| i32::try_from(pid).ok()).map(|pid| Subreaper(Pid::from_raw(pid)));
     let status = child.wait().await.map_err(Error::Io)?;
-    // The guard has ended. Its number may be another's by now.
-    std::mem::forget(guard);
+    // The subreaper has ended. Its number may be another's by now.
+    std::mem::forget(subreaper);
     match (status.code(), status.signal()) {
         (Some(0), _) => Ok(()),
         (Some(code), _) => Err(Error::Exited(code.into())),
@@ -231,7 +231,7 @@ async fn in_container(
 fn refused(error: &bollard::errors::Error) -> String {
     match error {
         bollard::errors::Error::DockerResponseServerError { message, .. } => message.replace(['\n', '\r'], " "),
-        other => words(other),
+        other => root_cause(other),
     }
 }
 

@@ -8,19 +8,19 @@ use crate::host::{descendants, descriptors};
 use nix::{errno::Errno, libc};
 use std::{io, ptr};
 
-/// Runs the command under a guard, whose process id becomes the child's. Later settings apply only to the command,
+/// Runs the command under a subreaper, whose process id becomes the child's. Later settings apply only to the command,
 /// which leads its own process group.
-pub(crate) fn guard(command: &mut tokio::process::Command) {
+pub(crate) fn run_under_subreaper(command: &mut tokio::process::Command) {
     let parent = nix::unistd::getpid().as_raw();
-    // SAFETY: the guard only makes system calls and allocates no memory.
+    // SAFETY: the subreaper only makes system calls and allocates no memory.
     #[expect(unsafe_code, reason = "a process between this one and the command has no safe form")]
     unsafe {
-        command.pre_exec(move || stand(parent));
+        command.pre_exec(move || fork_command(parent));
     }
 }
 
 /// Forks: returns in the new process, which becomes the command, and stays in the old one.
-fn stand(parent: libc::pid_t) -> io::Result<()> {
+fn fork_command(parent: libc::pid_t) -> io::Result<()> {
     // SAFETY: plain system calls with pointers to places that live through them.
     #[expect(unsafe_code, reason = "between fork and exec only plain system calls are allowed")]
     unsafe {

@@ -16,7 +16,7 @@ use tokio::{
 };
 
 /// Far more than anything here takes.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Signed by itself, for nobody, and good for nothing else.
 const CERTIFICATE: &[u8] = b"-----BEGIN CERTIFICATE-----
@@ -199,13 +199,13 @@ async fn nobody_is_left(line: &str, broken_off: bool) {
     if broken_off {
         tokio::select! {
             result = asking => panic!("ended by itself: {result:?}"),
-            started = tokio::time::timeout(PATIENCE, starts) => started.unwrap().unwrap(),
+            started = tokio::time::timeout(TIMEOUT, starts) => started.unwrap().unwrap(),
         }
     } else {
         assert_eq!(asking.await, Ok(()));
     }
     let gone = tokio::task::spawn_blocking(move || reader.join().unwrap());
-    tokio::time::timeout(PATIENCE, gone).await.expect("somebody still holds the pipe").unwrap();
+    tokio::time::timeout(TIMEOUT, gone).await.expect("somebody still holds the pipe").unwrap();
 }
 
 #[tokio::test]

@@ -17,7 +17,7 @@ use std::{
 };
 
 /// Looks at all processes when some are to be ended: one may start another between a look and its end.
-const LOOKS_MAX: usize = 8;
+const POLLS_MAX: usize = 8;
 
 /// What is known of a process. Numbers are used again, so that only both together say which one it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,7 +70,7 @@ pub fn boot_id() -> String {
 pub fn kill_all_with(name: &str, value: &str) -> usize {
     let variable = format!("{name}={value}");
     let mut killed = BTreeSet::new();
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..POLLS_MAX {
         let found: Vec<i32> = pids().filter(|pid| !killed.contains(pid) && has(*pid, variable.as_bytes())).collect();
         if found.is_empty() {
             break;

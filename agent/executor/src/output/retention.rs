@@ -62,7 +62,7 @@ impl Rotation {
         task.command.environment.get(KEEP_OUTPUT).map_or(Ok(self), |text| Self::parse(text))
     }
 
-    /// Moves what was put aside of a file earlier one further, the oldest part over the edge: gives the place that is free
+    /// Moves what was put aside of a file earlier one further, the oldest segment over the edge: gives the place that is free
     /// then. None: nothing is put aside.
     pub(crate) fn make_room(self, path: &Path) -> io::Result<Option<PathBuf>> {
         if self.files < 2 {

@@ -1,6 +1,6 @@
 //! Rotates the output of process tasks, so that it does not fill the disk.
 //!
-//! A task's nursery or guardian appends its output to `stdout` and `stderr`, whatever becomes of the executor.
+//! A task's fork server or shim appends its output to `stdout` and `stderr`, whatever becomes of the executor.
 //! When a file has grown too large, its beginning is put aside as `stdout.1` and cut off the file underneath the
 //! writer, which goes on appending. Ext4 and XFS can do that. Elsewhere the beginning becomes a hole, which takes no room.
 //! Only on file systems without holes, such as NFS version 3, the file is emptied instead, and what is written in the
@@ -8,7 +8,7 @@
 
 use super::{
     retention::{Rotation, skip_missing},
-    segments::{self, Move, Place},
+    segments::{self, Move, Position},
 };
 use crate::host::safe_path::open_regular;
 use nix::{
@@ -31,10 +31,10 @@ use tokio::{sync::Notify, time::Instant};
 const FILES: [&str; 2] = ["stdout", "stderr"];
 
 /// Between looks at the sizes of files.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Before the next try when a file could not be put aside, such as on a full disk: each try copies it.
-const TROUBLE_PAUSE: Duration = Duration::from_secs(60);
+const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
 /// The tasks whose output is looked at.
 #[derive(Debug, Clone, Default)]
@@ -56,7 +56,7 @@ impl Rotations {
     /// Looks at the output of tasks from now on.
     pub(crate) fn start() -> Self {
         let rotations = Self::default();
-        tokio::spawn(rotations.clone().keep());
+        tokio::spawn(rotations.clone().run());
         rotations
     }
 
@@ -76,11 +76,11 @@ impl Rotations {
         self.sandboxes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn keep(self) {
+    async fn run(self) {
         // What one task left in its sandbox must not keep others from being looked at.
         let mut left_until: BTreeMap<PathBuf, Instant> = BTreeMap::new();
         loop {
-            let looked_at = self.look();
+            let looked_at = self.files_to_check();
             if looked_at.is_empty() {
                 self.added.notified().await;
             }
@@ -92,13 +92,13 @@ impl Rotations {
             let large: Vec<_> =
                 looked_at.into_iter().filter(large).map(|(path, rotation, _)| (path, rotation)).collect();
             let failed = if large.is_empty() { Vec::new() } else { rotate_all(large).await };
-            left_until.extend(failed.into_iter().map(|path| (path, now + TROUBLE_PAUSE)));
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            left_until.extend(failed.into_iter().map(|path| (path, now + RETRY_PAUSE)));
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// All files of output, how much is kept of each, and whether it was looked at before.
-    fn look(&self) -> Vec<(PathBuf, Rotation, bool)> {
+    fn files_to_check(&self) -> Vec<(PathBuf, Rotation, bool)> {
         let mut sandboxes = self.lock();
         let files = sandboxes.values_mut().flat_map(|watched| {
             let seen = std::mem::replace(&mut watched.seen, true);
@@ -132,19 +132,19 @@ async fn rotate_all(files: Vec<(PathBuf, Rotation)>) -> Vec<PathBuf> {
 fn rotate(path: &Path, rotation: Rotation) -> io::Result<()> {
     let Some(mut file) = open(path)? else { return Ok(()) };
     segments::recover(path)?;
-    let (from, metadata) = (segments::place(path)?, file.metadata()?);
+    let (from, metadata) = (segments::position_of(path)?, file.metadata()?);
     let length = metadata.len();
     if length.saturating_sub(from.hole) <= rotation.size {
         return Ok(());
     }
     // What can be cut off a file's beginning are whole blocks, and never all of it.
     let blocks = (length - 1) / metadata.blksize() * metadata.blksize();
-    let mut aside = Aside::new(path, &metadata)?;
+    let mut draft = Draft::new(path, &metadata)?;
     if blocks > from.hole {
-        aside.take(&mut file, from.hole, Some(blocks))?;
-        let cut_off = (FallocateFlags::FALLOC_FL_COLLAPSE_RANGE, Place { before: from.before + blocks, hole: 0 });
+        draft.take(&mut file, from.hole, Some(blocks))?;
+        let cut_off = (FallocateFlags::FALLOC_FL_COLLAPSE_RANGE, Position { before: from.before + blocks, hole: 0 });
         let hole = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
-        let emptied = (hole, Place { before: from.before, hole: blocks });
+        let emptied = (hole, Position { before: from.before, hole: blocks });
         for (how, to) in [cut_off, emptied] {
             let end = libc::off_t::try_from(blocks).map_err(io::Error::other)?;
             let cut = || Ok(fallocate(&file, how, 0, end)?);
@@ -154,8 +154,8 @@ fn rotate(path: &Path, rotation: Rotation) -> io::Result<()> {
             }
         }
     }
-    let length = aside.take(&mut file, blocks.max(from.hole), None)?;
-    let to = Place { before: from.before + length, hole: 0 };
+    let length = draft.take(&mut file, blocks.max(from.hole), None)?;
+    let to = Position { before: from.before + length, hole: 0 };
     segments::shift(path, Move { from, to, length }, rotation, || file.set_len(0))
 }
 
@@ -173,15 +173,15 @@ fn open(path: &Path) -> io::Result<Option<File>> {
     }
 }
 
-/// The copy of what is put aside. It goes unless it becomes an older part.
-struct Aside {
+/// The copy of what is put aside. It goes unless it becomes an older segment.
+struct Draft {
     path: PathBuf,
     file: File,
 }
 
-impl Aside {
+impl Draft {
     fn new(output: &Path, like: &fs::Metadata) -> io::Result<Self> {
-        let path = segments::aside(output);
+        let path = segments::draft(output);
         // The task may have put anything there, such as a link.
         skip_missing(fs::remove_file(&path))?;
         let file = OpenOptions::new().write(true).create_new(true).mode(like.mode() & 0o666).open(&path)?;
@@ -201,7 +201,7 @@ impl Aside {
     }
 }
 
-impl Drop for Aside {
+impl Drop for Draft {
     fn drop(&mut self) {
         // It is there only if it was not kept.
         let _ = fs::remove_file(&self.path);
@@ -303,14 +303,14 @@ mod tests {
         let all: Vec<u8> = (0..20_000_u32).flat_map(u32::to_be_bytes).collect();
         for (cut, renamed) in [(false, false), (true, false), (true, true)] {
             let _ = fs::remove_file(directory.path().join("stdout.1"));
-            let (from, to) = (Place::default(), Place { before: 40_960, hole: 0 });
+            let (from, to) = (Position::default(), Position { before: 40_960, hole: 0 });
             // As far as an executor came before it was killed.
             fs::write(directory.path().join(".stdout.parts"), "0 0 40960 0 80000\n").unwrap();
             fs::write(&path, if cut { &all[40_960..] } else { &all[..] }).unwrap();
             fs::write(directory.path().join(if renamed { "stdout.1" } else { "stdout.new" }), &all[..40_960]).unwrap();
             assert_eq!(segments::read(&path, 0, 10).unwrap(), None);
             rotate(&path, Rotation { size: 1 << 20, ..ROTATION }).unwrap();
-            assert_eq!(segments::place(&path).unwrap(), if cut { to } else { from }, "{cut} {renamed}");
+            assert_eq!(segments::position_of(&path).unwrap(), if cut { to } else { from }, "{cut} {renamed}");
             for position in [0, 40_000, 41_000, 79_000] {
                 let piece = segments::read(&path, position as u64, 100).unwrap().unwrap();
                 assert_eq!((piece.from, &*piece.bytes), (position as u64, &all[position..position + 100]));

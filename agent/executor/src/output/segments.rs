@@ -1,8 +1,8 @@
 //! Reads and moves the files that a task's output is split into.
 //!
-//! A task writes to `stdout`. What it wrote before is moved to `stdout.1`, from there to `stdout.2`, and so on. A note
+//! A task writes to `stdout`. What it wrote before is moved to `stdout.1`, from there to `stdout.2`, and so on. A index
 //! beside them, `.stdout.parts`, says how many bytes of the output came before the file that is written to now. So a reader
-//! can count bytes from the very first one, reads on while parts are moved, and notices what was removed.
+//! can count bytes from the very first one, reads on while segments are moved, and notices what was removed.
 
 use super::retention::{Rotation, skip_missing};
 use crate::host::safe_path::open_regular;
@@ -16,44 +16,44 @@ use std::{
 /// The file in a container's sandbox that records how far its output is written.
 pub(crate) const RECORD: &str = ".output";
 
-/// Bytes of a note at most: six numbers.
-const NOTE_BYTES_MAX: u64 = 200;
+/// Bytes of a index at most: six numbers.
+const INDEX_BYTES_MAX: u64 = 200;
 
 /// Bytes that are compared at once.
 const COMPARED: usize = 1 << 16;
 
 /// Where the file that is written to lies in the whole output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Place {
+pub(crate) struct Position {
     /// Bytes of the output before the first byte of the file.
     pub(crate) before: u64,
-    /// Bytes at the beginning of the file that are a hole, because they were moved to an older part.
+    /// Bytes at the beginning of the file that are a hole, because they were moved to an older segment.
     pub(crate) hole: u64,
 }
 
-impl Place {
+impl Position {
     /// The place in the output of the first byte that is in the file.
     fn begin(self) -> u64 {
         self.before + self.hole
     }
 }
 
-/// A move of output to an older part.
+/// A move of output to an older segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Move {
     /// Where the file lies before.
-    pub(crate) from: Place,
+    pub(crate) from: Position,
     /// Where it lies afterwards.
-    pub(crate) to: Place,
+    pub(crate) to: Position,
     /// The length of the file before.
     pub(crate) length: u64,
 }
 
-/// The content of the note.
+/// The content of the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Note {
+enum Index {
     /// The file lies here.
-    At(Place),
+    At(Position),
     /// Output is being moved.
     Moving(Move),
 }
@@ -69,53 +69,53 @@ pub struct Piece {
 
 /// Reads at most `most` bytes of an output, from this position on. `path` is the file that the task writes to.
 ///
-/// None: parts are being moved. Try again in a moment.
+/// None: segments are being moved. Try again in a moment.
 ///
 /// # Errors
 /// There is no such output, or it cannot be read.
 pub fn read(path: &Path, position: u64, most: usize) -> io::Result<Option<Piece>> {
-    let Note::At(place) = note(path)? else { return Ok(None) };
-    let piece = if position >= place.begin() {
-        Some(newest(path, place, position, most)?)
+    let Index::At(current) = read_index(path)? else { return Ok(None) };
+    let piece = if position >= current.begin() {
+        Some(newest(path, current, position, most)?)
     } else {
-        older(path, place, position, most)?
+        older(path, current, position, most)?
     };
     // If nothing was moved meanwhile, it was read in the right place.
-    Ok(if note(path)? == Note::At(place) { piece } else { None })
+    Ok(if read_index(path)? == Index::At(current) { piece } else { None })
 }
 
-/// Where the output that is kept begins and ends. None: parts are being moved.
+/// Where the output that is kept begins and ends. None: segments are being moved.
 ///
 /// # Errors
 /// There is no such output, or it cannot be read.
 pub fn extent(path: &Path) -> io::Result<Option<(u64, u64)>> {
-    let Note::At(place) = note(path)? else { return Ok(None) };
-    let end = place.before + open(path)?.metadata()?.len();
-    let (begin, _) = parts(path, place)?.pop().unwrap_or((place.begin(), PathBuf::new()));
-    Ok((note(path)? == Note::At(place)).then_some((begin, end)))
+    let Index::At(current) = read_index(path)? else { return Ok(None) };
+    let end = current.before + open(path)?.metadata()?.len();
+    let (begin, _) = older_segments(path, current)?.pop().unwrap_or((current.begin(), PathBuf::new()));
+    Ok((read_index(path)? == Index::At(current)).then_some((begin, end)))
 }
 
 fn open(path: &Path) -> io::Result<File> {
     open_regular(path, OpenOptions::new().read(true))
 }
 
-fn newest(path: &Path, place: Place, position: u64, most: usize) -> io::Result<Piece> {
+fn newest(path: &Path, current: Position, position: u64, most: usize) -> io::Result<Piece> {
     let file = open(path)?;
-    let end = place.before + file.metadata()?.len();
+    let end = current.before + file.metadata()?.len();
     // Container output that the executor had not noted before its end is cut off and written again.
     let comes_again = || path.with_file_name(RECORD).exists();
     if position > end && !comes_again() {
         // The task emptied the file itself.
         return Ok(Piece { from: end, bytes: Vec::new() });
     }
-    Ok(Piece { from: position, bytes: take(&file, position - place.before, most)? })
+    Ok(Piece { from: position, bytes: take(&file, position - current.before, most)? })
 }
 
-/// None: the part was renamed after it had been found.
-fn older(path: &Path, place: Place, position: u64, most: usize) -> io::Result<Option<Piece>> {
-    let parts = parts(path, place)?;
-    let holds = parts.iter().find(|(begin, _)| *begin <= position).or(parts.last());
-    let Some((begin, part)) = holds else { return newest(path, place, place.begin(), most).map(Some) };
+/// None: the segment was renamed after it had been found.
+fn older(path: &Path, current: Position, position: u64, most: usize) -> io::Result<Option<Piece>> {
+    let segments = older_segments(path, current)?;
+    let holds = segments.iter().find(|(begin, _)| *begin <= position).or(segments.last());
+    let Some((begin, part)) = holds else { return newest(path, current, current.begin(), most).map(Some) };
     let from = position.max(*begin);
     match open(part) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
@@ -123,9 +123,9 @@ fn older(path: &Path, place: Place, position: u64, most: usize) -> io::Result<Op
     }
 }
 
-/// The older parts that hold something, the newest first, and where each begins.
-fn parts(path: &Path, place: Place) -> io::Result<Vec<(u64, PathBuf)>> {
-    let (mut parts, mut begin, mut missing) = (Vec::new(), place.begin(), 0);
+/// The older segments that hold something, the newest first, and where each begins.
+fn older_segments(path: &Path, current: Position) -> io::Result<Vec<(u64, PathBuf)>> {
+    let (mut segments, mut begin, mut missing) = (Vec::new(), current.begin(), 0);
     for number in 1.. {
         let part = numbered(path, number);
         let length = match open(&part) {
@@ -140,10 +140,10 @@ fn parts(path: &Path, place: Place) -> io::Result<Vec<(u64, PathBuf)>> {
         };
         begin = begin.saturating_sub(length);
         if length > 0 {
-            parts.push((begin, part));
+            segments.push((begin, part));
         }
     }
-    Ok(parts)
+    Ok(segments)
 }
 
 fn take(file: &File, offset: u64, most: usize) -> io::Result<Vec<u8>> {
@@ -155,7 +155,7 @@ fn take(file: &File, offset: u64, most: usize) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The older part of this number, from 1 for the newest.
+/// The older segment of this number, from 1 for the newest.
 pub(crate) fn numbered(path: &Path, number: usize) -> PathBuf {
     with_ending(path, &format!(".{number}"))
 }
@@ -165,8 +165,8 @@ pub(crate) fn next(path: &Path) -> PathBuf {
     with_ending(path, ".next")
 }
 
-/// The draft of the newest older part.
-pub(crate) fn aside(path: &Path) -> PathBuf {
+/// The draft of the newest older segment.
+pub(crate) fn draft(path: &Path) -> PathBuf {
     with_ending(path, ".new")
 }
 
@@ -176,59 +176,59 @@ fn with_ending(path: &Path, ending: &str) -> PathBuf {
     name.into()
 }
 
-fn note_of(path: &Path) -> PathBuf {
+fn index_path(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.parts"))
 }
 
-/// Where the file lies now. Nobody else may move its parts meanwhile.
-pub(crate) fn place(path: &Path) -> io::Result<Place> {
-    match note(path)? {
-        Note::At(place) | Note::Moving(Move { from: place, .. }) => Ok(place),
+/// Where the file lies now. Nobody else may move its segments meanwhile.
+pub(crate) fn position_of(path: &Path) -> io::Result<Position> {
+    match read_index(path)? {
+        Index::At(current) | Index::Moving(Move { from: current, .. }) => Ok(current),
     }
 }
 
-fn note(path: &Path) -> io::Result<Note> {
+fn read_index(path: &Path) -> io::Result<Index> {
     let mut text = String::new();
-    match open(&note_of(path)) {
-        Ok(file) => drop(file.take(NOTE_BYTES_MAX).read_to_string(&mut text)),
+    match open(&index_path(path)) {
+        Ok(file) => drop(file.take(INDEX_BYTES_MAX).read_to_string(&mut text)),
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) => {}
         Err(error) => return Err(error),
     }
     let numbers: Vec<u64> = text.split_whitespace().map_while(|word| word.parse().ok()).collect();
     Ok(match *numbers.as_slice() {
-        [before, hole] => Note::At(Place { before, hole }),
-        [before, hole, next_before, next_hole, length] => Note::Moving(Move {
-            from: Place { before, hole },
-            to: Place { before: next_before, hole: next_hole },
+        [before, hole] => Index::At(Position { before, hole }),
+        [before, hole, next_before, next_hole, length] => Index::Moving(Move {
+            from: Position { before, hole },
+            to: Position { before: next_before, hole: next_hole },
             length,
         }),
-        // Executors of earlier versions left no note.
+        // Executors of earlier versions left no index.
         _ => {
-            let unknown = Place { before: u64::MAX, hole: 0 };
-            let before = parts(path, unknown)?.last().map_or(0, |(begin, _)| u64::MAX - begin);
-            Note::At(Place { before, hole: 0 })
+            let unknown = Position { before: u64::MAX, hole: 0 };
+            let before = older_segments(path, unknown)?.last().map_or(0, |(begin, _)| u64::MAX - begin);
+            Index::At(Position { before, hole: 0 })
         }
     })
 }
 
-/// Replaces the note. Readers see the old one or the new one, nothing between.
-fn write_note(path: &Path, note: Note) -> io::Result<()> {
-    let text = match note {
-        Note::At(Place { before, hole }) => format!("{before} {hole}\n"),
-        Note::Moving(Move { from, to, length }) => {
+/// Replaces the index. Readers see the old one or the new one, nothing between.
+fn write_index(path: &Path, index: Index) -> io::Result<()> {
+    let text = match index {
+        Index::At(Position { before, hole }) => format!("{before} {hole}\n"),
+        Index::Moving(Move { from, to, length }) => {
             format!("{} {} {} {} {length}\n", from.before, from.hole, to.before, to.hole)
         }
     };
-    let note = note_of(path);
-    let new = with_ending(&note, ".new");
+    let index = index_path(path);
+    let new = with_ending(&index, ".new");
     // The task may have put anything there, such as a link.
     skip_missing(fs::remove_file(&new))?;
     OpenOptions::new().write(true).create_new(true).mode(0o644).open(&new)?.write_all(text.as_bytes())?;
-    fs::rename(new, note)
+    fs::rename(new, index)
 }
 
-/// Moves output out of the file that is written to. A copy of it is in [`aside`] already, and `cut` takes it out of the
+/// Moves output out of the file that is written to. A copy of it is in [`draft`] already, and `cut` takes it out of the
 /// file. If this fails before that, nothing was moved.
 pub(crate) fn shift<T>(
     path: &Path,
@@ -236,38 +236,38 @@ pub(crate) fn shift<T>(
     rotation: Rotation,
     cut: impl FnOnce() -> io::Result<T>,
 ) -> io::Result<T> {
-    write_note(path, Note::Moving(by))?;
+    write_index(path, Index::Moving(by))?;
     let cut = rotation.make_room(path).and_then(|free| Ok((free, cut()?)));
     let (free, done) = match cut {
         Ok(cut) => cut,
         Err(error) => {
-            write_note(path, Note::At(by.from))?;
+            write_index(path, Index::At(by.from))?;
             return Err(error);
         }
     };
     match free {
-        Some(free) => fs::rename(aside(path), free)?,
-        None => fs::remove_file(aside(path))?,
+        Some(free) => fs::rename(draft(path), free)?,
+        None => fs::remove_file(draft(path))?,
     }
-    write_note(path, Note::At(by.to))?;
+    write_index(path, Index::At(by.to))?;
     Ok(done)
 }
 
 /// Completes what an executor was doing when it ended, or takes it back.
 pub(crate) fn recover(path: &Path) -> io::Result<()> {
-    let Note::Moving(by) = note(path)? else { return Ok(()) };
-    let copy = match open(&aside(path)) {
+    let Index::Moving(by) = read_index(path)? else { return Ok(()) };
+    let copy = match open(&draft(path)) {
         Ok(copy) => Some(copy),
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         Err(error) => return Err(error),
     };
-    let Some(copy) = copy else { return write_note(path, Note::At(by.to)) };
+    let Some(copy) = copy else { return write_index(path, Index::At(by.to)) };
     if is_cut(path, &copy, by)? {
-        fs::rename(aside(path), numbered(path, 1))?;
-        write_note(path, Note::At(by.to))
+        fs::rename(draft(path), numbered(path, 1))?;
+        write_index(path, Index::At(by.to))
     } else {
-        fs::remove_file(aside(path))?;
-        write_note(path, Note::At(by.from))
+        fs::remove_file(draft(path))?;
+        write_index(path, Index::At(by.from))
     }
 }
 

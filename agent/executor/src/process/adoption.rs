@@ -17,9 +17,9 @@ use std::{
 
 /// What was read of a file that only grows or is replaced: the same file of the same length says the same.
 #[derive(Debug, Default)]
-pub(super) struct Reading(Mutex<Option<((u64, u64), Contents)>>);
+pub(super) struct RecordsCache(Mutex<Option<((u64, u64), Contents)>>);
 
-impl Reading {
+impl RecordsCache {
     /// What the launcher wrote of the task.
     fn of(&self, task: &str) -> Option<Recorded> {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -43,15 +43,16 @@ pub(crate) async fn adopt(client: &Client, launch: &TaskLaunch) -> (Adoption, Op
         Some(Recorded::Exited(exited)) => return (Adoption::Exited(exit(&exited)), usage(&exited)),
         Some(Recorded::Failed(failed)) => Adoption::Lost(failed.message),
         None => {
-            let killed = kill_strays(&launch.sandbox);
-            let strays = if killed > 0 { format!("; {killed} of its processes were killed") } else { String::new() };
-            Adoption::Lost(format!("its executor ended before the start was confirmed{strays}"))
+            let killed = kill_unrecorded(&launch.sandbox);
+            let killed_note =
+                if killed > 0 { format!("; {killed} of its processes were killed") } else { String::new() };
+            Adoption::Lost(format!("its executor ended before the start was confirmed{killed_note}"))
         }
     };
     (adoption, None)
 }
 
 /// Ends processes of a sandbox of which nothing was written: what cannot be adopted must not run on.
-pub(super) fn kill_strays(sandbox: &Path) -> usize {
+pub(super) fn kill_unrecorded(sandbox: &Path) -> usize {
     kill_all_with("PROFFER_SANDBOX", &sandbox.display().to_string())
 }

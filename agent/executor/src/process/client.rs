@@ -1,7 +1,7 @@
 //! The executor's client for its launcher: starts the launcher, sends requests, and turns its records into events.
 
 use super::{
-    adoption::{Reading, kill_strays},
+    adoption::{RecordsCache, kill_unrecorded},
     launcher::{Frames, SOCKET, read_records},
 };
 use crate::{event::Event, isolation::Choice};
@@ -54,12 +54,12 @@ type Unanswered = Arc<Mutex<BTreeMap<String, PathBuf>>>;
 #[derive(Debug, Clone)]
 pub(crate) struct Client {
     requests: mpsc::Sender<Request>,
-    pub(super) reading: Arc<Reading>,
+    pub(super) reading: Arc<RecordsCache>,
     settled: watch::Receiver<bool>,
 }
 
-/// What keeps a launcher at hand.
-struct Keeper {
+/// The connection to the launcher, which starts one when needed.
+struct Connection {
     isolation: Choice,
     requests: mpsc::Receiver<Request>,
     events: mpsc::Sender<Event>,
@@ -83,7 +83,7 @@ enum Error {
 #[derive(Debug, PartialEq, Eq)]
 enum End {
     /// The launcher was told to end.
-    Told,
+    Requested,
     /// The launcher is gone, or has given the connection up.
     Lost,
 }
@@ -93,8 +93,8 @@ impl Client {
     pub(crate) fn new(isolation: Choice, events: mpsc::Sender<Event>) -> Self {
         let (sender, requests) = mpsc::channel(REQUESTS_MAX);
         let (settle, settled) = watch::channel(false);
-        let keeper = Keeper { isolation, requests, events, unanswered: Unanswered::default() };
-        tokio::spawn(keeper.keep(settle));
+        let connection = Connection { isolation, requests, events, unanswered: Unanswered::default() };
+        tokio::spawn(connection.run(settle));
         Self { requests: sender, reading: Arc::default(), settled }
     }
 
@@ -124,9 +124,9 @@ impl Client {
     }
 }
 
-impl Keeper {
+impl Connection {
     /// Keeps a launcher at hand and passes on requests and records.
-    async fn keep(mut self, settle: watch::Sender<bool>) {
+    async fn run(mut self, settle: watch::Sender<bool>) {
         let mut found = self.find().await;
         let _ = settle.send(true);
         loop {
@@ -137,7 +137,7 @@ impl Keeper {
                     None => return,
                 },
             };
-            if self.serve(stream, first).await == End::Told {
+            if self.serve(stream, first).await == End::Requested {
                 return;
             }
             tracing::warn!("the launcher is gone; its tasks keep running");
@@ -219,12 +219,12 @@ impl Keeper {
                 return End::Lost;
             }
             if ends {
-                return End::Told;
+                return End::Requested;
             }
             tokio::select! {
                 count = self.requests.recv_many(&mut batch, BATCH_MAX) => {
                     if count == 0 {
-                        return End::Told;
+                        return End::Requested;
                     }
                 }
                 _ = &mut *reading => return End::Lost,
@@ -240,7 +240,7 @@ impl Keeper {
         }
         let recorded = read_records(Path::new(".")).tasks;
         for (task, sandbox) in unanswered.into_iter().filter(|(task, _)| !recorded.contains_key(task)) {
-            kill_strays(&sandbox);
+            kill_unrecorded(&sandbox);
             let message = "its launcher ended before the start was confirmed".to_owned();
             report(&self.events, &task, |task| Input::StartFailed { task, message }).await;
         }

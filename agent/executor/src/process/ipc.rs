@@ -16,7 +16,7 @@ use proto_types::{
 use std::{collections::BTreeMap, fs::File, io, os::fd::AsRawFd, sync::Arc};
 
 /// The paths through which another process enters the IPC namespace and the mount namespace.
-pub(crate) type Entrance = [String; 2];
+pub(crate) type NamespacePaths = [String; 2];
 
 /// The private namespaces of an executor's tasks.
 #[derive(Debug, Default)]
@@ -45,7 +45,7 @@ impl Namespaces {
     ///
     /// # Errors
     /// The request is malformed, or the agent may not create namespaces.
-    pub(crate) fn open(&mut self, task: &TaskInfo) -> Result<Option<Entrance>, Error> {
+    pub(crate) fn open(&mut self, task: &TaskInfo) -> Result<Option<NamespacePaths>, Error> {
         if task.container.is_some() {
             return Ok(None);
         }
@@ -58,12 +58,12 @@ impl Namespaces {
             None => Arc::new(Namespace { name, files: create(shm_size).map_err(Error::CreateIpc)? }),
         };
         let path = |file: &File| format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd());
-        let entrance = namespace.files.each_ref().map(path);
+        let paths = namespace.files.each_ref().map(path);
         if let Some(name) = &namespace.name {
             self.by_name.insert(name.clone(), Arc::clone(&namespace));
         }
         self.by_task.insert(task.id.clone(), namespace);
-        Ok(Some(entrance))
+        Ok(Some(paths))
     }
 
     /// Closes the namespaces of a task unless other tasks share them.
@@ -94,7 +94,7 @@ pub(crate) fn separate_mounts() -> nix::Result<()> {
     mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_SLAVE, None::<&str>)
 }
 
-/// Moves this process, which must have a single thread, into the namespaces of an [`Entrance`].
+/// Moves this process, which must have a single thread, into the namespaces of an [`NamespacePaths`].
 pub(crate) fn enter(ipc: &str, mounts: &str) -> io::Result<()> {
     let directory = std::env::current_dir()?;
     setns(File::open(ipc)?, CloneFlags::CLONE_NEWIPC)?;

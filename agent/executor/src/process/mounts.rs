@@ -5,7 +5,7 @@
 
 use super::{
     Error,
-    ipc::{self, Entrance},
+    ipc::{self, NamespacePaths},
 };
 use crate::{
     host::users::{self, Account},
@@ -48,16 +48,16 @@ const UNPRIVILEGED: &str = "PROFFER_MOUNTED_UNPRIVILEGED";
 ///
 /// # Errors
 /// Why that is not possible on this machine.
-pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Entrance>) -> Result<(), Error> {
+pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<NamespacePaths>) -> Result<(), Error> {
     let absolute = absolute_mounts(launch);
     let has_mounts = !absolute.is_empty();
     if !has_mounts && ipc.is_none() {
         return Ok(());
     }
     let mut arguments = vec!["proffer".to_owned(), COMMAND.to_owned()];
-    if let Some(entrance) = ipc {
+    if let Some(paths) = ipc {
         arguments.push(IPC.to_owned());
-        arguments.extend(entrance);
+        arguments.extend(paths);
         // Jobs that the task submits inherit its variables, but should not inherit this request.
         spec.environment.remove(PRIVATE_IPC);
     }
@@ -92,7 +92,7 @@ fn absolute_mounts(launch: &TaskLaunch) -> Vec<(PathBuf, &str, bool)> {
 }
 
 fn held(name: String) -> String {
-    // The program is looked for in PATH, and stray processes are found by Proffer's variables.
+    // The program is looked for in PATH, and leftover processes are found by Proffer's variables.
     if name == "PATH" || name.starts_with("PROFFER_") { name } else { format!("{HELD}{name}") }
 }
 

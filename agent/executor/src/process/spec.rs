@@ -1,8 +1,8 @@
 //! Builds the launcher's description of a process from a task.
 
-use super::{Error, ipc::Entrance, mounts};
+use super::{Error, ipc::NamespacePaths, mounts};
 use crate::{
-    environment::{Place, environment, with_machine},
+    environment::{ExecutorContext, environment, with_machine},
     host::{
         gpus,
         rlimits::{self, Limit},
@@ -20,7 +20,11 @@ use proto_types::{
 use std::path::Path;
 
 /// What the launcher needs to know, or why the task cannot be started.
-pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entrance>) -> Result<ProcessSpec, Error> {
+pub(crate) async fn spec(
+    context: &ExecutorContext,
+    launch: &TaskLaunch,
+    ipc: Option<NamespacePaths>,
+) -> Result<ProcessSpec, Error> {
     let (task, sandbox) = (&launch.task, launch.sandbox.as_path());
     let command = &task.command;
     if command.value.is_empty() {
@@ -38,7 +42,7 @@ pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entranc
         None => None,
     };
     let mut variables = users::variables(user.as_ref());
-    variables.extend(with_machine(environment(place, launch, sandbox), sandbox));
+    variables.extend(with_machine(environment(context, launch, sandbox), sandbox));
     let is_confined = || user.is_some() && Layout::around(sandbox).is_secured();
     let mut spec = ProcessSpec {
         task_id: task.id.to_string(),
@@ -57,7 +61,7 @@ pub(crate) async fn spec(place: &Place, launch: &TaskLaunch, ipc: Option<Entranc
         cores: metering::cores(task),
         devices: gpus::restriction(&gpus::read(&Layout::around(sandbox)), &launch.gpus),
         measured: metering::requests(task, REPORT_USAGE),
-        pids_max: Some(command.pids_max.unwrap_or(place.pids_max)),
+        pids_max: Some(command.pids_max.unwrap_or(context.pids_max)),
         memory_bytes: task.resources.scalar(&ResourceName::Mem).milli() * (1024 * 1024 / 8) / 125,
     };
     mounts::wrap(&mut spec, launch, ipc)?;

@@ -18,7 +18,7 @@ use std::{
 };
 
 /// The mode of the directories above a sandbox: users get through to theirs and see nothing else on the way.
-const WAY: u32 = 0o711;
+const TRAVERSABLE: u32 = 0o711;
 /// The mode of a sandbox that is being filled.
 const CLOSED: u32 = 0o700;
 
@@ -130,18 +130,20 @@ pub(crate) fn hand_over(sandbox: &Path, access: Access) -> io::Result<()> {
 
 fn create(sandbox: &Path, mode: u32) -> io::Result<()> {
     if let Some(parent) = sandbox.parent() {
-        make_way(parent)?;
+        make_traversable(parent)?;
     }
     DirBuilder::new().mode(mode).create(sandbox)
 }
 
 /// Makes a directory through which users get to what is theirs, if it is not there. An earlier version may have made it
 /// with fewer permissions.
-pub(crate) fn make_way(directory: &Path) -> io::Result<()> {
+pub(crate) fn make_traversable(directory: &Path) -> io::Result<()> {
     match fs::metadata(directory) {
-        Ok(found) if !found.is_dir() || found.mode() & WAY == WAY || found.uid() != users::own() => Ok(()),
-        Ok(found) => fs::set_permissions(directory, Permissions::from_mode((found.mode() & 0o7777) | WAY)),
-        Err(_) => DirBuilder::new().recursive(true).mode(WAY).create(directory),
+        Ok(found) if !found.is_dir() || found.mode() & TRAVERSABLE == TRAVERSABLE || found.uid() != users::own() => {
+            Ok(())
+        }
+        Ok(found) => fs::set_permissions(directory, Permissions::from_mode((found.mode() & 0o7777) | TRAVERSABLE)),
+        Err(_) => DirBuilder::new().recursive(true).mode(TRAVERSABLE).create(directory),
     }
 }
 

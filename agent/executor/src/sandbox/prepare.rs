@@ -11,7 +11,8 @@ use std::{io, path::Path, sync::Arc};
 /// Fetches what a task needs into its sandbox. Until all is there nobody else gets at it; where something cannot be
 /// fetched, the rest may still be on its way, and the sandbox stays closed.
 pub(crate) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, cache: &Path) -> Result<(), Error> {
-    let access = aside(launch, move |launch| make(launch, &group, |sandbox, _| sandbox::make_closed(sandbox))).await?;
+    let access =
+        blocking(launch, move |launch| make(launch, &group, |sandbox, _| sandbox::make_closed(sandbox))).await?;
     let uris: Vec<_> = launch.task.command.uris.iter().filter(|uri| !uri.is_secret()).cloned().collect();
     fetch::fetch(&uris, &launch.sandbox, access.owner(), cache).await?;
     let hand_over = move |launch: &TaskLaunch| {
@@ -19,12 +20,12 @@ pub(crate) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, 
         let given = sandbox::hand_over(&launch.sandbox, access);
         given.map_err(|source| Error::Chown { path: launch.sandbox.clone(), source })
     };
-    aside(launch, hand_over).await
+    blocking(launch, hand_over).await
 }
 
 /// Makes a task's sandbox, if it is not there. The engine must not make it: it would be root's.
 pub(crate) async fn make_sandbox(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) -> Result<(), Error> {
-    aside(launch, move |launch| make(launch, &group, sandbox::make)).await.map(drop)
+    blocking(launch, move |launch| make(launch, &group, sandbox::make)).await.map(drop)
 }
 
 /// Makes a sandbox in this way, with the directories that it has from elsewhere; says who gets at it.
@@ -40,7 +41,7 @@ fn make(
 }
 
 /// Does something that may take long, such as to look up a user, where it holds up nobody.
-async fn aside<T: Send + 'static>(
+async fn blocking<T: Send + 'static>(
     launch: &Arc<TaskLaunch>,
     work: impl FnOnce(&TaskLaunch) -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {

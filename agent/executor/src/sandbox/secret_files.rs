@@ -4,7 +4,7 @@
 use super::{Error, volumes};
 use crate::{
     layout::Layout,
-    sandbox::{Access, make_way},
+    sandbox::{Access, make_traversable},
 };
 use proto_types::executing::TaskLaunch;
 use std::{
@@ -45,7 +45,7 @@ fn write_file(path: &Path, content: &[u8], access: Access) -> io::Result<()> {
         Access::Anybody | Access::Unnamed => (0o700, 0o444),
     };
     let directory = path.parent().unwrap_or(path);
-    make_way(directory.parent().unwrap_or(directory))?;
+    make_traversable(directory.parent().unwrap_or(directory))?;
     fs::create_dir_all(directory)?;
     fs::set_permissions(directory, Permissions::from_mode(directory_mode))?;
     // An earlier task with the same id may have left it, with another owner.

@@ -7,7 +7,7 @@ use crate::{
         users::{self, Owner},
     },
     layout::Layout,
-    sandbox::{Access, make_way},
+    sandbox::{Access, make_traversable},
 };
 use nix::{
     errno::Errno,
@@ -198,7 +198,7 @@ fn make_files(layout: &Layout, place: &Path, all: &Path, users: Users) -> io::Re
         made => made?,
     }
     let files = leads_to(place, all)?;
-    make_way(all)?;
+    make_traversable(all)?;
     let is_new = match DirBuilder::new().mode(ONE_USER).create(&files) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => false,
         made => made.map(|()| true)?,

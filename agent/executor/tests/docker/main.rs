@@ -37,7 +37,7 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 use tokio::time::timeout;
-use wait::{PATIENCE, until};
+use wait::{TIMEOUT, until};
 
 static NUMBER: AtomicU64 = AtomicU64::new(0);
 
@@ -84,11 +84,11 @@ impl Bench {
     }
 
     async fn start(&self, spec: &Spec) -> Result<Started, Error> {
-        timeout(PATIENCE, self.engine.start(spec, &|_| (), &CancellationToken::new())).await.unwrap()
+        timeout(TIMEOUT, self.engine.start(spec, &|_| (), &CancellationToken::new())).await.unwrap()
     }
 
     async fn wait(&self, id: &str) -> Exit {
-        timeout(PATIENCE, self.engine.wait(id)).await.unwrap().unwrap()
+        timeout(TIMEOUT, self.engine.wait(id)).await.unwrap().unwrap()
     }
 
     /// Runs to the end: the exit, stdout and stderr.
@@ -384,7 +384,7 @@ async fn ports_of_a_bridge_are_mapped_and_a_taken_one_named() {
     assert_eq!(bench.left().await, std::slice::from_ref(&started.id));
 
     let heard = tokio::task::spawn_blocking(move || {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         loop {
             let mut text = String::new();
             // The engine's proxy listens before the program in the container does.
@@ -671,7 +671,7 @@ async fn a_start_that_nobody_waits_for_leaves_nothing() {
     let mut events = bench.engine.docker().unwrap().events(Some(options));
     let mut happens = async |action: &str| {
         let event = async { while events.next().await.unwrap().unwrap().action.as_deref() != Some(action) {} };
-        timeout(PATIENCE, event).await.unwrap_or_else(|_| panic!("the container does not {action}"));
+        timeout(TIMEOUT, event).await.unwrap_or_else(|_| panic!("the container does not {action}"));
     };
     let (spec, unwanted) = (bench.spec("sleep 1000"), CancellationToken::new());
     // Given up as soon as there is a container.
@@ -700,8 +700,8 @@ async fn a_start_that_is_not_wanted_does_not_wait_for_its_image() {
         connection
     };
     let (started, _connection) =
-        timeout(PATIENCE, async { tokio::join!(bench.engine.start(&spec, &|_| (), &unwanted), asked) }).await.unwrap();
-    assert!(matches!(started, Err(Error::Unwanted)), "{started:?}");
+        timeout(TIMEOUT, async { tokio::join!(bench.engine.start(&spec, &|_| (), &unwanted), asked) }).await.unwrap();
+    assert!(matches!(started, Err(Error::Cancelled)), "{started:?}");
     bench.end().await;
 }
 

@@ -83,9 +83,9 @@ async fn a_task_whose_output_is_lost_fails() {
     let mut world = World::new().await;
     world.launch(shell("t", "until test -e go; do sleep 0.01; done; seq 3; true")).await;
     let task = world.running("t").await.container.unwrap().pid.cast_signed();
-    let nursery = children(world.launcher_pid()).into_iter().find(|pid| *pid != task).unwrap();
-    kill(Pid::from_raw(nursery), Signal::SIGKILL).unwrap();
-    until_gone(nursery).await;
+    let fork_server = children(world.launcher_pid()).into_iter().find(|pid| *pid != task).unwrap();
+    kill(Pid::from_raw(fork_server), Signal::SIGKILL).unwrap();
+    until_gone(fork_server).await;
     fs::write(world.sandbox("t").join("go"), "").unwrap();
     let status = world.end_of("t").await;
     assert_eq!(status.state, TaskState::Failed);

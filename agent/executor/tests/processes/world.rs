@@ -1,6 +1,6 @@
 //! An agent that starts a real executor and listens to it.
 
-use crate::wait::{PATIENCE, until};
+use crate::wait::{TIMEOUT, until};
 use agent_executor::{isolation::Choice, layout::Layout};
 use nix::{
     sys::signal::{Signal, kill},
@@ -29,7 +29,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 /// Between looks at what nobody tells of.
-const LOOK_INTERVAL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 type Events = mpsc::Sender<Result<ExecutorEvent, Status>>;
 
@@ -276,18 +276,18 @@ impl World {
     }
 
     async fn next(&mut self) -> FromExecutor {
-        let call = tokio::time::timeout(PATIENCE, self.calls.recv()).await;
+        let call = tokio::time::timeout(TIMEOUT, self.calls.recv()).await;
         call.unwrap_or_else(|_| panic!("the executor is silent; so far {:#?}", self.heard)).unwrap()
     }
 
     /// Has the executor end everything and itself.
     pub(crate) async fn end(mut self) {
         self.tell(ToExecutor::Shutdown { grace: Some(Duration::ZERO) }).await;
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         while self.executor.try_wait().unwrap().is_none() {
             assert!(Instant::now() < end, "the executor does not end");
             if let Ok(Some(FromExecutor::Updates(updates))) =
-                tokio::time::timeout(LOOK_INTERVAL, self.calls.recv()).await
+                tokio::time::timeout(POLL_INTERVAL, self.calls.recv()).await
             {
                 self.hear_at_last(updates).await;
             }

@@ -3,17 +3,17 @@
 use std::time::{Duration, Instant};
 
 /// How long anything may take: a loaded machine is no failure.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Between two looks.
-const LOOK_INTERVAL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Looks again and again until it is so.
 pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let end = Instant::now() + PATIENCE;
-    let mut looks = tokio::time::interval(LOOK_INTERVAL);
+    let end = Instant::now() + TIMEOUT;
+    let mut looks = tokio::time::interval(POLL_INTERVAL);
     while !is_so() {
-        assert!(Instant::now() < end, "{what}: not within {} s", PATIENCE.as_secs());
+        assert!(Instant::now() < end, "{what}: not within {} s", TIMEOUT.as_secs());
         looks.tick().await;
     }
 }

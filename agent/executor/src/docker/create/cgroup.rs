@@ -1,6 +1,6 @@
 //! Puts containers beside the cgroups of process tasks.
 
-use crate::docker::{Engine, Error, engine::QUICK, version::Brand};
+use crate::docker::{Engine, Error, engine::SHORT_TIMEOUT, version::EngineKind};
 use bollard::{
     Docker,
     models::{ContainerCreateBody, SystemInfo, SystemInfoCgroupDriverEnum as Driver},
@@ -13,16 +13,16 @@ impl Engine {
     pub(crate) async fn set_cgroup_parent(
         &self,
         docker: &Docker,
-        brand: Brand,
+        engine_kind: EngineKind,
         body: &mut ContainerCreateBody,
     ) -> Result<(), Error> {
         let Some(path) = &self.shared.settings.cgroup_parent else { return Ok(()) };
         let ask = || async {
-            let answer = timeout(QUICK, docker.info()).await.map_err(|_| Error::late(QUICK))?;
+            let answer = timeout(SHORT_TIMEOUT, docker.info()).await.map_err(|_| Error::timed_out(SHORT_TIMEOUT))?;
             // A container also runs where the engine puts it.
             let info =
                 answer.inspect_err(|error| tracing::warn!(%error, "cannot ask the engine for its cgroup driver"));
-            Ok::<_, Error>(info.ok().and_then(|info| parent(path, brand, &info)))
+            Ok::<_, Error>(info.ok().and_then(|info| parent(path, engine_kind, &info)))
         };
         let parent = self.shared.cgroup_parent.get_or_try_init(ask).await?;
         let host = body.host_config.get_or_insert_default();
@@ -39,14 +39,14 @@ impl Engine {
 }
 
 /// The parent at this path, as the engine's cgroup driver names it. None if the driver cannot use it.
-fn parent(path: &str, brand: Brand, info: &SystemInfo) -> Option<String> {
+fn parent(path: &str, engine_kind: EngineKind, info: &SystemInfo) -> Option<String> {
     if info.security_options.iter().flatten().any(|option| option == "name=rootless") {
         return None;
     }
     match info.cgroup_driver? {
         Driver::CGROUPFS => Some(path.to_owned()),
         // Docker uses that slice by default.
-        Driver::SYSTEMD if brand == Brand::Podman && path.ends_with(".slice") => {
+        Driver::SYSTEMD if engine_kind == EngineKind::Podman && path.ends_with(".slice") => {
             path.strip_prefix('/').map(str::to_owned)
         }
         _ => None,

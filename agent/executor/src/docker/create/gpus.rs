@@ -3,8 +3,8 @@
 use crate::{
     docker::{
         Error, Spec,
-        engine::{QUICK, call},
-        version::Brand,
+        engine::{SHORT_TIMEOUT, call},
+        version::EngineKind,
     },
     host::gpus,
     layout::Layout,
@@ -26,7 +26,7 @@ const PODMAN_HOOKS: [&str; 2] = ["/usr/share/containers/oci/hooks.d", "/etc/cont
 /// What an engine can do.
 #[derive(Debug, Clone, Copy)]
 struct Support {
-    brand: Brand,
+    engine_kind: EngineKind,
     /// Whether NVIDIA's hook is installed for it.
     has_hook: bool,
     ignores_cdi: bool,
@@ -35,7 +35,7 @@ struct Support {
 /// Adds the task's GPUs to the request for its container.
 pub(crate) async fn add(
     docker: &Docker,
-    brand: Brand,
+    engine_kind: EngineKind,
     spec: &Spec,
     body: &mut ContainerCreateBody,
 ) -> Result<(), Error> {
@@ -44,11 +44,11 @@ pub(crate) async fn add(
         return Ok(());
     }
     let mut ignores_cdi = false;
-    if brand == Brand::Podman {
-        let version = call(QUICK, docker.version()).await?.map_err(|error| Error::of("be reached", &error))?;
+    if engine_kind == EngineKind::Podman {
+        let version = call(SHORT_TIMEOUT, docker.version()).await?.map_err(|error| Error::of("be reached", &error))?;
         ignores_cdi = version.version.as_deref().and_then(release).is_some_and(|release| release < PODMAN_WITH_CDI);
     }
-    let support = Support { brand, has_hook: has_hook(brand), ignores_cdi };
+    let support = Support { engine_kind, has_hook: has_hook(engine_kind), ignores_cdi };
     let inventory = gpus::read(&Layout::around(&spec.sandbox));
     let added = request(&inventory, &spec.gpus, count, support, body.host_config.get_or_insert_default());
     added.map_err(|reason| Error::Refused { what: "give the container its GPUs", reason: reason.to_owned() })
@@ -59,11 +59,11 @@ fn release(version: &str) -> Option<(u32, u32)> {
     Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
 }
 
-fn has_hook(brand: Brand) -> bool {
-    match brand {
-        Brand::Docker => env::split_paths(&env::var_os("PATH").unwrap_or_default())
+fn has_hook(engine_kind: EngineKind) -> bool {
+    match engine_kind {
+        EngineKind::Docker => env::split_paths(&env::var_os("PATH").unwrap_or_default())
             .any(|directory| directory.join("nvidia-container-runtime-hook").exists()),
-        Brand::Podman => {
+        EngineKind::Podman => {
             let mut hooks = PODMAN_HOOKS.iter().flat_map(fs::read_dir).flatten().flatten();
             hooks.any(|hook| hook.file_name().to_string_lossy().contains("nvidia"))
         }
@@ -93,7 +93,7 @@ fn request(
         }
         let ids = if is_named { names } else { known.iter().map(|gpu| gpu.cdi_name.clone()).collect() };
         DeviceRequest { driver: Some("cdi".to_owned()), device_ids: Some(ids), ..DeviceRequest::default() }
-    } else if support.brand == Brand::Podman && !support.has_hook {
+    } else if support.engine_kind == EngineKind::Podman && !support.has_hook {
         return Err("Podman needs version 5.4 and a CDI file that describes them. Run `nvidia-ctk cdi generate \
                     --output=/etc/cdi/nvidia.yaml`, and restart the agent");
     } else {
@@ -124,10 +124,10 @@ mod tests {
     use super::*;
 
     /// The driver and the devices of the request for one GPU, or why there is none.
-    fn asked(name: &str, cdi_name: &str, brand: Brand, has_hook: bool, version: &str) -> String {
+    fn asked(name: &str, cdi_name: &str, engine_kind: EngineKind, has_hook: bool, version: &str) -> String {
         let gpu = Gpu { names: vec!["GPU-a".to_owned()], files: Vec::new(), cdi_name: cdi_name.to_owned() };
         let inventory = GpuInventory { gpus: vec![gpu], ..GpuInventory::default() };
-        let support = Support { brand, has_hook, ignores_cdi: release(version).unwrap() < PODMAN_WITH_CDI };
+        let support = Support { engine_kind, has_hook, ignores_cdi: release(version).unwrap() < PODMAN_WITH_CDI };
         let mut host = HostConfig::default();
         if let Err(why) = request(&inventory, &[name.parse().unwrap()], 1, support, &mut host) {
             return why.to_owned();
@@ -139,13 +139,13 @@ mod tests {
     #[test]
     fn cdi_is_used_without_the_hook_and_podman_never_drops_a_request() {
         let cdi = "nvidia.com/gpu=0";
-        assert_eq!(asked("GPU-a", cdi, Brand::Docker, true, "28.2.2"), "hook GPU-a");
-        assert_eq!(asked("GPU-a", "", Brand::Docker, false, "28.2.2"), "hook GPU-a");
-        assert_eq!(asked("GPU-a", cdi, Brand::Docker, false, "28.2.2"), "cdi nvidia.com/gpu=0");
-        assert_eq!(asked("intel.com/gpu=1", "", Brand::Docker, true, "28.2.2"), "cdi intel.com/gpu=1");
-        assert_eq!(asked("GPU-a", cdi, Brand::Podman, false, "5.10.0-dev"), "cdi nvidia.com/gpu=0");
-        assert_eq!(asked("GPU-a", cdi, Brand::Podman, true, "4.3.1"), "hook GPU-a");
-        assert!(asked("GPU-a", cdi, Brand::Podman, false, "4.3.1").contains("before version 5.4"));
-        assert!(asked("GPU-a", "", Brand::Podman, false, "5.4.0").contains("nvidia-ctk cdi generate"));
+        assert_eq!(asked("GPU-a", cdi, EngineKind::Docker, true, "28.2.2"), "hook GPU-a");
+        assert_eq!(asked("GPU-a", "", EngineKind::Docker, false, "28.2.2"), "hook GPU-a");
+        assert_eq!(asked("GPU-a", cdi, EngineKind::Docker, false, "28.2.2"), "cdi nvidia.com/gpu=0");
+        assert_eq!(asked("intel.com/gpu=1", "", EngineKind::Docker, true, "28.2.2"), "cdi intel.com/gpu=1");
+        assert_eq!(asked("GPU-a", cdi, EngineKind::Podman, false, "5.10.0-dev"), "cdi nvidia.com/gpu=0");
+        assert_eq!(asked("GPU-a", cdi, EngineKind::Podman, true, "4.3.1"), "hook GPU-a");
+        assert!(asked("GPU-a", cdi, EngineKind::Podman, false, "4.3.1").contains("before version 5.4"));
+        assert!(asked("GPU-a", "", EngineKind::Podman, false, "5.4.0").contains("nvidia-ctk cdi generate"));
     }
 }

@@ -21,7 +21,7 @@ const INITS: [&str; 12] = [
 ];
 
 /// How much of the end of the output is searched for the words of an init process, in bytes.
-const LAST_WORDS: u64 = 4096;
+const TAIL_BYTES: u64 = 4096;
 
 /// Asks the engine for an init process, unless the task says otherwise or the image brings one. With another process
 /// namespace than its own, a container has no first process.
@@ -48,16 +48,16 @@ fn program<'a>(body: &'a ContainerCreateBody, image: &'a ImageConfig) -> Option<
 pub(crate) fn not_started(sandbox: &Path) -> Option<(String, String)> {
     let mut file = crate::host::safe_path::open_file(sandbox, "stderr").ok()?;
     let length = file.metadata().ok()?.len();
-    std::io::Seek::seek(&mut file, std::io::SeekFrom::Start(length.saturating_sub(LAST_WORDS))).ok()?;
+    std::io::Seek::seek(&mut file, std::io::SeekFrom::Start(length.saturating_sub(TAIL_BYTES))).ok()?;
     let mut said = Vec::new();
-    file.take(LAST_WORDS).read_to_end(&mut said).ok()?;
-    complaint(&String::from_utf8_lossy(&said))
+    file.take(TAIL_BYTES).read_to_end(&mut said).ok()?;
+    init_error(&String::from_utf8_lossy(&said))
 }
 
 /// `[FATAL tini (7)] exec /no/such failed: No such file or directory`
-fn complaint(said: &str) -> Option<(String, String)> {
-    let (_, complaint) = said.lines().next_back()?.strip_prefix("[FATAL tini (")?.split_once(")] exec ")?;
-    let (program, reason) = complaint.rsplit_once(" failed: ")?;
+fn init_error(said: &str) -> Option<(String, String)> {
+    let (_, init_error) = said.lines().next_back()?.strip_prefix("[FATAL tini (")?.split_once(")] exec ")?;
+    let (program, reason) = init_error.rsplit_once(" failed: ")?;
     Some((program.to_owned(), reason.to_owned()))
 }
 
@@ -98,8 +98,8 @@ mod tests {
     fn an_init_process_says_what_it_cannot_start() {
         let said = "warning\n[FATAL tini (7)] exec /no such failed: No such file or directory\n";
         let expected = ("/no such".to_owned(), "No such file or directory".to_owned());
-        assert_eq!(complaint(said), Some(expected));
-        assert_eq!(complaint("sh: x: not found\n"), None);
-        assert_eq!(complaint(""), None);
+        assert_eq!(init_error(said), Some(expected));
+        assert_eq!(init_error("sh: x: not found\n"), None);
+        assert_eq!(init_error(""), None);
     }
 }

@@ -8,7 +8,7 @@ mod options;
 mod seccomp;
 mod user;
 
-use super::{Error, Spec, version::Brand};
+use super::{Error, Spec, version::EngineKind};
 use crate::{
     cgroup::PIDS_MAX_DEFAULT, host::safe_path::make_directory, layout::Layout, output::retention::KEEP_OUTPUT,
     sandbox::volumes,
@@ -40,7 +40,7 @@ pub(crate) const LOG_BYTES_MAX: u64 = 1 << 30;
 const LEAST_MEMORY: i64 = 6;
 
 /// What the engine is asked to create. Makes the directories for volumes in the sandbox.
-pub(crate) fn body(spec: &Spec, brand: Brand) -> Result<ContainerCreateBody, Error> {
+pub(crate) fn body(spec: &Spec, engine_kind: EngineKind) -> Result<ContainerCreateBody, Error> {
     let (docker, command) = (&spec.docker, &spec.task.command);
     let mapped = matches!(docker.network, Network::Bridge | Network::Named(_));
     let ports = if mapped { docker.port_mappings.as_slice() } else { &[] };
@@ -53,7 +53,7 @@ pub(crate) fn body(spec: &Spec, brand: Brand) -> Result<ContainerCreateBody, Err
         working_dir: command.working_directory.as_ref().map(|path| in_container(path)),
         labels: Some(labels(spec)),
         exposed_ports: Some(ports.iter().map(port).collect()),
-        host_config: Some(host(spec, ports, brand)?),
+        host_config: Some(host(spec, ports, engine_kind)?),
         ..ContainerCreateBody::default()
     };
     if let Some(name) = &spec.user {
@@ -66,7 +66,7 @@ pub(crate) fn body(spec: &Spec, brand: Brand) -> Result<ContainerCreateBody, Err
     Ok(body)
 }
 
-fn host(spec: &Spec, ports: &[container::PortMapping], brand: Brand) -> Result<HostConfig, Error> {
+fn host(spec: &Spec, ports: &[container::PortMapping], engine_kind: EngineKind) -> Result<HostConfig, Error> {
     let amount = |name: &ResourceName| spec.task.resources.scalar(name).milli();
     let clip = |amount: u64| i64::try_from(amount).unwrap_or(i64::MAX);
     let (cpus, mem) = (amount(&ResourceName::Cpus), clip(amount(&ResourceName::Mem) / 1000));
@@ -74,7 +74,7 @@ fn host(spec: &Spec, ports: &[container::PortMapping], brand: Brand) -> Result<H
     let (binds, mounts) = volumes(spec)?;
     Ok(HostConfig {
         cpu_shares: (cpus > 0).then(|| clip(cpus.saturating_mul(1024) / 1000).clamp(2, 262_144)),
-        cpuset_cpus: cpuset(spec, brand),
+        cpuset_cpus: cpuset(spec, engine_kind),
         memory,
         // No swap beyond it: what a task gets is what it asked for.
         memory_swap: memory,
@@ -85,15 +85,15 @@ fn host(spec: &Spec, ports: &[container::PortMapping], brand: Brand) -> Result<H
         binds: Some(binds),
         mounts: Some(mounts),
         ulimits: Some(limits(spec)),
-        log_config: Some(log(brand)),
+        log_config: Some(log(engine_kind)),
         ..HostConfig::default()
     })
 }
 
 /// The task's exclusive cores. Rootless Podman usually lacks the cpuset controller, and would refuse the container.
-fn cpuset(spec: &Spec, brand: Brand) -> Option<String> {
+fn cpuset(spec: &Spec, engine_kind: EngineKind) -> Option<String> {
     let cores = metering::cores(&spec.task);
-    let is_supported = matches!(brand, Brand::Docker) || nix::unistd::geteuid().is_root();
+    let is_supported = matches!(engine_kind, EngineKind::Docker) || nix::unistd::geteuid().is_root();
     (is_supported && !cores.is_empty()).then(|| metering::core_list(&cores))
 }
 
@@ -105,12 +105,12 @@ fn pids_limit(most: u32) -> i64 {
 /// The engine's own files of the output. They keep bytes as they are, and go with the container. A container that says
 /// more in one go than fits into them loses what was not in its sandbox yet, and when the engine begins another file,
 /// what it said just before may come twice: so they are large.
-fn log(brand: Brand) -> HostConfigLogConfig {
+fn log(engine_kind: EngineKind) -> HostConfigLogConfig {
     let size = LOG_BYTES_MAX.to_string();
     let options = [("max-size", size.as_str()), ("max-file", "2"), ("compress", "false")];
-    let (driver, options) = match brand {
-        Brand::Docker => ("local", &options[..]),
-        Brand::Podman => ("k8s-file", &options[..1]),
+    let (driver, options) = match engine_kind {
+        EngineKind::Docker => ("local", &options[..]),
+        EngineKind::Podman => ("k8s-file", &options[..1]),
     };
     let config = options.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     HostConfigLogConfig { typ: Some(driver.to_owned()), config: Some(config) }

@@ -1,6 +1,6 @@
 //! Follows the engine's log of a container into its sandbox, however often engine or executor start anew.
 
-use super::{Batch, Output, Place, timestamp};
+use super::{Batch, Cursor, Output, timestamp};
 use crate::{
     docker::{
         error::{Error, status},
@@ -29,14 +29,14 @@ use tokio::{
 };
 
 /// Messages written together, if they are there.
-const TOGETHER: usize = 256;
+const BATCH_MESSAGES: usize = 256;
 /// Bytes written together at most, but for the last message: files are rotated between writes.
-const LARGE: usize = 64 << 10;
+const BATCH_BYTES: usize = 64 << 10;
 /// How long the end of a container waits for the rest of its output while nothing more of it comes.
-const LAST_OUTPUT: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long it waits in all. Engines pass output on line by line, which is slower than many programs write. A container that
-/// was killed waits no longer than [`LAST_OUTPUT`], because others may want its place.
-const ALL_OUTPUT: Duration = Duration::from_secs(600);
+/// was killed waits no longer than [`STALL_TIMEOUT`], because others may want its place.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(600);
 /// The message that replaces missing output.
 const GIVEN_UP: &[u8] =
     b"proffer: the rest of the output is missing: the container engine did not pass it on in time\n";
@@ -53,7 +53,7 @@ pub(crate) struct Follow {
 }
 
 /// The output that is not in the files yet.
-pub(crate) struct Rest {
+pub(crate) struct PendingOutput {
     /// Becomes true when there is none.
     complete: watch::Receiver<bool>,
     writes: Arc<AtomicU64>,
@@ -61,7 +61,7 @@ pub(crate) struct Rest {
 
 /// Where one pass over the log leaves out what is written already.
 struct Resume {
-    from: [Place; 2],
+    from: [Cursor; 2],
     seen: [u64; 2],
     caught_up: [bool; 2],
 }
@@ -79,18 +79,18 @@ impl Follow {
     pub(crate) fn new(docker: Docker, id: String, sandbox: PathBuf, rotation: Rotation) -> Self {
         let (done, complete) = watch::channel(false);
         let writes = Arc::new(AtomicU64::new(0));
-        let (counted, place) = (Arc::clone(&writes), sandbox.clone());
+        let (counted, directory) = (Arc::clone(&writes), sandbox.clone());
         let task = tokio::spawn(async move {
             follow(&docker, &id, (&sandbox, rotation), &counted).await;
             // Nobody may wait.
             let _ = done.send(true);
         });
-        Self { complete, writes, sandbox: place, task: task.abort_handle() }
+        Self { complete, writes, sandbox: directory, task: task.abort_handle() }
     }
 
     /// The output that arrives after the container has ended.
-    pub(crate) fn rest(&self) -> Rest {
-        Rest { complete: self.complete.clone(), writes: Arc::clone(&self.writes) }
+    pub(crate) fn rest(&self) -> PendingOutput {
+        PendingOutput { complete: self.complete.clone(), writes: Arc::clone(&self.writes) }
     }
 
     /// Follows no longer, and says so where people see it.
@@ -104,12 +104,12 @@ impl Follow {
     }
 }
 
-impl Rest {
+impl PendingOutput {
     /// Waits until all output is in the files; false: it is given up.
-    pub(crate) async fn comes(mut self, was_killed: bool) -> bool {
-        let most = if was_killed { LAST_OUTPUT } else { ALL_OUTPUT };
+    pub(crate) async fn wait(mut self, was_killed: bool) -> bool {
+        let most = if was_killed { STALL_TIMEOUT } else { DRAIN_TIMEOUT };
         let (since, mut before) = (Instant::now(), self.writes.load(Ordering::Relaxed));
-        while timeout(LAST_OUTPUT, self.complete.wait_for(|complete| *complete)).await.is_err() {
+        while timeout(STALL_TIMEOUT, self.complete.wait_for(|complete| *complete)).await.is_err() {
             let now = self.writes.load(Ordering::Relaxed);
             if now == before || since.elapsed() >= most {
                 return false;
@@ -127,8 +127,8 @@ impl Drop for Follow {
 }
 
 impl Resume {
-    fn new(from: [Place; 2]) -> Self {
-        Self { from, seen: [0; 2], caught_up: from.map(|place| place.count == 0) }
+    fn new(from: [Cursor; 2]) -> Self {
+        Self { from, seen: [0; 2], caught_up: from.map(|cursor| cursor.count == 0) }
     }
 
     /// Whether a message is new.
@@ -203,23 +203,23 @@ async fn pass(
     follow: bool,
     writes: &AtomicU64,
 ) -> Result<Output, Interrupted> {
-    let places = output.places();
-    let last = places.iter().map(|place| place.stamp).max().unwrap_or_default();
+    let cursors = output.cursors();
+    let last = cursors.iter().map(|cursor| cursor.stamp).max().unwrap_or_default();
     // A second earlier: the two streams are stamped apart and may be out of order between them.
     let since = i32::try_from(last / 1_000_000_000).map_or(0, |seconds| (seconds - 1).max(0));
     let options =
         LogsOptionsBuilder::default().follow(follow).stdout(true).stderr(true).timestamps(true).since(since).build();
-    let mut resume = Resume::new(places);
-    let mut batches = Box::pin(docker.logs(id, Some(options)).ready_chunks(TOGETHER));
+    let mut resume = Resume::new(cursors);
+    let mut batches = Box::pin(docker.logs(id, Some(options)).ready_chunks(BATCH_MESSAGES));
     while let Some(messages) = batches.next().await {
-        let mut batch = Batch { places: output.places(), ..Batch::default() };
+        let mut batch = Batch { cursors: output.cursors(), ..Batch::default() };
         let mut interrupted = None;
         for message in messages {
             match message {
                 Ok(message) => add(&mut batch, &mut resume, &message),
                 Err(error) => interrupted = Some(Interrupted::Engine(error)),
             }
-            if batch.bytes.iter().any(|bytes| bytes.len() >= LARGE) {
+            if batch.bytes.iter().any(|bytes| bytes.len() >= BATCH_BYTES) {
                 (output, batch) = write(output, batch).await?;
             }
         }
@@ -234,7 +234,7 @@ async fn pass(
 
 /// Writes what there is; then there is an empty batch.
 async fn write(mut output: Output, mut batch: Batch) -> Result<(Output, Batch), Interrupted> {
-    if batch.places == output.places() {
+    if batch.cursors == output.cursors() {
         return Ok((output, batch));
     }
     let work = move || {
@@ -259,14 +259,14 @@ fn add(batch: &mut Batch, resume: &mut Resume, message: &LogOutput) {
     if !resume.admits(stream, stamp) {
         return;
     }
-    let place = &mut batch.places[stream];
+    let cursor = &mut batch.cursors[stream];
     // The parts of a long line have one time, and some engines lose the line's end with the last part.
-    if place.open && place.stamp != stamp {
+    if cursor.open && cursor.stamp != stamp {
         batch.bytes[stream].push(b'\n');
     }
     batch.bytes[stream].extend_from_slice(text);
-    let count = if place.stamp == stamp { place.count + 1 } else { 1 };
-    *place = Place { stamp, count, open: !text.ends_with(b"\n") };
+    let count = if cursor.stamp == stamp { cursor.count + 1 } else { 1 };
+    *cursor = Cursor { stamp, count, open: !text.ends_with(b"\n") };
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> Result<T, Interrupted> {
@@ -282,13 +282,13 @@ mod tests {
     fn a_second_reading_adds_only_what_is_new() {
         let log = [(0, 5), (0, 7), (1, 6), (0, 7), (0, 7), (1, 9), (0, 8)];
         for written in 0..=log.len() {
-            let mut places = [Place::default(); 2];
+            let mut cursors = [Cursor::default(); 2];
             for (stream, stamp) in &log[..written] {
-                let place: &mut Place = &mut places[*stream];
-                let count = if place.stamp == *stamp { place.count + 1 } else { 1 };
-                *place = Place { stamp: *stamp, count, open: false };
+                let cursor: &mut Cursor = &mut cursors[*stream];
+                let count = if cursor.stamp == *stamp { cursor.count + 1 } else { 1 };
+                *cursor = Cursor { stamp: *stamp, count, open: false };
             }
-            let mut resume = Resume::new(places);
+            let mut resume = Resume::new(cursors);
             let new: Vec<_> = log.into_iter().filter(|(stream, stamp)| resume.admits(*stream, *stamp)).collect();
             assert_eq!(new, log[written..]);
         }
@@ -297,13 +297,13 @@ mod tests {
     #[test]
     fn the_end_of_a_line_in_parts_is_put_back() {
         let mut batch = Batch::default();
-        let mut resume = Resume::new(batch.places);
+        let mut resume = Resume::new(batch.cursors);
         for (second, text) in [(1, "one\n"), (2, "two "), (2, "parts"), (3, "three\n"), (4, "in parts\n"), (5, "open")]
         {
             let message = format!("1970-01-01T00:00:0{second}Z {text}").into();
             add(&mut batch, &mut resume, &LogOutput::StdOut { message });
         }
         assert_eq!(batch.bytes[0], b"one\ntwo parts\nthree\nin parts\nopen");
-        assert_eq!(batch.places[0], Place { stamp: 5_000_000_000, count: 1, open: true });
+        assert_eq!(batch.cursors[0], Cursor { stamp: 5_000_000_000, count: 1, open: true });
     }
 }

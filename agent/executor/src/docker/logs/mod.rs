@@ -7,7 +7,7 @@ use crate::{
     host::safe_path::open_regular,
     output::{
         retention::{Rotation, skip_missing},
-        segments::{self, Move, Place as InOutput, RECORD},
+        segments::{self, Move, Position, RECORD},
     },
 };
 use nix::fcntl::{Flock, FlockArg};
@@ -25,7 +25,7 @@ const RECORD_LENGTH: usize = 256;
 /// Numbers in it for each of the two streams.
 const FIELDS: usize = 5;
 
-/// A file that only grows, with older parts beside it as `NAME.1`, `NAME.2` and so on.
+/// A file that only grows, with older segments beside it as `NAME.1`, `NAME.2` and so on.
 #[derive(Debug)]
 pub struct RotatingFile {
     path: PathBuf,
@@ -37,7 +37,7 @@ pub struct RotatingFile {
 
 /// How far one stream of a container was written.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct Cursor {
     /// The time of the last message; 0: none yet.
     pub(crate) stamp: i64,
     /// How many messages of that time were written.
@@ -50,14 +50,14 @@ pub(crate) struct Place {
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     pub(crate) bytes: [Vec<u8>; 2],
-    pub(crate) places: [Place; 2],
+    pub(crate) cursors: [Cursor; 2],
 }
 
 /// The output of one container in its sandbox. One process at a time has it open.
 #[derive(Debug)]
 pub struct Output {
     files: [RotatingFile; 2],
-    places: [Place; 2],
+    cursors: [Cursor; 2],
     record: Flock<File>,
 }
 
@@ -104,15 +104,15 @@ impl RotatingFile {
     }
 
     fn rotate(&mut self) -> io::Result<()> {
-        let (aside, next) = (segments::aside(&self.path), segments::next(&self.path));
-        skip_missing(fs::remove_file(&aside))?;
+        let (draft, next) = (segments::draft(&self.path), segments::next(&self.path));
+        skip_missing(fs::remove_file(&draft))?;
         skip_missing(fs::remove_file(&next))?;
         let file = OpenOptions::new().append(true).create_new(true).mode(0o644).open(&next)?;
-        let from = segments::place(&self.path)?;
-        let to = InOutput { before: from.before + self.length, hole: 0 };
-        match fs::hard_link(&self.path, &aside) {
+        let from = segments::position_of(&self.path)?;
+        let to = Position { before: from.before + self.length, hole: 0 };
+        match fs::hard_link(&self.path, &draft) {
             // The task removed it: there is nothing to keep.
-            Err(error) if error.kind() == ErrorKind::NotFound => drop(File::create_new(&aside)?),
+            Err(error) if error.kind() == ErrorKind::NotFound => drop(File::create_new(&draft)?),
             linked => linked?,
         }
         let by = Move { from, to, length: self.length };
@@ -136,7 +136,7 @@ impl Output {
         let numbers: Option<Vec<i64>> = text.split_whitespace().map(|word| word.parse().ok()).collect();
         let numbers = numbers.filter(|numbers| numbers.len() == 2 * FIELDS).unwrap_or_else(|| vec![0; 2 * FIELDS]);
         let mut files = Vec::with_capacity(2);
-        let mut places = [Place::default(); 2];
+        let mut cursors = [Cursor::default(); 2];
         for (stream, name) in ["stdout", "stderr"].into_iter().enumerate() {
             let mut file = RotatingFile::open(sandbox.join(name), rotation)?;
             let [inode, length, stamp, count, open] = [0, 1, 2, 3, 4].map(|field| numbers[stream * FIELDS + field]);
@@ -144,17 +144,17 @@ impl Output {
             if file.inode == inode && file.length > length {
                 file.cut(length)?;
             }
-            places[stream] = Place { stamp, count: count.cast_unsigned(), open: open != 0 };
+            cursors[stream] = Cursor { stamp, count: count.cast_unsigned(), open: open != 0 };
             files.push(file);
         }
         let files: [RotatingFile; 2] = files.try_into().map_err(|_| io::Error::other("two streams have two files"))?;
-        let output = Self { files, places, record };
+        let output = Self { files, cursors, record };
         output.remember()?;
         Ok(output)
     }
 
-    pub(crate) fn places(&self) -> [Place; 2] {
-        self.places
+    pub(crate) fn cursors(&self) -> [Cursor; 2] {
+        self.cursors
     }
 
     /// Writes, then remembers. What is written but not remembered is cut off by the next `open`.
@@ -166,7 +166,7 @@ impl Output {
                 self.remember()?;
             }
             self.files[stream].write(bytes)?;
-            self.places[stream] = batch.places[stream];
+            self.cursors[stream] = batch.cursors[stream];
             self.remember()?;
         }
         Ok(())
@@ -174,8 +174,8 @@ impl Output {
 
     fn remember(&self) -> io::Result<()> {
         let mut text = String::with_capacity(RECORD_LENGTH);
-        for (file, place) in self.files.iter().zip(self.places) {
-            let Place { stamp, count, open } = place;
+        for (file, cursor) in self.files.iter().zip(self.cursors) {
+            let Cursor { stamp, count, open } = cursor;
             text.push_str(&format!("{} {} {stamp} {count} {} ", file.inode, file.length, u8::from(open)));
         }
         self.record.write_all_at(format!("{text:<width$}\n", width = RECORD_LENGTH - 1).as_bytes(), 0)
@@ -200,7 +200,10 @@ mod tests {
     use std::fs::{read, write};
 
     fn batch(text: &str, stamp: i64) -> Batch {
-        Batch { bytes: [text.into(), Vec::new()], places: [Place { stamp, count: 1, open: false }, Place::default()] }
+        Batch {
+            bytes: [text.into(), Vec::new()],
+            cursors: [Cursor { stamp, count: 1, open: false }, Cursor::default()],
+        }
     }
 
     #[test]
@@ -224,7 +227,7 @@ mod tests {
         output.files[0].append(b"lost with its process").unwrap();
         drop(output);
         let output = Output::open(directory.path(), Rotation::default()).unwrap();
-        assert_eq!(output.places()[0], Place { stamp: 7, count: 1, open: false });
+        assert_eq!(output.cursors()[0], Cursor { stamp: 7, count: 1, open: false });
         assert_eq!(read(directory.path().join("stdout")).unwrap(), b"one\n");
     }
 
@@ -244,7 +247,7 @@ mod tests {
         for broken in [&b"1 2 3"[..], b"\xff\xfe", b"a b c d e f g h i j", &[b'9'; 5000]] {
             write(directory.path().join(RECORD), broken).unwrap();
             let output = Output::open(directory.path(), Rotation::default()).unwrap();
-            assert_eq!(output.places(), [Place::default(); 2]);
+            assert_eq!(output.cursors(), [Cursor::default(); 2]);
         }
     }
 }

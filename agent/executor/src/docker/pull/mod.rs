@@ -13,7 +13,7 @@ use std::{
 use tokio::time::timeout;
 
 /// A pull that says nothing for so long is over.
-const SILENCE: Duration = Duration::from_secs(300);
+const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 const BETWEEN_PROGRESS: Duration = Duration::from_millis(300);
 /// Layers of one image that are counted; the engine has fewer.
 const LAYERS: usize = 1024;
@@ -69,7 +69,7 @@ pub(crate) async fn pull(
     let mut state = Progress::default();
     let mut told = (Instant::now(), 0);
     progress(format!("pulling {image}: 0 %"));
-    while let Some(step) = timeout(SILENCE, steps.next()).await.map_err(|_| Error::late(SILENCE))? {
+    while let Some(step) = timeout(STALL_TIMEOUT, steps.next()).await.map_err(|_| Error::timed_out(STALL_TIMEOUT))? {
         let step = step.map_err(|error| match Error::of("pull the image", &error) {
             Error::Refused { reason, .. } => {
                 let (image, reason) = (image.to_owned(), with_remedy(reason, &credentials));

@@ -1,9 +1,9 @@
 //! Containers of earlier executors, with a real engine.
 
-use super::{Containers, Known, lock, orphans::Left};
+use super::{Containers, Known, lock, orphans::Orphans};
 use crate::{
     docker::{Engine, SANDBOX_LABEL, Settings},
-    environment::Place,
+    environment::ExecutorContext,
     event::Event,
 };
 use bollard::{models::ContainerCreateBody, query_parameters::CreateImageOptionsBuilder};
@@ -32,7 +32,7 @@ struct Bench {
     engine: Engine,
     framework: FrameworkId,
     image: String,
-    place: tempfile::TempDir,
+    context: tempfile::TempDir,
 }
 
 impl Bench {
@@ -47,11 +47,11 @@ impl Bench {
         let options = CreateImageOptionsBuilder::default().from_src("-").repo(&image).build();
         let docker = engine.docker().unwrap();
         docker.create_image(Some(options), Some(empty), None).try_collect::<Vec<_>>().await.unwrap();
-        Self { engine, framework, image, place: tempfile::tempdir().unwrap() }
+        Self { engine, framework, image, context: tempfile::tempdir().unwrap() }
     }
 
     fn sandboxes(&self) -> PathBuf {
-        self.place.path().join(self.framework.as_str())
+        self.context.path().join(self.framework.as_str())
     }
 
     /// Makes a container as an earlier executor would have, and does not start it.
@@ -103,8 +103,9 @@ impl Bench {
     /// Adopts a task's container as an executor does whose agent has another id now.
     async fn adopt(&self, containers: &Containers, incoming: &mut mpsc::Receiver<Event>, task: &str) -> Input {
         let agent = Some("new".parse().unwrap());
-        let place = Place { framework: self.framework.clone(), agent, hostname: String::new(), pids_max: 0 };
-        containers.adopt(&place, self.launch(task));
+        let context =
+            ExecutorContext { framework: self.framework.clone(), agent, hostname: String::new(), pids_max: 0 };
+        containers.adopt(&context, self.launch(task));
         match incoming.recv().await {
             Some(Event::Input(input)) => input,
             other => panic!("an adoption has an outcome, not {other:?}"),
@@ -139,7 +140,7 @@ async fn what_an_earlier_executor_left_and_nobody_asks_for_is_removed() {
     let of_another_agent = bench.make("stray", Path::new("/elsewhere/stray")).await;
     let known = Known::default();
     lock(&known).insert(TaskId::new("wanted").unwrap(), None);
-    Left { engine: bench.engine.clone(), sandboxes: bench.sandboxes(), known }.remove(Duration::ZERO).await;
+    Orphans { engine: bench.engine.clone(), sandboxes: bench.sandboxes(), known }.remove(Duration::ZERO).await;
     let mut expected = [wanted, of_another_agent.clone()];
     expected.sort();
     assert_eq!(bench.left().await, expected);
@@ -164,7 +165,7 @@ async fn a_container_is_removed_when_the_engine_can_again() {
     require!(Docker);
     let bench = Bench::new().await;
     bench.make("t", &bench.sandboxes().join("t")).await;
-    let socket = bench.place.path().join("docker.sock");
+    let socket = bench.context.path().join("docker.sock");
     std::os::unix::fs::symlink("/var/run/docker.sock", &socket).unwrap();
     let (mut containers, mut incoming) =
         bench.containers(&Engine::new(Settings { socket: Some(socket.clone()), ..Settings::default() }));

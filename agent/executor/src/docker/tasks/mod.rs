@@ -6,13 +6,13 @@ mod orphans;
 
 use crate::{
     docker::{Engine, Exit as ContainerExit, SANDBOX, SANDBOX_LABEL, Spec, not_started},
-    environment::{Place, environment},
+    environment::{ExecutorContext, environment},
     event::Event,
     fetch::hex,
     sandbox::{prepare::make_sandbox, substitute_in_container},
 };
 use executor_core::{Adoption, Exit, Input, oom_cause};
-use orphans::{Left, Sweep};
+use orphans::{OrphanCleanup, Orphans};
 use proffer_client::exit::chain;
 use proffer_server::shutdown::CancellationToken;
 use proto_types::{
@@ -43,7 +43,7 @@ const TASK: &str = "proffer.task";
 const AGENT: &str = "proffer.agent";
 
 /// How long containers have to be removed when the executor ends.
-const FAREWELL: Duration = Duration::from_secs(10);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The tasks that are not done with, with their containers as soon as there are any.
 pub(crate) type Known = Arc<Mutex<BTreeMap<TaskId, Option<String>>>>;
@@ -56,23 +56,30 @@ pub(crate) struct Containers {
     /// By which starts are told that nobody wants them any more.
     starts: BTreeMap<TaskId, CancellationToken>,
     removals: JoinSet<()>,
-    sweep: Sweep,
+    cleanup: OrphanCleanup,
 }
 
 impl Containers {
     /// Those of a framework whose sandboxes lie in this directory.
     pub(crate) fn new(engine: Engine, sandboxes: PathBuf, events: mpsc::Sender<Event>) -> Self {
         let known = Known::default();
-        let left = Left { engine: engine.clone(), sandboxes, known: Arc::clone(&known) };
-        Self { engine, events, known, starts: BTreeMap::new(), removals: JoinSet::new(), sweep: Sweep::new(left) }
+        let left = Orphans { engine: engine.clone(), sandboxes, known: Arc::clone(&known) };
+        Self {
+            engine,
+            events,
+            known,
+            starts: BTreeMap::new(),
+            removals: JoinSet::new(),
+            cleanup: OrphanCleanup::new(left),
+        }
     }
 
     pub(crate) fn on_subscribed(&mut self) {
-        self.sweep.on_subscribed();
+        self.cleanup.on_subscribed();
     }
 
     pub(crate) fn on_disconnected(&mut self) {
-        self.sweep.on_disconnected();
+        self.cleanup.on_disconnected();
     }
 
     pub(crate) fn docker(&self) -> Result<bollard::Docker, super::Error> {
@@ -86,12 +93,12 @@ impl Containers {
         }
     }
 
-    pub(crate) fn start(&mut self, place: &Place, launch: Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) {
-        let unwanted = CancellationToken::new();
-        self.starts.insert(launch.task.id.clone(), unwanted.clone());
+    pub(crate) fn start(&mut self, context: &ExecutorContext, launch: Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) {
+        let cancelled = CancellationToken::new();
+        self.starts.insert(launch.task.id.clone(), cancelled.clone());
         let (engine, events, known) = (self.engine.clone(), self.events.clone(), Arc::clone(&self.known));
         lock(&known).insert(launch.task.id.clone(), None);
-        let mut spec = spec(place, &launch);
+        let mut spec = spec(context, &launch);
         tokio::spawn(async move {
             let task = launch.task.id.clone();
             let progress = {
@@ -106,7 +113,7 @@ impl Containers {
                 let _ = events.send(Event::Input(Input::StartFailed { task, message })).await;
                 return;
             }
-            let input = match engine.start(&spec, &progress, &unwanted).await {
+            let input = match engine.start(&spec, &progress, &cancelled).await {
                 Ok(started) => {
                     lock(&known).insert(task.clone(), Some(started.id.clone()));
                     if !started.warnings.is_empty() {
@@ -128,10 +135,10 @@ impl Containers {
     }
 
     /// Finds a task's container by its labels.
-    pub(crate) fn adopt(&self, place: &Place, launch: Arc<TaskLaunch>) {
+    pub(crate) fn adopt(&self, context: &ExecutorContext, launch: Arc<TaskLaunch>) {
         let (engine, events, known) = (self.engine.clone(), self.events.clone(), Arc::clone(&self.known));
         lock(&known).insert(launch.task.id.clone(), None);
-        let wanted = lasting_labels(place, &launch);
+        let wanted = lasting_labels(context, &launch);
         tokio::spawn(async move {
             let task = launch.task.id.clone();
             let found = loop {
@@ -186,12 +193,13 @@ impl Containers {
         self.starts.remove(task);
         let Some(id) = lock(&self.known).remove(task).flatten() else { return };
         let engine = self.engine.clone();
-        self.removals.spawn(async move { engine.remove_at_last(&id).await });
+        self.removals.spawn(async move { engine.remove_with_retries(&id).await });
     }
 
     /// Waits until what was to be removed is removed.
     pub(crate) async fn end(&mut self) {
-        let _ = tokio::time::timeout(FAREWELL, async { while self.removals.join_next().await.is_some() {} }).await;
+        let _ =
+            tokio::time::timeout(SHUTDOWN_TIMEOUT, async { while self.removals.join_next().await.is_some() {} }).await;
     }
 }
 
@@ -199,41 +207,41 @@ pub(crate) fn lock(known: &Known) -> std::sync::MutexGuard<'_, BTreeMap<TaskId, 
     known.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn labels(place: &Place, launch: &TaskLaunch) -> Vec<(String, String)> {
-    let agent = place.agent.as_ref().map(|agent| (AGENT.to_owned(), agent.to_string()));
-    lasting_labels(place, launch).into_iter().chain(agent).collect()
+fn labels(context: &ExecutorContext, launch: &TaskLaunch) -> Vec<(String, String)> {
+    let agent = context.agent.as_ref().map(|agent| (AGENT.to_owned(), agent.to_string()));
+    lasting_labels(context, launch).into_iter().chain(agent).collect()
 }
 
 /// Those by which a container is found again, also if its agent got another id meanwhile.
-fn lasting_labels(place: &Place, launch: &TaskLaunch) -> Vec<(String, String)> {
+fn lasting_labels(context: &ExecutorContext, launch: &TaskLaunch) -> Vec<(String, String)> {
     let own = [
-        (FRAMEWORK, place.framework.to_string()),
+        (FRAMEWORK, context.framework.to_string()),
         (TASK, launch.task.id.to_string()),
         (SANDBOX_LABEL, launch.sandbox.display().to_string()),
     ];
     own.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-fn spec(place: &Place, launch: &Arc<TaskLaunch>) -> Spec {
+fn spec(context: &ExecutorContext, launch: &Arc<TaskLaunch>) -> Spec {
     let Container::Docker(mut docker) =
         launch.task.container.clone().unwrap_or_else(|| unreachable!("only containers"));
-    let joins = join(&place.framework, &mut docker);
+    let joins = join(&context.framework, &mut docker);
     for (file, path) in crate::sandbox::secret_files::places(launch) {
         let source = file.display().to_string();
         docker.required_sources.push(source.clone());
         docker.volumes.push(proto_types::container::Mount { source, container_path: path.to_owned(), read_only: true });
     }
-    let environment = environment(place, launch, Path::new(SANDBOX));
+    let environment = environment(context, launch, Path::new(SANDBOX));
     let mut task = Arc::clone(&launch.task);
-    Arc::make_mut(&mut task).command.pids_max.get_or_insert(place.pids_max);
+    Arc::make_mut(&mut task).command.pids_max.get_or_insert(context.pids_max);
     Spec {
-        name: name(&place.framework, &launch.task.id),
+        name: name(&context.framework, &launch.task.id),
         task,
         docker,
         environment: environment.into_iter().collect(),
         sandbox: launch.sandbox.clone(),
         user: substitute_in_container(launch).or_else(|| launch.task.command.user.clone()),
-        labels: labels(place, launch),
+        labels: labels(context, launch),
         gpus: launch.gpus.clone(),
         joins,
     }
@@ -247,10 +255,10 @@ fn join(framework: &FrameworkId, docker: &mut Docker) -> Vec<String> {
     };
     let ipc = docker.options.iter_mut().filter(|option| option.name == "ipc").map(|option| &mut option.value);
     let mut joins = Vec::new();
-    for place in network.into_iter().chain(ipc) {
-        let Some(task) = place.strip_prefix(OF_TASK).and_then(|task| task.parse::<TaskId>().ok()) else { continue };
+    for target in network.into_iter().chain(ipc) {
+        let Some(task) = target.strip_prefix(OF_TASK).and_then(|task| task.parse::<TaskId>().ok()) else { continue };
         let container = name(framework, &task);
-        *place = format!("container:{container}");
+        *target = format!("container:{container}");
         joins.push(container);
     }
     joins

@@ -1,40 +1,40 @@
 //! Removes the containers of an earlier executor that the agent does not ask for any more.
 
 use super::{Known, lock};
-use crate::docker::{Contained, Engine};
+use crate::docker::{Engine, ListedContainer};
 use std::{path::PathBuf, time::Duration};
 use tokio::{task::JoinHandle, time::sleep};
 
 /// How long the agent has to name the tasks that it wants adopted. It does so right after its welcome; much sooner, and a
 /// busy agent's tasks would be ended.
-const NAMING: Duration = Duration::from_secs(60);
+const ADOPTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Between tries to reach an engine. Most machines without one never get one.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
 /// Removes, once, what an earlier executor left.
-pub(crate) struct Sweep {
-    left: Left,
+pub(crate) struct OrphanCleanup {
+    left: Orphans,
     running: Option<JoinHandle<()>>,
 }
 
 /// What an earlier executor may have left, and what of it is wanted.
 #[derive(Clone)]
-pub(crate) struct Left {
+pub(crate) struct Orphans {
     pub(crate) engine: Engine,
     /// The directory of the framework's sandboxes: containers of other agents on this machine have theirs elsewhere.
     pub(crate) sandboxes: PathBuf,
     pub(crate) known: Known,
 }
 
-impl Sweep {
-    pub(crate) fn new(left: Left) -> Self {
+impl OrphanCleanup {
+    pub(crate) fn new(left: Orphans) -> Self {
         Self { left, running: None }
     }
 
     /// The agent is there and will name the tasks that it wants adopted.
     pub(crate) fn on_subscribed(&mut self) {
-        self.running.get_or_insert_with(|| tokio::spawn(self.left.clone().remove(NAMING)));
+        self.running.get_or_insert_with(|| tokio::spawn(self.left.clone().remove(ADOPTION_TIMEOUT)));
     }
 
     /// What the agent has not named yet it may still name when it is back.
@@ -45,23 +45,23 @@ impl Sweep {
     }
 }
 
-impl Left {
+impl Orphans {
     /// Removes all that is there now and is not asked for meanwhile.
-    pub(crate) async fn remove(self, naming: Duration) {
+    pub(crate) async fn remove(self, timeout: Duration) {
         let found = self.found().await;
         if found.is_empty() {
             return;
         }
-        sleep(naming).await;
+        sleep(timeout).await;
         for container in found {
             if !self.is_known(&container) {
                 tracing::warn!(container = container.id, "removing a container that an earlier executor left behind");
-                self.engine.remove_at_last(&container.id).await;
+                self.engine.remove_with_retries(&container.id).await;
             }
         }
     }
 
-    async fn found(&self) -> Vec<Contained> {
+    async fn found(&self) -> Vec<ListedContainer> {
         loop {
             match self.engine.in_directory(&self.sandboxes).await {
                 Ok(found) => return found,
@@ -77,7 +77,7 @@ impl Left {
     }
 
     /// Whether it is one of a task that the agent named: sandboxes have the names of their tasks.
-    fn is_known(&self, container: &Contained) -> bool {
+    fn is_known(&self, container: &ListedContainer) -> bool {
         let task = container.sandbox.file_name();
         lock(&self.known).keys().any(|known| task.is_some_and(|task| task == known.as_str()))
     }

@@ -36,9 +36,9 @@ use std::{
     },
 };
 
-/// A nursery, as its launcher sees it.
+/// A fork server, as its launcher sees it.
 #[derive(Debug)]
-pub(crate) struct Nursery {
+pub(crate) struct ForkServer {
     pid: Pid,
     stream: UnixStream,
     frames: Frames,
@@ -47,9 +47,9 @@ pub(crate) struct Nursery {
     reaped: bool,
 }
 
-impl Nursery {
-    /// Makes one that enters a cgroup through these doors: files to which it writes `0`.
-    pub(crate) fn raise(doors: &[File]) -> io::Result<Self> {
+impl ForkServer {
+    /// Starts one that enters a cgroup by writing `0` to these `cgroup.procs` files.
+    pub(crate) fn start(procs_files: &[File]) -> io::Result<Self> {
         let (stream, inner) = UnixStream::pair()?;
         // SAFETY: the launcher has one thread, so its copy may do whatever it may do itself.
         #[expect(unsafe_code, reason = "a copy of this process is what is wanted")]
@@ -59,7 +59,7 @@ impl Nursery {
             }
             ForkResult::Child => {
                 drop(stream);
-                let code = i32::from(live(inner, doors).is_err());
+                let code = i32::from(child_main(inner, procs_files).is_err());
                 // SAFETY: ends this process at once; nothing of the launcher's is to be dropped twice.
                 unsafe { libc::_exit(code) }
             }
@@ -159,19 +159,19 @@ pub(crate) fn receive<M: prost::Message + Default>(stream: &mut UnixStream, fram
     }
 }
 
-/// The life of a nursery: enters, then bears one process for each request, and ends with its launcher or, if later, its
+/// The life of a fork server: enters, then starts one process for each request, and ends with its launcher or, if later, its
 /// task.
-fn live(stream: UnixStream, doors: &[File]) -> io::Result<()> {
+fn child_main(stream: UnixStream, procs_files: &[File]) -> io::Result<()> {
     // Signals to a whole cgroup are meant for the task.
     SigSet::all().thread_block()?;
     prctl::set_pdeathsig(Signal::SIGKILL)?;
     let affinity = sched_getaffinity(Pid::this());
-    for door in doors {
-        (&*door).write_all(b"0")?;
+    for file in procs_files {
+        (&*file).write_all(b"0")?;
     }
     // Before Linux 6.2, entering a cgroup that has the cpuset controller discards the affinity inherited from the agent.
     let _ = affinity.and_then(|affinity| sched_setaffinity(Pid::this(), &affinity));
-    let mut stream = only(stream)?;
+    let mut stream = close_all_but(stream)?;
     let mut frames = Frames::default();
     let exemption = OomExemption::prepare();
     loop {
@@ -182,15 +182,17 @@ fn live(stream: UnixStream, doors: &[File]) -> io::Result<()> {
                 exemption.iter().for_each(|exemption| exemption.set(true));
                 prctl::set_pdeathsig(None::<Signal>)?;
                 // Without a launcher, the next read fails too.
-                let _ =
-                    tell(&mut stream, Record::Started(ProcessStarted { nursery_pid: Pid::this().as_raw(), ..started }));
+                let _ = send_record(
+                    &mut stream,
+                    Record::Started(ProcessStarted { nursery_pid: Pid::this().as_raw(), ..started }),
+                );
                 copy_output(&mut relay, &mut stream, &mut frames)?;
                 prctl::set_pdeathsig(Signal::SIGKILL)?;
                 Record::Exited(ProcessExited { output_error: output::flush(&mut relay), ..ProcessExited::default() })
             }
             Err(error) => Record::Failed(ProcessFailed { task_id: spec.task_id, message: chain(&error) }),
         };
-        tell(&mut stream, last)?;
+        send_record(&mut stream, last)?;
     }
 }
 
@@ -205,14 +207,14 @@ fn copy_output(relay: &mut Relay, stream: &mut UnixStream, frames: &mut Frames) 
 }
 
 /// Sends a record to the launcher.
-pub(crate) fn tell(stream: &mut UnixStream, record: Record) -> io::Result<()> {
+pub(crate) fn send_record(stream: &mut UnixStream, record: Record) -> io::Result<()> {
     let mut bytes = Vec::new();
     Frames::write(&LauncherRecord { record: Some(record) }, &mut bytes);
     stream.write_all(&bytes)
 }
 
 /// Closes everything but standard files and this stream: what the launcher holds open must end with the launcher.
-pub(crate) fn only(stream: UnixStream) -> io::Result<UnixStream> {
+pub(crate) fn close_all_but(stream: UnixStream) -> io::Result<UnixStream> {
     const KEPT: i32 = 3;
     use std::os::fd::{FromRawFd, IntoRawFd};
     let fd = stream.into_raw_fd();

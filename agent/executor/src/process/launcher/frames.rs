@@ -15,7 +15,7 @@ pub(crate) struct Frames {
 /// What arrived is no message.
 #[derive(Debug, thiserror::Error)]
 #[error("received an invalid message")]
-pub(crate) struct Garbled;
+pub(crate) struct InvalidFrame;
 
 impl Frames {
     /// Writes a message behind its length.
@@ -34,15 +34,15 @@ impl Frames {
     }
 
     /// The next whole message.
-    pub(crate) fn next<M: Message + Default>(&mut self) -> Result<Option<M>, Garbled> {
+    pub(crate) fn next<M: Message + Default>(&mut self) -> Result<Option<M>, InvalidFrame> {
         let rest = &self.bytes[self.start..];
         let Some((length, rest)) = rest.split_first_chunk::<4>() else { return Ok(None) };
         let length = u32::from_le_bytes(*length) as usize;
         if length > BYTES_MAX {
-            return Err(Garbled);
+            return Err(InvalidFrame);
         }
         let Some(body) = rest.get(..length) else { return Ok(None) };
-        let message = M::decode(body).map_err(|_| Garbled)?;
+        let message = M::decode(body).map_err(|_| InvalidFrame)?;
         self.start += 4 + length;
         Ok(Some(message))
     }

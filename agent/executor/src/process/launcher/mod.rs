@@ -113,7 +113,7 @@ pub fn launcher(directory: &Path, choice: Choice) -> Result<(), Error> {
     let cgroup = hierarchy.as_ref().map(|_| format!("launcher-{}-{}", std::process::id(), boot_ticks()));
     let cgroup = cgroup.unwrap_or_default();
     // Written before the first cgroup is made: whoever comes after must find them all.
-    let contents = Contents { cgroup: cgroup.clone(), earlier_cgroups: orphans.homes(), tasks: earlier.tasks };
+    let contents = Contents { cgroup: cgroup.clone(), earlier_cgroups: orphans.bases(), tasks: earlier.tasks };
     let records = Records::create(contents).map_err(Error::Records)?;
     let pool = hierarchy.map(|hierarchy| Pool::new(hierarchy, cgroup));
     server::Server::new(pool, records, orphans)?.run()

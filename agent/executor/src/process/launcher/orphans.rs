@@ -3,7 +3,7 @@
 use super::{
     pool::controllers::remove_everywhere,
     records::{Contents, Recorded},
-    spawn::{TICKS_APART, is_running},
+    spawn::{TICKS_TOLERANCE, is_running},
 };
 use crate::{
     cgroup::Hierarchy,
@@ -24,7 +24,7 @@ use std::{
 };
 
 /// How long the rest of a task's output is waited for. A process outside of the task may hold its pipes open.
-const OUTPUT_PATIENCE: Duration = Duration::from_secs(10);
+const OUTPUT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The processes of an earlier launcher.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ pub(crate) struct Orphans {
     tasks: BTreeMap<String, Orphan>,
     hierarchy: Option<Hierarchy>,
     /// The directories of cgroups of all earlier launchers, as far as they are there.
-    homes: Vec<PathBuf>,
+    bases: Vec<PathBuf>,
 }
 
 /// A process of an earlier launcher.
@@ -41,11 +41,11 @@ struct Orphan {
     pid: Pid,
     start_ticks: u64,
     cgroup: Option<PathBuf>,
-    /// Its guardian, which ends what is left of it.
-    guardian: Option<i32>,
+    /// Its shim, which ends what is left of it.
+    shim: Option<i32>,
     /// Whether it ran when it was taken over. If not, its number may be another's by now.
     ran: bool,
-    /// Its nursery or guardian, which copies its output and ends after that.
+    /// Its fork server or shim, which copies its output and ends after that.
     copier: Pid,
     /// When its end was noticed.
     ended: Option<Instant>,
@@ -55,16 +55,16 @@ impl Orphans {
     /// Takes over what an earlier launcher left, and ends what of it belongs to no task that is known to run.
     pub(crate) fn take_over(earlier: &Contents, hierarchy: Option<Hierarchy>) -> Self {
         let find = |name: &str| hierarchy.as_ref().map_or_else(|| name.into(), |hierarchy| hierarchy.earlier(name));
-        let homes = earlier.cgroups().iter().map(|name| find(name)).collect();
-        let mut orphans = Self { tasks: BTreeMap::new(), hierarchy, homes };
+        let bases = earlier.cgroups().iter().map(|name| find(name)).collect();
+        let mut orphans = Self { tasks: BTreeMap::new(), hierarchy, bases };
         orphans.remove_cgroups();
         for (task, recorded) in &earlier.tasks {
             if let Recorded::Started(started) = recorded {
                 let (pid, start_ticks) = (Pid::from_raw(started.pid), started.start_ticks);
                 let ran = is_running(started.pid, start_ticks);
-                let guardian = Some(started.guardian_pid).filter(|guardian| *guardian > 0);
-                let copier = Pid::from_raw(guardian.unwrap_or(started.nursery_pid));
-                let orphan = Orphan { pid, start_ticks, cgroup: None, guardian, ran, copier, ended: None };
+                let shim = Some(started.guardian_pid).filter(|shim| *shim > 0);
+                let copier = Pid::from_raw(shim.unwrap_or(started.nursery_pid));
+                let orphan = Orphan { pid, start_ticks, cgroup: None, shim, ran, copier, ended: None };
                 orphans.tasks.insert(task.clone(), orphan);
             }
         }
@@ -100,7 +100,7 @@ impl Orphans {
         for (task, mut orphan) in ended {
             self.signal_all(&orphan, Signal::SIGKILL, &parents);
             orphan.ran = false;
-            if orphan.is_copying() && orphan.ended.get_or_insert_with(Instant::now).elapsed() < OUTPUT_PATIENCE {
+            if orphan.is_copying() && orphan.ended.get_or_insert_with(Instant::now).elapsed() < OUTPUT_TIMEOUT {
                 self.tasks.insert(task, orphan);
             } else {
                 send(orphan.cgroup.iter().flat_map(|name| self.processes(name)), Signal::SIGKILL);
@@ -117,21 +117,21 @@ impl Orphans {
             let _ = killpg(orphan.pid, signal);
         }
         let cgroup = orphan.cgroup.iter().flat_map(|name| self.processes(name)).filter(|pid| *pid != orphan.copier);
-        signal_others(cgroup.chain(orphan.guarded(parents)), orphan.pid, signal);
+        signal_others(cgroup.chain(orphan.shim_descendants(parents)), orphan.pid, signal);
     }
 
     /// The directories of earlier launchers that are there.
-    pub(crate) fn homes(&self) -> Vec<String> {
-        self.homes.iter().map(|home| home.to_string_lossy().into_owned()).collect()
+    pub(crate) fn bases(&self) -> Vec<String> {
+        self.bases.iter().map(|base| base.to_string_lossy().into_owned()).collect()
     }
 
     /// The names of the cgroups of earlier launchers.
     fn cgroups(&self) -> Vec<PathBuf> {
-        self.homes.iter().flat_map(|home| self.cgroups_in(home)).collect()
+        self.bases.iter().flat_map(|base| self.cgroups_in(base)).collect()
     }
 
-    fn cgroups_in(&self, home: &Path) -> Vec<PathBuf> {
-        self.hierarchy.as_ref().map(|hierarchy| hierarchy.cgroups_of(home)).unwrap_or_default()
+    fn cgroups_in(&self, base: &Path) -> Vec<PathBuf> {
+        self.hierarchy.as_ref().map(|hierarchy| hierarchy.cgroups_of(base)).unwrap_or_default()
     }
 
     fn processes(&self, name: &Path) -> Vec<Pid> {
@@ -144,7 +144,7 @@ impl Orphans {
         self.hierarchy.as_ref()?.trees().into_iter().next()
     }
 
-    /// Removes the cgroups that have become empty, and each home after its last.
+    /// Removes the cgroups that have become empty, and each base directory after its last.
     pub(crate) fn remove_cgroups(&mut self) {
         if self.hierarchy.is_none() {
             // They are for a launcher that can see them.
@@ -154,10 +154,10 @@ impl Orphans {
             // One that still has processes cannot be removed.
             self.remove(&name);
         }
-        let homes = std::mem::take(&mut self.homes);
-        let (held, empty): (Vec<_>, Vec<_>) = homes.into_iter().partition(|home| !self.cgroups_in(home).is_empty());
-        empty.iter().for_each(|home| self.remove(home));
-        self.homes = held;
+        let bases = std::mem::take(&mut self.bases);
+        let (held, empty): (Vec<_>, Vec<_>) = bases.into_iter().partition(|base| !self.cgroups_in(base).is_empty());
+        empty.iter().for_each(|base| self.remove(base));
+        self.bases = held;
     }
 
     fn remove(&self, name: &Path) {
@@ -175,18 +175,13 @@ impl Orphan {
     fn is_copying(&self) -> bool {
         // Another process with this number would have started after the task.
         Stat::of(self.copier.as_raw())
-            .is_some_and(|stat| !stat.ended && stat.start_ticks <= self.start_ticks + TICKS_APART)
+            .is_some_and(|stat| !stat.ended && stat.start_ticks <= self.start_ticks + TICKS_TOLERANCE)
     }
 
-    /// All its processes, if it has a guardian. It is that one only as long as it is the parent of the first process.
-    fn guarded(&self, parents: &Parents) -> Vec<Pid> {
-        let guardian = self.guardian.filter(|guardian| parent_of(self.pid.as_raw()) == Some(*guardian));
-        guardian
-            .map(|guardian| parents.descendants(guardian))
-            .unwrap_or_default()
-            .into_iter()
-            .map(Pid::from_raw)
-            .collect()
+    /// All its processes, if it has a shim. It is that one only as long as it is the parent of the first process.
+    fn shim_descendants(&self, parents: &Parents) -> Vec<Pid> {
+        let shim = self.shim.filter(|shim| parent_of(self.pid.as_raw()) == Some(*shim));
+        shim.map(|shim| parents.descendants(shim)).unwrap_or_default().into_iter().map(Pid::from_raw).collect()
     }
 }
 

@@ -13,7 +13,7 @@ use std::{
     path::Path,
 };
 
-/// Why output may be missing if a task's nursery has ended before the task.
+/// Why output may be missing if a task's fork server has ended before the task.
 pub(crate) const COPIER_KILLED: &str = "the helper process that copies it was killed";
 
 /// Creates the files. Returns the relay to them, and the task's standard output and standard error.

@@ -2,7 +2,7 @@
 
 use super::{
     pool::{Pool, Slot},
-    shim::Guardian,
+    shim::Shim,
 };
 use crate::host::procfs::Parents;
 use nix::{errno::Errno, sys::signal::killpg, unistd::Pid};
@@ -16,56 +16,48 @@ pub(crate) struct Process {
     pub(crate) pid: Option<Pid>,
     /// Its cgroup, where there are any.
     pub(crate) slot: Option<Slot>,
-    /// Its guardian, where there are no cgroups. None: somebody killed it.
-    pub(crate) guardian: Option<Guardian>,
+    /// Its shim, where there are no cgroups. None: somebody killed it.
+    pub(crate) shim: Option<Shim>,
     pub(crate) memory_bytes: u64,
     /// Whether it was asked to end.
     pub(crate) asked: bool,
     /// How the first one ended, while others still take the time that they have.
     pub(crate) ended: Option<ProcessExited>,
-    /// How it ended, while its nursery copies the rest of its output.
+    /// How it ended, while its fork server copies the rest of its output.
     pub(crate) flushing: Option<ProcessExited>,
 }
 
 impl Process {
     /// One that is being started in its cgroup.
     pub(crate) fn in_cgroup(slot: Slot, memory_bytes: u64) -> Self {
-        Self { pid: None, slot: Some(slot), guardian: None, memory_bytes, asked: false, ended: None, flushing: None }
+        Self { pid: None, slot: Some(slot), shim: None, memory_bytes, asked: false, ended: None, flushing: None }
     }
 
-    /// One that its guardian is starting.
-    pub(crate) fn guarded(guardian: Guardian) -> Self {
-        Self {
-            pid: None,
-            slot: None,
-            guardian: Some(guardian),
-            memory_bytes: 0,
-            asked: false,
-            ended: None,
-            flushing: None,
-        }
+    /// One that its shim is starting.
+    pub(crate) fn with_shim(shim: Shim) -> Self {
+        Self { pid: None, slot: None, shim: Some(shim), memory_bytes: 0, asked: false, ended: None, flushing: None }
     }
 
     /// Where news of it will come from; none if only the end of a child is still to come.
-    pub(crate) fn news(&self) -> Option<BorrowedFd<'_>> {
+    pub(crate) fn reply_stream(&self) -> Option<BorrowedFd<'_>> {
         let slot = self.slot.as_ref().filter(|_| self.pid.is_none() || self.flushing.is_some());
-        slot.map(|slot| slot.nursery.stream()).or_else(|| self.guardian.as_ref().map(Guardian::stream))
+        slot.map(|slot| slot.fork_server.stream()).or_else(|| self.shim.as_ref().map(Shim::stream))
     }
 
     /// Whether anything is left of it, once the first one has ended.
     pub(crate) fn has_others(&mut self, pool: Option<&Pool>) -> bool {
         match (pool, &mut self.slot) {
             (Some(pool), Some(slot)) => !pool.processes(slot).is_empty(),
-            // A guardian ends after the last of them.
-            _ => self.guardian.is_some() || self.pid.is_some_and(|pid| killpg(pid, None) != Err(Errno::ESRCH)),
+            // A shim ends after the last of them.
+            _ => self.shim.is_some() || self.pid.is_some_and(|pid| killpg(pid, None) != Err(Errno::ESRCH)),
         }
     }
 
     /// Its processes, as far as they can be told from those of others.
     pub(crate) fn all(&mut self, pool: Option<&Pool>, parents: &Parents) -> Vec<i32> {
-        match (pool, &mut self.slot, &self.guardian) {
+        match (pool, &mut self.slot, &self.shim) {
             (Some(pool), Some(slot), _) => pool.processes(slot),
-            (_, _, Some(guardian)) => guardian.processes(parents),
+            (_, _, Some(shim)) => shim.processes(parents),
             _ => Vec::new(),
         }
     }

@@ -177,7 +177,7 @@ mod tests {
         bytes
     }
 
-    fn home(cgroup: &str) -> Contents {
+    fn base(cgroup: &str) -> Contents {
         Contents { cgroup: cgroup.to_owned(), ..Contents::default() }
     }
 
@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn the_last_word_on_each_task_counts() {
-        let contents = decode(&bytes(&[begun(&home("home")), started("a", 1), started("b", 2), exited("a")]));
+        let contents = decode(&bytes(&[begun(&base("home")), started("a", 1), started("b", 2), exited("a")]));
         assert_eq!(contents.cgroup, "home");
         assert!(matches!(contents.tasks["a"], Recorded::Exited(ProcessExited { code: Some(3), .. })));
         assert!(matches!(contents.tasks["b"], Recorded::Started(ProcessStarted { pid: 2, .. })));
@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn a_torn_end_is_left_out_and_nothing_before_it() {
-        let whole = bytes(&[begun(&home("")), started("a", 1)]);
+        let whole = bytes(&[begun(&base("")), started("a", 1)]);
         let mut torn = whole.clone();
         torn.extend_from_slice(&bytes(&[exited("a")])[..5]);
         assert_eq!(decode(&torn), decode(&whole));
@@ -211,7 +211,7 @@ mod tests {
     #[test]
     fn what_is_of_another_boot_or_a_later_format_is_nothing() {
         let change = |change: fn(&mut LauncherBegun)| {
-            let mut first = begun(&home(""));
+            let mut first = begun(&base(""));
             if let Some(Record::Begun(begun)) = &mut first.record {
                 change(begun);
             }
@@ -225,7 +225,7 @@ mod tests {
 
     #[test]
     fn damage_is_no_panic() {
-        let whole = bytes(&[begun(&home("home")), started("a", 1), exited("a"), started("b", 2)]);
+        let whole = bytes(&[begun(&base("home")), started("a", 1), exited("a"), started("b", 2)]);
         for index in 0..whole.len() {
             let mut damaged = whole.clone();
             damaged[index] ^= 0xff;

@@ -6,7 +6,7 @@
 use super::{
     Frames,
     children::{self, exited},
-    fork_server::{only, receive, tell},
+    fork_server::{close_all_but, receive, send_record},
     output,
     spawn::{self, Parent},
 };
@@ -29,17 +29,17 @@ use std::{
     },
 };
 
-/// A guardian, as its launcher sees it. Dropping this lets it end what is left of the task.
+/// A shim, as its launcher sees it. Dropping this lets it end what is left of the task.
 #[derive(Debug)]
-pub(crate) struct Guardian {
+pub(crate) struct Shim {
     pub(crate) pid: Pid,
     stream: UnixStream,
     frames: Frames,
 }
 
-impl Guardian {
+impl Shim {
     /// Makes one, which starts the task at once.
-    pub(crate) fn raise(spec: &ProcessSpec) -> io::Result<Self> {
+    pub(crate) fn start(spec: &ProcessSpec) -> io::Result<Self> {
         let (stream, inner) = UnixStream::pair()?;
         let launcher = getpid();
         // SAFETY: the launcher has one thread, so its copy may do whatever it may do itself.
@@ -48,7 +48,7 @@ impl Guardian {
             ForkResult::Parent { child: pid } => Ok(Self { pid, stream, frames: Frames::default() }),
             ForkResult::Child => {
                 drop(stream);
-                let code = i32::from(live(inner, spec, launcher).is_err());
+                let code = i32::from(child_main(inner, spec, launcher).is_err());
                 // SAFETY: ends this process at once; nothing of the launcher's is to be dropped twice.
                 unsafe { nix::libc::_exit(code) }
             }
@@ -59,9 +59,9 @@ impl Guardian {
         self.stream.as_fd()
     }
 
-    /// Reads the guardian's reports once the stream is readable: whether the task runs, and how it ended. No report
-    /// means that the guardian is gone.
-    pub(crate) fn hear(&mut self) -> Vec<Record> {
+    /// Reads the shim's reports once the stream is readable: whether the task runs, and how it ended. No report
+    /// means that the shim is gone.
+    pub(crate) fn read_reports(&mut self) -> Vec<Record> {
         let mut said: Vec<LauncherRecord> = receive(&mut self.stream, &mut self.frames).into_iter().collect();
         // All that has arrived: nothing else would draw attention to it.
         while let Ok(Some(more)) = self.frames.next() {
@@ -76,15 +76,15 @@ impl Guardian {
     }
 }
 
-/// The life of a guardian.
-fn live(stream: UnixStream, spec: &ProcessSpec, launcher: Pid) -> io::Result<()> {
+/// Runs in the shim.
+fn child_main(stream: UnixStream, spec: &ProcessSpec, launcher: Pid) -> io::Result<()> {
     // A task that the launcher did not note before its end must not begin.
     prctl::set_pdeathsig(Signal::SIGKILL)?;
     if getppid() != launcher {
         return Err(Errno::ESRCH.into());
     }
     prctl::set_child_subreaper(true)?;
-    let mut stream = only(stream)?;
+    let mut stream = close_all_but(stream)?;
     let children = children::watch()?;
     // The task could not write any more if a signal ended this process.
     SigSet::all().thread_block()?;
@@ -92,12 +92,12 @@ fn live(stream: UnixStream, spec: &ProcessSpec, launcher: Pid) -> io::Result<()>
         Ok((started, relay)) => (ProcessStarted { guardian_pid: getpid().as_raw(), ..started }, relay),
         Err(error) => {
             let failed = ProcessFailed { task_id: spec.task_id.clone(), message: chain(&error) };
-            return tell(&mut stream, Record::Failed(failed));
+            return send_record(&mut stream, Record::Failed(failed));
         }
     };
     let task = Pid::from_raw(started.pid);
-    // From here on the task outlives its launcher, and so does its guardian.
-    let told = tell(&mut stream, Record::Started(started));
+    // From here on the task outlives its launcher, and so does its shim.
+    let told = send_record(&mut stream, Record::Started(started));
     prctl::set_pdeathsig(None::<Signal>)?;
     let mut wanted = told.is_ok();
     let mut runs = true;
@@ -115,7 +115,7 @@ fn live(stream: UnixStream, spec: &ProcessSpec, launcher: Pid) -> io::Result<()>
             if pid == task {
                 runs = false;
                 ended.output_error = output::flush(&mut relay);
-                wanted &= tell(&mut stream, Record::Exited(exited(spec.task_id.clone(), ended))).is_ok();
+                wanted &= send_record(&mut stream, Record::Exited(exited(spec.task_id.clone(), ended))).is_ok();
             }
         }
     }

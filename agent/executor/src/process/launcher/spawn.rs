@@ -38,7 +38,7 @@ enum Stage {
 pub(crate) enum Parent {
     /// Whoever starts it.
     Starter,
-    /// The launcher, although a nursery starts it.
+    /// The launcher, although a fork server starts it.
     Launcher,
 }
 
@@ -59,13 +59,13 @@ struct Prepared {
 }
 
 /// What parent and child share while the parent waits for the child's program to run.
-struct Birth<'a> {
+struct ChildContext<'a> {
     prepared: &'a Prepared,
     failure: Option<(Stage, i32)>,
 }
 
 /// Between a look at the clock and the start that follows it at most, in hundredths of a second.
-pub(crate) const TICKS_APART: u64 = 2;
+pub(crate) const TICKS_TOLERANCE: u64 = 2;
 
 /// The stack of a child until its program runs: a few frames of system calls need far less.
 const STACK_BYTES: usize = 64 * 1024;
@@ -85,12 +85,12 @@ pub(crate) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarte
     make_sandbox(spec)?;
     let (relay, streams) = output::open(spec)?;
     let prepared = prepare(spec, streams)?;
-    let mut birth = Birth { prepared: &prepared, failure: None };
+    let mut context = ChildContext { prepared: &prepared, failure: None };
     let mut stack = Vec::<u8>::with_capacity(STACK_BYTES);
     let parentage = if parent == Parent::Launcher { libc::CLONE_PARENT } else { 0 };
     // Memory is shared instead of copied, and the parent waits meanwhile: a fork would copy page tables for nothing.
     let flags = libc::CLONE_VM | libc::CLONE_VFORK | libc::SIGCHLD | parentage;
-    let shared = (&raw mut birth).cast::<libc::c_void>();
+    let shared = (&raw mut context).cast::<libc::c_void>();
     let before = boot_ticks();
     // SAFETY: the stack and what is shared outlive the child's use of them, which ends with exec or exit, and this
     // process is suspended until then; the child makes only plain system calls.
@@ -98,10 +98,10 @@ pub(crate) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarte
     let pid = unsafe {
         let top = stack.as_mut_ptr().add(STACK_BYTES);
         let aligned = top.sub(top.align_offset(16) % 16);
-        libc::clone(live, aligned.cast(), flags, shared)
+        libc::clone(child_main, aligned.cast(), flags, shared)
     };
     let pid = Errno::result(pid).map_err(StartError::Fork)?;
-    match birth.failure {
+    match context.failure {
         None => {
             let start_ticks = started_at(pid, before);
             Ok((ProcessStarted { task_id: spec.task_id.clone(), pid, start_ticks, ..ProcessStarted::default() }, relay))
@@ -116,12 +116,12 @@ pub(crate) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarte
 }
 
 /// The child's first and last function.
-extern "C" fn live(shared: *mut libc::c_void) -> libc::c_int {
-    // SAFETY: it is the parent's `Birth`, and the parent is suspended.
+extern "C" fn child_main(shared: *mut libc::c_void) -> libc::c_int {
+    // SAFETY: it is the parent's `ChildContext`, and the parent is suspended.
     #[expect(unsafe_code, reason = "what the kernel passes on is a bare pointer")]
     unsafe {
-        let birth = &mut *shared.cast::<Birth<'_>>();
-        birth.failure = Some(become_program(birth.prepared));
+        let context = &mut *shared.cast::<ChildContext<'_>>();
+        context.failure = Some(become_program(context.prepared));
         libc::_exit(127)
     }
 }
@@ -244,16 +244,16 @@ fn become_program(prepared: &Prepared) -> (Stage, i32) {
     }
 }
 
-/// When a process started that came to be between `before` and now, give or take [`TICKS_APART`]. The kernel is asked only
+/// When a process started that came to be between `before` and now, give or take [`TICKS_TOLERANCE`]. The kernel is asked only
 /// if that is too long for the clock to tell.
 fn started_at(pid: i32, before: u64) -> u64 {
-    let asked = (boot_ticks() > before + TICKS_APART).then(|| Stat::of(pid)).flatten();
+    let asked = (boot_ticks() > before + TICKS_TOLERANCE).then(|| Stat::of(pid)).flatten();
     asked.map_or(before, |stat| stat.start_ticks)
 }
 
 /// Whether the process of this number is the one that started then, and has not ended.
 pub(crate) fn is_running(pid: i32, ticks: u64) -> bool {
-    Stat::of(pid).is_some_and(|stat| !stat.ended && stat.start_ticks.abs_diff(ticks) <= TICKS_APART)
+    Stat::of(pid).is_some_and(|stat| !stat.ended && stat.start_ticks.abs_diff(ticks) <= TICKS_TOLERANCE)
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ pub(crate) fn remove_everywhere(hierarchy: &Hierarchy, name: &Path) {
     if matches!(hierarchy, Hierarchy::V1 { .. }) {
         let _ = fs::remove_dir(hierarchy.device_cgroup(name));
         for controller in [CPUSET, CPUACCT] {
-            let _ = fs::remove_dir(hierarchy.home(controller).join(name));
+            let _ = fs::remove_dir(hierarchy.base(controller).join(name));
         }
     }
     for tree in hierarchy.trees() {
@@ -27,7 +27,7 @@ pub(crate) fn remove_everywhere(hierarchy: &Hierarchy, name: &Path) {
 
 /// Gives the cgroup `name` a cpuset with these cores, and returns its directory.
 pub(crate) fn make_cpuset(hierarchy: &Hierarchy, name: &Path, cores: &[u32]) -> io::Result<PathBuf> {
-    let directory = hierarchy.home(CPUSET).join(name);
+    let directory = hierarchy.base(CPUSET).join(name);
     for (parent, child) in descent(&directory, name) {
         match hierarchy {
             Hierarchy::V1 { .. } => inherit(parent, child)?,
@@ -46,18 +46,18 @@ pub(crate) fn set_cores(directory: &Path, cores: &[u32]) -> io::Result<()> {
 
 /// Returns the directory that counts the CPU time of the cgroup `name`. Creates it if cpuacct has a tree of its own.
 pub(crate) fn make_account(hierarchy: &Hierarchy, name: &Path) -> io::Result<PathBuf> {
-    let cpu = hierarchy.home("cpu").join(name);
+    let cpu = hierarchy.base("cpu").join(name);
     if matches!(hierarchy, Hierarchy::V2 { .. }) || cpu.join("cpuacct.usage").exists() {
         return Ok(cpu);
     }
-    let home = hierarchy.home(CPUACCT);
+    let base = hierarchy.base(CPUACCT);
     // Fails if the controller is not mounted.
-    fs::metadata(home.with_file_name("cpuacct.usage"))?;
-    fs::create_dir_all(home.join(name))?;
-    Ok(home.join(name))
+    fs::metadata(base.with_file_name("cpuacct.usage"))?;
+    fs::create_dir_all(base.join(name))?;
+    Ok(base.join(name))
 }
 
-/// Each directory from Proffer's home down to the cgroup `name`, after its parent.
+/// Each directory from Proffer's base directory down to the cgroup `name`, after its parent.
 fn descent<'a>(directory: &'a Path, name: &Path) -> Vec<(&'a Path, &'a Path)> {
     let steps = directory.ancestors().skip(1).zip(directory.ancestors());
     let mut steps: Vec<_> = steps.take(name.components().count() + 1).collect();

@@ -42,7 +42,7 @@ impl Meter {
     pub(crate) fn new(hierarchy: &Hierarchy, name: &Path, account: Option<PathBuf>) -> Self {
         let is_unified = matches!(hierarchy, Hierarchy::V2 { .. });
         let file = if is_unified { "memory.peak" } else { "memory.max_usage_in_bytes" };
-        let peak = hierarchy.home("memory").join(name).join(file);
+        let peak = hierarchy.base("memory").join(name).join(file);
         let peak = File::options().read(true).write(true).open(&peak).or_else(|_| File::open(&peak)).ok();
         Self {
             is_unified,

@@ -5,7 +5,7 @@ pub(crate) mod cgroup_files;
 pub(crate) mod controllers;
 pub(crate) mod meter;
 
-use super::fork_server::Nursery;
+use super::fork_server::ForkServer;
 use crate::cgroup::{self, Hierarchy};
 use controllers::remove_everywhere;
 use meter::Meter;
@@ -51,7 +51,7 @@ impl Limits {
         }
     }
 
-    /// Whether one cgroup can serve both. A nursery enters its trees only once.
+    /// Whether one cgroup can serve both. A fork server enters its trees only once.
     fn needs_same_controllers(&self, other: &Self) -> bool {
         self.cores.is_empty() == other.cores.is_empty()
             && self.measured == other.measured
@@ -84,17 +84,19 @@ pub(crate) struct Slot {
     is_clean: bool,
     /// Whether the devices of its limits are denied.
     is_restricted: bool,
-    /// Lives in the cgroup and bears its processes there.
-    pub(crate) nursery: Nursery,
+    /// Lives in the cgroup and starts its processes there.
+    pub(crate) fork_server: ForkServer,
 }
 
 impl Slot {
     /// Asks for a process, whose variables count only the GPUs that it can open here.
     pub(crate) fn ask(&mut self, spec: &ProcessSpec) -> io::Result<()> {
-        let Some(devices) = spec.devices.as_ref().filter(|_| self.is_restricted) else { return self.nursery.ask(spec) };
+        let Some(devices) = spec.devices.as_ref().filter(|_| self.is_restricted) else {
+            return self.fork_server.ask(spec);
+        };
         let mut spec = spec.clone();
         spec.environment.extend(devices.environment.clone());
-        self.nursery.ask(&spec)
+        self.fork_server.ask(&spec)
     }
 }
 
@@ -145,8 +147,8 @@ impl Pool {
         let devices =
             denied.and_then(|made| made.inspect_err(|error| tracing::warn!(%error, "a task can open all GPUs")).ok());
         directories.extend(cpuset.iter().chain(&account).chain(&devices).cloned());
-        let doors = directories.iter().map(|path| OpenOptions::new().write(true).open(path.join("cgroup.procs")));
-        let nursery = Nursery::raise(&doors.collect::<io::Result<Vec<_>>>()?)?;
+        let procs_files = directories.iter().map(|path| OpenOptions::new().write(true).open(path.join("cgroup.procs")));
+        let fork_server = ForkServer::start(&procs_files.collect::<io::Result<Vec<_>>>()?)?;
         let meter = limits.measured.then(|| Meter::new(&self.hierarchy, &name, account));
         Ok(Slot {
             name,
@@ -155,7 +157,7 @@ impl Pool {
             meter,
             is_clean: false,
             is_restricted: devices.is_some(),
-            nursery,
+            fork_server,
         })
     }
 
@@ -185,13 +187,13 @@ impl Pool {
         }
     }
 
-    /// The processes in the slot besides its nursery, whose end is noticed.
+    /// The processes in the slot besides its fork server, whose end is noticed.
     pub(crate) fn processes(&self, slot: &mut Slot) -> Vec<i32> {
         let Some(tree) = self.hierarchy.trees().first().map(|tree| tree.join(&slot.name)) else { return Vec::new() };
         let mut processes = cgroup_files::processes(&tree);
-        match processes.iter().position(|pid| slot.nursery.is(Pid::from_raw(*pid))) {
+        match processes.iter().position(|pid| slot.fork_server.is(Pid::from_raw(*pid))) {
             Some(own) => drop(processes.swap_remove(own)),
-            None => slot.nursery.on_gone(),
+            None => slot.fork_server.on_gone(),
         }
         processes
     }
@@ -223,18 +225,18 @@ impl Pool {
             Some(meter) if meter.has_peak() => meter.reset(),
             meter => !cgroup_files::holds_files(&self.hierarchy, &slot.name) && meter.as_mut().is_none_or(Meter::reset),
         };
-        slot.nursery.is_alive() && is_clean
+        slot.fork_server.is_alive() && is_clean
     }
 
-    /// Whether this ended child was the nursery of a slot that no task has. An idle one is not used again.
-    pub(crate) fn was_nursery(&mut self, pid: Pid) -> bool {
-        if let Some(slot) = self.dying.iter_mut().find(|slot| slot.nursery.is(pid)) {
-            slot.nursery.on_reaped();
+    /// Whether this ended child was the fork server of a slot that no task has. An idle one is not used again.
+    pub(crate) fn was_fork_server(&mut self, pid: Pid) -> bool {
+        if let Some(slot) = self.dying.iter_mut().find(|slot| slot.fork_server.is(pid)) {
+            slot.fork_server.on_reaped();
             return true;
         }
-        let Some(index) = self.idle.iter().position(|slot| slot.nursery.is(pid)) else { return false };
+        let Some(index) = self.idle.iter().position(|slot| slot.fork_server.is(pid)) else { return false };
         let mut slot = self.idle.remove(index);
-        slot.nursery.on_reaped();
+        slot.fork_server.on_reaped();
         self.remove(slot);
         true
     }
@@ -247,8 +249,8 @@ impl Pool {
     }
 
     fn remove(&self, slot: Slot) {
-        let Slot { name, nursery, .. } = slot;
-        nursery.end();
+        let Slot { name, fork_server, .. } = slot;
+        fork_server.end();
         remove_everywhere(&self.hierarchy, &name);
     }
 }

@@ -5,26 +5,26 @@ use proffer_proto::storage::v1::{LauncherRecord, launcher_record::Record};
 use std::time::{Duration, Instant};
 
 /// For so long after an end, further news waits for the next end.
-pub(crate) const PATIENCE_MS: u16 = 5;
+pub(crate) const DELAY_MS: u16 = 5;
 
 /// Keeps the time of the last end.
 #[derive(Debug, Default)]
-pub(crate) struct Pace {
+pub(crate) struct Batching {
     ended: Option<Instant>,
 }
 
-impl Pace {
+impl Batching {
     /// Notes what has just happened, and returns whether the executor is told everything now.
     pub(crate) fn is_due(&mut self, fresh: &[LauncherRecord], now: Instant) -> bool {
         if fresh.iter().any(|one| matches!(one.record, Some(Record::Exited(_) | Record::Failed(_)))) {
             self.ended = Some(now);
             return true;
         }
-        self.ended.take_if(|ended| now >= *ended + Duration::from_millis(PATIENCE_MS.into()));
+        self.ended.take_if(|ended| now >= *ended + Duration::from_millis(DELAY_MS.into()));
         self.ended.is_none()
     }
 
-    /// Whether news may be waiting, so that the launcher must look again within [`PATIENCE_MS`].
+    /// Whether news may be waiting, so that the launcher must look again within [`DELAY_MS`].
     pub(crate) const fn is_holding(&self) -> bool {
         self.ended.is_some()
     }
@@ -39,9 +39,9 @@ mod tests {
     fn a_start_waits_only_shortly_after_an_end() {
         let start = [LauncherRecord { record: Some(Record::Started(ProcessStarted::default())) }];
         let end = [LauncherRecord { record: Some(Record::Exited(ProcessExited::default())) }];
-        let (mut pace, now) = (Pace::default(), Instant::now());
-        assert!(pace.is_due(&start, now) && pace.is_due(&end, now));
-        assert!(!pace.is_due(&start, now) && pace.is_holding());
-        assert!(pace.is_due(&[], now + Duration::from_millis(PATIENCE_MS.into())) && !pace.is_holding());
+        let (mut batching, now) = (Batching::default(), Instant::now());
+        assert!(batching.is_due(&start, now) && batching.is_due(&end, now));
+        assert!(!batching.is_due(&start, now) && batching.is_holding());
+        assert!(batching.is_due(&[], now + Duration::from_millis(DELAY_MS.into())) && !batching.is_holding());
     }
 }

@@ -41,7 +41,7 @@ impl Connection {
         !self.backlog.is_empty()
     }
 
-    pub(crate) fn tell(&mut self, record: &LauncherRecord) {
+    pub(crate) fn send_record(&mut self, record: &LauncherRecord) {
         Frames::write(record, &mut self.backlog);
     }
 

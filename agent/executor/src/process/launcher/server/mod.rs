@@ -12,10 +12,10 @@ use super::{
     pool::{Limits, Pool, Slot},
     process::Process,
     records::Records,
-    shim::Guardian,
+    shim::Shim,
 };
 use crate::host::procfs::Parents;
-use batching::Pace;
+use batching::Batching;
 use connection::Connection;
 use nix::{
     sys::{
@@ -38,7 +38,7 @@ use std::{
 };
 
 /// How long a launcher without tasks and without an executor stays: an executor that is replaced comes back sooner.
-const LONELY_MAX: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) struct Server {
     listener: UnixListener,
@@ -51,15 +51,15 @@ pub(crate) struct Server {
     by_pid: BTreeMap<Pid, String>,
     /// Tasks that were asked to end, of which the first process did.
     leaving: Vec<String>,
-    /// Children that ended before their nursery said whose they are.
+    /// Children that ended before their fork server said whose they are.
     unnamed: BTreeMap<Pid, ProcessExited>,
-    /// Guardians that have not been waited for.
-    guardians: BTreeSet<Pid>,
+    /// Shims that have not been waited for.
+    shims: BTreeSet<Pid>,
     fresh: Vec<LauncherRecord>,
-    pace: Pace,
+    batching: Batching,
     /// When the memory is sampled next. None: no task reports its usage.
     sample_due: Option<Instant>,
-    lonely_since: Option<Instant>,
+    idle_since: Option<Instant>,
     ending: bool,
 }
 
@@ -82,33 +82,33 @@ impl Server {
             by_pid: BTreeMap::new(),
             leaving: Vec::new(),
             unnamed: BTreeMap::new(),
-            guardians: BTreeSet::new(),
+            shims: BTreeSet::new(),
             fresh: Vec::new(),
-            pace: Pace::default(),
+            batching: Batching::default(),
             sample_due: None,
-            lonely_since: Some(Instant::now()),
+            idle_since: Some(Instant::now()),
             ending: false,
         })
     }
 
     pub(crate) fn run(mut self) -> Result<(), Error> {
         while !self.is_over() {
-            let news = self.wait()?;
-            if news.executor {
+            let ready = self.wait()?;
+            if ready.executor {
                 self.accept();
             }
-            if news.requests {
+            if ready.requests {
                 self.listen();
             }
-            for task in news.answers {
-                self.hear_of(&task);
+            for task in ready.answers {
+                self.on_reply(&task);
             }
-            if news.children {
+            if ready.children {
                 self.reap();
             }
             self.finish_left();
-            self.look_after_orphans();
-            self.tell();
+            self.poll_orphans();
+            self.send_record();
             self.sample_memory();
         }
         self.orphans.remove_cgroups();
@@ -116,14 +116,14 @@ impl Server {
     }
 
     fn is_over(&mut self) -> bool {
-        let lonely = self.connection.is_none() && self.processes.is_empty() && self.orphans.is_empty();
-        let since = if lonely {
-            *self.lonely_since.get_or_insert_with(Instant::now)
+        let idle = self.connection.is_none() && self.processes.is_empty() && self.orphans.is_empty();
+        let since = if idle {
+            *self.idle_since.get_or_insert_with(Instant::now)
         } else {
-            self.lonely_since = None;
+            self.idle_since = None;
             return false;
         };
-        self.ending || since.elapsed() > LONELY_MAX
+        self.ending || since.elapsed() > IDLE_TIMEOUT
     }
 
     /// Takes the newest executor; an older one is gone or should be. It hears first of all that is not done with: what
@@ -131,7 +131,7 @@ impl Server {
     fn accept(&mut self) {
         while let Ok((stream, _)) = self.listener.accept() {
             let Ok(mut connection) = Connection::new(stream) else { continue };
-            self.records.live().for_each(|record| connection.tell(&record));
+            self.records.live().for_each(|record| connection.send_record(&record));
             self.connection = Some(connection);
         }
     }
@@ -171,15 +171,15 @@ impl Server {
         // What cannot be written down could not be found again.
         let begun = match self.records.put(&[]) {
             Err(error) => Err(StartError::Record(error)),
-            Ok(()) if self.pool.is_some() => self.ask_nursery(spec),
-            Ok(()) => self.raise_guardian(spec),
+            Ok(()) if self.pool.is_some() => self.start_in_cgroup(spec),
+            Ok(()) => self.start_with_shim(spec),
         };
         if let Err(error) = begun {
             self.failed(&spec.task_id, chain(&error));
         }
     }
 
-    fn ask_nursery(&mut self, spec: &ProcessSpec) -> Result<(), StartError> {
+    fn start_in_cgroup(&mut self, spec: &ProcessSpec) -> Result<(), StartError> {
         let limits = Limits::of(spec);
         let Some(pool) = &mut self.pool else { return Ok(()) };
         let mut slot = pool.take(&limits).map_err(StartError::Cgroup)?;
@@ -196,10 +196,10 @@ impl Server {
         Ok(())
     }
 
-    fn raise_guardian(&mut self, spec: &ProcessSpec) -> Result<(), StartError> {
-        let guardian = Guardian::raise(spec).map_err(StartError::Shim)?;
-        self.guardians.insert(guardian.pid);
-        self.processes.insert(spec.task_id.clone(), Process::guarded(guardian));
+    fn start_with_shim(&mut self, spec: &ProcessSpec) -> Result<(), StartError> {
+        let shim = Shim::start(spec).map_err(StartError::Shim)?;
+        self.shims.insert(shim.pid);
+        self.processes.insert(spec.task_id.clone(), Process::with_shim(shim));
         Ok(())
     }
 
@@ -215,11 +215,11 @@ impl Server {
         let Some(process) = self.processes.get_mut(task) else { return };
         let Some(pid) = process.pid else { return };
         if process.flushing.is_some() {
-            return process.slot.iter().for_each(|slot| slot.nursery.resume());
+            return process.slot.iter().for_each(|slot| slot.fork_server.resume());
         }
         process.asked |= signal == Signal::SIGTERM;
         let all = process.all(self.pool.as_ref(), parents).into_iter().map(Pid::from_raw);
-        if process.ended.is_some() && (process.slot.is_some() || process.guardian.is_some()) {
+        if process.ended.is_some() && (process.slot.is_some() || process.shim.is_some()) {
             // The first one's number may be another group's by now.
             send(all, signal);
         } else {
@@ -233,32 +233,32 @@ impl Server {
         }
     }
 
-    /// Takes in what a nursery or a guardian says of a task.
-    fn hear_of(&mut self, task: &str) {
+    /// Takes in what a fork server or a shim says of a task.
+    fn on_reply(&mut self, task: &str) {
         let Some(process) = self.processes.get_mut(task) else { return };
         if let Some(slot) = &mut process.slot {
             if let Some(ended) = process.flushing.take() {
-                let output_error = slot.nursery.flushed();
+                let output_error = slot.fork_server.flushed();
                 return self.finish(task, ProcessExited { output_error, ..ended });
             }
-            match slot.nursery.answer() {
-                Ok(started) => self.on_born(task, started),
-                Err(failed) => self.on_unborn(task, failed.message),
+            match slot.fork_server.answer() {
+                Ok(started) => self.on_started(task, started),
+                Err(failed) => self.on_start_failed(task, failed.message),
             }
             return;
         }
-        let said = process.guardian.as_mut().map(Guardian::hear).unwrap_or_default();
+        let said = process.shim.as_mut().map(Shim::read_reports).unwrap_or_default();
         if said.is_empty() {
-            // All of the task has ended; or somebody killed the guardian, and its children are the launcher's now.
-            process.guardian = None;
+            // All of the task has ended; or somebody killed the shim, and its children are the launcher's now.
+            process.shim = None;
             if process.pid.is_none() {
-                self.on_unborn(task, "the helper process ended before it started the task".to_owned());
+                self.on_start_failed(task, "the helper process ended before it started the task".to_owned());
             }
         }
         for record in said {
             match record {
-                Record::Started(started) => self.on_born(task, started),
-                Record::Failed(failed) => self.on_unborn(task, failed.message),
+                Record::Started(started) => self.on_started(task, started),
+                Record::Failed(failed) => self.on_start_failed(task, failed.message),
                 Record::Exited(ended) => self.on_ended(task, ended),
                 Record::Begun(_) | Record::Forgotten(_) => {}
             }
@@ -266,15 +266,15 @@ impl Server {
     }
 
     /// A task's program does not run.
-    fn on_unborn(&mut self, task: &str, message: String) {
+    fn on_start_failed(&mut self, task: &str, message: String) {
         if let Some(process) = self.processes.remove(task) {
-            self.sweep(process.slot);
+            self.release_cgroup(process.slot);
         }
         self.failed(task, message);
     }
 
     /// A task's first process runs.
-    fn on_born(&mut self, task: &str, started: ProcessStarted) {
+    fn on_started(&mut self, task: &str, started: ProcessStarted) {
         let pid = Pid::from_raw(started.pid);
         if let Some(process) = self.processes.get_mut(task) {
             process.pid = Some(pid);
@@ -293,16 +293,16 @@ impl Server {
         while let Some((pid, ended)) = children::next_ended() {
             if let Some(task) = self.by_pid.get(&pid).cloned() {
                 self.on_ended(&task, ended);
-            } else if self.guardians.remove(&pid) {
-                tracing::trace!(%pid, "a guardian ended");
-            } else if self.was_nursery(pid) {
+            } else if self.shims.remove(&pid) {
+                tracing::trace!(%pid, "a shim ended");
+            } else if self.was_fork_server(pid) {
                 tracing::warn!(%pid, "a helper process that starts tasks in a cgroup was killed");
             } else if self.processes.values().any(|process| process.pid.is_none()) {
                 self.unnamed.insert(pid, ended);
             }
         }
         if !self.processes.values().any(|process| process.pid.is_none()) {
-            // What failed to execute in a nursery.
+            // What failed to execute in a fork server.
             self.unnamed.clear();
         }
     }
@@ -319,14 +319,14 @@ impl Server {
         }
     }
 
-    /// Whether this ended child was a nursery, which is taken note of.
-    fn was_nursery(&mut self, pid: Pid) -> bool {
+    /// Whether this ended child was a fork server, which is taken note of.
+    fn was_fork_server(&mut self, pid: Pid) -> bool {
         let mut slots = self.processes.values_mut().filter_map(|process| process.slot.as_mut());
-        if let Some(slot) = slots.find(|slot| slot.nursery.is(pid)) {
-            slot.nursery.on_reaped();
+        if let Some(slot) = slots.find(|slot| slot.fork_server.is(pid)) {
+            slot.fork_server.on_reaped();
             return true;
         }
-        self.pool.as_mut().is_some_and(|pool| pool.was_nursery(pid))
+        self.pool.as_mut().is_some_and(|pool| pool.was_fork_server(pid))
     }
 
     /// A task's first process ended.
@@ -340,7 +340,7 @@ impl Server {
             self.leaving.push(task.to_owned());
             return;
         }
-        if process.guardian.is_none() {
+        if process.shim.is_none() {
             let _ = killpg(pid, Signal::SIGKILL);
         }
         self.flush(task, ended);
@@ -349,24 +349,24 @@ impl Server {
     /// Finishes a task once its output is in its files: whoever hears of its end must find all of it.
     fn flush(&mut self, task: &str, ended: ProcessExited) {
         let Some(process) = self.processes.get_mut(task) else { return };
-        match process.slot.as_mut().map(|slot| slot.nursery.ask_to_flush()) {
+        match process.slot.as_mut().map(|slot| slot.fork_server.ask_to_flush()) {
             Some(Ok(())) => process.flushing = Some(ended),
             Some(Err(_)) => self.finish(task, ProcessExited { output_error: COPIER_KILLED.to_owned(), ..ended }),
             None => self.finish(task, ended),
         }
     }
 
-    /// A task is over; whatever is left of it in its cgroup or with its guardian is killed.
+    /// A task is over; whatever is left of it in its cgroup or with its shim is killed.
     fn finish(&mut self, task: &str, mut ended: ProcessExited) {
         let Some(mut process) = self.processes.remove(task) else { return };
         self.measure(&mut process, &mut ended);
-        self.sweep(process.slot);
+        self.release_cgroup(process.slot);
         let record = Record::Exited(children::exited(task.to_owned(), ended));
         self.fresh.push(LauncherRecord { record: Some(record) });
     }
 
     /// Ends what is left in a task's cgroup.
-    fn sweep(&mut self, slot: Option<Slot>) {
+    fn release_cgroup(&mut self, slot: Option<Slot>) {
         let (Some(pool), Some(mut slot)) = (&mut self.pool, slot) else { return };
         let left = pool.processes(&mut slot);
         for pid in &left {
@@ -375,7 +375,7 @@ impl Server {
         pool.give_back(slot, left.is_empty());
     }
 
-    fn look_after_orphans(&mut self) {
+    fn poll_orphans(&mut self) {
         if self.orphans.is_empty() {
             return;
         }
@@ -388,7 +388,7 @@ impl Server {
 
     /// Writes what happened, then tells the executor. On a full disk it is told all the same: its tasks go on, and what
     /// could not be written is written when there is room.
-    fn tell(&mut self) {
+    fn send_record(&mut self) {
         let fresh = std::mem::take(&mut self.fresh);
         let was_behind = self.records.is_behind();
         if (was_behind || !fresh.is_empty())
@@ -397,9 +397,9 @@ impl Server {
         {
             tracing::error!(%error, "cannot record the state of processes; no process starts until this works again");
         }
-        let is_due = self.pace.is_due(&fresh, Instant::now());
+        let is_due = self.batching.is_due(&fresh, Instant::now());
         let Some(connection) = &mut self.connection else { return };
-        fresh.iter().for_each(|record| connection.tell(record));
+        fresh.iter().for_each(|record| connection.send_record(record));
         if is_due && connection.write().is_err() {
             // An executor that has ended may have said before that the launcher should end too.
             self.listen();

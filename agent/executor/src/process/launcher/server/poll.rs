@@ -1,6 +1,6 @@
 //! Waits for requests, replies and ended children.
 
-use super::{Server, batching::PATIENCE_MS};
+use super::{Server, batching::DELAY_MS};
 use crate::process::launcher::Error;
 use nix::{
     errno::Errno,
@@ -9,30 +9,30 @@ use nix::{
 use std::os::fd::AsFd;
 
 /// Between looks at whether it is needed.
-const LONELY_INTERVAL_MS: u16 = 10_000;
+const IDLE_INTERVAL_MS: u16 = 10_000;
 
 /// Between looks at processes that are nobody's children, tries to write what could not be written, and samples.
-const LOOK_INTERVAL_MS: u16 = 250;
+const POLL_INTERVAL_MS: u16 = 250;
 
 /// What happened while the launcher slept.
-pub(crate) struct News {
+pub(crate) struct Ready {
     /// An executor wants to speak to it.
     pub(crate) executor: bool,
     /// The present one said something, or can be told something.
     pub(crate) requests: bool,
     /// A child ended.
     pub(crate) children: bool,
-    /// Tasks of which a nursery or a guardian has something to say.
+    /// Tasks of which a fork server or a shim has something to say.
     pub(crate) answers: Vec<String>,
 }
 
 impl Server {
     /// Sleeps until there is something to do.
-    pub(crate) fn wait(&self) -> Result<News, Error> {
+    pub(crate) fn wait(&self) -> Result<Ready, Error> {
         let (mut watched, mut tasks) = (Vec::new(), Vec::new());
         for (task, process) in &self.processes {
-            if let Some(news) = process.news() {
-                watched.push(PollFd::new(news, PollFlags::POLLIN));
+            if let Some(reply_stream) = process.reply_stream() {
+                watched.push(PollFd::new(reply_stream, PollFlags::POLLIN));
                 tasks.push(task);
             }
         }
@@ -40,19 +40,19 @@ impl Server {
         watched.push(PollFd::new(self.children.as_fd(), PollFlags::POLLIN));
         if let Some(connection) = &self.connection {
             let mut interest = PollFlags::POLLIN;
-            interest.set(PollFlags::POLLOUT, connection.has_backlog() && !self.pace.is_holding());
+            interest.set(PollFlags::POLLOUT, connection.has_backlog() && !self.batching.is_holding());
             watched.push(PollFd::new(connection.fd(), interest));
         }
-        let timeout = if self.pace.is_holding() {
-            PollTimeout::from(PATIENCE_MS)
+        let timeout = if self.batching.is_holding() {
+            PollTimeout::from(DELAY_MS)
         } else if !self.orphans.is_empty()
             || !self.leaving.is_empty()
             || self.records.is_behind()
             || self.sample_due.is_some()
         {
-            PollTimeout::from(LOOK_INTERVAL_MS)
-        } else if self.lonely_since.is_some() {
-            PollTimeout::from(LONELY_INTERVAL_MS)
+            PollTimeout::from(POLL_INTERVAL_MS)
+        } else if self.idle_since.is_some() {
+            PollTimeout::from(IDLE_INTERVAL_MS)
         } else {
             PollTimeout::NONE
         };
@@ -64,6 +64,6 @@ impl Server {
         let answered = happened.by_ref().take(tasks.len()).collect::<Vec<_>>().into_iter().zip(tasks);
         let answers = answered.filter(|(answered, _)| *answered).map(|(_, task)| task.clone()).collect();
         let mut next = || happened.next().unwrap_or(false);
-        Ok(News { answers, executor: next(), children: next(), requests: next() })
+        Ok(Ready { answers, executor: next(), children: next(), requests: next() })
     }
 }
