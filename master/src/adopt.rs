@@ -7,7 +7,7 @@ use proto_types::{ClusterId, Epoch};
 use std::{path::PathBuf, time::Duration};
 
 /// How long the command waits for its turn. Where masters stand for election it would wait for ever.
-const TURN: Duration = Duration::from_secs(30);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What `master adopt` takes.
 #[derive(Debug, Clone, Args)]
@@ -40,8 +40,8 @@ pub async fn adopt(adopt: Adopt) -> Result<Epoch, Error> {
         None => Embedded::new(adopt.dir).begin(candidate).await,
         Some(address) => {
             let store: ZooKeeper = ZooKeeper::new(address);
-            let begun = tokio::time::timeout(TURN, store.begin(candidate)).await;
-            begun.map_err(|_| Error::NoTurn(TURN.as_secs()))?
+            let begun = tokio::time::timeout(ELECTION_TIMEOUT, store.begin(candidate)).await;
+            begun.map_err(|_| Error::RegistryInUse(ELECTION_TIMEOUT.as_secs()))?
         }
     };
     let term = begun.map_err(Error::Adoption)?;

@@ -36,7 +36,7 @@ pub enum Error {
     #[error(
         "nothing was adopted, because the registry was still in use after {0} s; first stop the masters that use it"
     )]
-    NoTurn(u64),
+    RegistryInUse(u64),
     /// Its services cannot be described, which is a fault of the build.
     #[error("cannot set up gRPC reflection")]
     Reflection(#[source] proffer_server::web::ReflectionError),

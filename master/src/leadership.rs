@@ -6,7 +6,7 @@ use crate::{
     events,
     options::Options,
     read_model::ReadModel,
-    security::{Error as SecurityError, Keeper, Security},
+    security::{AccessStore, Error as SecurityError, Security},
 };
 use coordination::{Candidate, IdFile, Store, Term, TermError};
 use proffer_server::{shutdown::CancellationToken, web::Health};
@@ -18,7 +18,7 @@ use std::{sync::Arc, time::Duration};
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// All that terms have in common.
-pub(crate) struct Office {
+pub(crate) struct Leadership {
     pub(crate) options: Options,
     pub(crate) address: String,
     pub(crate) handle: Arc<Handle>,
@@ -28,15 +28,15 @@ pub(crate) struct Office {
     pub(crate) stop: CancellationToken,
 }
 
-impl Office {
+impl Leadership {
     /// Leads whenever it is this master's turn, until it is asked to stop. `ready` is called once it leads, or at once
     /// where others may.
-    pub(crate) async fn hold(&self, store: &dyn Store, ready: impl FnOnce()) -> Result<(), Error> {
+    pub(crate) async fn run(&self, store: &dyn Store, ready: impl FnOnce()) -> Result<(), Error> {
         let (mut ready, elected) = (Some(ready), store.leader().is_some());
-        let mut tell = || ready.take().into_iter().for_each(|ready| ready());
+        let mut notify_ready = || ready.take().into_iter().for_each(|ready| ready());
         if elected {
             tracing::info!(address = %self.address, "standing by");
-            tell();
+            notify_ready();
         }
         let mut candidate = Candidate { address: self.address.clone(), ..Candidate::default() };
         loop {
@@ -60,13 +60,13 @@ impl Office {
             };
             // From now on another cluster's log, or an empty one, is somebody's mistake.
             candidate.cluster = Some(term.cluster.clone());
-            let Some(fate) = Box::pin(self.lead(term, &mut tell)).await? else { return Ok(()) };
-            if let TermError::StaleEpoch(seen) = fate {
+            let Some(error) = Box::pin(self.lead(term, &mut notify_ready)).await? else { return Ok(()) };
+            if let TermError::StaleEpoch(seen) = error {
                 candidate.above = candidate.above.max(Some(seen));
                 let summary = format!("The registry was restored from a copy: it lacks changes of epoch {seen}");
                 self.security.member.record_event(events::restored(summary));
             }
-            tracing::warn!(why = %proffer_client::exit::chain(&fate), "this master is no longer the leader; standing by");
+            tracing::warn!(why = %proffer_client::exit::chain(&error), "this master is no longer the leader; standing by");
         }
     }
 
@@ -74,8 +74,8 @@ impl Office {
     async fn stand_by(&self, store: &dyn Store) -> SecurityError {
         let member = &self.security.member;
         let is_stranger = self.security.policy.is_strict && !member.has_joined() && member.operator_name().is_none();
-        if let Some(mut sightings) = store.leader().filter(|_| is_stranger) {
-            while self.handle.leader().is_none() && sightings.changed().await.is_ok() {}
+        if let Some(mut views) = store.leader().filter(|_| is_stranger) {
+            while self.handle.leader().is_none() && views.changed().await.is_ok() {}
             if let Some(leader) = self.handle.leader() {
                 return SecurityError::NotJoined(format!(" at {leader}"));
             }
@@ -87,8 +87,8 @@ impl Office {
     /// Leads for one term, and says why it ended. None: the master was asked to stop.
     async fn lead(&self, term: Term, ready: &mut impl FnMut()) -> Result<Option<TermError>, SecurityError> {
         let model = ReadModel::new(term.cluster.clone(), term.epoch, self.address.clone());
-        let keeper = match Keeper::recover(&self.security, &term.changes, Arc::clone(&model)) {
-            Ok(keeper) => Arc::new(keeper),
+        let access = match AccessStore::recover(&self.security, &term.changes, Arc::clone(&model)) {
+            Ok(access) => Arc::new(access),
             Err(error) => {
                 term.log.close().await;
                 return Err(error);
@@ -97,7 +97,7 @@ impl Office {
         tracing::info!(cluster = %term.cluster, epoch = %term.epoch, address = %self.address, "leading");
         self.metrics.terms.inc();
         let (driver, inputs) = Driver::new(&self.options, term, Arc::clone(&model), Arc::clone(&self.metrics));
-        self.security.lead(Some(Arc::clone(&keeper)));
+        self.security.lead(Some(Arc::clone(&access)));
         self.handle.lead(inputs, model);
         // The driver is a task of its own, beside the streams it serves: a message between the two wakes no thread.
         let stop = self.stop.child_token();
@@ -106,10 +106,10 @@ impl Office {
             async move { driver.run(&stop).await }
         });
         let keeping = async {
-            keeper.begin().await?;
+            access.begin().await?;
             self.health.set(true).await;
             ready();
-            keeper.keep_up().await;
+            access.keep_renewing().await;
             Ok(())
         };
         let (kept, driven) = tokio::select! {
@@ -120,10 +120,10 @@ impl Office {
             }
         };
         self.handle.step_down();
-        keeper.ended.cancel();
+        access.ended.cancel();
         self.security.lead(None);
         self.health.set(false).await;
-        if let Err(status) = keeper.write_copy().await {
+        if let Err(status) = access.write_copy().await {
             tracing::warn!("{}", status.message());
         }
         kept.map(|()| driven.unwrap_or_else(|failed| std::panic::resume_unwind(failed.into_panic())).err())

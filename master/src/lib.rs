@@ -40,7 +40,7 @@ pub use security::Error as SecurityError;
 
 use coordination::{Address, Embedded, IdFile, Masters, Store, ZooKeeper};
 use driver::{handle::Handle, metrics::Metrics};
-use leadership::Office;
+use leadership::Leadership;
 use membership::{Member, Setup};
 use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use security::{Policy, Security};
@@ -94,8 +94,8 @@ pub async fn run_on(
         OriginCheck::new(&options.guard).known_as(&address).with_gate(gate).with_error_pages(web_console::error_pages);
     tokio::spawn(serving.clone().run_until_cancelled_owned(member.clone().reload()));
     let server = tokio::spawn(proffer_server::serve::serve(listener, guard, router, serving));
-    let office = Office { options, address, handle, security, metrics, health, stop };
-    let held = Box::pin(office.hold(store, || ready(bound))).await;
+    let leadership = Leadership { options, address, handle, security, metrics, health, stop };
+    let held = Box::pin(leadership.run(store, || ready(bound))).await;
     drop(ends_serving);
     let _ = server.await;
     member.flush().await;

@@ -5,20 +5,20 @@ use crate::{
         ListError, Page, PageRequest, ReadModel, Snapshot,
         records::{agent_record, framework_record, role_record, task_record},
     },
-    security::Sight,
+    security::Visibility,
 };
 use imbl::OrdMap;
-use master_core::effect::{AgentStanding, TaskView};
+use master_core::effect::{AgentState, TaskView};
 use proffer_proto::{convert::quantities_to_wire, v1};
 use prost::Message;
 use proto_types::{AgentId, FrameworkId, OfferId, Role, TaskId, TaskKey};
 use std::{ops::Bound, str::FromStr, sync::Arc, time::UNIX_EPOCH};
 
 /// The cluster as a whole. Without `view`, all its numbers are 0.
-pub(crate) fn cluster(model: &ReadModel, sight: &Sight) -> v1::Cluster {
-    let snapshot = if sight.is_complete() { model.snapshot() } else { Arc::default() };
+pub(crate) fn cluster(model: &ReadModel, visibility: &Visibility) -> v1::Cluster {
+    let snapshot = if visibility.is_complete() { model.snapshot() } else { Arc::default() };
     let counts = &snapshot.counts;
-    let standing = |standing| narrow(counts.agents.get(&standing).copied().unwrap_or(0));
+    let state = |state| narrow(counts.agents.get(&state).copied().unwrap_or(0));
     let silent = narrow(counts.silent_agents);
     let elected = model.elected.duration_since(UNIX_EPOCH).unwrap_or_default();
     v1::Cluster {
@@ -27,9 +27,9 @@ pub(crate) fn cluster(model: &ReadModel, sight: &Sight) -> v1::Cluster {
         leader: model.leader.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         elected_ms: u64::try_from(elected.as_millis()).unwrap_or(u64::MAX),
-        agents_connected: standing(AgentStanding::Connected).saturating_sub(silent),
-        agents_disconnected: standing(AgentStanding::Disconnected) + standing(AgentStanding::Recovered) + silent,
-        agents_unreachable: standing(AgentStanding::Unreachable),
+        agents_connected: state(AgentState::Connected).saturating_sub(silent),
+        agents_disconnected: state(AgentState::Disconnected) + state(AgentState::Recovered) + silent,
+        agents_unreachable: state(AgentState::Unreachable),
         frameworks_connected: narrow(counts.frameworks_connected),
         frameworks_disconnected: narrow(counts.frameworks_disconnected),
         tasks_active: counts.tasks_active(),
@@ -47,17 +47,18 @@ fn narrow(count: u64) -> u32 {
 /// A page of agents.
 pub(crate) fn agents(
     model: &ReadModel,
-    sight: &Sight,
+    visibility: &Visibility,
     page: &PageRequest,
 ) -> Result<v1::ListAgentsResponse, ListError> {
-    let page = list(model, page, |s| &s.agents, |text| AgentId::new(text).ok(), agent_record, |_| sight.is_complete())?;
+    let page =
+        list(model, page, |s| &s.agents, |text| AgentId::new(text).ok(), agent_record, |_| visibility.is_complete())?;
     Ok(v1::ListAgentsResponse { agents: page.items, next_page_token: page.next })
 }
 
 /// A page of frameworks.
 pub(crate) fn frameworks(
     model: &ReadModel,
-    sight: &Sight,
+    visibility: &Visibility,
     page: &PageRequest,
 ) -> Result<v1::ListFrameworksResponse, ListError> {
     let page = list(
@@ -66,7 +67,7 @@ pub(crate) fn frameworks(
         |s| &s.frameworks,
         |text| FrameworkId::new(text).ok(),
         framework_record,
-        |one| sight.framework(one),
+        |one| visibility.framework(one),
     )?;
     Ok(v1::ListFrameworksResponse { frameworks: page.items, next_page_token: page.next })
 }
@@ -74,7 +75,7 @@ pub(crate) fn frameworks(
 /// A page of offers.
 pub(crate) fn offers(
     model: &ReadModel,
-    sight: &Sight,
+    visibility: &Visibility,
     page: &PageRequest,
 ) -> Result<v1::ListOffersResponse, ListError> {
     let page = list(
@@ -83,15 +84,19 @@ pub(crate) fn offers(
         |s| &s.offers,
         |text| OfferId::new(text).ok(),
         |_, offer| offer.into(),
-        |one| sight.offer(one),
+        |one| visibility.offer(one),
     )?;
     Ok(v1::ListOffersResponse { offers: page.items, next_page_token: page.next })
 }
 
 /// A page of roles.
-pub(crate) fn roles(model: &ReadModel, sight: &Sight, page: &PageRequest) -> Result<v1::ListRolesResponse, ListError> {
+pub(crate) fn roles(
+    model: &ReadModel,
+    visibility: &Visibility,
+    page: &PageRequest,
+) -> Result<v1::ListRolesResponse, ListError> {
     let page =
-        list(model, page, |s| &s.roles, |text| Role::stored(text).ok(), role_record, |one| sight.role(&one.role))?;
+        list(model, page, |s| &s.roles, |text| Role::stored(text).ok(), role_record, |one| visibility.role(&one.role))?;
     Ok(v1::ListRolesResponse { roles: page.items, next_page_token: page.next })
 }
 
@@ -99,7 +104,7 @@ pub(crate) fn roles(model: &ReadModel, sight: &Sight, page: &PageRequest) -> Res
 /// one is named.
 pub(crate) fn tasks(
     model: &ReadModel,
-    sight: &Sight,
+    visibility: &Visibility,
     page: &PageRequest,
     request: &v1::ListTasksRequest,
 ) -> Result<v1::ListTasksResponse, ListError> {
@@ -122,7 +127,7 @@ pub(crate) fn tasks(
     let record = |(key, view): (_, &Arc<TaskView>)| {
         let is_away = || snapshot.agents.get(&view.agent).is_some_and(|agent| agent.is_away());
         let record = || v1::TaskRecord { agent_away: is_away(), ..task_record(key, view) };
-        wanted(&key, view).then(|| (key, record())).filter(|(_, task)| sight.task(task))
+        wanted(&key, view).then(|| (key, record())).filter(|(_, task)| visibility.task(task))
     };
     let stamp = (model.epoch, snapshot.version);
     let filled = match &agent {

@@ -7,7 +7,7 @@ use crate::{
     read_model::Counts,
     shared::Shared,
 };
-use master_core::effect::AgentStanding;
+use master_core::effect::AgentState;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeLabelSet},
@@ -24,7 +24,7 @@ pub(crate) fn registry(shared: &Shared, driver: &Metrics) -> Arc<Registry> {
     driver.register(master);
     master.register_collector(Box::new(State(Arc::clone(&shared.handle))));
     registry.register_collector(Box::new(Capacity(Arc::clone(&shared.handle))));
-    shared.board.register(&mut registry);
+    shared.monitor.register(&mut registry);
     shared.usages.register(&mut registry);
     Arc::new(registry)
 }
@@ -60,7 +60,7 @@ impl Collector for State {
 }
 
 fn show(encoder: &mut DescriptorEncoder<'_>, counts: &Counts) -> fmt::Result {
-    let agents = AgentStanding::ALL.map(|standing| (standing.name(), counts.agents.get(&standing)));
+    let agents = AgentState::ALL.map(|state| (state.name(), counts.agents.get(&state)));
     family(encoder, "agents", "Agents by state", agents)?;
     let duties = Duty::NAMES.map(|name| (name, counts.duties.get(name)));
     family(encoder, "agent_duties", "Agents by the state that operators have set, excluding gone agents", duties)?;

@@ -1,8 +1,8 @@
 //! The parts that a master's services and pages share, over all its terms.
 
 use crate::{
-    driver::handle::Handle, events::Events, options::Options, security::Security, status::Board, transfers::Transfers,
-    usage::Usages,
+    driver::handle::Handle, events::Events, options::Options, security::Security, status::StatusMonitor,
+    transfers::Transfers, usage::Usages,
 };
 use proffer_server::shutdown::CancellationToken;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ pub(crate) struct Shared {
     pub(crate) transfers: Arc<Transfers>,
     pub(crate) usages: Arc<Usages>,
     pub(crate) events: Arc<Events>,
-    pub(crate) board: Arc<Board>,
+    pub(crate) monitor: Arc<StatusMonitor>,
 }
 
 impl Shared {
@@ -29,8 +29,8 @@ impl Shared {
         let transfers = Arc::new(Transfers::default());
         let usages = Usages::start(handle, stop);
         let events = Events::start(handle, security, stop);
-        transfers.consult(&events);
-        let board = Board::start(options, handle, security, &usages, &events, stop);
-        Self { handle: Arc::clone(handle), security: Arc::clone(security), transfers, usages, events, board }
+        transfers.use_history(&events);
+        let monitor = StatusMonitor::start(options, handle, security, &usages, &events, stop);
+        Self { handle: Arc::clone(handle), security: Arc::clone(security), transfers, usages, events, monitor }
     }
 }

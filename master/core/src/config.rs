@@ -26,7 +26,7 @@ pub struct Config {
     /// Removed frameworks kept for people to see.
     pub completed_frameworks_max: usize,
     /// Tasks that were over before this master led, kept for people to see as their agents tell of them.
-    pub told_tasks_max: usize,
+    pub reported_tasks_max: usize,
     /// Agents that are gone kept for people to see, and to tell frameworks of their tasks.
     pub gone_agents_max: usize,
     /// How long they are kept.
@@ -48,7 +48,7 @@ impl Default for Config {
             heartbeat_interval: Duration::from_secs(15),
             completed_tasks_max: 1000,
             completed_frameworks_max: 50,
-            told_tasks_max: 50_000,
+            reported_tasks_max: 50_000,
             gone_agents_max: 102_400,
             gone_agents_age: Duration::from_secs(14 * 24 * 3600),
             event_ring: 1024,

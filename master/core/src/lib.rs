@@ -36,7 +36,7 @@ mod tasks;
 #[cfg(test)]
 mod tests;
 
-pub use agents::liveness::Absence;
+pub use agents::liveness::MissingAgents;
 pub use allocator::RoundReport;
 pub use config::Config;
 pub use effect::{Body, Change, Effect, LogIndex, Recipient};
@@ -51,7 +51,7 @@ use offers::Offers;
 use proto_types::{ClusterId, Epoch, Now, Principal, link::FromAgent, time::Monotonic};
 use registry::adoption::Adoption;
 use roles::Roles;
-use state::{ids::Mint, timers::Timers};
+use state::{ids::IdGenerator, timers::Timers};
 use std::{collections::BTreeMap, sync::Arc};
 use tasks::history::History;
 
@@ -62,7 +62,7 @@ pub struct Master {
     cluster: ClusterId,
     epoch: Epoch,
     now: Now,
-    mint: Mint,
+    ids: IdGenerator,
     agents: Agents,
     frameworks: Frameworks,
     offers: Offers,
@@ -74,14 +74,14 @@ pub struct Master {
     allocator: Allocator,
     history: History,
     last_marked: Option<Monotonic>,
-    absence: Option<Absence>,
+    missing_agents: Option<MissingAgents>,
     /// The last write that removed a framework or says that an agent is lost: whoever is told of that, such as where a task
     /// is asked about, is told after it.
     last_removal: Option<LogIndex>,
     /// The registry takes the place of one that was lost.
     adoption: Option<Adoption>,
     /// The highest epoch that others have seen and the registry does not know.
-    outranked: Option<Epoch>,
+    later_epoch: Option<Epoch>,
     /// The encrypted records about users, tokens and machines, by key, with who stored them. Only snapshots need them.
     access: BTreeMap<String, (Principal, Arc<[u8]>)>,
     servers: problems::StoredServers,
@@ -117,7 +117,7 @@ impl Master {
     pub fn wants_allocation(&self) -> bool {
         !self.agents.dirty.is_empty()
             || !self.frameworks.dirty.is_empty()
-            || self.roles.is_loosened()
+            || self.roles.has_relaxed_limits()
             || self.allocator.may_have_more_to_spare(self)
     }
 

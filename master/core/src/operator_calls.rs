@@ -2,7 +2,7 @@
 
 use crate::{
     CallId, LogIndex, Master, OperatorCall, OperatorReply,
-    effect::AgentStanding,
+    effect::AgentState,
     input::RoleChange,
     roles::{Node, Settings},
 };
@@ -86,7 +86,7 @@ impl Master {
             }
             OperatorCall::LocateTask { framework, task, agent } => {
                 let found = self.find_task(framework.clone(), task).and_then(|key| self.locate(&key));
-                found.or_else(|refusal| self.locate_as_told(framework, agent).ok_or(refusal))
+                found.or_else(|refusal| self.locate_by_hint(framework, agent).ok_or(refusal))
             }
         };
         let reply = match reply {
@@ -124,7 +124,7 @@ impl Master {
     }
 
     fn is_gone(&self, id: &AgentId) -> bool {
-        self.agents.get(id).is_some_and(|agent| agent.standing == AgentStanding::Gone)
+        self.agents.get(id).is_some_and(|agent| agent.state == AgentState::Gone)
     }
 
     fn on_schedule_maintenance(
@@ -200,7 +200,7 @@ impl Master {
     }
 
     /// Where the caller says that the task ran: it may have been over before this master led. The agent knows.
-    fn locate_as_told(&self, framework: Option<FrameworkId>, agent: Option<AgentId>) -> Option<OperatorReply> {
+    fn locate_by_hint(&self, framework: Option<FrameworkId>, agent: Option<AgentId>) -> Option<OperatorReply> {
         let (framework, agent) = (framework?, agent?);
         let link = self.agents.get(&agent)?.link;
         Some(OperatorReply::Located { framework, agent, link })

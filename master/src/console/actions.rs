@@ -1,9 +1,9 @@
 //! The buttons that a viewer may use, and what pressing them does.
 
-use super::context::Scene;
+use super::context::PageContext;
 use access::Permission;
 use axum::{http::StatusCode, response::Response};
-use master_core::effect::{AgentStanding, AgentView, FrameworkView, TaskView};
+use master_core::effect::{AgentState, AgentView, FrameworkView, TaskView};
 use proffer_proto::v1::{self, operator_service_server::OperatorService};
 use proto_types::{
     AgentId, FrameworkId, TaskKey,
@@ -22,13 +22,13 @@ pub(super) const TEARDOWN: &str = "/ui/actions/teardown";
 
 type Done = Result<Response, Failure>;
 
-pub(super) fn of_agent(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Action> {
-    if !scene.visit.caller.may(&Permission::Operate) || agent.standing == AgentStanding::Gone {
+pub(super) fn of_agent(context: &PageContext, id: &AgentId, agent: &AgentView) -> Vec<Action> {
+    if !context.request.caller.may(&Permission::Operate) || agent.state == AgentState::Gone {
         return Vec::new();
     }
     let (name, mut actions) = (&agent.info.hostname, Vec::new());
     let button = |label, path, verb, explanation: String| {
-        Action::post(label, path, explanation).hidden("agent", id).command(command(scene, verb, id, name))
+        Action::post(label, path, explanation).hidden("agent", id).command(command(context, verb, id, name))
     };
     if agent.duty == Duty::Active {
         let explanation = format!("No new tasks start on {name}. Its tasks keep running.");
@@ -41,7 +41,7 @@ pub(super) fn of_agent(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Ac
         let explanation = format!("New tasks start on {name} again. Tasks that are already stopping will still stop.");
         actions.push(button("Reactivate", REACTIVATE, "reactivate", explanation).confirm(format!("Reactivate {name}")));
     }
-    if agent.standing != AgentStanding::Connected {
+    if agent.state != AgentState::Connected {
         let tasks = count(agent.tasks.into(), "task");
         let explanation = format!(
             "Removes {name} permanently and reports {tasks} as gone. Its volumes can no longer be used. This cannot \
@@ -53,7 +53,7 @@ pub(super) fn of_agent(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Ac
 }
 
 /// The form that starts a drain.
-pub(super) fn drain(scene: &Scene, id: &AgentId, agent: &AgentView) -> Action {
+pub(super) fn drain(context: &PageContext, id: &AgentId, agent: &AgentView) -> Action {
     let (name, tasks) = (&agent.info.hostname, count(agent.tasks.into(), "task"));
     let explanation = format!(
         "Moves or stops {tasks} on {name}, and starts no new ones there. Services start their replacements first \
@@ -62,17 +62,17 @@ pub(super) fn drain(scene: &Scene, id: &AgentId, agent: &AgentView) -> Action {
     Action::post(format!("Drain {name}"), DRAIN, explanation)
         .hidden("agent", id)
         .text("deadline", "Kill remaining tasks after (optional, such as 10m)", "")
-        .command(command(scene, "drain", id, name))
+        .command(command(context, "drain", id, name))
 }
 
 /// The command for an agent, with its hostname unless another agent has the same.
-fn command(scene: &Scene, verb: &str, id: &AgentId, hostname: &str) -> String {
-    let is_shared = scene.snapshot.agents.iter().any(|(other, agent)| other != id && agent.info.hostname == hostname);
+fn command(context: &PageContext, verb: &str, id: &AgentId, hostname: &str) -> String {
+    let is_shared = context.snapshot.agents.iter().any(|(other, agent)| other != id && agent.info.hostname == hostname);
     format!("proffer agent {verb} {}", shell_word(if is_shared { id.as_str() } else { hostname }))
 }
 
-pub(super) fn of_task(scene: &Scene, key: &TaskKey, task: &TaskView) -> Option<Action> {
-    let may = scene.visit.caller.may(&Permission::Operate) || scene.sight.owns_task(&scene.snapshot, key);
+pub(super) fn of_task(context: &PageContext, key: &TaskKey, task: &TaskView) -> Option<Action> {
+    let may = context.request.caller.may(&Permission::Operate) || context.visibility.owns_task(&context.snapshot, key);
     let explanation =
         "Asks the task to stop, and kills it after its grace period. Its framework may start another one.";
     let kill = Action::post("Kill", KILL, explanation).confirm("Kill this task");
@@ -81,8 +81,9 @@ pub(super) fn of_task(scene: &Scene, key: &TaskKey, task: &TaskView) -> Option<A
         .then(|| kill.command(format!("proffer kill {}", shell_word(key.task.as_str()))))
 }
 
-pub(super) fn of_framework(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Option<Action> {
-    let may = scene.visit.caller.may(&Permission::Operate) || scene.sight.owns_framework(&scene.snapshot, id);
+pub(super) fn of_framework(context: &PageContext, id: &FrameworkId, framework: &FrameworkView) -> Option<Action> {
+    let may =
+        context.request.caller.may(&Permission::Operate) || context.visibility.owns_framework(&context.snapshot, id);
     let (name, tasks) = (&framework.info.name, count(framework.tasks.into(), "task"));
     let explanation = format!("Removes {name} permanently and kills {tasks}. This cannot be undone.");
     let remove = Action::post("Remove", TEARDOWN, explanation).confirm(format!("Remove {name} and kill {tasks}"));
@@ -100,51 +101,51 @@ fn agent_of(fields: &Fields) -> Result<(String, Response), Failure> {
     Ok((id, back))
 }
 
-pub(super) async fn start_drain(scene: Scene, fields: Fields) -> Done {
+pub(super) async fn start_drain(context: PageContext, fields: Fields) -> Done {
     let (agent_id, back) = agent_of(&fields)?;
     let deadline = fields.get("deadline").map(str::trim).filter(|text| !text.is_empty());
     let deadline = deadline.map(humantime::parse_duration).transpose().map_err(|error| {
         Failure::new(StatusCode::BAD_REQUEST, format!("the deadline must be a time such as 90s or 10m: {error}"))
     })?;
     let deadline_ms = deadline.map(|deadline| u64::try_from(deadline.as_millis()).unwrap_or(u64::MAX));
-    let (operators, request) = scene.call(v1::DrainAgentRequest { agent_id, deadline_ms, ..Default::default() });
+    let (operators, request) = context.call(v1::DrainAgentRequest { agent_id, deadline_ms, ..Default::default() });
     operators.drain_agent(request).await?;
     Ok(back)
 }
 
-pub(super) async fn deactivate(scene: Scene, fields: Fields) -> Done {
+pub(super) async fn deactivate(context: PageContext, fields: Fields) -> Done {
     let (agent_id, back) = agent_of(&fields)?;
-    let (operators, request) = scene.call(v1::DeactivateAgentRequest { agent_id });
+    let (operators, request) = context.call(v1::DeactivateAgentRequest { agent_id });
     operators.deactivate_agent(request).await?;
     Ok(back)
 }
 
-pub(super) async fn reactivate(scene: Scene, fields: Fields) -> Done {
+pub(super) async fn reactivate(context: PageContext, fields: Fields) -> Done {
     let (agent_id, back) = agent_of(&fields)?;
-    let (operators, request) = scene.call(v1::ReactivateAgentRequest { agent_id });
+    let (operators, request) = context.call(v1::ReactivateAgentRequest { agent_id });
     operators.reactivate_agent(request).await?;
     Ok(back)
 }
 
-pub(super) async fn mark_gone(scene: Scene, fields: Fields) -> Done {
+pub(super) async fn mark_gone(context: PageContext, fields: Fields) -> Done {
     let (agent_id, back) = agent_of(&fields)?;
-    let (operators, request) = scene.call(v1::MarkAgentGoneRequest { agent_id });
+    let (operators, request) = context.call(v1::MarkAgentGoneRequest { agent_id });
     operators.mark_agent_gone(request).await?;
     Ok(back)
 }
 
-pub(super) async fn kill(scene: Scene, fields: Fields) -> Done {
+pub(super) async fn kill(context: PageContext, fields: Fields) -> Done {
     let framework_id: String = fields.required("framework", "a framework's id")?;
     let task_id: String = fields.required("task", "a task's id")?;
     let page = places::path(SubjectKind::Task, &framework_id, &task_id);
-    let (operators, request) = scene.call(v1::KillTaskRequest { framework_id, task_id, ..Default::default() });
+    let (operators, request) = context.call(v1::KillTaskRequest { framework_id, task_id, ..Default::default() });
     operators.kill_task(request).await?;
     Ok(go_to(page.as_deref().unwrap_or("/ui/tasks")))
 }
 
-pub(super) async fn teardown(scene: Scene, fields: Fields) -> Done {
+pub(super) async fn teardown(context: PageContext, fields: Fields) -> Done {
     let framework_id = fields.required("framework", "a framework's id")?;
-    let (operators, request) = scene.call(v1::TeardownFrameworkRequest { framework_id });
+    let (operators, request) = context.call(v1::TeardownFrameworkRequest { framework_id });
     operators.teardown_framework(request).await?;
     Ok(go_to("/ui/frameworks"))
 }

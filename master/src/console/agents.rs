@@ -2,30 +2,30 @@
 
 use super::{
     actions,
-    context::Scene,
+    context::PageContext,
     offers,
     sections::{amounts, capacity, unless_empty},
     tasks,
 };
 use crate::{lists, read_model::Snapshot};
 use axum::{extract::Path, response::Response};
-use master_core::effect::{AgentStanding, AgentView};
+use master_core::effect::{AgentState, AgentView};
 use proffer_proto::v1::explain_subject_request::Subject as Question;
 use proto_types::{AgentId, agent::Duty, subject::Subject, wording};
 use std::{ops::Bound, sync::Arc};
 use web_console::{Area, Body, Cell, Failure, Figure, Filter, List, Page, Section, Tone, clock};
 
-pub(super) async fn list_page(scene: Scene) -> Response {
-    let mut agents: Vec<_> = scene.snapshot.agents.iter().collect();
+pub(super) async fn list_page(context: PageContext) -> Response {
+    let mut agents: Vec<_> = context.snapshot.agents.iter().collect();
     agents.sort_by_key(|(_, agent)| (state(agent).0, agent.info.hostname.as_str()));
     let columns = ["Agent", "State", "Tasks", "CPUs used", "Memory used", "Requested", "Attributes", "Version"];
     let none = "No agent has joined. The command “proffer agent” starts one.";
-    let list = List::new(&scene.visit, &columns, none).of(
+    let list = List::new(&context.request, &columns, none).of(
         agents,
         |filter, (id, agent)| passes(filter, id, agent),
-        |(id, agent)| row(&scene, id, agent),
+        |(id, agent)| row(&context, id, agent),
     );
-    scene.render(&Page::new("Agents").section(Section::new("", list)), Area::Agents)
+    context.render(&Page::new("Agents").section(Section::new("", list)), Area::Agents)
 }
 
 pub(super) fn passes(filter: &Filter, id: &AgentId, agent: &AgentView) -> bool {
@@ -34,15 +34,15 @@ pub(super) fn passes(filter: &Filter, id: &AgentId, agent: &AgentView) -> bool {
     filter.admits(&[id.as_str(), &info.hostname, state(agent).1, &attributes, region, zone, &info.version])
 }
 
-fn row(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Cell> {
+fn row(context: &PageContext, id: &AgentId, agent: &AgentView) -> Vec<Cell> {
     let (info, (tone, state)) = (&agent.info, state(agent));
-    let used = scene.used(&Subject::agent(id, ""));
+    let used = context.used(&Subject::agent(id, ""));
     let [cpus, memory] = amounts(used.as_ref(), |name| info.resources.scalar(name));
     let requested = proffer_proto::v1::Usage::requested(|name| agent.used.scalar(name));
     let requested =
         format!("{} cpus, {}", wording::cpus(requested.cpus_milli()), wording::bytes(requested.memory_bytes()));
     vec![
-        scene.agent_link(id, &info.hostname),
+        context.agent_link(id, &info.hostname),
         Cell::state(tone, state),
         Cell::number(agent.tasks),
         cpus,
@@ -54,17 +54,17 @@ fn row(scene: &Scene, id: &AgentId, agent: &AgentView) -> Vec<Cell> {
 }
 
 pub(super) fn state(agent: &AgentView) -> (Tone, &'static str) {
-    match (agent.standing, agent.duty) {
-        (AgentStanding::Gone, _) => (Tone::Off, "gone"),
+    match (agent.state, agent.duty) {
+        (AgentState::Gone, _) => (Tone::Off, "gone"),
         _ if agent.is_silent() => (Tone::Warn, "does not answer"),
-        (AgentStanding::Connected, _) if agent.disk_full => (Tone::Bad, "disk full"),
-        (AgentStanding::Connected, Duty::Active) => (Tone::Good, "active"),
-        (AgentStanding::Connected, Duty::Draining(_)) => (Tone::Busy, "draining"),
-        (AgentStanding::Connected, duty) => (Tone::Off, duty.name()),
+        (AgentState::Connected, _) if agent.disk_full => (Tone::Bad, "disk full"),
+        (AgentState::Connected, Duty::Active) => (Tone::Good, "active"),
+        (AgentState::Connected, Duty::Draining(_)) => (Tone::Busy, "draining"),
+        (AgentState::Connected, duty) => (Tone::Off, duty.name()),
         (_, Duty::Drained(_)) => (Tone::Off, "drained, away"),
-        (AgentStanding::Unreachable, _) => (Tone::Bad, "unreachable"),
-        (AgentStanding::Disconnected, _) => (Tone::Warn, "disconnected"),
-        (AgentStanding::Recovered, _) => (Tone::Warn, "not back yet"),
+        (AgentState::Unreachable, _) => (Tone::Bad, "unreachable"),
+        (AgentState::Disconnected, _) => (Tone::Warn, "disconnected"),
+        (AgentState::Recovered, _) => (Tone::Warn, "not back yet"),
     }
 }
 
@@ -74,26 +74,26 @@ pub(super) fn find<'a>(snapshot: &'a Snapshot, id: &str) -> Result<(&'a AgentId,
     found.ok_or_else(|| Failure::not_found(format!("there is no agent {id}; the history may still have its events")))
 }
 
-pub(super) async fn page(scene: Scene, Path(id): Path<String>) -> Result<Response, Failure> {
-    let (id, agent) = find(&scene.snapshot, &id)?;
+pub(super) async fn page(context: PageContext, Path(id): Path<String>) -> Result<Response, Failure> {
+    let (id, agent) = find(&context.snapshot, &id)?;
     let (subject, (tone, state)) = (Subject::agent(id, &agent.info.hostname), state(agent));
-    let (why, timeline) = tokio::join!(scene.why(Question::AgentId(id.to_string())), scene.timeline(&subject));
+    let (why, timeline) = tokio::join!(context.why(Question::AgentId(id.to_string())), context.timeline(&subject));
     let mut figures = vec![Figure::new("Tasks", agent.tasks).note(offers::of_agent(agent))];
-    let used = scene.used(&subject).unwrap_or_default();
+    let used = context.used(&subject).unwrap_or_default();
     figures.extend(capacity(&agent.info.resources.quantities(), &agent.used.quantities(), &used));
-    let tasks = lists::on_agent(&scene.snapshot, id, Bound::Unbounded);
+    let tasks = lists::on_agent(&context.snapshot, id, Bound::Unbounded);
     let page = Page::new(&agent.info.hostname)
         .crumb(Cell::link("Agents", "/ui/agents"))
         .state(tone, state)
-        .summary(format!("{} for {}", agent.standing.name(), clock::age(agent.since.0)))
-        .actions(actions::of_agent(&scene, id, agent))
-        .section(scene.problems_of(std::slice::from_ref(&subject)))
+        .summary(format!("{} for {}", agent.state.name(), clock::age(agent.since.0)))
+        .actions(actions::of_agent(&context, id, agent))
+        .section(context.problems_of(std::slice::from_ref(&subject)))
         .section(Section::new("", Body::figures(figures)))
-        .section(scene.last_hour(Some(&subject)))
+        .section(context.last_hour(Some(&subject)))
         .section(why)
         .pair(timeline, Section::new("Details", facts(id, agent)))
-        .section(Section::new("Tasks", tasks::list(&scene, tasks, "No task runs here.")));
-    Ok(scene.render(&page, Area::Agents))
+        .section(Section::new("Tasks", tasks::list(&context, tasks, "No task runs here.")));
+    Ok(context.render(&page, Area::Agents))
 }
 
 fn facts(id: &AgentId, agent: &AgentView) -> Body {

@@ -1,6 +1,6 @@
 //! Asks marathon-lite and the batch framework for their apps, pods and jobs. The master only knows those that have tasks.
 
-use super::context::Scene;
+use super::context::PageContext;
 use access::Permission;
 use axum::http::{HeaderMap, Method, header};
 use futures::future::join_all;
@@ -15,19 +15,19 @@ use web_console::{
 };
 
 /// How long a page waits for a framework.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 static SENDER: LazyLock<Sender> = LazyLock::new(|| {
     Sender::new(|| {
         // marathon-lite takes any other reader of its apps for a load balancer.
         let builder = reqwest::Client::builder().user_agent(proffer_client::framework_api::USER_AGENT);
-        builder.no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(PATIENCE)
+        builder.no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(TIMEOUT)
     })
 });
 
 /// What the viewer may see at the frameworks.
 #[derive(Default)]
-pub(super) struct Catalogue {
+pub(super) struct AppsAndJobs {
     /// Each object, and its state if it is a job.
     pub(super) objects: Vec<(Subject, String)>,
     /// A sentence for each framework that does not tell.
@@ -52,25 +52,25 @@ struct Job {
 }
 
 /// All apps and pods, and the jobs that have not ended.
-pub(super) async fn read(scene: &Scene) -> Catalogue {
-    let servers = scene.status.servers.iter().filter_map(|server| Some((server, server.announcement.as_ref()?)));
+pub(super) async fn read(context: &PageContext) -> AppsAndJobs {
+    let servers = context.status.servers.iter().filter_map(|server| Some((server, server.announcement.as_ref()?)));
     // Only a service that may run a framework can announce its id, so only those get the viewer's token.
     let leaders = servers.filter(|(_, said)| !said.is_standby && !said.framework_id.is_empty());
-    let answers = leaders.map(|(server, said)| async move { (said, Box::pin(objects(scene, server, said)).await) });
-    let mut catalogue = Catalogue::default();
+    let answers = leaders.map(|(server, said)| async move { (said, Box::pin(objects(context, server, said)).await) });
+    let mut listed = AppsAndJobs::default();
     for (said, answer) in join_all(answers.collect::<Vec<_>>()).await {
         match answer {
-            Ok(objects) => catalogue.objects.extend(objects),
+            Ok(objects) => listed.objects.extend(objects),
             Err(why) => {
-                catalogue.gaps.push(format!("The {} server at {} was not searched: {why}", said.role, said.address))
+                listed.gaps.push(format!("The {} server at {} was not searched: {why}", said.role, said.address))
             }
         }
     }
-    catalogue
+    listed
 }
 
 async fn objects(
-    scene: &Scene,
+    context: &PageContext,
     server: &v1::ServerRecord,
     said: &v1::Announcement,
 ) -> Result<Vec<(Subject, String)>, String> {
@@ -85,13 +85,15 @@ async fn objects(
     match said.role.as_str() {
         MARATHON => {
             let address = &said.address;
-            let (Apps { apps }, pods) =
-                tokio::try_join!(get::<Apps>(scene, address, "/v2/apps"), get::<Vec<App>>(scene, address, "/v2/pods"))?;
+            let (Apps { apps }, pods) = tokio::try_join!(
+                get::<Apps>(context, address, "/v2/apps"),
+                get::<Vec<App>>(context, address, "/v2/pods")
+            )?;
             Ok(apps.into_iter().chain(pods).map(|app| (subject(SubjectKind::App, app.id), String::new())).collect())
         }
         // A refusal would fill the audit log while the page is open.
-        BATCH if scene.sight.is_complete() || scene.visit.caller.may(&Permission::Jobs) => {
-            let jobs: Vec<Job> = get(scene, &said.address, "/v1/jobs").await?;
+        BATCH if context.visibility.is_complete() || context.request.caller.may(&Permission::Jobs) => {
+            let jobs: Vec<Job> = get(context, &said.address, "/v1/jobs").await?;
             let named = |Job { id, name, state }: Job| {
                 (subject(SubjectKind::Job, id.to_string()).named(&format!("{id} {name}")), state.to_lowercase())
             };
@@ -102,14 +104,14 @@ async fn objects(
 }
 
 /// Asks with the viewer's token, so that the framework decides what they see.
-async fn get<T: DeserializeOwned>(scene: &Scene, address: &str, path: &str) -> Result<T, String> {
+async fn get<T: DeserializeOwned>(context: &PageContext, address: &str, path: &str) -> Result<T, String> {
     let mut headers = HeaderMap::new();
-    let has_credential = scene.visit.caller.pass_on(&mut headers);
+    let has_credential = context.request.caller.pass_on(&mut headers);
     // The framework would take the request for this master's own.
     if has_credential && !headers.contains_key(header::AUTHORIZATION) {
         return Err("that needs a token".to_owned());
     }
-    let credential = has_credential.then(|| scene.shared.security.member.credential());
+    let credential = has_credential.then(|| context.shared.security.member.credential());
     let url = reqwest::Url::parse(&format!("http://{address}{path}")).map_err(|error| error.to_string())?;
     let request = SENDER.request(credential.as_ref(), &Method::GET, &url).map_err(|error| error.to_string())?;
     let failed = |error: reqwest::Error| proffer_client::exit::chain(&error.without_url());

@@ -2,8 +2,8 @@
 
 use crate::{
     read_model::{Snapshot, records::framework_record},
-    rpc::Operators,
-    security::Sight,
+    rpc::OperatorHandler,
+    security::Visibility,
     shared::Shared,
 };
 use axum::{extract::FromRequestParts, http::request::Parts, response::Response};
@@ -16,27 +16,27 @@ use proto_types::{
 use std::sync::Arc;
 use web_console::{Area, Cell, Failure, Frame, Page, PageRequest, Places};
 
-/// A visit, and the state at that moment. An extractor, which fails if this master does not lead.
-pub(super) struct Scene {
+/// A request, and the state at that moment. An extractor, which fails if this master does not lead.
+pub(super) struct PageContext {
     pub(super) shared: Shared,
-    pub(super) visit: PageRequest,
-    pub(super) sight: Sight,
+    pub(super) request: PageRequest,
+    pub(super) visibility: Visibility,
     pub(super) snapshot: Arc<Snapshot>,
     pub(super) status: Arc<v1::ClusterStatus>,
     pub(super) places: Places,
     leader: String,
 }
 
-impl FromRequestParts<Shared> for Scene {
+impl FromRequestParts<Shared> for PageContext {
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, shared: &Shared) -> Result<Self, Failure> {
-        let (visit, model, status) = (PageRequest::of(parts), shared.handle.model()?, shared.board.status()?);
+        let (request, model, status) = (PageRequest::of(parts), shared.handle.model()?, shared.monitor.status()?);
         Ok(Self {
             shared: shared.clone(),
-            sight: Sight::of(visit.caller.identity()),
-            places: Places::of("", &status.servers, &visit),
-            visit,
+            visibility: Visibility::of(request.caller.identity()),
+            places: Places::of("", &status.servers, &request),
+            request,
             snapshot: model.snapshot(),
             status,
             leader: model.leader.clone(),
@@ -44,28 +44,28 @@ impl FromRequestParts<Shared> for Scene {
     }
 }
 
-impl Scene {
+impl PageContext {
     pub(super) fn render(&self, page: &Page, area: Area) -> Response {
         let frame = Frame::new(&self.leader, self.places.clone());
-        page.render(&Frame { problems: self.problems().len(), ..frame }, area, &self.visit)
+        page.render(&Frame { problems: self.problems().len(), ..frame }, area, &self.request)
     }
 
     /// The cluster's problems, if the viewer may see them.
     pub(super) fn problems(&self) -> &[v1::Problem] {
-        if self.sight.is_complete() { &self.status.problems } else { &[] }
+        if self.visibility.is_complete() { &self.status.problems } else { &[] }
     }
 
-    /// The operators' service, and the visitor's request to it. So pages have the same checks as the API.
-    pub(super) fn call<T>(&self, message: T) -> (Operators, tonic::Request<T>) {
+    /// The operators' service, and the viewer's request to it. So pages have the same checks as the API.
+    pub(super) fn call<T>(&self, message: T) -> (OperatorHandler, tonic::Request<T>) {
         let mut request = tonic::Request::new(message);
-        request.extensions_mut().insert(self.visit.caller.clone());
-        (Operators::of(&self.shared), request)
+        request.extensions_mut().insert(self.request.caller.clone());
+        (OperatorHandler::of(&self.shared), request)
     }
 
     /// The answer for an object that does not exist or is hidden. If it may be hidden, the audit log gets a refusal.
     pub(super) fn missing(&self, message: String) -> Failure {
-        if !self.sight.is_complete() {
-            self.visit.caller.refused(self.visit.caller.lacks(&access::Permission::View));
+        if !self.visibility.is_complete() {
+            self.request.caller.refused(self.request.caller.lacks(&access::Permission::View));
         }
         Failure::not_found(message)
     }
@@ -77,20 +77,24 @@ impl Scene {
 
     /// Whether the viewer may read a task's files, and so also see it.
     pub(super) fn is_own(&self, key: &TaskKey) -> bool {
-        self.sight.owns_task(&self.snapshot, key) || self.visit.caller.task.as_ref() == Some(key)
+        self.visibility.owns_task(&self.snapshot, key) || self.request.caller.task.as_ref() == Some(key)
     }
 
     pub(super) fn sees_task(&self, key: &TaskKey) -> bool {
-        self.sight.is_complete() || self.is_own(key)
+        self.visibility.is_complete() || self.is_own(key)
     }
 
     pub(super) fn sees_framework(&self, id: &FrameworkId, framework: &FrameworkView) -> bool {
-        self.sight.is_complete() || self.sight.framework(&framework_record(id, framework))
+        self.visibility.is_complete() || self.visibility.framework(&framework_record(id, framework))
     }
 
     /// An agent's hostname, as a link if the viewer may see agents.
     pub(super) fn agent_link(&self, id: &AgentId, hostname: &str) -> Cell {
-        if self.sight.is_complete() { self.places.link(Subject::agent(id, hostname)) } else { Cell::text(hostname) }
+        if self.visibility.is_complete() {
+            self.places.link(Subject::agent(id, hostname))
+        } else {
+            Cell::text(hostname)
+        }
     }
 
     /// A framework's name, or its id if the viewer may not see it.
@@ -105,7 +109,7 @@ impl Scene {
 
     /// A role's name, as a link if it has a page that the viewer may see.
     pub(super) fn role_link(&self, role: &proto_types::Role) -> Cell {
-        match self.sight.role(role.as_str()) && self.snapshot.roles.contains_key(role) {
+        match self.visibility.role(role.as_str()) && self.snapshot.roles.contains_key(role) {
             true => self.places.link(Subject::new(SubjectKind::Role, role)),
             false => Cell::text(role.as_str()),
         }

@@ -2,7 +2,7 @@
 
 use super::{
     actions,
-    context::Scene,
+    context::PageContext,
     sections::{amounts, unless_empty},
     tasks,
 };
@@ -24,17 +24,17 @@ use web_console::{
 /// The pages that share one entry of the navigation.
 pub(super) const TABS: [(&str, &str); 2] = [("Frameworks", "/ui/frameworks"), ("Offers", "/ui/offers")];
 
-pub(super) async fn list_page(scene: Scene) -> Response {
-    let mut frameworks: Vec<_> = scene.snapshot.frameworks.iter().collect();
-    frameworks.retain(|(id, framework)| scene.sees_framework(id, framework));
+pub(super) async fn list_page(context: PageContext) -> Response {
+    let mut frameworks: Vec<_> = context.snapshot.frameworks.iter().collect();
+    frameworks.retain(|(id, framework)| context.sees_framework(id, framework));
     frameworks.sort_by_key(|(_, framework)| (state(framework).0, framework.info.name.as_str()));
     let columns = ["Framework", "State", "Roles", "Tasks", "CPUs", "Memory", "Web UI"];
-    let list = List::new(&scene.visit, &columns, "No framework has subscribed.").of(
+    let list = List::new(&context.request, &columns, "No framework has subscribed.").of(
         frameworks,
         |filter, (id, framework)| passes(filter, id, framework),
-        |(id, framework)| row(&scene, id, framework),
+        |(id, framework)| row(&context, id, framework),
     );
-    scene.render(&Page::new("Frameworks").tabs(&TABS, "Frameworks").section(Section::new("", list)), Area::Frameworks)
+    context.render(&Page::new("Frameworks").tabs(&TABS, "Frameworks").section(Section::new("", list)), Area::Frameworks)
 }
 
 pub(super) fn passes(filter: &Filter, id: &FrameworkId, framework: &FrameworkView) -> bool {
@@ -42,29 +42,29 @@ pub(super) fn passes(filter: &Filter, id: &FrameworkId, framework: &FrameworkVie
     filter.admits(&[id.as_str(), &framework.info.name, state(framework).1, &roles, framework.principal.as_str()])
 }
 
-fn row(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Vec<Cell> {
+fn row(context: &PageContext, id: &FrameworkId, framework: &FrameworkView) -> Vec<Cell> {
     let (tone, state) = state(framework);
-    let used = scene.used(&Subject::new(SubjectKind::Framework, id)).filter(|_| may_inspect(scene, id));
+    let used = context.used(&Subject::new(SubjectKind::Framework, id)).filter(|_| may_inspect(context, id));
     let [cpus, memory] = amounts(used.as_ref(), |name| framework.used.get(name));
     let roles = match &framework.info.roles[..] {
-        [only] => scene.role_link(only),
+        [only] => context.role_link(only),
         _ => Cell::text(role_names(framework)),
     };
     let tasks = Cell::number(framework.tasks);
     vec![
-        scene.framework_link(id),
+        context.framework_link(id),
         Cell::state(tone, state),
         roles,
         tasks,
         cpus,
         memory,
-        own_pages(scene, id, framework),
+        own_pages(context, id, framework),
     ]
 }
 
 /// Users see that marathon-lite and the batch framework exist, but not what these use.
-fn may_inspect(scene: &Scene, id: &FrameworkId) -> bool {
-    scene.sight.is_complete() || scene.sight.owns_framework(&scene.snapshot, id)
+fn may_inspect(context: &PageContext, id: &FrameworkId) -> bool {
+    context.visibility.is_complete() || context.visibility.owns_framework(&context.snapshot, id)
 }
 
 fn role_names(framework: &FrameworkView) -> String {
@@ -72,10 +72,10 @@ fn role_names(framework: &FrameworkView) -> String {
 }
 
 /// The link to its `webui_url`, while its scheduler is there.
-fn own_pages(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Cell {
+fn own_pages(context: &PageContext, id: &FrameworkId, framework: &FrameworkView) -> Cell {
     let url = &framework.info.webui_url;
-    let announced = [MARATHON, BATCH].into_iter().find_map(|role| scene.places.on_framework(role, id.as_str(), "/"));
-    let named = Some(url.clone()).filter(|url| !url.starts_with('/') && scene.visit.can_follow(url, ""));
+    let announced = [MARATHON, BATCH].into_iter().find_map(|role| context.places.on_framework(role, id.as_str(), "/"));
+    let named = Some(url.clone()).filter(|url| !url.starts_with('/') && context.request.can_follow(url, ""));
     Cell::text(url).to(announced.or(named).filter(|_| framework.connected))
 }
 
@@ -87,38 +87,38 @@ pub(super) fn state(framework: &FrameworkView) -> (Tone, &'static str) {
     }
 }
 
-pub(super) async fn page(scene: Scene, Path(name): Path<String>) -> Result<Response, Failure> {
-    let found = FrameworkId::new(&name).ok().and_then(|id| scene.snapshot.frameworks.get_key_value(&id));
-    let found = found.filter(|(id, framework)| scene.sees_framework(id, framework));
+pub(super) async fn page(context: PageContext, Path(name): Path<String>) -> Result<Response, Failure> {
+    let found = FrameworkId::new(&name).ok().and_then(|id| context.snapshot.frameworks.get_key_value(&id));
+    let found = found.filter(|(id, framework)| context.sees_framework(id, framework));
     let (id, framework) =
-        found.ok_or_else(|| scene.missing(format!("there is no framework {name} that you may see")))?;
+        found.ok_or_else(|| context.missing(format!("there is no framework {name} that you may see")))?;
     let (subject, (tone, state)) = (Subject::new(SubjectKind::Framework, id), state(framework));
-    let (why, timeline) = tokio::join!(scene.why(Question::FrameworkId(name.clone())), scene.timeline(&subject));
-    let last_hour = match may_inspect(&scene, id) {
-        true => scene.last_hour(Some(&subject)),
-        false => Section::last_hour(Body::down(scene.visit.caller.lacks(&Permission::View).0)),
+    let (why, timeline) = tokio::join!(context.why(Question::FrameworkId(name.clone())), context.timeline(&subject));
+    let last_hour = match may_inspect(&context, id) {
+        true => context.last_hour(Some(&subject)),
+        false => Section::last_hour(Body::down(context.request.caller.lacks(&Permission::View).0)),
     };
-    let tasks = tasks::list(&scene, lists::of_framework(&scene.snapshot, id), "It has no tasks.");
+    let tasks = tasks::list(&context, lists::of_framework(&context.snapshot, id), "It has no tasks.");
     let page = Page::new(&framework.info.name)
         .crumb(Cell::link("Frameworks", "/ui/frameworks"))
         .state(tone, state)
         .summary(wording::count(framework.tasks.into(), "active task"))
-        .actions(actions::of_framework(&scene, id, framework))
-        .section(scene.problems_of(std::slice::from_ref(&subject)))
-        .pair(why, Section::new("Details", facts(&scene, id, framework)))
+        .actions(actions::of_framework(&context, id, framework))
+        .section(context.problems_of(std::slice::from_ref(&subject)))
+        .pair(why, Section::new("Details", facts(&context, id, framework)))
         .pair(last_hour, timeline)
         .section(Section::new("Tasks", tasks));
-    Ok(scene.render(&page, Area::Frameworks))
+    Ok(context.render(&page, Area::Frameworks))
 }
 
-fn facts(scene: &Scene, id: &FrameworkId, framework: &FrameworkView) -> Body {
+fn facts(context: &PageContext, id: &FrameworkId, framework: &FrameworkView) -> Body {
     let info = &framework.info;
     let role = |role: &Role| {
-        scene.role_link(role).note(if framework.suppressed.contains(role) { "wants no offers" } else { "" })
+        context.role_link(role).note(if framework.suppressed.contains(role) { "wants no offers" } else { "" })
     };
     Body::listed_facts([
         ("Id", vec![Cell::code(id.as_str())]),
-        ("Web UI", (!info.webui_url.is_empty()).then(|| own_pages(scene, id, framework)).into_iter().collect()),
+        ("Web UI", (!info.webui_url.is_empty()).then(|| own_pages(context, id, framework)).into_iter().collect()),
         ("Roles", info.roles.iter().map(role).collect()),
         ("Requested", unless_empty(&framework.used, Cell::code)),
         ("Offered", unless_empty(&framework.offered, Cell::code)),

@@ -1,6 +1,6 @@
 //! The history of the cluster, or of one object.
 
-use super::context::Scene;
+use super::context::PageContext;
 use axum::response::Response;
 use proffer_proto::v1;
 use web_console::{Area, Body, Cell, Page, Section};
@@ -11,21 +11,21 @@ pub(super) const TASK_ENDED: &str = "task_ended";
 const TABS: [(&str, &str); 3] =
     [("Everything", "/ui/history"), ("Failures", "/ui/history?only=failures"), ("Actions", "/ui/history?only=actions")];
 
-pub(super) async fn page(scene: Scene) -> Response {
-    let value = |name| scene.visit.query.get(name).unwrap_or_default().to_owned();
+pub(super) async fn page(context: PageContext) -> Response {
+    let value = |name| context.request.query.get(name).unwrap_or_default().to_owned();
     let subject =
         v1::Subject { kind: value("kind"), id: value("id"), framework_id: value("framework"), name: String::new() };
     let (subject, only) = (Some(subject).filter(|subject| !subject.id.is_empty()), value("only"));
     let request = v1::ListEventsRequest {
         subject: subject.clone(),
-        words: scene.visit.words().to_owned(),
+        words: context.request.words().to_owned(),
         failures_only: only == "failures",
         kinds: (only == "actions").then(|| "action".to_owned()).into_iter().collect(),
         page_token: value("page"),
         ..v1::ListEventsRequest::default()
     };
-    let body = match scene.shared.events.list(&scene.visit.caller, request).await {
-        Ok(events) => Body::history(&scene.visit, &events, &scene.places),
+    let body = match context.shared.events.list(&context.request.caller, request).await {
+        Ok(events) => Body::history(&context.request, &events, &context.places),
         Err(status) => Body::down(status.message()),
     };
     let page = match subject {
@@ -37,5 +37,5 @@ pub(super) async fn page(scene: Scene) -> Response {
             Page::new("History").tabs(&TABS, current.0)
         }
     };
-    scene.render(&page.section(Section::new("", body)), Area::History)
+    context.render(&page.section(Section::new("", body)), Area::History)
 }

@@ -87,5 +87,5 @@ pub(crate) fn router(shared: &Shared) -> Router {
 /// The stream ends with the term, because the read model does.
 async fn changes(State(shared): State<Shared>) -> Result<Response, Failure> {
     let versions = shared.handle.model()?.versions();
-    Ok(web_console::changes([ticks(versions), ticks(shared.board.changes()), ticks(shared.events.changes())]))
+    Ok(web_console::changes([ticks(versions), ticks(shared.monitor.changes()), ticks(shared.events.changes())]))
 }

@@ -1,6 +1,6 @@
 //! The tree of roles with their shares, and the page of one role.
 
-use super::{context::Scene, sections::unless_empty, tasks};
+use super::{context::PageContext, sections::unless_empty, tasks};
 use axum::{extract::Path, response::Response};
 use master_core::effect::RoleView;
 use proffer_proto::v1::{self, explain_subject_request::Subject as Question};
@@ -17,14 +17,15 @@ const WHOLE: u64 = 1000;
 /// The most frameworks that a role's page names.
 const FRAMEWORKS_MAX: usize = 20;
 
-pub(super) async fn list_page(scene: Scene) -> Response {
-    let mut roles: Vec<_> = scene.snapshot.roles.iter().filter(|(role, _)| scene.sight.role(role.as_str())).collect();
+pub(super) async fn list_page(context: PageContext) -> Response {
+    let mut roles: Vec<_> =
+        context.snapshot.roles.iter().filter(|(role, _)| context.visibility.role(role.as_str())).collect();
     // By their parts, so that `a-b` does not come between `a` and `a/b`.
     roles.sort_by(|(one, _), (other, _)| one.as_str().split('/').cmp(other.as_str().split('/')));
     let row = |(role, view): (&Role, &std::sync::Arc<RoleView>)| {
         vec![
-            scene.role_link(role).indented(role.as_str().matches('/').count()),
-            share(&scene, role, view),
+            context.role_link(role).indented(role.as_str().matches('/').count()),
+            share(&context, role, view),
             Cell::number(Scalar::from_milli(view.weight_milli)),
             Cell::text(view.allocated.to_string()),
             Cell::text(view.guarantee.to_string()),
@@ -33,30 +34,30 @@ pub(super) async fn list_page(scene: Scene) -> Response {
         ]
     };
     let columns = ["Role", "Share", "Weight", "Allocated", "Guarantee", "Limit", "Frameworks"];
-    let list = List::new(&scene.visit, &columns, "No framework uses a role, and none is configured.");
+    let list = List::new(&context.request, &columns, "No framework uses a role, and none is configured.");
     let list = list.of(roles, |filter, (role, _)| filter.admits(&[role.as_str()]), row);
     let page = Page::new("Roles")
         .summary("A role's share is the largest fraction of any resource that the role and its child roles hold.");
-    scene.render(&page.section(Section::new("", list)), Area::Roles)
+    context.render(&page.section(Section::new("", list)), Area::Roles)
 }
 
 /// The roles with the largest shares.
-pub(super) fn largest(scene: &Scene, most: usize) -> Body {
-    let mut roles: Vec<_> = scene.snapshot.roles.iter().filter(|(_, view)| !view.frameworks.is_empty()).collect();
+pub(super) fn largest(context: &PageContext, most: usize) -> Body {
+    let mut roles: Vec<_> = context.snapshot.roles.iter().filter(|(_, view)| !view.frameworks.is_empty()).collect();
     roles.sort_by_key(|(_, view)| Reverse(view.share_milli));
     let rows = roles.into_iter().take(most).map(|(role, view)| {
         let others = view.frameworks.len() - 1;
-        let first = view.frameworks.get_min().map_or_else(Cell::none, |id| scene.framework_link(id));
+        let first = view.frameworks.get_min().map_or_else(Cell::none, |id| context.framework_link(id));
         let frameworks = if others == 0 { first } else { first.note(format!("and {others} more")) };
-        vec![scene.role_link(role), frameworks, share(scene, role, view)]
+        vec![context.role_link(role), frameworks, share(context, role, view)]
     });
     Body::table(&["Role", "Frameworks", "Share"], rows, "No framework has subscribed.")
 }
 
 /// A role's dominant share as allocated, and as really used.
-fn share(scene: &Scene, role: &Role, view: &RoleView) -> Cell {
-    let total = v1::Usage::requested(|name| scene.snapshot.counts.total.get(name));
-    let used = scene.used(&Subject::new(SubjectKind::Role, role)).unwrap_or_default();
+fn share(context: &PageContext, role: &Role, view: &RoleView) -> Cell {
+    let total = v1::Usage::requested(|name| context.snapshot.counts.total.get(name));
+    let used = context.used(&Subject::new(SubjectKind::Role, role)).unwrap_or_default();
     let part = |used: u64, total| used.saturating_mul(WHOLE).checked_div(total).unwrap_or(0);
     let used = part(used.cpus_milli(), total.cpus_milli()).max(part(used.memory_bytes(), total.memory_bytes()));
     let share =
@@ -64,35 +65,35 @@ fn share(scene: &Scene, role: &Role, view: &RoleView) -> Cell {
     share.bar(view.share_milli, used, WHOLE)
 }
 
-pub(super) async fn page(scene: Scene, Path(name): Path<String>) -> Result<Response, Failure> {
-    let found = Role::new(&name).ok().and_then(|role| scene.snapshot.roles.get_key_value(&role));
-    let found = found.filter(|_| scene.sight.role(&name));
-    let (role, view) = found.ok_or_else(|| scene.missing(format!("there is no role {name} that you may see")))?;
+pub(super) async fn page(context: PageContext, Path(name): Path<String>) -> Result<Response, Failure> {
+    let found = Role::new(&name).ok().and_then(|role| context.snapshot.roles.get_key_value(&role));
+    let found = found.filter(|_| context.visibility.role(&name));
+    let (role, view) = found.ok_or_else(|| context.missing(format!("there is no role {name} that you may see")))?;
     let subject = Subject::new(SubjectKind::Role, role);
-    let (why, timeline) = tokio::join!(scene.why(Question::Role(name.clone())), scene.timeline(&subject));
-    let tasks = scene.snapshot.tasks.iter().filter(|(_, task)| task.role.is_within(role));
+    let (why, timeline) = tokio::join!(context.why(Question::Role(name.clone())), context.timeline(&subject));
+    let tasks = context.snapshot.tasks.iter().filter(|(_, task)| task.role.is_within(role));
     let page = Page::new(format!("Role {name}"))
         .crumb(Cell::link("Roles", "/ui/roles"))
-        .section(scene.problems_of(std::slice::from_ref(&subject)))
-        .pair(why, Section::new("Details", facts(&scene, role, view)))
-        .pair(scene.last_hour(Some(&subject)), timeline)
-        .section(Section::new("Tasks", tasks::list(&scene, tasks, "No task runs in this role.")));
-    Ok(scene.render(&page, Area::Roles))
+        .section(context.problems_of(std::slice::from_ref(&subject)))
+        .pair(why, Section::new("Details", facts(&context, role, view)))
+        .pair(context.last_hour(Some(&subject)), timeline)
+        .section(Section::new("Tasks", tasks::list(&context, tasks, "No task runs in this role.")));
+    Ok(context.render(&page, Area::Roles))
 }
 
-fn facts(scene: &Scene, role: &Role, view: &RoleView) -> Body {
+fn facts(context: &PageContext, role: &Role, view: &RoleView) -> Body {
     let is_seen = |id: &&proto_types::FrameworkId| {
-        scene.snapshot.frameworks.get(*id).is_some_and(|framework| scene.sees_framework(id, framework))
+        context.snapshot.frameworks.get(*id).is_some_and(|framework| context.sees_framework(id, framework))
     };
     let frameworks = view.frameworks.iter().filter(is_seen).take(FRAMEWORKS_MAX);
     Body::listed_facts([
-        ("Share", vec![share(scene, role, view)]),
+        ("Share", vec![share(context, role, view)]),
         ("Weight", vec![Cell::text(Scalar::from_milli(view.weight_milli).to_string())]),
         ("Allocated", unless_empty(&view.allocated, Cell::code)),
         ("Guarantee", unless_empty(&view.guarantee, Cell::code)),
         ("Limit", unless_empty(&view.limit, Cell::code)),
         ("Reserved", unless_empty(&view.reserved, Cell::code)),
-        ("Below", role.parent().iter().map(|parent| scene.role_link(parent)).collect()),
-        ("Frameworks", frameworks.map(|id| scene.framework_link(id)).collect()),
+        ("Below", role.parent().iter().map(|parent| context.role_link(parent)).collect()),
+        ("Frameworks", frameworks.map(|id| context.framework_link(id)).collect()),
     ])
 }

@@ -1,6 +1,6 @@
 //! Sections that the pages of several kinds of objects have.
 
-use super::context::Scene;
+use super::context::PageContext;
 use proffer_proto::v1::{self, explain_subject_request::Subject as Question, operator_service_server::OperatorService};
 use proto_types::{ResourceName, Scalar, resources::Quantities, subject::Subject, wording};
 use web_console::{Body, Cell, Figure, Section};
@@ -28,7 +28,7 @@ pub(super) fn unless_empty(value: impl ToString, cell: fn(String) -> Cell) -> Ve
     Some(value.to_string()).filter(|text| !text.is_empty()).map(cell).into_iter().collect()
 }
 
-impl Scene {
+impl PageContext {
     /// The problems that concern any of these objects.
     pub(super) fn problems_of(&self, subjects: &[Subject]) -> Section {
         let is_one = |named: &v1::Subject| {
@@ -59,7 +59,7 @@ impl Scene {
 
     /// Events that the viewer may see.
     pub(super) async fn events(&self, request: v1::ListEventsRequest) -> Result<Vec<v1::HistoryEvent>, String> {
-        let listed = self.shared.events.list(&self.visit.caller, request).await;
+        let listed = self.shared.events.list(&self.request.caller, request).await;
         listed.map(|page| page.events).map_err(|status| status.message().to_owned())
     }
 

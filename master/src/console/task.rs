@@ -1,6 +1,6 @@
 //! The page of one task, also of one that only the history knows, and its output.
 
-use super::{actions, context::Scene, history::TASK_ENDED, sections::unless_empty, tasks};
+use super::{actions, context::PageContext, history::TASK_ENDED, sections::unless_empty, tasks};
 use access::{Forbidden, Permission};
 use axum::{extract::Path, response::Response};
 use master_core::effect::TaskView;
@@ -16,31 +16,35 @@ use web_console::{
 /// The most labels that are shown.
 const LABELS_MAX: usize = 30;
 
-pub(super) async fn page(scene: Scene, Path((framework, id)): Path<(String, String)>) -> Result<Response, Failure> {
-    let unknown = || scene.missing(format!("there is no task {id} that you may see, and the history has none"));
+pub(super) async fn page(
+    context: PageContext,
+    Path((framework, id)): Path<(String, String)>,
+) -> Result<Response, Failure> {
+    let unknown = || context.missing(format!("there is no task {id} that you may see, and the history has none"));
     let key = key_of(&framework, &id).ok_or_else(unknown)?;
     let subject = Subject::task(&key);
-    let events = scene.events(Section::timeline_request(&subject)).await;
+    let events = context.events(Section::timeline_request(&subject)).await;
     let end = events.iter().flatten().find(|event| event.kind == TASK_ENDED);
-    let (page, details) = match (scene.snapshot.tasks.get(&key).filter(|_| scene.sees_task(&key)), end) {
-        (Some(task), _) => (known(&scene, &key, task).await, facts(&scene, &key, task)),
-        (None, Some(end)) => (remembered(&key, end), remembered_facts(&scene, end)),
+    let (page, details) = match (context.snapshot.tasks.get(&key).filter(|_| context.sees_task(&key)), end) {
+        (Some(task), _) => (known(&context, &key, task).await, facts(&context, &key, task)),
+        (None, Some(end)) => (remembered(&key, end), remembered_facts(&context, end)),
         (None, None) => return Err(unknown()),
     };
     let mut shown = events.clone();
-    if let (Ok(shown), Some(task)) = (&mut shown, scene.snapshot.tasks.get(&key).filter(|_| scene.sees_task(&key))) {
+    if let (Ok(shown), Some(task)) = (&mut shown, context.snapshot.tasks.get(&key).filter(|_| context.sees_task(&key)))
+    {
         shown.extend(latest_report(task));
         shown.sort_by_key(|event| Reverse(event.time_ms));
     }
     let page = page
         .crumb(Cell::link("Tasks", "/ui/tasks"))
-        .section(Section::new("Output", output_of(&scene, &key, end).await))
-        .section(scene.last_hour(Some(&subject)))
+        .section(Section::new("Output", output_of(&context, &key, end).await))
+        .section(context.last_hour(Some(&subject)))
         .pair(
             Section::new("Details", details),
-            Section::timeline(&subject, shown.as_deref().map_err(String::as_str), &scene.places),
+            Section::timeline(&subject, shown.as_deref().map_err(String::as_str), &context.places),
         );
-    Ok(scene.render(&page, Area::Tasks))
+    Ok(context.render(&page, Area::Tasks))
 }
 
 /// The latest report of a task as an event, unless the history has it. The history records no starts.
@@ -62,15 +66,15 @@ fn latest_report(task: &TaskView) -> Option<v1::HistoryEvent> {
 }
 
 /// The top of the page of a task that the master knows.
-async fn known(scene: &Scene, key: &TaskKey, task: &TaskView) -> Page {
-    let (tone, state) = tasks::state_on_agent(scene, task);
+async fn known(context: &PageContext, key: &TaskKey, task: &TaskView) -> Page {
+    let (tone, state) = tasks::state_on_agent(context, task);
     let subjects: Vec<_> = tasks::parent(key, task).into_iter().chain([Subject::task(key)]).collect();
     Page::new(key.task.as_str())
         .state(tone, state)
         .summary(format!("since {}", clock::second(task.latest.timestamp.0)))
-        .actions(actions::of_task(scene, key, task))
-        .section(scene.problems_of(&subjects))
-        .section(scene.why(Question::Task(key.to_string())).await)
+        .actions(actions::of_task(context, key, task))
+        .section(context.problems_of(&subjects))
+        .section(context.why(Question::Task(key.to_string())).await)
 }
 
 /// The top of the page of a task that ended earlier.
@@ -82,7 +86,7 @@ fn remembered(key: &TaskKey, end: &v1::HistoryEvent) -> Page {
         .section(Section::new("Why", Body::sentences([&end.summary])))
 }
 
-fn facts(scene: &Scene, key: &TaskKey, task: &TaskView) -> Body {
+fn facts(context: &PageContext, key: &TaskKey, task: &TaskView) -> Body {
     let info = task.info.iter();
     let command = info.clone().flat_map(|info| {
         let (command, words) = (&info.command, info.command.arguments.iter().map(|word| shell_word(word)));
@@ -100,10 +104,10 @@ fn facts(scene: &Scene, key: &TaskKey, task: &TaskView) -> Body {
     let labels = info.clone().flat_map(|info| &info.labels).take(LABELS_MAX);
     Body::listed_facts([
         ("Name", info.clone().flat_map(|info| unless_empty(&info.name, Cell::text)).collect()),
-        ("Part of", tasks::parent_link(scene, key, task).into_iter().collect()),
-        ("Framework", vec![scene.framework_link(&key.framework)]),
-        ("Agent", vec![scene.agent_link(&task.agent, &task.hostname)]),
-        ("Role", vec![scene.role_link(&task.role)]),
+        ("Part of", tasks::parent_link(context, key, task).into_iter().collect()),
+        ("Framework", vec![context.framework_link(&key.framework)]),
+        ("Agent", vec![context.agent_link(&task.agent, &task.hostname)]),
+        ("Role", vec![context.role_link(&task.role)]),
         ("Command", command.collect()),
         ("Image", image.collect()),
         ("User", info.clone().flat_map(|info| &info.command.user).map(Cell::text).collect()),
@@ -113,45 +117,45 @@ fn facts(scene: &Scene, key: &TaskKey, task: &TaskView) -> Body {
     ])
 }
 
-fn remembered_facts(scene: &Scene, end: &v1::HistoryEvent) -> Body {
-    let link = |subject: &v1::Subject| scene.places.link(subject.clone());
+fn remembered_facts(context: &PageContext, end: &v1::HistoryEvent) -> Body {
+    let link = |subject: &v1::Subject| context.places.link(subject.clone());
     let subjects = end.subjects.iter().skip(1).map(|subject| (subject.kind.clone(), link(subject)));
     let detail = |(label, name): (&str, _)| Some((label.to_owned(), Cell::text(end.details.get(name)?)));
     let details = [("name", "name"), ("exit code", "exit_code"), ("signal", "signal"), ("launched by", "launched_by")];
     Body::facts(subjects.chain(details.into_iter().filter_map(detail)))
 }
 
-async fn output_of(scene: &Scene, key: &TaskKey, end: Option<&v1::HistoryEvent>) -> Body {
-    if let Err(why) = may_read(scene, key).await {
+async fn output_of(context: &PageContext, key: &TaskKey, end: Option<&v1::HistoryEvent>) -> Body {
+    if let Err(why) = may_read(context, key).await {
         return Body::down(why.0);
     }
-    let agent = end.and_then(|end| end.details.get("agent_id")).filter(|_| !scene.snapshot.tasks.contains_key(key));
+    let agent = end.and_then(|end| end.details.get("agent_id")).filter(|_| !context.snapshot.tasks.contains_key(key));
     let (framework, agent) = (key.framework.to_string(), agent.cloned().unwrap_or_default());
     let task = output::Task { framework, id: key.task.to_string(), agent };
-    output::live(scene, &task, end.map_or("", |end| &end.output), &scene.visit).await
+    output::live(context, &task, end.map_or("", |end| &end.output), &context.request).await
 }
 
 /// Follows a task's output.
-pub(super) async fn follow(scene: Scene) -> Result<Response, Failure> {
-    let task = output::Task::of(&scene.visit)?;
+pub(super) async fn follow(context: PageContext) -> Result<Response, Failure> {
+    let task = output::Task::of(&context.request)?;
     let key = key_of(&task.framework, &task.id).ok_or_else(|| Failure::not_found("there is no such task"))?;
-    may_read(&scene, &key).await?;
-    Ok(output::follow(&scene, &task, &scene.visit).await)
+    may_read(&context, &key).await?;
+    Ok(output::follow(&context, &task, &context.request).await)
 }
 
-async fn may_read(scene: &Scene, key: &TaskKey) -> Result<(), Forbidden> {
-    let caller = &scene.visit.caller;
-    if caller.may(&Permission::Operate) || scene.is_own(key) {
+async fn may_read(context: &PageContext, key: &TaskKey) -> Result<(), Forbidden> {
+    let caller = &context.request.caller;
+    if caller.may(&Permission::Operate) || context.is_own(key) {
         return Ok(());
     }
-    scene.shared.events.may_read_files(caller, key).await
+    context.shared.events.may_read_files(caller, key).await
 }
 
 fn key_of(framework: &str, id: &str) -> Option<TaskKey> {
     Some(TaskKey { framework: framework.parse().ok()?, task: id.parse().ok()? })
 }
 
-impl Source for Scene {
+impl Source for PageContext {
     async fn read(&self, request: v1::FileRequest) -> Result<Chunks, Status> {
         let (operators, request) = self.call(request);
         Ok(v1::operator_service_server::OperatorService::read_files(&operators, request).await?.into_inner())

@@ -23,7 +23,7 @@ use tokio::{
 use tonic::Status;
 
 /// How long a master that won may take until it leads, before those who came to it are sent away.
-const TAKING_OFFICE_MAX: Duration = Duration::from_secs(5);
+const TERM_START_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Names links, connections and calls, and passes what they say to the present term.
 #[derive(Debug)]
@@ -69,15 +69,15 @@ impl Handle {
     /// moment: they wait for it here, since whoever is sent away comes back much later.
     pub(crate) async fn inputs(&self) -> Result<mpsc::Sender<Message>, Status> {
         if let Some(epoch) = self.won().filter(|_| !self.leads()) {
-            let _ = timeout(TAKING_OFFICE_MAX, self.led.subscribe().wait_for(|led| *led >= epoch)).await;
+            let _ = timeout(TERM_START_TIMEOUT, self.led.subscribe().wait_for(|led| *led >= epoch)).await;
         }
         self.term.load().as_ref().map(|term| term.inputs.clone()).ok_or_else(|| self.not_leader())
     }
 
-    /// The epoch as whose leader this master is shown.
+    /// The epoch in which this master leads.
     fn won(&self) -> Option<Epoch> {
-        let sighting = self.leader.as_ref()?.borrow();
-        sighting.leader.as_ref().filter(|leader| leader.address == self.address).map(|leader| leader.epoch)
+        let view = self.leader.as_ref()?.borrow();
+        view.leader.as_ref().filter(|leader| leader.address == self.address).map(|leader| leader.epoch)
     }
 
     /// Changes whenever this master begins a term.
@@ -92,8 +92,8 @@ impl Handle {
 
     /// Where another master leads, as far as is known.
     pub(crate) fn leader(&self) -> Option<String> {
-        let sighting = self.leader.as_ref()?.borrow();
-        let leader = sighting.leader.as_ref()?;
+        let view = self.leader.as_ref()?.borrow();
+        let leader = view.leader.as_ref()?;
         // What it said of itself before it stepped down leads nobody anywhere.
         (leader.address != self.address).then(|| leader.address.clone())
     }
@@ -168,10 +168,10 @@ mod tests {
 
     #[tokio::test]
     async fn whoever_comes_before_a_new_leader_leads_waits_for_it() {
-        let (sightings, leader) = watch::channel(shown("b:1", 1));
+        let (views, leader) = watch::channel(shown("b:1", 1));
         let handle = Arc::new(Handle::new(Some(leader), "a:1".to_owned()));
         assert!(handle.inputs().await.is_err(), "another leads");
-        sightings.send_replace(shown("a:1", 2));
+        views.send_replace(shown("a:1", 2));
         let waiting = tokio::spawn({
             let handle = Arc::clone(&handle);
             async move { handle.inputs().await.is_ok() }

@@ -15,7 +15,7 @@ enum Job {
 
 /// What became of a job.
 #[derive(Debug)]
-pub(crate) enum Written {
+pub(crate) enum WriteResult {
     /// Everything up to here is stored.
     Stored {
         /// The last that is.
@@ -31,16 +31,16 @@ pub(crate) enum Written {
 
 /// The driver's end of the writer.
 #[derive(Debug)]
-pub(crate) struct Registry {
+pub(crate) struct LogWriter {
     jobs: mpsc::Sender<Job>,
-    results: mpsc::Receiver<Written>,
+    results: mpsc::Receiver<WriteResult>,
     pending: Vec<RegistryChange>,
     last: LogIndex,
     busy: bool,
     writer: JoinHandle<()>,
 }
 
-impl Registry {
+impl LogWriter {
     pub(crate) fn new(log: Box<dyn Log>) -> Self {
         let (jobs, queue) = mpsc::channel(1);
         let (answers, results) = mpsc::channel(1);
@@ -92,14 +92,14 @@ impl Registry {
     }
 
     /// What became of the batch in flight.
-    pub(crate) async fn written(&mut self) -> Written {
-        let written = self.results.recv().await.unwrap_or(Written::Failed(TermError::Ended));
+    pub(crate) async fn written(&mut self) -> WriteResult {
+        let written = self.results.recv().await.unwrap_or(WriteResult::Failed(TermError::Ended));
         self.busy = false;
         written
     }
 }
 
-async fn write(mut log: Box<dyn Log>, mut jobs: mpsc::Receiver<Job>, answers: mpsc::Sender<Written>) {
+async fn write(mut log: Box<dyn Log>, mut jobs: mpsc::Receiver<Job>, answers: mpsc::Sender<WriteResult>) {
     while let Some(job) = jobs.recv().await {
         let begin = Instant::now();
         let (done, index) = match job {
@@ -107,8 +107,8 @@ async fn write(mut log: Box<dyn Log>, mut jobs: mpsc::Receiver<Job>, answers: mp
             Job::Compact(snapshot, index) => (log.compact(snapshot).await, index),
         };
         let answer = match done {
-            Ok(()) => Written::Stored { index, took: begin.elapsed(), wants_compaction: log.wants_compaction() },
-            Err(fate) => Written::Failed(fate),
+            Ok(()) => WriteResult::Stored { index, took: begin.elapsed(), wants_compaction: log.wants_compaction() },
+            Err(error) => WriteResult::Failed(error),
         };
         if answers.send(answer).await.is_err() {
             break;
@@ -125,21 +125,21 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     /// What was written, and whether the log is still open.
-    type Book = Arc<Mutex<Vec<&'static str>>>;
+    type Writes = Arc<Mutex<Vec<&'static str>>>;
 
     struct Recorded {
-        book: Book,
+        writes: Writes,
         due: bool,
     }
 
     impl Log for Recorded {
         fn append(&mut self, changes: Vec<RegistryChange>) -> Pending<'_, Result<(), TermError>> {
-            self.book.lock().unwrap().extend(changes.iter().map(|_| "appended"));
+            self.writes.lock().unwrap().extend(changes.iter().map(|_| "appended"));
             Box::pin(async { Ok(()) })
         }
 
         fn compact(&mut self, _snapshot: Vec<RegistryChange>) -> Pending<'_, Result<(), TermError>> {
-            self.book.lock().unwrap().push("compacted");
+            self.writes.lock().unwrap().push("compacted");
             self.due = false;
             Box::pin(async { Ok(()) })
         }
@@ -155,7 +155,7 @@ mod tests {
 
     impl Drop for Recorded {
         fn drop(&mut self) {
-            self.book.lock().unwrap().push("closed");
+            self.writes.lock().unwrap().push("closed");
         }
     }
 
@@ -164,17 +164,17 @@ mod tests {
         RegistryChange { principal: Principal::anonymous(), fact: Fact::FrameworkConnected { framework } }
     }
 
-    fn stored(written: Written) -> (u64, bool) {
+    fn stored(written: WriteResult) -> (u64, bool) {
         match written {
-            Written::Stored { index, wants_compaction, .. } => (index.0, wants_compaction),
-            Written::Failed(fate) => panic!("{fate}"),
+            WriteResult::Stored { index, wants_compaction, .. } => (index.0, wants_compaction),
+            WriteResult::Failed(error) => panic!("{error}"),
         }
     }
 
     #[tokio::test]
     async fn one_batch_is_in_flight_and_a_snapshot_holds_what_is_pending() {
-        let book = Book::default();
-        let mut registry = Registry::new(Box::new(Recorded { book: Arc::clone(&book), due: true }));
+        let writes = Writes::default();
+        let mut registry = LogWriter::new(Box::new(Recorded { writes: Arc::clone(&writes), due: true }));
         registry.append(LogIndex(1), change());
         registry.flush();
         registry.append(LogIndex(2), change());
@@ -188,16 +188,16 @@ mod tests {
         registry.flush();
         assert_eq!(stored(registry.written().await), (3, false));
         registry.close().await;
-        assert_eq!(*book.lock().unwrap(), ["appended", "compacted", "appended", "closed"]);
+        assert_eq!(*writes.lock().unwrap(), ["appended", "compacted", "appended", "closed"]);
     }
 
     #[tokio::test]
     async fn closing_waits_for_the_batch_in_flight() {
-        let book = Book::default();
-        let mut registry = Registry::new(Box::new(Recorded { book: Arc::clone(&book), due: false }));
+        let writes = Writes::default();
+        let mut registry = LogWriter::new(Box::new(Recorded { writes: Arc::clone(&writes), due: false }));
         registry.append(LogIndex(1), change());
         registry.flush();
         registry.close().await;
-        assert_eq!(*book.lock().unwrap(), ["appended", "closed"]);
+        assert_eq!(*writes.lock().unwrap(), ["appended", "closed"]);
     }
 }

@@ -9,8 +9,8 @@ pub(crate) mod queue;
 
 use crate::{options::Options, read_model::ReadModel};
 use coordination::{LeaderLease, Term, TermError};
-use log_writer::{Registry, Written};
-use master_core::{Absence, Body, CallId, ConnectionId, Effect, Input, LinkId, Master, OperatorReply};
+use log_writer::{LogWriter, WriteResult};
+use master_core::{Body, CallId, ConnectionId, Effect, Input, LinkId, Master, MissingAgents, OperatorReply};
 use metrics::Metrics;
 use outbox::Outbox;
 use proffer_proto::convert::status;
@@ -23,7 +23,7 @@ use proto_types::{
     scheduling::{NumberedEvent, Refusal, Reply},
     time::{Monotonic, Wall},
 };
-use queue::{Stuck, Writer};
+use queue::{PushError, Writer};
 use std::{
     collections::BTreeMap,
     sync::Arc,
@@ -45,7 +45,7 @@ const BATCH_MAX: usize = 1024;
 const HELD_MAX: usize = 100_000;
 
 /// A driver that slept for longer did not run, such as in a process that was stopped.
-const STANDSTILL: Duration = Duration::from_secs(1);
+const STALL_MIN: Duration = Duration::from_secs(1);
 
 /// The least time between two rounds of allocation under load. Shorter makes more and smaller offers, each of which costs
 /// as much as a larger one; longer leaves resources idle.
@@ -108,8 +108,8 @@ pub(crate) enum LinkMessage {
 pub(crate) struct Driver {
     core: Master,
     inputs: mpsc::Receiver<Message>,
-    registry: Registry,
-    tenure: LeaderLease,
+    registry: LogWriter,
+    lease: LeaderLease,
     outbox: Outbox,
     model: Arc<ReadModel>,
     metrics: Arc<Metrics>,
@@ -124,9 +124,9 @@ pub(crate) struct Driver {
     start: Instant,
     interval: Duration,
     next_round: Instant,
-    absence: Option<Absence>,
+    missing_agents: Option<MissingAgents>,
     /// The term has to end, since others have seen this epoch.
-    outranked: Option<Epoch>,
+    later_epoch: Option<Epoch>,
 }
 
 impl Driver {
@@ -143,8 +143,8 @@ impl Driver {
         let mut driver = Self {
             core,
             inputs,
-            registry: Registry::new(term.log),
-            tenure: term.lease,
+            registry: LogWriter::new(term.log),
+            lease: term.lease,
             outbox: Outbox::new(),
             model,
             metrics,
@@ -157,8 +157,8 @@ impl Driver {
             start,
             interval: options.allocation_interval,
             next_round: start,
-            absence: None,
-            outranked: None,
+            missing_agents: None,
+            later_epoch: None,
         };
         // What the registry holds is shown before anybody hears that this master leads.
         driver.tick();
@@ -189,7 +189,7 @@ impl Driver {
                 biased;
                 () = stop.cancelled() => return Ok(()),
                 written = self.registry.written() => self.on_written(written)?,
-                fate = self.tenure.ended() => return Err(fate),
+                error = self.lease.ended() => return Err(error),
                 // While inputs wait, time stands still for the core: the next tick is late, and it knows what that means.
                 _ = ticks.tick(), if takes_inputs => self.tick(),
                 count = self.inputs.recv_many(&mut batch, BATCH_MAX), if takes_inputs => {
@@ -200,17 +200,17 @@ impl Driver {
                 }
                 () = tokio::time::sleep_until(next_round), if wants_round => {}
             }
-            if !self.tenure.holds() {
+            if !self.lease.holds() {
                 // Another may lead: what waits is not for this master any more. The term ends here whatever ZooKeeper
                 // answers late.
-                return Err(TermError::Lost(why_over(asleep.elapsed()).into()));
+                return Err(TermError::Lost(lease_loss_reason(asleep.elapsed()).into()));
             }
             batch.drain(..).for_each(|message| self.on_message(message));
             if self.core.wants_allocation() && Instant::now() >= self.next_round {
                 self.allocate();
             }
             self.carry_out();
-            if let Some(seen) = self.outranked {
+            if let Some(seen) = self.later_epoch {
                 return Err(TermError::StaleEpoch(seen));
             }
         }
@@ -265,16 +265,16 @@ impl Driver {
 
     fn tick(&mut self) {
         self.handle(Input::Tick);
-        let absence = self.core.mass_absence();
-        if let Some(absence) = absence.filter(|_| self.absence.is_none()) {
-            let (missing, agents) = (absence.missing, absence.agents);
+        let missing_agents = self.core.many_missing_agents();
+        if let Some(missing_agents) = missing_agents.filter(|_| self.missing_agents.is_none()) {
+            let (missing, agents) = (missing_agents.missing, missing_agents.agents);
             tracing::warn!(
                 missing,
                 agents,
                 "many agents are missing at once, so the master limits the rate at which it marks them unreachable"
             );
         }
-        self.absence = absence;
+        self.missing_agents = missing_agents;
     }
 
     fn allocate(&mut self) {
@@ -286,10 +286,10 @@ impl Driver {
         self.next_round = begin + pause;
     }
 
-    fn on_written(&mut self, written: Written) -> Result<(), TermError> {
+    fn on_written(&mut self, written: WriteResult) -> Result<(), TermError> {
         match written {
-            Written::Failed(fate) => return Err(fate),
-            Written::Stored { index, took, wants_compaction } => {
+            WriteResult::Failed(error) => return Err(error),
+            WriteResult::Stored { index, took, wants_compaction } => {
                 self.metrics.on_written(took);
                 for effect in self.outbox.release(index) {
                     self.deliver(effect);
@@ -344,15 +344,15 @@ impl Driver {
                 }
             }
             Body::Changed(change) => self.model.apply(change),
-            Body::EndTerm(seen) => self.outranked = Some(seen),
+            Body::EndTerm(seen) => self.later_epoch = Some(seen),
         }
     }
 
     fn send_agent(&mut self, link: LinkId, message: LinkMessage) {
         let Some(messages) = self.links.get(&link) else { return };
-        if let Err(stuck) = message.split().into_iter().try_for_each(|part| messages.push(part)) {
+        if let Err(error) = message.split().into_iter().try_for_each(|part| messages.push(part)) {
             // It is gone, or reads so slowly that it is as good as gone; it comes back with all it has.
-            tracing::warn!(link = link.0, "disconnected an agent: {stuck}");
+            tracing::warn!(link = link.0, "disconnected an agent: {error}");
             self.links.remove(&link);
             self.broken.push(Input::AgentLinkClosed { link });
         }
@@ -361,10 +361,10 @@ impl Driver {
     fn send_scheduler(&mut self, connection: ConnectionId, event: Arc<NumberedEvent>) {
         let Some(events) = self.connections.get(&connection) else { return };
         self.metrics.events.inc();
-        if let Err(stuck) = events.push(event) {
-            tracing::warn!(connection = connection.0, "disconnected a scheduler: {stuck}");
+        if let Err(error) = events.push(event) {
+            tracing::warn!(connection = connection.0, "disconnected a scheduler: {error}");
             self.connections.remove(&connection);
-            self.broken.push(Input::SchedulerClosed { connection, too_slow: stuck == Stuck::Full });
+            self.broken.push(Input::SchedulerClosed { connection, too_slow: error == PushError::Full });
         }
     }
 
@@ -383,8 +383,8 @@ impl Driver {
 
 /// The reason for a lost lease. `slept` is the driver's last pause: it wakes up at every tick unless the whole process
 /// stands still.
-fn why_over(slept: Duration) -> String {
-    if slept > STANDSTILL {
+fn lease_loss_reason(slept: Duration) -> String {
+    if slept > STALL_MIN {
         return format!("this master stalled for {:.1} s, and its lease expired", slept.as_secs_f64());
     }
     "the lease expired because ZooKeeper did not answer; check that its servers are running".to_owned()
@@ -401,7 +401,7 @@ mod tests {
 
     #[test]
     fn only_who_slept_too_long_stood_still() {
-        assert!(why_over(Duration::from_millis(250)).starts_with("the lease expired because ZooKeeper"));
-        assert!(why_over(Duration::from_secs(20)).starts_with("this master stalled for 20.0 s"));
+        assert!(lease_loss_reason(Duration::from_millis(250)).starts_with("the lease expired because ZooKeeper"));
+        assert!(lease_loss_reason(Duration::from_secs(20)).starts_with("this master stalled for 20.0 s"));
     }
 }

@@ -32,7 +32,7 @@ pub(crate) trait Item: Sized {
 
 /// Why nothing can be put into a queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Stuck {
+pub(crate) enum PushError {
     /// Too much waits in it. The reader is cut off.
     #[error("it reads too slowly: more than {} MiB of messages were waiting", BYTES_MAX >> 20)]
     Full,
@@ -82,10 +82,10 @@ fn lock<T>(shared: &Shared<T>) -> MutexGuard<'_, State<T>> {
 
 impl<T: Item> Writer<T> {
     /// Puts an item into the queue. If it is full, the reader is cut off.
-    pub(crate) fn push(&self, item: T) -> Result<(), Stuck> {
+    pub(crate) fn push(&self, item: T) -> Result<(), PushError> {
         let mut state = lock(&self.0);
         if state.gone {
-            return Err(Stuck::Gone);
+            return Err(PushError::Gone);
         }
         let weight = ITEM_BYTES + item.weight();
         // A single item that is too heavy is better sent than never.
@@ -93,7 +93,7 @@ impl<T: Item> Writer<T> {
         if full {
             state.waiting = VecDeque::new();
             state.end(Some(status::too_slow()));
-            return Err(Stuck::Full);
+            return Err(PushError::Full);
         }
         state.bytes += weight;
         let item = match state.waiting.back_mut() {
@@ -222,12 +222,12 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_read_is_cut_off_and_told() {
+    fn who_does_not_read_is_cut_off_and_notified() {
         let (writer, mut reader) = queue();
         for _ in 0..BYTES_MAX / (ITEM_BYTES + 1) {
             writer.push(vec![1]).unwrap();
         }
-        assert_eq!(writer.push(vec![1]), Err(Stuck::Full));
+        assert_eq!(writer.push(vec![1]), Err(PushError::Full));
         assert_eq!(lock(&reader.shared).waiting.capacity(), 0, "what waited is not kept");
         drop(writer);
         assert_eq!(problem(&mut reader), Some(Problem::TooSlow));
@@ -241,7 +241,7 @@ mod tests {
         writer.push(heavy.clone()).unwrap();
         assert_eq!(read(&mut reader).len(), 1);
         writer.push(heavy).unwrap();
-        assert_eq!(writer.push(vec![1]), Err(Stuck::Full));
+        assert_eq!(writer.push(vec![1]), Err(PushError::Full));
         assert_eq!(problem(&mut reader), Some(Problem::TooSlow));
     }
 
@@ -260,6 +260,6 @@ mod tests {
         let dropped = reader.dropped();
         drop(reader);
         assert!(dropped.is_cancelled());
-        assert_eq!(writer.push(vec![1]), Err(Stuck::Gone));
+        assert_eq!(writer.push(vec![1]), Err(PushError::Gone));
     }
 }

@@ -11,7 +11,11 @@ pub(super) fn admit(caller: &Identity, snapshot: &Snapshot, now_ms: u64, event: 
     if event.id.starts_with(OWN_IDS) || caller.kind == Kind::Master {
         return (caller.kind == Kind::Master || caller.is_unchecked()).then_some(event);
     }
-    let event = if event.kind == Event::TASK_OUTPUT { output(caller, snapshot, event)? } else { told(caller, event)? };
+    let event = if event.kind == Event::TASK_OUTPUT {
+        output(caller, snapshot, event)?
+    } else {
+        framework_event(caller, event)?
+    };
     // An event from the future would stay on top of every list, and outlive its time.
     Some(Event { time_ms: event.time_ms.min(now_ms), ..event })
 }
@@ -29,7 +33,7 @@ fn output(caller: &Identity, snapshot: &Snapshot, event: Event) -> Option<Event>
 }
 
 /// An event of a framework. It must not pass for one of the master's, because a task's end says who may read its files.
-fn told(caller: &Identity, event: Event) -> Option<Event> {
+fn framework_event(caller: &Identity, event: Event) -> Option<Event> {
     let runs_framework = caller.kind == Kind::Service && caller.permissions.include_a_framework();
     let mut reserved = tasks::KINDS.iter().chain(&machines::KINDS).chain(&recorder::KINDS);
     let is_reserved = reserved.any(|kind| *kind == event.kind) || event.id.ends_with(Event::OUTPUT_SUFFIX);
@@ -41,7 +45,7 @@ mod tests {
     use super::*;
     use crate::events::machines::tests::agent;
     use access::Permissions;
-    use master_core::effect::AgentStanding;
+    use master_core::effect::AgentState;
 
     fn event(id: &str, kind: &str, agent: &str) -> Event {
         let subject =
@@ -53,7 +57,7 @@ mod tests {
     #[test]
     fn a_server_reports_only_its_own_matters() {
         let mut snapshot = Snapshot::default();
-        snapshot.agents.insert("A1".parse().unwrap(), agent(AgentStanding::Connected).into());
+        snapshot.agents.insert("A1".parse().unwrap(), agent(AgentState::Connected).into());
         let admit = |caller: &Identity, event| admit(caller, &snapshot, 5, event);
         let (one, two) = (Identity::new(Kind::Agent, "one"), Identity::new(Kind::Agent, "two"));
         let lines = admit(&one, event("x", "task_output", "A1")).unwrap();

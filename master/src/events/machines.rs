@@ -1,7 +1,7 @@
 //! The events of agents and frameworks. That they come back to a new leader is no event.
 
 use super::{OWN_IDS, recorder::event};
-use master_core::effect::{AgentStanding, AgentView, FrameworkView};
+use master_core::effect::{AgentState, AgentView, FrameworkView};
 use proffer_proto::v1;
 use proto_types::{
     AgentId, FrameworkId,
@@ -30,33 +30,33 @@ pub(super) fn agent(id: &AgentId, old: Option<&AgentView>, new: &AgentView) -> V
     let Some(old) = old else {
         // All other agents that a term begins with are from the registry.
         let joined = || ("connected", format!("joined with {}", new.info.resources), false);
-        return (new.standing == AgentStanding::Connected).then(joined).map(described).into_iter().collect();
+        return (new.state == AgentState::Connected).then(joined).map(described).into_iter().collect();
     };
-    [standing(old, new), duty(old, new), disk(old, new)].into_iter().flatten().map(described).collect()
+    [state(old, new), duty(old, new), disk(old, new)].into_iter().flatten().map(described).collect()
 }
 
 /// The new state, the words for it, and whether it is a failure.
 type Step = Option<(&'static str, String, bool)>;
 
-fn standing(old: &AgentView, new: &AgentView) -> Step {
+fn state(old: &AgentView, new: &AgentView) -> Step {
     let tasks = count(old.tasks.into(), "task");
-    let (words, is_failure) = match (old.standing, new.standing) {
+    let (words, is_failure) = match (old.state, new.state) {
         (old, new) if old == new => return None,
-        (_, AgentStanding::Recovered) | (AgentStanding::Recovered, AgentStanding::Connected) => return None,
-        (_, AgentStanding::Connected) => ("is connected again".to_owned(), false),
-        (_, AgentStanding::Disconnected) => ("lost its connection to the master".to_owned(), false),
-        (AgentStanding::Recovered, AgentStanding::Unreachable) => {
+        (_, AgentState::Recovered) | (AgentState::Recovered, AgentState::Connected) => return None,
+        (_, AgentState::Connected) => ("is connected again".to_owned(), false),
+        (_, AgentState::Disconnected) => ("lost its connection to the master".to_owned(), false),
+        (AgentState::Recovered, AgentState::Unreachable) => {
             ("is unreachable: it has not come back to the new leader".to_owned(), true)
         }
-        (_, AgentStanding::Unreachable) => (format!("is unreachable with {tasks}"), true),
-        (_, AgentStanding::Gone) => ("was removed permanently".to_owned(), false),
+        (_, AgentState::Unreachable) => (format!("is unreachable with {tasks}"), true),
+        (_, AgentState::Gone) => ("was removed permanently".to_owned(), false),
     };
-    Some((new.standing.name(), words, is_failure))
+    Some((new.state.name(), words, is_failure))
 }
 
 fn duty(old: &AgentView, new: &AgentView) -> Step {
     let words = match new.duty {
-        _ if old.duty.name() == new.duty.name() || new.standing == AgentStanding::Gone => return None,
+        _ if old.duty.name() == new.duty.name() || new.state == AgentState::Gone => return None,
         Duty::Active => "is back in service".to_owned(),
         Duty::Deactivated => "is deactivated".to_owned(),
         Duty::Draining(_) => format!("is draining {}", count(new.tasks.into(), "task")),
@@ -67,7 +67,7 @@ fn duty(old: &AgentView, new: &AgentView) -> Step {
 
 fn disk(old: &AgentView, new: &AgentView) -> Step {
     // The master knows nothing about the disk of an agent that is away.
-    let is_known = old.standing == AgentStanding::Connected && new.standing == AgentStanding::Connected;
+    let is_known = old.state == AgentState::Connected && new.state == AgentState::Connected;
     match (old.disk_full, new.disk_full) {
         (false, true) if is_known => Some(("disk_full", "has a full disk".to_owned(), true)),
         (true, false) if is_known => Some(("disk_free", "has free disk space again".to_owned(), false)),
@@ -117,14 +117,14 @@ impl Frameworks {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use AgentStanding::{Connected, Disconnected, Recovered, Unreachable};
+    use AgentState::{Connected, Disconnected, Recovered, Unreachable};
     use proto_types::{Principal, Resources, time::Wall};
 
     /// An agent that `agent:one` has registered.
-    pub(in crate::events) fn agent(standing: AgentStanding) -> AgentView {
+    pub(in crate::events) fn agent(state: AgentState) -> AgentView {
         AgentView {
             info: std::sync::Arc::default(),
-            standing,
+            state,
             since: Wall(1),
             reservations: Vec::new(),
             duty: Duty::Active,
@@ -140,7 +140,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_new_leader_records_only_real_changes_of_agents() {
-        let states = |old: Option<AgentStanding>, new| {
+        let states = |old: Option<AgentState>, new| {
             let events = super::agent(&"A1".parse().unwrap(), old.map(agent).as_ref(), &agent(new));
             events.iter().map(|event| event.details["state"].as_str()).collect::<String>()
         };

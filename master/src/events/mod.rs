@@ -83,7 +83,7 @@ impl Events {
     }
 
     /// Says how many events are waiting and why, while a database fails.
-    pub(crate) fn trouble(&self) -> Option<String> {
+    pub(crate) fn error(&self) -> Option<String> {
         self.log.outage()
     }
 

@@ -1,4 +1,4 @@
-//! Turns the occurrences of each term into events, off the driver's task.
+//! Turns the transitions of each term into events, off the driver's task.
 
 use super::{
     OWN_IDS,
@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     driver::handle::Handle,
-    read_model::{Occurrence, ReadModel, Reading},
+    read_model::{ReadModel, Transition, TransitionReceiver},
 };
 use membership::{Member, RESTORED};
 use proffer_proto::v1;
@@ -22,10 +22,10 @@ const LEADER_ELECTED: &str = "leader_elected";
 /// The kinds of events about masters.
 pub(super) const KINDS: [&str; 2] = [LEADER_ELECTED, RESTORED];
 
-/// Occurrences that are handled without yielding.
+/// Transitions that are handled without yielding.
 const BATCH_MAX: usize = 256;
 
-/// Lets occurrences gather, so that a busy driver does not have to wake this task for each one.
+/// Lets transitions gather, so that a busy driver does not have to wake this task for each one.
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// Records every term of this master, for ever.
@@ -33,7 +33,7 @@ pub(super) async fn run(handle: Arc<Handle>, member: Member) {
     let mut terms = handle.terms();
     loop {
         if let Ok(model) = handle.model()
-            && let Some(reading) = model.occurrences()
+            && let Some(reading) = model.transitions()
         {
             member.record_event(elected(&model));
             tokio::spawn(record_term(reading, member.clone()));
@@ -44,22 +44,22 @@ pub(super) async fn run(handle: Arc<Handle>, member: Member) {
     }
 }
 
-async fn record_term(Reading { mut receiver, lost }: Reading, member: Member) {
+async fn record_term(TransitionReceiver { mut receiver, lost }: TransitionReceiver, member: Member) {
     let (mut tasks, mut frameworks, mut batch) = (Tasks::default(), Frameworks::default(), Vec::new());
     while receiver.recv_many(&mut batch, BATCH_MAX).await > 0 {
         let record = |event| member.record_event(event);
-        for occurrence in batch.drain(..) {
-            match occurrence {
-                Occurrence::Agent(id, old, new) => {
+        for transition in batch.drain(..) {
+            match transition {
+                Transition::Agent(id, old, new) => {
                     machines::agent(&id, old.as_deref(), &new).into_iter().for_each(record)
                 }
-                Occurrence::Framework(id, old, new) => {
+                Transition::Framework(id, old, new) => {
                     frameworks.changed(&id, old.as_deref(), &new).into_iter().for_each(record)
                 }
-                Occurrence::Task(key, old, new) => {
+                Transition::Task(key, old, new) => {
                     tasks.changed(&key, old.as_deref(), &new).into_iter().for_each(record)
                 }
-                Occurrence::TaskAbandoned(key) => tasks.forget(&key),
+                Transition::TaskAbandoned(key) => tasks.forget(&key),
             }
         }
         if let lost @ 1.. = lost.swap(0, Ordering::Relaxed) {

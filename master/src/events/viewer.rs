@@ -1,4 +1,4 @@
-//! Which events a caller may see. The rules are those of [`crate::security::Sight`], applied to what an event remembers.
+//! Which events a caller may see. The rules are those of [`crate::security::Visibility`], applied to what an event remembers.
 
 use super::tasks::LAUNCHED_BY;
 use access::{Identity, Kind, Permission};

@@ -6,7 +6,7 @@ use crate::{
     driver::handle::Handle,
     lists,
     read_model::{ListError, PageRequest, ReadModel},
-    security::Sight,
+    security::Visibility,
 };
 use axum::{
     Extension, Json, Router,
@@ -118,21 +118,21 @@ fn page<T>(name: &str, records: &[T], write: impl Fn(&T) -> Value, next: &str) -
     Json(serde_json::json!({ name: items, "next_page_token": next }))
 }
 
-fn sight(Extension(caller): &Extension<Caller>) -> Sight {
-    Sight::of(caller.identity())
+fn visibility(Extension(caller): &Extension<Caller>) -> Visibility {
+    Visibility::of(caller.identity())
 }
 
 async fn cluster(State(handle): State<Arc<Handle>>, caller: Extension<Caller>) -> Answer {
-    Ok(Json(json::cluster(&lists::cluster(&*model(&handle)?, &sight(&caller)))))
+    Ok(Json(json::cluster(&lists::cluster(&*model(&handle)?, &visibility(&caller)))))
 }
 
 async fn agents(State(handle): State<Arc<Handle>>, caller: Extension<Caller>, query: Asked<Paging>) -> Answer {
-    let listed = lists::agents(&*model(&handle)?, &sight(&caller), &paging(query)?).map_err(unlisted)?;
+    let listed = lists::agents(&*model(&handle)?, &visibility(&caller), &paging(query)?).map_err(unlisted)?;
     Ok(page("agents", &listed.agents, json::agent, &listed.next_page_token))
 }
 
 async fn frameworks(State(handle): State<Arc<Handle>>, caller: Extension<Caller>, query: Asked<Paging>) -> Answer {
-    let listed = lists::frameworks(&*model(&handle)?, &sight(&caller), &paging(query)?).map_err(unlisted)?;
+    let listed = lists::frameworks(&*model(&handle)?, &visibility(&caller), &paging(query)?).map_err(unlisted)?;
     Ok(page("frameworks", &listed.frameworks, json::framework, &listed.next_page_token))
 }
 
@@ -140,16 +140,16 @@ async fn tasks(State(handle): State<Arc<Handle>>, caller: Extension<Caller>, que
     let TaskFilter { page_size, page_token, framework_id, agent_id, task_id, active_only } = asked(query)?;
     let request = PageRequest::new(page_size, &page_token).map_err(unlisted)?;
     let wanted = v1::ListTasksRequest { page: None, framework_id, agent_id, active_only, task_id };
-    let listed = lists::tasks(&*model(&handle)?, &sight(&caller), &request, &wanted).map_err(unlisted)?;
+    let listed = lists::tasks(&*model(&handle)?, &visibility(&caller), &request, &wanted).map_err(unlisted)?;
     Ok(page("tasks", &listed.tasks, json::task, &listed.next_page_token))
 }
 
 async fn offers(State(handle): State<Arc<Handle>>, caller: Extension<Caller>, query: Asked<Paging>) -> Answer {
-    let listed = lists::offers(&*model(&handle)?, &sight(&caller), &paging(query)?).map_err(unlisted)?;
+    let listed = lists::offers(&*model(&handle)?, &visibility(&caller), &paging(query)?).map_err(unlisted)?;
     Ok(page("offers", &listed.offers, json::offer, &listed.next_page_token))
 }
 
 async fn roles(State(handle): State<Arc<Handle>>, caller: Extension<Caller>, query: Asked<Paging>) -> Answer {
-    let listed = lists::roles(&*model(&handle)?, &sight(&caller), &paging(query)?).map_err(unlisted)?;
+    let listed = lists::roles(&*model(&handle)?, &visibility(&caller), &paging(query)?).map_err(unlisted)?;
     Ok(page("roles", &listed.roles, json::role, &listed.next_page_token))
 }

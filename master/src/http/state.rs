@@ -1,6 +1,6 @@
 //! Everything at one version, written piece by piece so that a large cluster is never one large text in memory.
 
-use super::{model, problem, sight};
+use super::{model, problem, visibility};
 use crate::{
     driver::handle::Handle,
     lists,
@@ -26,7 +26,7 @@ const PIECE_RECORDS: usize = 200;
 
 pub(super) async fn state(State(handle): State<Arc<Handle>>, caller: Extension<Caller>) -> Result<Response, Problem> {
     let model = model(&handle)?;
-    let cluster = json::cluster(&lists::cluster(&model, &sight(&caller)));
+    let cluster = json::cluster(&lists::cluster(&model, &visibility(&caller)));
     let pieces = futures::stream::iter(pieces(model.snapshot(), &cluster).map(Ok::<String, Infallible>));
     let response = Response::builder().header(header::CONTENT_TYPE, "application/json").body(Body::from_stream(pieces));
     response.map_err(|error| problem(StatusCode::INTERNAL_SERVER_ERROR, None, error))

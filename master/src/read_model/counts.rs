@@ -1,6 +1,6 @@
 //! How much there is of what, kept up with each change.
 
-use master_core::effect::{AgentStanding, AgentView, FrameworkView, TaskView};
+use master_core::effect::{AgentState, AgentView, FrameworkView, TaskView};
 use proto_types::{TaskState, resources::Quantities};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 /// of two machines are not one set.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Counts {
-    pub(crate) agents: BTreeMap<AgentStanding, u64>,
+    pub(crate) agents: BTreeMap<AgentState, u64>,
     /// Agents that are not gone, by the name of what operators want of them.
     pub(crate) duties: BTreeMap<&'static str, u64>,
     /// Connected agents whose disk is full.
@@ -31,19 +31,19 @@ impl Counts {
 
     pub(super) fn agent(&mut self, old: Option<&AgentView>, new: Option<&AgentView>) {
         if let Some(old) = old {
-            *self.agents.entry(old.standing).or_default() -= 1;
+            *self.agents.entry(old.state).or_default() -= 1;
         }
         if let Some(new) = new {
-            *self.agents.entry(new.standing).or_default() += 1;
+            *self.agents.entry(new.state).or_default() += 1;
         }
-        let remains = |view: &&AgentView| view.standing != AgentStanding::Gone;
+        let remains = |view: &&AgentView| view.state != AgentState::Gone;
         if let Some(old) = old.filter(remains) {
             *self.duties.entry(old.duty.name()).or_default() -= 1;
         }
         if let Some(new) = new.filter(remains) {
             *self.duties.entry(new.duty.name()).or_default() += 1;
         }
-        let connected = |view: &&AgentView| view.standing == AgentStanding::Connected;
+        let connected = |view: &&AgentView| view.state == AgentState::Connected;
         let (old, new) = (old.filter(connected), new.filter(connected));
         let same = old.zip(new).is_some_and(|(old, new)| Arc::ptr_eq(&old.info, &new.info));
         if let Some(old) = old {

@@ -1,6 +1,6 @@
 //! Logs the changes of agents and frameworks, because the core does not log.
 
-use master_core::effect::{AgentStanding, AgentView, FrameworkView};
+use master_core::effect::{AgentState, AgentView, FrameworkView};
 use proto_types::{AgentId, FrameworkId, agent::Duty};
 
 /// An agent is new or changed.
@@ -9,29 +9,27 @@ pub(crate) fn agent(id: &AgentId, old: Option<&AgentView>, new: &AgentView) {
         let (hostname, duty) = (&new.info.hostname, new.duty.name());
         tracing::info!(agent = %id, %hostname, tasks = new.tasks, "an agent is {duty}");
     }
-    if old.is_some_and(|old| old.standing == new.standing) {
+    if old.is_some_and(|old| old.state == new.state) {
         return;
     }
-    let (hostname, standing) = (&new.info.hostname, new.standing.name());
-    match new.standing {
-        AgentStanding::Connected => {
+    let (hostname, state) = (&new.info.hostname, new.state.name());
+    match new.state {
+        AgentState::Connected => {
             tracing::info!(agent = %id, %hostname, resources = %new.info.resources, "an agent is connected");
         }
         // Each agent there was, at the beginning of a term.
-        AgentStanding::Recovered => {
+        AgentState::Recovered => {
             tracing::debug!(agent = %id, %hostname, "an agent is known but has not returned yet")
         }
-        AgentStanding::Disconnected => tracing::info!(agent = %id, %hostname, "an agent has disconnected"),
-        AgentStanding::Unreachable | AgentStanding::Gone
-            if old.is_some_and(|old| old.standing == AgentStanding::Recovered) =>
-        {
+        AgentState::Disconnected => tracing::info!(agent = %id, %hostname, "an agent has disconnected"),
+        AgentState::Unreachable | AgentState::Gone if old.is_some_and(|old| old.state == AgentState::Recovered) => {
             let reason = "it has not come back since this master leads, so nobody knows what runs there";
-            tracing::warn!(agent = %id, %hostname, "an agent is {standing}: {reason}");
+            tracing::warn!(agent = %id, %hostname, "an agent is {state}: {reason}");
         }
-        AgentStanding::Unreachable | AgentStanding::Gone => {
+        AgentState::Unreachable | AgentState::Gone => {
             // Of one that is gone, all tasks are over.
             let tasks = old.map_or(new.tasks, |old| old.tasks.max(new.tasks));
-            tracing::warn!(agent = %id, %hostname, tasks, "an agent is {standing}");
+            tracing::warn!(agent = %id, %hostname, tasks, "an agent is {state}");
         }
     }
 }

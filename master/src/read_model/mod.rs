@@ -11,7 +11,7 @@ mod transitions;
 pub(crate) use counts::Counts;
 pub(crate) use diff::difference;
 pub(crate) use pages::{ListError, Page, PageRequest};
-pub(crate) use transitions::{Occurrence, Reading};
+pub(crate) use transitions::{Transition, TransitionReceiver};
 
 
 use arc_swap::ArcSwap;
@@ -28,7 +28,7 @@ use std::{
     time::SystemTime,
 };
 use tokio::sync::{broadcast, watch};
-use transitions::Occurrences;
+use transitions::Transitions;
 
 /// Batches of changes that a watcher may be behind. Further behind, it is cut off and has to begin anew.
 const WATCH_BATCHES_MAX: usize = 1024;
@@ -68,7 +68,7 @@ pub(crate) struct ReadModel {
     pins: Mutex<Pins>,
     watchers: broadcast::Sender<Arc<Batch>>,
     versions: watch::Sender<u64>,
-    occurrences: Occurrences,
+    transitions: Transitions,
 }
 
 /// What the driver has applied and not yet published.
@@ -93,7 +93,7 @@ impl ReadModel {
             pins: Mutex::default(),
             watchers,
             versions: watch::Sender::default(),
-            occurrences: Occurrences::new(),
+            transitions: Transitions::new(),
         })
     }
 
@@ -108,8 +108,8 @@ impl ReadModel {
     }
 
     /// The changes of this term that belong in the history, from its first on. Only the first call gets them.
-    pub(crate) fn occurrences(&self) -> Option<Reading> {
-        self.occurrences.take()
+    pub(crate) fn transitions(&self) -> Option<TransitionReceiver> {
+        self.transitions.take()
     }
 
     /// The present state and every batch after it.
@@ -125,8 +125,8 @@ impl ReadModel {
     /// Takes a change in; it is shown with the next [`ReadModel::publish`].
     pub(crate) fn apply(&self, change: Change) {
         let mut writing = self.writing();
-        if let Some(occurrence) = writing.snapshot.apply(&change) {
-            self.occurrences.push(occurrence);
+        if let Some(transition) = writing.snapshot.apply(&change) {
+            self.transitions.push(transition);
         }
         if self.watchers.receiver_count() > 0 {
             writing.changes.push(change);
@@ -173,14 +173,14 @@ impl ReadModel {
 }
 
 impl Snapshot {
-    fn apply(&mut self, change: &Change) -> Option<Occurrence> {
-        let mut occurrence = None;
+    fn apply(&mut self, change: &Change) -> Option<Transition> {
+        let mut transition = None;
         match change {
             Change::Agent(id, view) => {
                 let old = self.agents.insert(id.clone(), Arc::clone(view));
                 logging::agent(id, old.as_deref(), view);
                 self.counts.agent(old.as_deref(), Some(view));
-                occurrence = Occurrence::of_agent(id, old, view);
+                transition = Transition::of_agent(id, old, view);
             }
             Change::AgentRemoved(id) => {
                 let old = self.agents.remove(id);
@@ -190,7 +190,7 @@ impl Snapshot {
                 let old = self.frameworks.insert(id.clone(), Arc::clone(view));
                 logging::framework(id, old.as_deref(), view);
                 self.counts.framework(old.as_deref(), Some(view));
-                occurrence = Occurrence::of_framework(id, old, view);
+                transition = Transition::of_framework(id, old, view);
             }
             Change::FrameworkForgotten(id) => {
                 let old = self.frameworks.remove(id);
@@ -200,14 +200,14 @@ impl Snapshot {
                 let old = self.tasks.insert(key.clone(), Arc::clone(view));
                 self.place(key, old.as_deref(), Some(view));
                 self.counts.task(old.as_deref(), Some(view));
-                occurrence = Occurrence::of_task(key, old, view);
+                transition = Transition::of_task(key, old, view);
             }
             Change::TaskForgotten(key) => {
                 let old = self.tasks.remove(key);
                 self.place(key, old.as_deref(), None);
                 self.counts.task(old.as_deref(), None);
                 let is_abandoned = old.is_some_and(|old| !old.latest.state.is_terminal());
-                occurrence = is_abandoned.then(|| Occurrence::TaskAbandoned(key.clone()));
+                transition = is_abandoned.then(|| Transition::TaskAbandoned(key.clone()));
             }
             Change::Offer(id, offer) => drop(self.offers.insert(id.clone(), Arc::clone(offer))),
             Change::OfferRemoved(id) => drop(self.offers.remove(id)),
@@ -215,7 +215,7 @@ impl Snapshot {
             Change::RoleRemoved(role) => drop(self.roles.remove(role)),
         }
         self.counts.offers = self.offers.len() as u64;
-        occurrence
+        transition
     }
 
     /// Keeps the tasks of agents. Tasks hardly ever change their agent, so this is mostly a comparison.

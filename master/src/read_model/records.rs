@@ -1,6 +1,6 @@
 //! Converts the core's views into the records of the API.
 
-use master_core::effect::{AgentStanding, AgentView, FrameworkView, RoleView, TaskView};
+use master_core::effect::{AgentState, AgentView, FrameworkView, RoleView, TaskView};
 use proffer_proto::{
     convert::{limits_to_wire, quantities_to_wire, resources_to_wire},
     v1,
@@ -11,7 +11,7 @@ pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
     v1::AgentRecord {
         id: id.to_string(),
         info: Some((&*view.info).into()),
-        state: agent_state(view.standing).into(),
+        state: agent_state(view.state).into(),
         used: resources_to_wire(&view.used),
         offered: resources_to_wire(&view.offered),
         tasks: view.tasks,
@@ -34,13 +34,13 @@ fn agent_duty(duty: Duty) -> v1::AgentDuty {
     }
 }
 
-fn agent_state(standing: AgentStanding) -> v1::AgentState {
-    match standing {
-        AgentStanding::Connected => v1::AgentState::Connected,
-        AgentStanding::Disconnected => v1::AgentState::Disconnected,
-        AgentStanding::Unreachable => v1::AgentState::Unreachable,
-        AgentStanding::Recovered => v1::AgentState::Recovered,
-        AgentStanding::Gone => v1::AgentState::Gone,
+fn agent_state(state: AgentState) -> v1::AgentState {
+    match state {
+        AgentState::Connected => v1::AgentState::Connected,
+        AgentState::Disconnected => v1::AgentState::Disconnected,
+        AgentState::Unreachable => v1::AgentState::Unreachable,
+        AgentState::Recovered => v1::AgentState::Recovered,
+        AgentState::Gone => v1::AgentState::Gone,
     }
 }
 

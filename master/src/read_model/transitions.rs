@@ -10,12 +10,12 @@ use std::sync::{
 };
 use tokio::sync::mpsc;
 
-/// Occurrences that may wait. A new leader hears of all tasks at once.
+/// Transitions that may wait. A new leader hears of all tasks at once.
 const WAITING_MAX: usize = 500_000;
 
 /// A change that may be worth an event, with the record before it.
 #[derive(Debug)]
-pub(crate) enum Occurrence {
+pub(crate) enum Transition {
     Agent(AgentId, Option<Arc<AgentView>>, Arc<AgentView>),
     Framework(FrameworkId, Option<Arc<FrameworkView>>, Arc<FrameworkView>),
     Task(TaskKey, Option<Arc<TaskView>>, Arc<TaskView>),
@@ -23,9 +23,9 @@ pub(crate) enum Occurrence {
     TaskAbandoned(TaskKey),
 }
 
-impl Occurrence {
+impl Transition {
     pub(super) fn of_agent(id: &AgentId, old: Option<Arc<AgentView>>, new: &Arc<AgentView>) -> Option<Self> {
-        let gist = |view: &AgentView| (view.standing, view.duty.name(), view.disk_full);
+        let gist = |view: &AgentView| (view.state, view.duty.name(), view.disk_full);
         (old.as_deref().map(gist) != Some(gist(new))).then(|| Self::Agent(id.clone(), old, Arc::clone(new)))
     }
 
@@ -48,35 +48,35 @@ impl Occurrence {
     }
 }
 
-/// The occurrences of one term, from its first change on.
+/// The transitions of one term, from its first change on.
 #[derive(Debug)]
-pub(super) struct Occurrences {
-    sender: mpsc::Sender<Occurrence>,
-    reading: Mutex<Option<Reading>>,
+pub(super) struct Transitions {
+    sender: mpsc::Sender<Transition>,
+    reading: Mutex<Option<TransitionReceiver>>,
     lost: Arc<AtomicU64>,
 }
 
 /// The other end. It closes when the term's model is dropped.
 #[derive(Debug)]
-pub(crate) struct Reading {
-    pub(crate) receiver: mpsc::Receiver<Occurrence>,
-    /// Counts the occurrences that found no room.
+pub(crate) struct TransitionReceiver {
+    pub(crate) receiver: mpsc::Receiver<Transition>,
+    /// Counts the transitions that found no room.
     pub(crate) lost: Arc<AtomicU64>,
 }
 
-impl Occurrences {
+impl Transitions {
     pub(super) fn new() -> Self {
         let ((sender, receiver), lost) = (mpsc::channel(WAITING_MAX), Arc::default());
-        Self { sender, reading: Mutex::new(Some(Reading { receiver, lost: Arc::clone(&lost) })), lost }
+        Self { sender, reading: Mutex::new(Some(TransitionReceiver { receiver, lost: Arc::clone(&lost) })), lost }
     }
 
-    pub(super) fn push(&self, occurrence: Occurrence) {
-        if self.sender.try_send(occurrence).is_err() {
+    pub(super) fn push(&self, transition: Transition) {
+        if self.sender.try_send(transition).is_err() {
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    pub(super) fn take(&self) -> Option<Reading> {
+    pub(super) fn take(&self) -> Option<TransitionReceiver> {
         self.reading.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 }

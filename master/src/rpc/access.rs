@@ -1,7 +1,7 @@
-//! The conversation about users, tokens, the certificate authority and the audit log.
+//! The gRPC service for users, tokens, the certificate authority and the audit log.
 
 use crate::security::{
-    Keeper, Security,
+    AccessStore, Security,
     authorise::{caller, forbidden},
     new_token, refused,
 };
@@ -24,7 +24,7 @@ const JOIN_VALID_MS: u64 = 24 * 3600 * 1000;
 const AUDIT_PAGE_MAX: u32 = 500;
 
 #[derive(Debug)]
-pub(crate) struct Administrators {
+pub(crate) struct AccessHandler {
     pub(crate) security: Arc<Security>,
 }
 
@@ -88,14 +88,14 @@ fn expiry(valid_ms: u64) -> Option<u64> {
     (valid_ms > 0).then(|| datetime::now().saturating_add(valid_ms))
 }
 
-fn trusted(keeper: &Keeper) -> Vec<String> {
-    keeper.directory().settings.as_ref().map(Settings::trusted).unwrap_or_default()
+fn trusted(access: &AccessStore) -> Vec<String> {
+    access.directory().settings.as_ref().map(Settings::trusted).unwrap_or_default()
 }
 
-fn created(keeper: &Keeper, token: &Token, hash: &str) -> v1::CreatedToken {
+fn created(access: &AccessStore, token: &Token, hash: &str) -> v1::CreatedToken {
     let id = token_id(hash);
-    let record = keeper.directory().tokens.get(id).map(|stored| token_record(id, stored));
-    v1::CreatedToken { token: token.reveal(), record, masters: keeper.masters(), ..Default::default() }
+    let record = access.directory().tokens.get(id).map(|stored| token_record(id, stored));
+    v1::CreatedToken { token: token.reveal(), record, masters: access.masters(), ..Default::default() }
 }
 
 /// The directory as it will be after some changes.
@@ -105,8 +105,8 @@ fn after(directory: &Directory, changes: &[Change]) -> Directory {
     directory
 }
 
-fn access_of(keeper: &Keeper, caller: &Caller, with_machines: bool) -> v1::Access {
-    let (directory, operates) = (keeper.directory(), caller.may(&Permission::Operate));
+fn access_of(access: &AccessStore, caller: &Caller, with_machines: bool) -> v1::Access {
+    let (directory, operates) = (access.directory(), caller.may(&Permission::Operate));
     let is_shown =
         |kind: Kind, name: &str| operates || kind == Kind::User && caller.kind == kind && caller.name() == name;
     let users = directory.accounts.keys().filter(|name| is_shown(Kind::User, name));
@@ -131,21 +131,25 @@ fn access_of(keeper: &Keeper, caller: &Caller, with_machines: bool) -> v1::Acces
         tokens: tokens.map(|(id, token)| token_record(id, token)).collect(),
         machines: machines.collect(),
         authorities: authorities.collect(),
-        warnings: if caller.may(&Permission::View) { keeper.warnings() } else { Vec::new() },
-        is_secured: keeper.is_secured(),
+        warnings: if caller.may(&Permission::View) { access.warnings() } else { Vec::new() },
+        is_secured: access.is_secured(),
     }
 }
 
 #[tonic::async_trait]
-impl AccessService for Administrators {
+impl AccessService for AccessHandler {
     async fn who_am_i(&self, request: Request<v1::WhoAmIRequest>) -> Answer<v1::WhoAmIResponse> {
-        let (identity, keeper) = (Some(wire::identity(&caller(&request)?.0)), self.security.keeper().await?);
-        Ok(Response::new(v1::WhoAmIResponse { identity, standing: Some(keeper.standing()), masters: keeper.masters() }))
+        let (identity, access) = (Some(wire::identity(&caller(&request)?.0)), self.security.access().await?);
+        Ok(Response::new(v1::WhoAmIResponse {
+            identity,
+            standing: Some(access.security_state()),
+            masters: access.masters(),
+        }))
     }
 
     async fn get_access(&self, request: Request<v1::GetAccessRequest>) -> Answer<v1::Access> {
-        let keeper = self.security.keeper().await?;
-        Ok(Response::new(access_of(&keeper, &caller(&request)?.0, !request.get_ref().without_machines)))
+        let access = self.security.access().await?;
+        Ok(Response::new(access_of(&access, &caller(&request)?.0, !request.get_ref().without_machines)))
     }
 
     async fn create_token(&self, request: Request<v1::CreateTokenRequest>) -> Answer<v1::CreatedToken> {
@@ -160,25 +164,25 @@ impl AccessService for Administrators {
         let (name, account) = (if is_own { caller.name() } else { &request.name }, account_change(request.account)?);
         let what = described(format!("{kind} {name}").trim_end(), &account);
         caller.concerns(&what);
-        let keeper = self.security.keeper().await?;
-        keeper.found(&by).await?;
-        let (token, new) = new_token(kind, name, trusted(&keeper));
+        let access = self.security.access().await?;
+        access.bootstrap(&by).await?;
+        let (token, new) = new_token(kind, name, trusted(&access));
         let expires_ms = expiry(request.valid_ms.unwrap_or(if kind == Kind::User { 0 } else { JOIN_VALID_MS }));
         let (hash, new) = (new.hash.clone(), NewToken { account, expires_ms, uses: request.uses, ..new });
-        keeper.change(&by, |directory| directory.create_token(&caller, new, datetime::now())).await?;
+        access.change(&by, |directory| directory.create_token(&caller, new, datetime::now())).await?;
         caller.concerns(format_args!("{} for {what}", token_id(&hash)));
         // ZooKeeper's password opens the whole registry.
         let is_administrator = !caller.is_unchecked() && caller.permissions.are_all();
         let zookeeper = self.security.policy.zookeeper.as_ref();
         let zookeeper = zookeeper.filter(|_| is_administrator && matches!(kind, Kind::Master | Kind::Service));
         let zookeeper = zookeeper.map(coordination::Address::reveal).unwrap_or_default();
-        Ok(Response::new(v1::CreatedToken { zookeeper, ..created(&keeper, &token, &hash) }))
+        Ok(Response::new(v1::CreatedToken { zookeeper, ..created(&access, &token, &hash) }))
     }
 
     async fn withdraw(&self, request: Request<v1::WithdrawRequest>) -> Answer<v1::WithdrawResponse> {
         let ((caller, by), id) = (caller(&request)?, id_of(request.into_inner().id));
         caller.concerns(&id);
-        let changes = self.security.keeper().await?.change(&by, |directory| directory.withdraw(&caller, &id)).await?;
+        let changes = self.security.access().await?.change(&by, |directory| directory.withdraw(&caller, &id)).await?;
         let machines = changes.iter().filter(|change| matches!(change, Change::Machine(..))).count();
         Ok(Response::new(v1::WithdrawResponse { machines: u32::try_from(machines).unwrap_or(u32::MAX) }))
     }
@@ -186,9 +190,9 @@ impl AccessService for Administrators {
     async fn close_token(&self, request: Request<v1::CloseTokenRequest>) -> Answer<v1::CloseTokenResponse> {
         let ((caller, by), id) = (caller(&request)?, id_of(request.into_inner().id));
         caller.concerns(&id);
-        let keeper = self.security.keeper().await?;
-        keeper.change(&by, |directory| directory.close_token(&caller, &id, datetime::now())).await?;
-        let machines = keeper.directory().machines_of(&id).count();
+        let access = self.security.access().await?;
+        access.change(&by, |directory| directory.close_token(&caller, &id, datetime::now())).await?;
+        let machines = access.directory().machines_of(&id).count();
         Ok(Response::new(v1::CloseTokenResponse { machines: u32::try_from(machines).unwrap_or(u32::MAX) }))
     }
 
@@ -196,11 +200,11 @@ impl AccessService for Administrators {
         let ((caller, by), request) = (caller(&request)?, request.into_inner());
         let (name, account) = (request.name, account_change(request.account)?);
         caller.concerns(described(&name, &account));
-        let keeper = self.security.keeper().await?;
-        // Nothing is founded for a request that is wrong.
+        let access = self.security.access().await?;
+        // Nothing is bootstrapped for a request that is wrong.
         Directory::default().add_user(&caller, &name, &account).map_err(refused)?;
-        keeper.found(&by).await?;
-        let (token, new) = new_token(Kind::User, &name, trusted(&keeper));
+        access.bootstrap(&by).await?;
+        let (token, new) = new_token(Kind::User, &name, trusted(&access));
         let (hash, new) = (new.hash.clone(), NewToken { expires_ms: expiry(request.valid_ms), ..new });
         let mut administrator = None;
         let add = |directory: &Directory| {
@@ -210,30 +214,30 @@ impl AccessService for Administrators {
             if let Some(first) =
                 directory.first_administrator().filter(|_| directory.is_open() && caller.is_unchecked())
             {
-                let (token, new) = new_token(Kind::User, first, trusted(&keeper));
+                let (token, new) = new_token(Kind::User, first, trusted(&access));
                 changes.extend(directory.create_token(&Identity::unchecked(), new, datetime::now())?);
                 administrator = Some(token.reveal());
             }
             Ok(changes)
         };
-        keeper.change(&by, add).await?;
+        access.change(&by, add).await?;
         let administrator_token = administrator.unwrap_or_default();
-        Ok(Response::new(v1::CreatedToken { administrator_token, ..created(&keeper, &token, &hash) }))
+        Ok(Response::new(v1::CreatedToken { administrator_token, ..created(&access, &token, &hash) }))
     }
 
     async fn change_user(&self, request: Request<v1::UserRequest>) -> Answer<v1::Identity> {
         let ((caller, by), request) = (caller(&request)?, request.into_inner());
         let (name, account) = (request.name, account_change(request.account)?);
         caller.concerns(described(&name, &account));
-        let keeper = self.security.keeper().await?;
-        keeper.change(&by, |directory| directory.change_user(&caller, &name, &account)).await?;
-        Ok(Response::new(keeper.directory().user(&name).map(|user| wire::identity(&user)).unwrap_or_default()))
+        let access = self.security.access().await?;
+        access.change(&by, |directory| directory.change_user(&caller, &name, &account)).await?;
+        Ok(Response::new(access.directory().user(&name).map(|user| wire::identity(&user)).unwrap_or_default()))
     }
 
     async fn remove_user(&self, request: Request<v1::RemoveUserRequest>) -> Answer<v1::RemoveUserResponse> {
         let ((caller, by), name) = (caller(&request)?, request.into_inner().name);
         caller.concerns(&name);
-        self.security.keeper().await?.change(&by, |directory| directory.remove_user(&caller, &name)).await?;
+        self.security.access().await?.change(&by, |directory| directory.remove_user(&caller, &name)).await?;
         Ok(Response::new(v1::RemoveUserResponse {}))
     }
 
@@ -241,33 +245,33 @@ impl AccessService for Administrators {
         &self,
         request: Request<v1::ChangeAuthorityRequest>,
     ) -> Answer<v1::ChangeAuthorityResponse> {
-        let ((caller, by), keeper) = (caller(&request)?, self.security.keeper().await?);
+        let ((caller, by), access) = (caller(&request)?, self.security.access().await?);
         match request.into_inner().step.ok_or_else(|| Status::invalid_argument("step: is missing"))? {
             Step::Replace(_) => {
                 caller.concerns("replace");
-                keeper.replace_authority(&caller).await?;
+                access.replace_authority(&caller).await?;
             }
             Step::RetireByForce(force) => {
                 caller.concerns(if force { "retire by force" } else { "retire" });
-                keeper.change(&by, |directory| directory.retire_authorities(&caller, force)).await?;
+                access.change(&by, |directory| directory.retire_authorities(&caller, force)).await?;
             }
             Step::RecoverMs(time) => {
                 let until = datetime::now().saturating_add(time);
                 caller.concerns(format_args!("recover until {}", datetime::show(until)));
-                keeper.change(&by, |directory| directory.recover(&caller, until)).await?;
+                access.change(&by, |directory| directory.recover(&caller, until)).await?;
             }
         }
         Ok(Response::new(v1::ChangeAuthorityResponse {}))
     }
 
     async fn explain_missing(&self, request: Request<v1::ExplainMissingRequest>) -> Answer<v1::ExplainMissingResponse> {
-        let ((caller, _), keeper) = (caller(&request)?, self.security.keeper().await?);
-        super::denied::would_see(&caller, &keeper.model.snapshot(), request.get_ref()).map_err(forbidden)?;
+        let ((caller, _), access) = (caller(&request)?, self.security.access().await?);
+        super::denied::would_see(&caller, &access.model.snapshot(), request.get_ref()).map_err(forbidden)?;
         Ok(Response::new(v1::ExplainMissingResponse {}))
     }
 
     async fn list_audit(&self, request: Request<v1::ListAuditRequest>) -> Answer<v1::ListAuditResponse> {
-        self.security.keeper().await?;
+        self.security.access().await?;
         let (request, given) = (request.into_inner(), |text: String| Some(text).filter(|text| !text.is_empty()));
         let filter = history::Filter {
             by: given(request.by),

@@ -1,9 +1,9 @@
-//! The conversation with agents.
+//! The gRPC service for agents.
 
-use super::disconnect::watched;
+use super::disconnect::notify_on_disconnect;
 use crate::{
     driver::{LinkMessage, Message, handle::Handle, queue::queue},
-    security::{Keeper, Security, authorise::caller},
+    security::{AccessStore, Security, authorise::caller},
     transfers::Transfers,
 };
 use futures::{Stream, StreamExt};
@@ -43,7 +43,7 @@ const TURN_MAX: Duration = Duration::from_secs(1);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
-pub(crate) struct Agents {
+pub(crate) struct AgentHandler {
     pub(crate) handle: Arc<Handle>,
     pub(crate) security: Arc<Security>,
     /// Whose turn it is to register.
@@ -54,11 +54,11 @@ pub(crate) struct Agents {
 type Messages = Pin<Box<dyn Stream<Item = Result<v1::MasterMessage, Status>> + Send>>;
 type Inputs = Pin<Box<dyn Stream<Item = Result<v1::MasterData, Status>> + Send>>;
 
-impl Agents {
+impl AgentHandler {
     async fn linked(&self, request: Request<Streaming<v1::AgentMessage>>) -> Result<Messages, Status> {
         let (caller, principal) = caller(&request)?;
         let (inputs, link) = (self.handle.inputs().await?, self.handle.next_link());
-        let (epoch, keeper) = (self.handle.model()?.epoch, self.security.keeper().await?);
+        let (epoch, access) = (self.handle.model()?.epoch, self.security.access().await?);
         if let Some(why) = caller.gone() {
             // Only now may it end its tasks.
             let refused = ToAgent::Refused { reason: RefusedReason::Gone, message: why.to_owned() };
@@ -67,11 +67,11 @@ impl Agents {
         let (messages, reader) = queue();
         let dropped = reader.dropped();
         inputs.send(Message::Link { link, messages }).await.map_err(|_| status::not_leader(None))?;
-        let messages = watched(reader, inputs.clone(), Input::AgentLinkClosed { link });
-        let speaker = Speaker {
+        let messages = notify_on_disconnect(reader, inputs.clone(), Input::AgentLinkClosed { link });
+        let agent_reader = AgentReader {
             link,
             principal,
-            keeper: Arc::clone(&keeper),
+            access: Arc::clone(&access),
             peer: request.extensions().get::<Peer>().map(|peer| peer.0),
             parts: Parts::default(),
             progress_due: Instant::now() + PROGRESS_INTERVAL,
@@ -80,17 +80,17 @@ impl Agents {
             turns: Arc::clone(&self.turns),
         };
         // When our half of the link ends, nobody needs to hear the other any more.
-        tokio::spawn(dropped.run_until_cancelled_owned(speaker.listen()));
+        tokio::spawn(dropped.run_until_cancelled_owned(agent_reader.listen()));
         let transfers = Arc::clone(&self.transfers);
-        Ok(Box::pin(messages.map(move |message| Ok(write(epoch, &keeper, &transfers, message?)))))
+        Ok(Box::pin(messages.map(move |message| Ok(write(epoch, &access, &transfers, message?)))))
     }
 }
 
 /// The agent's half of a link.
-struct Speaker {
+struct AgentReader {
     link: LinkId,
     principal: Principal,
-    keeper: Arc<Keeper>,
+    access: Arc<AccessStore>,
     peer: Option<SocketAddr>,
     parts: Parts,
     progress_due: Instant,
@@ -99,22 +99,22 @@ struct Speaker {
     turns: Arc<Semaphore>,
 }
 
-impl Speaker {
+impl AgentReader {
     /// Passes on what the agent says until it ends or says something that cannot be understood.
     async fn listen(mut self) {
         let Ok(turn) = Arc::clone(&self.turns).acquire_owned().await else { return };
-        let mut next = match tokio::time::timeout(TURN_MAX, self.hear()).await {
+        let mut next = match tokio::time::timeout(TURN_MAX, self.receive()).await {
             Ok(first) => first.map(|input| Message::Register { input, turn }),
             Err(_) => {
                 drop(turn);
-                self.hear().await.map(Message::Input)
+                self.receive().await.map(Message::Input)
             }
         };
         while let Ok(message) = next {
             if self.inputs.send(message).await.is_err() {
                 return;
             }
-            next = self.hear().await.map(Message::Input);
+            next = self.receive().await.map(Message::Input);
         }
         if let Err(last) = next {
             let _ = self.inputs.send(*last).await;
@@ -122,7 +122,7 @@ impl Speaker {
     }
 
     /// The next that the agent says, or the last that the driver is told of the link. Cancelling it loses nothing.
-    async fn hear(&mut self) -> Result<Input, Box<Message>> {
+    async fn receive(&mut self) -> Result<Input, Box<Message>> {
         loop {
             let message = match self.stream.next().await {
                 Some(Ok(message)) => message,
@@ -138,7 +138,7 @@ impl Speaker {
             if let Some(whole) = self.parts.join(message).map_err(|invalid| self.refuse(invalid))? {
                 let message = FromAgent::try_from(whole).map_err(|invalid| self.refuse(invalid))?;
                 if let FromAgent::Register(registration) = &message {
-                    self.keeper
+                    self.access
                         .check_claim(&self.principal, registration.id.as_ref())
                         .map_err(|why| self.refuse(why))?;
                 }
@@ -163,13 +163,13 @@ impl Speaker {
     }
 }
 
-fn write(epoch: Epoch, keeper: &Keeper, transfers: &Transfers, message: LinkMessage) -> v1::MasterMessage {
+fn write(epoch: Epoch, access: &AccessStore, transfers: &Transfers, message: LinkMessage) -> v1::MasterMessage {
     let mut written = match message {
         LinkMessage::Control(message) => v1::MasterMessage::from((epoch, message)),
         LinkMessage::OpenData(request) => v1::MasterMessage::from((epoch, request)),
     };
     match &mut written.message {
-        Some(v1::master_message::Message::Launch(launch)) => keeper.equip(launch),
+        Some(v1::master_message::Message::Launch(launch)) => access.add_task_credentials(launch),
         Some(v1::master_message::Message::OpenData(open)) => open.session = transfers.is_session(&open.token),
         _ => {}
     }
@@ -177,7 +177,7 @@ fn write(epoch: Epoch, keeper: &Keeper, transfers: &Transfers, message: LinkMess
 }
 
 #[tonic::async_trait]
-impl AgentService for Agents {
+impl AgentService for AgentHandler {
     type LinkStream = Messages;
     type DataStream = Inputs;
 

@@ -24,13 +24,13 @@ type Chunks = mpsc::Sender<Result<BackupChunk, Status>>;
 
 /// Adds the service.
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
-    routes.add_service(BackupServiceServer::new(Backups(shared.clone())))
+    routes.add_service(BackupServiceServer::new(BackupHandler(shared.clone())))
 }
 
-struct Backups(Shared);
+struct BackupHandler(Shared);
 
 #[tonic::async_trait]
-impl BackupService for Backups {
+impl BackupService for BackupHandler {
     type ReadBackupStream = ReceiverStream<Result<BackupChunk, Status>>;
 
     async fn read_backup(

@@ -8,24 +8,24 @@ use tonic::Status;
 
 /// What the driver is told when this is dropped.
 #[derive(Debug)]
-struct Farewell {
+struct DisconnectGuard {
     inputs: mpsc::Sender<Message>,
     input: Option<Input>,
 }
 
 /// A stream at whose end, or when it is dropped before, the driver gets the input.
-pub(super) fn watched<T: Unpin>(
+pub(super) fn notify_on_disconnect<T: Unpin>(
     reader: Reader<T>,
     inputs: mpsc::Sender<Message>,
     input: Input,
 ) -> impl Stream<Item = Result<T, Status>> {
-    let farewell = Farewell { inputs, input: Some(input) };
+    let guard = DisconnectGuard { inputs, input: Some(input) };
     reader.inspect(move |_| {
-        let _: &Farewell = &farewell;
+        let _: &DisconnectGuard = &guard;
     })
 }
 
-impl Drop for Farewell {
+impl Drop for DisconnectGuard {
     fn drop(&mut self) {
         let Some(input) = self.input.take() else { return };
         let sent = self.inputs.try_send(Message::Input(input));

@@ -23,23 +23,23 @@ const MESSAGES_MAX: usize = 30;
 
 /// Adds the service.
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
-    routes.add_service(DiscoveryServiceServer::new(Addresses(shared.clone())))
+    routes.add_service(DiscoveryServiceServer::new(DiscoveryHandler(shared.clone())))
 }
 
 #[derive(Debug)]
-struct Addresses(Shared);
+struct DiscoveryHandler(Shared);
 
 #[tonic::async_trait]
-impl DiscoveryService for Addresses {
+impl DiscoveryService for DiscoveryHandler {
     type DiscoverStream = BoxStream<'static, Result<v1::ClusterAddresses, Status>>;
 
     async fn discover(&self, request: Request<v1::DiscoverRequest>) -> Result<Response<Self::DiscoverStream>, Status> {
-        let ended = self.0.security.keeper().await?.ended.clone();
+        let ended = self.0.security.access().await?.ended.clone();
         let caller = Caller::of(request.extensions());
         let is_stranger = caller.kind == Kind::Anonymous && !caller.is_unchecked();
-        let agents = self.0.board.status()?.cluster.as_ref().map_or(0, |cluster| cluster.agents_connected);
+        let agents = self.0.monitor.status()?.cluster.as_ref().map_or(0, |cluster| cluster.agents_connected);
         let heartbeat_interval_ms = agents.clamp(HEARTBEAT_MS.0, HEARTBEAT_MS.1);
-        let mut addresses = self.0.board.addresses()?;
+        let mut addresses = self.0.monitor.addresses()?;
         addresses.mark_changed();
         let messages = stream::unfold(addresses, move |mut addresses| async move {
             // A change and a heartbeat lead to the same message.

@@ -1,7 +1,7 @@
 //! Dry runs on a snapshot of the read model.
 
 use crate::{driver::handle::Handle, read_model::Snapshot, shared::Shared};
-use master_core::dry_run::{self, Cluster, Imagined, Move, Proposal};
+use master_core::dry_run::{self, Cluster, Move, Proposal, SimulatedCluster};
 use proffer_proto::{
     convert::{limits_to_wire, resources_from_wire, resources_to_wire, status},
     v1::{
@@ -20,14 +20,14 @@ const REQUEST_BYTES_MAX: usize = 32 << 20;
 /// The most dry runs at a time. The embedded store writes on the same threads.
 const RUNNING_MAX: usize = 2;
 
-struct Rehearsals {
+struct DryRunHandler {
     handle: Arc<Handle>,
     turns: Arc<Semaphore>,
 }
 
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
     let turns = Arc::new(Semaphore::new(RUNNING_MAX));
-    let service = RehearsalServiceServer::new(Rehearsals { handle: Arc::clone(&shared.handle), turns });
+    let service = RehearsalServiceServer::new(DryRunHandler { handle: Arc::clone(&shared.handle), turns });
     routes.add_service(service.max_decoding_message_size(REQUEST_BYTES_MAX))
 }
 
@@ -36,11 +36,11 @@ pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
 /// # Errors
 /// An agent is unknown.
 pub(crate) fn without(snapshot: &Snapshot, agents: &[AgentId]) -> Result<v1::Rehearsal, Status> {
-    rehearse(snapshot, agents, Vec::new())
+    simulate(snapshot, agents, Vec::new())
 }
 
 #[tonic::async_trait]
-impl RehearsalService for Rehearsals {
+impl RehearsalService for DryRunHandler {
     async fn rehearse_without(
         &self,
         request: Request<v1::RehearseWithoutRequest>,
@@ -54,7 +54,7 @@ impl RehearsalService for Rehearsals {
             if proposals.is_empty() {
                 return without(snapshot, &agents);
             }
-            rehearse(snapshot, &agents, proposals.into_iter().map(proposal).collect::<Result<_, _>>()?)
+            simulate(snapshot, &agents, proposals.into_iter().map(proposal).collect::<Result<_, _>>()?)
         })
         .await
     }
@@ -73,7 +73,7 @@ impl RehearsalService for Rehearsals {
     }
 }
 
-impl Rehearsals {
+impl DryRunHandler {
     /// Computes an answer on a thread of its own, because it reads the whole cluster.
     async fn answer<T: Send + 'static>(
         &self,
@@ -91,7 +91,7 @@ impl Rehearsals {
     }
 }
 
-fn rehearse(
+fn simulate(
     snapshot: &Snapshot,
     agents: &[AgentId],
     proposals: Vec<(TaskKey, Proposal)>,
@@ -101,7 +101,7 @@ fn rehearse(
 }
 
 fn vacancies(snapshot: &Snapshot, without: &[AgentId], roles: &[Role]) -> Result<v1::ListVacanciesResponse, Status> {
-    let imagined = Imagined::new(cluster(snapshot), &known(snapshot, without)?);
+    let imagined = SimulatedCluster::new(cluster(snapshot), &known(snapshot, without)?);
     let vacancy = |(id, free): (&AgentId, &Resources)| {
         let agent = snapshot.agents.get(id)?;
         Some(v1::Vacancy {
@@ -150,7 +150,7 @@ fn proposal(wire: v1::Proposal) -> Result<(TaskKey, Proposal), Status> {
     let key = TaskKey { framework, task: parse(&wire.task_id, "proposals.task_id")? };
     let proposal = match (wire.agent_id.is_empty(), wire.reason.is_empty()) {
         (true, true) => Proposal::Unneeded,
-        (true, false) => Proposal::Stranded(wire.reason),
+        (true, false) => Proposal::Unplaceable(wire.reason),
         (false, _) => {
             let resources =
                 resources_from_wire(wire.resources, "resources").map_err(|why| invalid("proposals", why))?;

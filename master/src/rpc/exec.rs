@@ -4,7 +4,7 @@ use crate::{
     driver::handle::Handle,
     read_model::Snapshot,
     security::{
-        Sight,
+        Visibility,
         authorise::{caller, forbidden},
     },
     shared::Shared,
@@ -41,18 +41,18 @@ const ROOT: &str = "root";
 type Outputs = BoxStream<'static, Result<v1::ExecOutput, Status>>;
 
 #[derive(Debug)]
-struct Terminals {
+struct ExecHandler {
     handle: Arc<Handle>,
     transfers: Arc<Transfers>,
 }
 
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
-    let terminals = Terminals { handle: Arc::clone(&shared.handle), transfers: Arc::clone(&shared.transfers) };
-    routes.add_service(TerminalServiceServer::new(terminals).max_decoding_message_size(MESSAGE_BYTES_MAX))
+    let handler = ExecHandler { handle: Arc::clone(&shared.handle), transfers: Arc::clone(&shared.transfers) };
+    routes.add_service(TerminalServiceServer::new(handler).max_decoding_message_size(MESSAGE_BYTES_MAX))
 }
 
 #[tonic::async_trait]
-impl TerminalService for Terminals {
+impl TerminalService for ExecHandler {
     type ExecStream = Outputs;
     type CopyStream = Outputs;
 
@@ -65,7 +65,7 @@ impl TerminalService for Terminals {
     }
 }
 
-impl Terminals {
+impl ExecHandler {
     /// Begins a session. `check` validates its action and names it for the audit log.
     async fn open(
         &self,
@@ -164,11 +164,11 @@ fn missing_for_session(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> P
 
 /// As for killing, except that `jobs:all` does not reach the instances of apps.
 fn owns(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> bool {
-    let sight = Sight::of(caller.identity());
+    let visibility = Visibility::of(caller.identity());
     match snapshot.tasks.get(key).and_then(|task| task.info.as_ref()) {
         Some(info) if info.labels.contains_key(tasks::PATH_LABEL) => {
-            sight.owns_framework(snapshot, &key.framework) || tasks::is_for(caller, &info.labels)
+            visibility.owns_framework(snapshot, &key.framework) || tasks::is_for(caller, &info.labels)
         }
-        _ => sight.owns_task(snapshot, key),
+        _ => visibility.owns_task(snapshot, key),
     }
 }

@@ -1,4 +1,4 @@
-//! The conversations about the history: with operators, with servers that report events, and with standbys.
+//! The gRPC service of the history: for operators, servers that report events, and standbys.
 
 use crate::{events::Events, shared::Shared};
 use proffer_proto::v1::{
@@ -13,15 +13,15 @@ type Answer<T> = Result<Response<T>, Status>;
 
 /// Adds the service.
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
-    routes.add_service(HistoryServiceServer::new(Historians { events: Arc::clone(&shared.events) }))
+    routes.add_service(HistoryServiceServer::new(HistoryHandler { events: Arc::clone(&shared.events) }))
 }
 
-struct Historians {
+struct HistoryHandler {
     events: Arc<Events>,
 }
 
 #[tonic::async_trait]
-impl HistoryService for Historians {
+impl HistoryService for HistoryHandler {
     async fn list_events(&self, request: Request<v1::ListEventsRequest>) -> Answer<v1::ListEventsResponse> {
         let caller = Caller::of(request.extensions());
         // Callers expect to see what they have just done.

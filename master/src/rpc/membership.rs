@@ -1,6 +1,6 @@
-//! The conversation with the members of the cluster: certificates, credentials of their callers, and their audit logs.
+//! The gRPC service for the members of the cluster: certificates, credentials of their callers, and their audit logs.
 
-use crate::security::{Keeper, Security};
+use crate::security::{AccessStore, Security};
 use access::Kind;
 use futures::{Stream, StreamExt};
 use membership::wire;
@@ -23,7 +23,7 @@ const FUTURE_MAX_MS: u64 = 24 * 3600 * 1000;
 const REPORTED_MAX: usize = 1000;
 
 #[derive(Debug)]
-pub(crate) struct Members {
+pub(crate) struct MembershipHandler {
     pub(crate) security: Arc<Security>,
     pub(crate) reported: Mutex<Reported>,
 }
@@ -49,31 +49,31 @@ impl Reported {
 }
 
 type Answer<T> = Result<Response<T>, Status>;
-type Standings = Pin<Box<dyn Stream<Item = Result<v1::Standing, Status>> + Send>>;
+type SecurityStates = Pin<Box<dyn Stream<Item = Result<v1::Standing, Status>> + Send>>;
 
 /// A member is among the followers until this is dropped.
 struct Following {
-    keeper: Arc<Keeper>,
+    access: Arc<AccessStore>,
     principal: String,
     said: Arc<v1::FollowRequest>,
 }
 
 impl Following {
-    fn begin(keeper: Arc<Keeper>, principal: String, said: v1::FollowRequest) -> Self {
+    fn begin(access: Arc<AccessStore>, principal: String, said: v1::FollowRequest) -> Self {
         let said = Arc::new(said);
-        keeper.followers.lock().unwrap_or_else(PoisonError::into_inner).insert(principal.clone(), Arc::clone(&said));
-        Self { keeper, principal, said }
+        access.followers.lock().unwrap_or_else(PoisonError::into_inner).insert(principal.clone(), Arc::clone(&said));
+        Self { access, principal, said }
     }
 
-    fn standing(&self) -> v1::Standing {
+    fn security_state(&self) -> v1::Standing {
         // Members only need the fingerprints, and there may be thousands of them.
-        v1::Standing { authorities: String::new(), ..self.keeper.standing() }
+        v1::Standing { authorities: String::new(), ..self.access.security_state() }
     }
 }
 
 impl Drop for Following {
     fn drop(&mut self) {
-        let mut followers = self.keeper.followers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut followers = self.access.followers.lock().unwrap_or_else(PoisonError::into_inner);
         if followers.get(&self.principal).is_some_and(|latest| Arc::ptr_eq(latest, &self.said)) {
             followers.remove(&self.principal);
         }
@@ -85,30 +85,30 @@ fn failed(error: &history::Error) -> Status {
 }
 
 #[tonic::async_trait]
-impl MembershipService for Members {
-    type FollowStream = Standings;
+impl MembershipService for MembershipHandler {
+    type FollowStream = SecurityStates;
 
     async fn enrol(&self, request: Request<v1::EnrolRequest>) -> Answer<v1::Enrolment> {
         let (caller, request) = (Caller::of(request.extensions()), request.into_inner());
         if !caller.has_tls() {
             return Err(Status::unauthenticated("certificates are only issued over TLS"));
         }
-        let keeper = self.security.keeper().await.inspect_err(|_| caller.changes_nothing())?;
+        let access = self.security.access().await.inspect_err(|_| caller.changes_nothing())?;
         let token = request.token.parse::<access::token::Token>().ok();
         let hash = token.map(|token| proffer_client::secrets::hash(token.secret));
         let with = hash.map(|hash| format!(" with token {}", access::directory::token_id(&hash))).unwrap_or_default();
         caller.concerns(format_args!("{}{with}", request.kind));
-        let enrolment = keeper.enrol(&request, &caller).await?;
+        let enrolment = access.enrol(&request, &caller).await?;
         caller.concerns(format_args!("{}{with}", enrolment.principal));
         Ok(Response::new(enrolment))
     }
 
-    async fn follow(&self, request: Request<v1::FollowRequest>) -> Answer<Standings> {
-        let (caller, keeper) = (Caller::of(request.extensions()), self.security.keeper().await?);
-        let ended = keeper.ended.clone().cancelled_owned();
-        let following = Following::begin(keeper, caller.principal.to_string(), request.into_inner());
-        let standings = WatchStream::new(self.security.changes()).map(move |_| Ok(following.standing()));
-        Ok(Response::new(Box::pin(standings.take_until(ended))))
+    async fn follow(&self, request: Request<v1::FollowRequest>) -> Answer<SecurityStates> {
+        let (caller, access) = (Caller::of(request.extensions()), self.security.access().await?);
+        let ended = access.ended.clone().cancelled_owned();
+        let following = Following::begin(access, caller.principal.to_string(), request.into_inner());
+        let states = WatchStream::new(self.security.changes()).map(move |_| Ok(following.security_state()));
+        Ok(Response::new(Box::pin(states.take_until(ended))))
     }
 
     async fn identify(&self, request: Request<v1::IdentifyRequest>) -> Answer<v1::IdentifyResponse> {
@@ -119,8 +119,8 @@ impl MembershipService for Members {
                 }
                 Credential::Certified(principal) => Ok(Proof::Certified(principal)),
             };
-        let keeper = self.security.keeper().await?;
-        Ok(Response::new(match proof.and_then(|proof| keeper.identify(&proof)) {
+        let access = self.security.access().await?;
+        Ok(Response::new(match proof.and_then(|proof| access.identify(&proof)) {
             Ok(verified) => {
                 let identity = Some(wire::identity(&verified.identity));
                 v1::IdentifyResponse { identity, expires_ms: verified.expires_ms, ..v1::IdentifyResponse::default() }
@@ -135,7 +135,7 @@ impl MembershipService for Members {
 
     async fn report(&self, request: Request<v1::ReportRequest>) -> Answer<v1::ReportResponse> {
         let (caller, request) = (Caller::of(request.extensions()), request.into_inner());
-        self.security.keeper().await?;
+        self.security.access().await?;
         let is_admitted = caller.permissions.include_a_framework()
             || self.reported.lock().unwrap_or_else(PoisonError::into_inner).admit(
                 caller.principal.as_str(),
@@ -161,7 +161,7 @@ impl MembershipService for Members {
     }
 
     async fn replicate(&self, request: Request<v1::ReplicateRequest>) -> Answer<v1::ReplicateResponse> {
-        self.security.keeper().await?;
+        self.security.access().await?;
         let v1::ReplicateRequest { store, positions_of, after } = request.into_inner();
         let batch = self
             .security

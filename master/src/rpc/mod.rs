@@ -1,4 +1,4 @@
-//! The conversations over gRPC: conversion, authorisation, and the way to the driver and back.
+//! The gRPC services. They convert and authorise requests, and pass them to the driver.
 
 mod access;
 mod agent;
@@ -16,8 +16,8 @@ mod status;
 mod usage;
 mod watch;
 
-pub(crate) use dry_run::without as rehearse_without;
-pub(crate) use operator::Operators;
+pub(crate) use dry_run::without as dry_run_without;
+pub(crate) use operator::OperatorHandler;
 
 use crate::shared::Shared;
 use proffer_proto::{
@@ -36,19 +36,19 @@ use tonic::{server::NamedService, service::Routes};
 pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
     let Shared { handle, security, transfers, .. } = shared;
     let turns = Arc::new(Semaphore::new(agent::REGISTRATIONS_MAX));
-    let agents = agent::Agents {
+    let agents = agent::AgentHandler {
         handle: Arc::clone(handle),
         security: Arc::clone(security),
         turns,
         transfers: Arc::clone(transfers),
     };
-    let schedulers = scheduler::Schedulers { handle: Arc::clone(handle), security: Arc::clone(security) };
+    let schedulers = scheduler::SchedulerHandler { handle: Arc::clone(handle), security: Arc::clone(security) };
     let max = proffer_server::serve::MESSAGE_BYTES_MAX;
     let schedulers = SchedulerServiceServer::new(schedulers).max_decoding_message_size(max);
     let agents = AgentServiceServer::new(agents).max_decoding_message_size(AGENT_MESSAGE_BYTES_MAX);
-    let operators = OperatorServiceServer::new(Operators::of(shared)).max_decoding_message_size(max);
-    let administrators = AccessServiceServer::new(access::Administrators { security: Arc::clone(security) });
-    let members = MembershipServiceServer::new(membership::Members {
+    let operators = OperatorServiceServer::new(OperatorHandler::of(shared)).max_decoding_message_size(max);
+    let administrators = AccessServiceServer::new(access::AccessHandler { security: Arc::clone(security) });
+    let members = MembershipServiceServer::new(membership::MembershipHandler {
         security: Arc::clone(security),
         reported: Default::default(),
     });

@@ -1,4 +1,4 @@
-//! The conversation with operators.
+//! The gRPC service for operators.
 
 use super::watch::{self, Changes, Kinds};
 use crate::{
@@ -6,7 +6,7 @@ use crate::{
     lists,
     read_model::{ListError, PageRequest},
     security::{
-        Sight,
+        Visibility,
         authorise::{Action, authorise, caller, forbidden},
     },
     shared::Shared,
@@ -28,13 +28,13 @@ use std::{sync::Arc, time::Duration};
 use tonic::{Request, Response, Status};
 
 #[derive(Debug)]
-pub(crate) struct Operators {
+pub(crate) struct OperatorHandler {
     pub(crate) handle: Arc<Handle>,
     pub(crate) transfers: Arc<Transfers>,
 }
 
-fn sight<T>(request: &Request<T>) -> Result<Sight, Status> {
-    Ok(Sight::of(caller(request)?.0.identity()))
+fn visibility<T>(request: &Request<T>) -> Result<Visibility, Status> {
+    Ok(Visibility::of(caller(request)?.0.identity()))
 }
 
 /// Who makes a call for which the table of routes has asked for `operate`. The audit log gets its object.
@@ -81,7 +81,7 @@ fn agent_ids(texts: &[String]) -> Result<Vec<AgentId>, Status> {
         .collect()
 }
 
-impl Operators {
+impl OperatorHandler {
     pub(crate) fn of(shared: &Shared) -> Self {
         Self { handle: Arc::clone(&shared.handle), transfers: Arc::clone(&shared.transfers) }
     }
@@ -103,14 +103,14 @@ impl Operators {
     /// Without `view`, callers only get explanations of what is theirs.
     async fn may_explain(&self, caller: &Caller, principal: &Principal, call: &OperatorCall) -> Result<(), Status> {
         self.handle.inputs().await?;
-        let (sight, snapshot) = (Sight::of(caller.identity()), self.handle.model()?.snapshot());
+        let (visibility, snapshot) = (Visibility::of(caller.identity()), self.handle.model()?.snapshot());
         let is_own = match call {
-            _ if sight.is_complete() => true,
-            OperatorCall::ExplainFramework(id) => sight.owns_framework(&snapshot, id),
-            OperatorCall::ExplainRole(role) => sight.role(role.as_str()),
+            _ if visibility.is_complete() => true,
+            OperatorCall::ExplainFramework(id) => visibility.owns_framework(&snapshot, id),
+            OperatorCall::ExplainRole(role) => visibility.role(role.as_str()),
             OperatorCall::ExplainTask { framework, task } => {
                 let key = self.find(principal, framework.clone(), task.clone()).await;
-                key.is_ok_and(|key| sight.owns_task(&snapshot, &key))
+                key.is_ok_and(|key| visibility.owns_task(&snapshot, &key))
             }
             _ => false,
         };
@@ -152,64 +152,64 @@ impl Operators {
 }
 
 #[tonic::async_trait]
-impl OperatorService for Operators {
+impl OperatorService for OperatorHandler {
     type WatchStream = Changes;
     type ReadFilesStream = Chunks;
 
     async fn get_cluster(&self, request: Request<v1::GetClusterRequest>) -> Result<Response<v1::Cluster>, Status> {
-        Ok(Response::new(lists::cluster(&*self.handle.model()?, &sight(&request)?)))
+        Ok(Response::new(lists::cluster(&*self.handle.model()?, &visibility(&request)?)))
     }
 
     async fn list_agents(
         &self,
         request: Request<v1::ListAgentsRequest>,
     ) -> Result<Response<v1::ListAgentsResponse>, Status> {
-        let sight = sight(&request)?;
+        let visibility = visibility(&request)?;
         let page = page_request(request.into_inner().page)?;
-        Ok(Response::new(lists::agents(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
+        Ok(Response::new(lists::agents(&*self.handle.model()?, &visibility, &page).map_err(unlisted)?))
     }
 
     async fn list_frameworks(
         &self,
         request: Request<v1::ListFrameworksRequest>,
     ) -> Result<Response<v1::ListFrameworksResponse>, Status> {
-        let sight = sight(&request)?;
+        let visibility = visibility(&request)?;
         let page = page_request(request.into_inner().page)?;
-        Ok(Response::new(lists::frameworks(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
+        Ok(Response::new(lists::frameworks(&*self.handle.model()?, &visibility, &page).map_err(unlisted)?))
     }
 
     async fn list_tasks(
         &self,
         request: Request<v1::ListTasksRequest>,
     ) -> Result<Response<v1::ListTasksResponse>, Status> {
-        let sight = sight(&request)?;
+        let visibility = visibility(&request)?;
         let request = request.into_inner();
         let page = page_request(request.page.clone())?;
-        Ok(Response::new(lists::tasks(&*self.handle.model()?, &sight, &page, &request).map_err(unlisted)?))
+        Ok(Response::new(lists::tasks(&*self.handle.model()?, &visibility, &page, &request).map_err(unlisted)?))
     }
 
     async fn list_offers(
         &self,
         request: Request<v1::ListOffersRequest>,
     ) -> Result<Response<v1::ListOffersResponse>, Status> {
-        let sight = sight(&request)?;
+        let visibility = visibility(&request)?;
         let page = page_request(request.into_inner().page)?;
-        Ok(Response::new(lists::offers(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
+        Ok(Response::new(lists::offers(&*self.handle.model()?, &visibility, &page).map_err(unlisted)?))
     }
 
     async fn list_roles(
         &self,
         request: Request<v1::ListRolesRequest>,
     ) -> Result<Response<v1::ListRolesResponse>, Status> {
-        let sight = sight(&request)?;
+        let visibility = visibility(&request)?;
         let page = page_request(request.into_inner().page)?;
-        Ok(Response::new(lists::roles(&*self.handle.model()?, &sight, &page).map_err(unlisted)?))
+        Ok(Response::new(lists::roles(&*self.handle.model()?, &visibility, &page).map_err(unlisted)?))
     }
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Changes>, Status> {
-        let sight = sight(&request)?;
+        let visibility = visibility(&request)?;
         let kinds = Kinds::new(&request.into_inner())?;
-        Ok(Response::new(watch::changes(&self.handle.model()?, kinds, sight)))
+        Ok(Response::new(watch::changes(&self.handle.model()?, kinds, visibility)))
     }
 
     async fn explain_subject(

@@ -1,6 +1,6 @@
-//! The conversation with schedulers.
+//! The gRPC service for schedulers.
 
-use super::disconnect::watched;
+use super::disconnect::notify_on_disconnect;
 use crate::{
     driver::{Message, handle::Handle, queue::queue},
     security::{
@@ -29,29 +29,30 @@ use tonic::{Request, Response, Status};
 const TASKS_NAMED: usize = 5;
 
 #[derive(Debug)]
-pub(crate) struct Schedulers {
+pub(crate) struct SchedulerHandler {
     pub(crate) handle: Arc<Handle>,
     pub(crate) security: Arc<Security>,
 }
 
 type Events = Pin<Box<dyn Stream<Item = Result<v1::Event, Status>> + Send>>;
 
-impl Schedulers {
+impl SchedulerHandler {
     async fn subscribed(&self, request: Request<v1::SubscribeRequest>) -> Result<Events, Status> {
         let (caller, principal) = caller(&request)?;
         let mut subscribe = Subscribe::try_from(request.into_inner())?;
         let inputs = self.handle.inputs().await.inspect_err(|_| caller.changes_nothing())?;
         let name = subscribe.framework.name.clone();
         caller.concerns(&name);
-        let keeper = self.security.keeper().await?;
-        authorise(&caller, &self.handle.model()?.snapshot(), Action::Schedule(&subscribe.framework, &keeper))?;
+        let access = self.security.access().await?;
+        authorise(&caller, &self.handle.model()?.snapshot(), Action::Schedule(&subscribe.framework, &access))?;
         name_user(&caller, &mut subscribe.framework);
         let connection = self.handle.next_connection();
         let (events, reader) = queue();
         let input = Input::Subscribe { connection, principal, request: Box::new(subscribe) };
         let gone = || status::not_leader(None);
         inputs.send(Message::Subscribe { connection, events, input }).await.map_err(|_| gone())?;
-        let mut events = Box::pin(watched(reader, inputs, Input::SchedulerClosed { connection, too_slow: false }));
+        let mut events =
+            Box::pin(notify_on_disconnect(reader, inputs, Input::SchedulerClosed { connection, too_slow: false }));
         // The first answer decides between a stream and an error.
         let first = events.next().await.ok_or_else(gone)??;
         if let Event::Subscribed { framework, session, .. } = &first.event {
@@ -122,7 +123,7 @@ fn concern_tasks<'a>(caller: &Caller, session: &SessionId, tasks: impl Iterator<
 }
 
 #[tonic::async_trait]
-impl SchedulerService for Schedulers {
+impl SchedulerService for SchedulerHandler {
     type SubscribeStream = Events;
 
     async fn subscribe(&self, request: Request<v1::SubscribeRequest>) -> Result<Response<Events>, Status> {

@@ -11,24 +11,24 @@ use tonic::{Request, Response, Status, service::Routes};
 
 /// Adds the service.
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
-    let service = StatusServiceServer::new(Statuses(shared.clone()));
+    let service = StatusServiceServer::new(StatusHandler(shared.clone()));
     routes.add_service(service.max_decoding_message_size(proffer_server::serve::MESSAGE_BYTES_MAX))
 }
 
 #[derive(Debug)]
-struct Statuses(Shared);
+struct StatusHandler(Shared);
 
 #[tonic::async_trait]
-impl StatusService for Statuses {
+impl StatusService for StatusHandler {
     async fn get_status(&self, _: Request<v1::GetStatusRequest>) -> Result<Response<v1::ClusterStatus>, Status> {
         // Waits for a term that is about to begin.
-        self.0.security.keeper().await?;
-        Ok(Response::new(Arc::unwrap_or_clone(self.0.board.status()?)))
+        self.0.security.access().await?;
+        Ok(Response::new(Arc::unwrap_or_clone(self.0.monitor.status()?)))
     }
 
     async fn announce(&self, request: Request<v1::Announcement>) -> Result<Response<v1::AnnounceResponse>, Status> {
-        self.0.security.keeper().await?;
-        self.0.board.hear(&Caller::of(request.extensions()), request.into_inner())?;
+        self.0.security.access().await?;
+        self.0.monitor.receive_announcement(&Caller::of(request.extensions()), request.into_inner())?;
         Ok(Response::new(v1::AnnounceResponse {}))
     }
 
@@ -38,7 +38,7 @@ impl StatusService for Statuses {
     ) -> Result<Response<v1::RemoveServerResponse>, Status> {
         let ((caller, by), request) = (caller(&request)?, request.into_inner());
         caller.concerns(&request.address);
-        self.0.security.keeper().await?;
-        Ok(Response::new(v1::RemoveServerResponse { servers: self.0.board.remove_servers(by, &request).await? }))
+        self.0.security.access().await?;
+        Ok(Response::new(v1::RemoveServerResponse { servers: self.0.monitor.remove_servers(by, &request).await? }))
     }
 }

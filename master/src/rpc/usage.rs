@@ -1,6 +1,6 @@
 //! The calls about usage: agents report it, and operators read it.
 
-use crate::{security::Sight, shared::Shared, usage::Selection};
+use crate::{security::Visibility, shared::Shared, usage::Selection};
 use proffer_proto::{
     convert::status::refused,
     v1::{
@@ -28,15 +28,15 @@ const KINDS: [SubjectKind; 7] = [
 ];
 
 #[derive(Debug)]
-struct Service(Shared);
+struct UsageHandler(Shared);
 
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
-    let service = UsageServiceServer::new(Service(shared.clone()));
+    let service = UsageServiceServer::new(UsageHandler(shared.clone()));
     routes.add_service(service.max_decoding_message_size(proffer_server::serve::MESSAGE_BYTES_MAX))
 }
 
 #[tonic::async_trait]
-impl UsageService for Service {
+impl UsageService for UsageHandler {
     async fn report_usage(
         &self,
         request: Request<v1::UsageReport>,
@@ -49,30 +49,30 @@ impl UsageService for Service {
         &self,
         request: Request<v1::ListUsageRequest>,
     ) -> Result<Response<v1::ListUsageResponse>, Status> {
-        let (sight, request) = (sight(&request), request.into_inner());
+        let (visibility, request) = (visibility(&request), request.into_inner());
         let selection = Selection {
             kind: (request.kind != "cluster").then(|| kind(&request.kind, "kind")).transpose()?,
             framework: optional(&request.framework_id, "framework_id")?,
             agent: optional(&request.agent_id, "agent_id")?,
             within: request.within.map(|within| subject(within, "within")).transpose()?,
         };
-        self.0.usages.list(&sight, &selection, &request.page_token).map(Response::new)
+        self.0.usages.list(&visibility, &selection, &request.page_token).map(Response::new)
     }
 
     async fn get_usage_series(
         &self,
         request: Request<v1::GetUsageSeriesRequest>,
     ) -> Result<Response<v1::UsageSeries>, Status> {
-        let (sight, snapshot) = (sight(&request), self.0.handle.model()?.snapshot());
+        let (visibility, snapshot) = (visibility(&request), self.0.handle.model()?.snapshot());
         let subject = request.into_inner().subject.map(|wire| subject(wire, "subject")).transpose()?;
         // An empty answer does not reveal whether the object exists.
-        let is_visible = self.0.usages.is_visible(&snapshot, &sight, subject.as_ref());
+        let is_visible = self.0.usages.is_visible(&snapshot, &visibility, subject.as_ref());
         Ok(Response::new(if is_visible { self.0.usages.series(subject.as_ref()) } else { v1::UsageSeries::default() }))
     }
 }
 
-fn sight<T>(request: &Request<T>) -> Sight {
-    Sight::of(Caller::of(request.extensions()).identity())
+fn visibility<T>(request: &Request<T>) -> Visibility {
+    Visibility::of(Caller::of(request.extensions()).identity())
 }
 
 fn subject(wire: v1::Subject, field: &str) -> Result<Subject, Status> {

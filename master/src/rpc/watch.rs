@@ -5,7 +5,7 @@ use crate::{
         Batch, ReadModel, Snapshot, difference,
         records::{agent_record, framework_record, role_record, task_record},
     },
-    security::Sight,
+    security::Visibility,
 };
 use futures::{Stream, StreamExt, stream};
 use master_core::Change;
@@ -37,7 +37,7 @@ struct Watcher {
     /// Not held, so that the end of its term is noticed.
     model: Weak<ReadModel>,
     /// The last version that was told as a whole.
-    told: Arc<Snapshot>,
+    sent: Arc<Snapshot>,
     stage: Stage,
 }
 
@@ -65,32 +65,32 @@ enum Piece {
 
 /// All there is, and then each change. A watcher that is far behind before it is level is told what changed meanwhile
 /// in one go; one that falls behind later is cut off, since it would miss changes.
-pub(super) fn changes(model: &Arc<ReadModel>, kinds: Kinds, sight: Sight) -> Changes {
-    let watcher = Watcher { model: Arc::downgrade(model), told: Arc::default(), stage: Stage::Begin };
+pub(super) fn changes(model: &Arc<ReadModel>, kinds: Kinds, visibility: Visibility) -> Changes {
+    let watcher = Watcher { model: Arc::downgrade(model), sent: Arc::default(), stage: Stage::Begin };
     let pieces = stream::unfold(watcher, |mut watcher| async move { Some((watcher.next().await?, watcher)) });
     let events = pieces.flat_map(move |piece| stream::iter(events(piece, kinds.clone())));
-    if sight.is_complete() {
+    if visibility.is_complete() {
         return Box::pin(events);
     }
-    let mut told = BTreeSet::new();
+    let mut sent = BTreeSet::new();
     Box::pin(events.filter(move |event| {
         let change = event.as_ref().ok().and_then(|event| event.change.as_ref());
-        std::future::ready(change.is_none_or(|change| is_seen(&sight, &mut told, change)))
+        std::future::ready(change.is_none_or(|change| is_seen(&visibility, &mut sent, change)))
     }))
 }
 
-/// Whether a watcher may see a change. They only hear of the removal of what they were `told` before.
-fn is_seen(sight: &Sight, told: &mut BTreeSet<(WatchKind, String)>, change: &WireChange) -> bool {
+/// Whether a watcher may see a change. They only hear of the removal of what they were `sent` before.
+fn is_seen(visibility: &Visibility, sent: &mut BTreeSet<(WatchKind, String)>, change: &WireChange) -> bool {
     let seen = match change {
         WireChange::Synced(_) | WireChange::Heartbeat(_) => return true,
-        WireChange::Removed(removed) => return told.remove(&(removed.kind(), removed.id.clone())),
-        WireChange::Framework(one) if sight.framework(one) => (WatchKind::Frameworks, one.id.clone()),
-        WireChange::Task(one) if sight.task(one) => (WatchKind::Tasks, format!("{}/{}", one.framework_id, one.id)),
-        WireChange::Offer(one) if sight.offer(one) => (WatchKind::Offers, one.id.clone()),
-        WireChange::Role(one) if sight.role(&one.role) => (WatchKind::Roles, one.role.clone()),
+        WireChange::Removed(removed) => return sent.remove(&(removed.kind(), removed.id.clone())),
+        WireChange::Framework(one) if visibility.framework(one) => (WatchKind::Frameworks, one.id.clone()),
+        WireChange::Task(one) if visibility.task(one) => (WatchKind::Tasks, format!("{}/{}", one.framework_id, one.id)),
+        WireChange::Offer(one) if visibility.offer(one) => (WatchKind::Offers, one.id.clone()),
+        WireChange::Role(one) if visibility.role(&one.role) => (WatchKind::Roles, one.role.clone()),
         _ => return false,
     };
-    told.insert(seen);
+    sent.insert(seen);
     true
 }
 
@@ -100,10 +100,10 @@ impl Watcher {
             Stage::Begin => {
                 let Some(model) = self.model.upgrade() else { return Some(over()) };
                 let now = model.snapshot();
-                let everything = difference(&self.told, &now);
-                self.told = now;
+                let everything = difference(&self.sent, &now);
+                self.sent = now;
                 self.stage = Stage::Behind;
-                Some(Piece::Everything(self.told.version, everything))
+                Some(Piece::Everything(self.sent.version, everything))
             }
             Stage::Behind => Some(self.catch_up()),
             Stage::Level(batches) => Some(self.receive(batches, false).await),
@@ -115,10 +115,10 @@ impl Watcher {
     fn catch_up(&mut self) -> Piece {
         let Some(model) = self.model.upgrade() else { return over() };
         let (now, batches) = model.watch();
-        let changes = difference(&self.told, &now);
-        self.told = now;
+        let changes = difference(&self.sent, &now);
+        self.sent = now;
         self.stage = Stage::Level(batches);
-        Piece::Changes(self.told.version, changes)
+        Piece::Changes(self.sent.version, changes)
     }
 
     async fn receive(&mut self, mut batches: Receiver<Arc<Batch>>, live: bool) -> Piece {
@@ -130,7 +130,7 @@ impl Watcher {
             }
             Ok(Ok(batch)) => {
                 // From here on nobody asks for what was told before.
-                self.told = Arc::default();
+                self.sent = Arc::default();
                 self.stage = Stage::Live(batches);
                 Piece::Batch(batch)
             }
@@ -154,18 +154,18 @@ fn events(piece: Piece, kinds: Kinds) -> Box<dyn Iterator<Item = Result<v1::Watc
     let event = |version, change| Ok(v1::WatchEvent { version, change: Some(change) });
     match piece {
         Piece::Everything(version, changes) => {
-            let told = changes.into_iter().filter_map(move |change| write(&change, &kinds));
+            let sent = changes.into_iter().filter_map(move |change| write(&change, &kinds));
             let synced = WireChange::Synced(v1::Synced {});
-            Box::new(told.chain([synced]).map(move |change| event(version, change)))
+            Box::new(sent.chain([synced]).map(move |change| event(version, change)))
         }
         Piece::Changes(version, changes) => {
-            let told = changes.into_iter().filter_map(move |change| write(&change, &kinds));
-            Box::new(told.map(move |change| event(version, change)))
+            let sent = changes.into_iter().filter_map(move |change| write(&change, &kinds));
+            Box::new(sent.map(move |change| event(version, change)))
         }
         Piece::Batch(batch) => {
-            let told = (0..batch.changes.len())
+            let sent = (0..batch.changes.len())
                 .filter_map(move |index| Some((batch.version, write(&batch.changes[index], &kinds)?)));
-            Box::new(told.map(move |(version, change)| event(version, change)))
+            Box::new(sent.map(move |(version, change)| event(version, change)))
         }
         Piece::Heartbeat(version) => Box::new([event(version, WireChange::Heartbeat(v1::Heartbeat {}))].into_iter()),
         Piece::End(status) => Box::new([Err(status)].into_iter()),

@@ -14,7 +14,7 @@ use access::{
 };
 use arc_swap::{ArcSwap, Guard};
 use imbl::OrdMap;
-use master_core::{OperatorCall, effect::AgentStanding};
+use master_core::{OperatorCall, effect::AgentState};
 use membership::Member;
 use proffer_client::datetime;
 use proffer_proto::v1;
@@ -42,7 +42,7 @@ pub(super) const OPEN: &str = "open";
 
 /// The directory of one term.
 #[derive(Debug)]
-pub(crate) struct Keeper {
+pub(crate) struct AccessStore {
     pub(super) member: Member,
     pub(super) policy: Policy,
     pub(crate) model: Arc<ReadModel>,
@@ -71,7 +71,7 @@ pub(super) struct State {
 }
 
 /// The right to change the directory.
-pub(super) type Turn = OwnedMutexGuard<()>;
+pub(super) type WriteLock = OwnedMutexGuard<()>;
 
 /// A refusal as a status.
 pub(crate) fn refused(refusal: Refusal) -> Status {
@@ -105,7 +105,7 @@ fn open(key: &MasterKey, records: &Records) -> Option<Directory> {
     directory.settings.is_some().then_some(directory)
 }
 
-impl Keeper {
+impl AccessStore {
     /// Reads the records of a registry.
     ///
     /// # Errors
@@ -159,7 +159,7 @@ impl Keeper {
         Shown(Guard::into_inner(self.state.load()))
     }
 
-    pub(super) async fn turn(&self) -> Turn {
+    pub(super) async fn turn(&self) -> WriteLock {
         Arc::clone(&self.turn).lock_owned().await
     }
 
@@ -178,11 +178,11 @@ impl Keeper {
     /// differ from the registry.
     pub(super) async fn store(
         self: &Arc<Self>,
-        turn: Turn,
+        turn: WriteLock,
         by: &Principal,
         mut sealed: Vec<Sealed>,
         changes: Vec<Change>,
-    ) -> Result<Turn, Status> {
+    ) -> Result<WriteLock, Status> {
         let key = self.key()?;
         for change in &changes {
             sealed.push(key.seal(change));
@@ -190,13 +190,13 @@ impl Keeper {
                 sealed.push((OPEN.to_owned(), settings.is_open.then(Arc::default)));
             }
         }
-        let (keeper, by) = (Arc::clone(self), by.clone());
+        let (access, by) = (Arc::clone(self), by.clone());
         let stored = tokio::spawn(async move {
-            if keeper.ended.is_cancelled() {
-                return Err(keeper.handle.not_leader());
+            if access.ended.is_cancelled() {
+                return Err(access.handle.not_leader());
             }
-            keeper.handle.operate(by, OperatorCall::StoreAccess(sealed.clone())).await?;
-            keeper.apply(sealed, changes);
+            access.handle.operate(by, OperatorCall::StoreAccess(sealed.clone())).await?;
+            access.apply(sealed, changes);
             Ok(turn)
         });
         stored.await.map_err(|error| Status::internal(error.to_string()))?
@@ -215,7 +215,7 @@ impl Keeper {
         self.state.store(Arc::new(state));
         self.changes.send_replace(());
         if is_news {
-            self.member.update_security(self.standing());
+            self.member.update_security(self.security_state());
         }
     }
 
@@ -232,7 +232,7 @@ impl Keeper {
     }
 
     /// What every server of the cluster has to know.
-    pub(crate) fn standing(&self) -> v1::Standing {
+    pub(crate) fn security_state(&self) -> v1::Standing {
         let directory = self.directory();
         let settings = directory.settings.as_ref();
         let authorities = settings.iter().flat_map(|settings| &settings.authorities).filter(|one| !one.is_retired);
@@ -292,7 +292,7 @@ impl Keeper {
             || Denial::Unauthenticated("the task's credential is damaged or belongs to another cluster".to_owned());
         let key = self.key.get().and_then(|key| key.task_of(token)).ok_or_else(foreign)?;
         let snapshot = self.model.snapshot();
-        let are_agents_missing = snapshot.counts.agents.get(&AgentStanding::Recovered).is_some_and(|count| *count > 0);
+        let are_agents_missing = snapshot.counts.agents.get(&AgentState::Recovered).is_some_and(|count| *count > 0);
         match snapshot.tasks.get(&key) {
             Some(task) if !task.latest.state.is_terminal() => Ok(Identity::of_task(key)),
             None if are_agents_missing => {
@@ -322,7 +322,7 @@ impl Keeper {
     }
 
     /// Gives each task of a launch its credential. It is added on the way to the agent, so that no list shows it.
-    pub(crate) fn equip(&self, launch: &mut v1::AgentLaunch) {
+    pub(crate) fn add_task_credentials(&self, launch: &mut v1::AgentLaunch) {
         let directory = self.directory();
         let (Some(key), Some(settings)) = (self.key.get(), &directory.settings) else { return };
         let mut token = Token { kind: Kind::Task, fingerprints: settings.trusted(), secret: String::new() };

@@ -2,7 +2,7 @@
 
 use crate::{
     read_model::Snapshot,
-    security::{Keeper, Sight},
+    security::{AccessStore, Visibility},
 };
 use access::{Forbidden, Identity, Kind, Permission, tasks};
 use proffer_proto::convert::scheduling::LeftOut;
@@ -17,8 +17,8 @@ const PRINCIPAL: &str = "proffer-principal";
 /// What somebody wants to do.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Action<'a> {
-    /// Run a framework with this description, in the cluster of this keeper.
-    Schedule(&'a FrameworkInfo, &'a Keeper),
+    /// Run a framework with this description, with this cluster's users.
+    Schedule(&'a FrameworkInfo, &'a AccessStore),
     /// Give their running framework this description.
     Describe(&'a FrameworkInfo),
     /// Remove a framework.
@@ -52,15 +52,15 @@ pub(crate) fn caller<T>(request: &Request<T>) -> Result<(Caller, Principal), Sta
 /// # Errors
 /// The permission that is missing.
 pub(crate) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>) -> Result<(), Status> {
-    let sight = Sight::of(caller.identity());
+    let visibility = Visibility::of(caller.identity());
     let is_own = match action {
-        Action::Schedule(framework, keeper) => {
-            return may_schedule(caller, snapshot, framework, keeper).map_err(forbidden);
+        Action::Schedule(framework, access) => {
+            return may_schedule(caller, snapshot, framework, access).map_err(forbidden);
         }
         Action::Describe(framework) => return may_describe(caller, framework).map_err(forbidden),
-        Action::Teardown(framework) => sight.owns_framework(snapshot, framework),
-        Action::Kill(task) => sight.owns_task(snapshot, task),
-        Action::Read(task) => sight.owns_task(snapshot, task) || caller.task.as_ref() == Some(task),
+        Action::Teardown(framework) => visibility.owns_framework(snapshot, framework),
+        Action::Kill(task) => visibility.owns_task(snapshot, task),
+        Action::Read(task) => visibility.owns_task(snapshot, task) || caller.task.as_ref() == Some(task),
     };
     if is_own || caller.may(&Permission::Operate) {
         return Ok(());
@@ -102,14 +102,14 @@ fn may_schedule(
     caller: &Identity,
     snapshot: &Snapshot,
     framework: &FrameworkInfo,
-    keeper: &Keeper,
+    access: &AccessStore,
 ) -> Result<(), Forbidden> {
     may_describe(caller, framework)?;
     let known = framework.id.as_ref().and_then(|id| snapshot.frameworks.get(id));
     let owner = match known {
         Some(known) if known.removed || known.principal == caller.principal => return Ok(()),
         Some(known) => may_use_roles(caller, &known.info).map(|()| known.principal.as_str())?,
-        None if framework.id.is_some() && keeper.has_lost_frameworks() => "",
+        None if framework.id.is_some() && access.has_lost_frameworks() => "",
         None => return may_add_framework(caller, snapshot),
     };
     let (is_free, whose) = match owner.split_once(':').and_then(|(kind, _)| Kind::named(kind)) {
@@ -117,7 +117,7 @@ fn may_schedule(
         Some(Kind::Service) => (caller.kind == Kind::Service, owner),
         Some(Kind::User | Kind::Master) => (false, owner),
         // It is from before the cluster was secured, or from a registry that was lost. It may be marathon-lite's.
-        _ => (caller.kind == Kind::Service || !keeper.is_secured(), "an unknown user"),
+        _ => (caller.kind == Kind::Service || !access.is_secured(), "an unknown user"),
     };
     let why = |Forbidden(why)| Forbidden(format!("the framework belongs to {whose}, and {why}"));
     if is_free { Ok(()) } else { caller.require(&Permission::Operate).map_err(why) }

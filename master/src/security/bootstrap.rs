@@ -1,6 +1,6 @@
 //! Creates the cluster's certificate authority and its first administrator.
 
-use super::{Keeper, access_store::OPEN, authority, key::MasterKey, refused};
+use super::{AccessStore, access_store::OPEN, authority, key::MasterKey, refused};
 use access::{
     Identity, Kind,
     directory::{AccountChange, Directory, NewToken, Settings},
@@ -32,15 +32,15 @@ fn failed(error: impl ToString) -> Status {
     Status::internal(error.to_string())
 }
 
-impl Keeper {
+impl AccessStore {
     /// Creates the authority, unless there is one. Returns the administrator's token if it did.
-    pub(crate) async fn found(self: &Arc<Self>, by: &Principal) -> Result<Option<Token>, Status> {
+    pub(crate) async fn bootstrap(self: &Arc<Self>, by: &Principal) -> Result<Option<Token>, Status> {
         // Half of it would be of no use, so it goes on if the caller hangs up.
-        let (keeper, by) = (Arc::clone(self), by.clone());
-        tokio::spawn(async move { keeper.found_to_the_end(&by).await }).await.map_err(failed)?
+        let (access, by) = (Arc::clone(self), by.clone());
+        tokio::spawn(async move { access.create_authority(&by).await }).await.map_err(failed)?
     }
 
-    async fn found_to_the_end(self: &Arc<Self>, by: &Principal) -> Result<Option<Token>, Status> {
+    async fn create_authority(self: &Arc<Self>, by: &Principal) -> Result<Option<Token>, Status> {
         let turn = self.turn().await;
         let state = self.state.load_full();
         if state.directory.settings.is_some() {

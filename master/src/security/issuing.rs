@@ -1,8 +1,8 @@
 //! Issues certificates: to machines that ask for one, and to the leader itself.
 
 use super::{
-    Keeper,
-    access_store::Turn,
+    AccessStore,
+    access_store::WriteLock,
     authority::{self, Holder, milliseconds},
     refused,
 };
@@ -22,7 +22,7 @@ fn suffix() -> String {
     hex::encode(secrets::random::<6>())
 }
 
-impl Keeper {
+impl AccessStore {
     /// Issues a certificate to a machine that shows a token, or its present certificate.
     pub(crate) async fn enrol(self: &Arc<Self>, request: &EnrolRequest, caller: &Caller) -> Result<Enrolment, Status> {
         let certified = caller.certified();
@@ -44,7 +44,7 @@ impl Keeper {
 
     /// Gives the leader a new certificate. It needs nobody's leave, so a cluster whose certificates have all expired
     /// comes back.
-    pub(super) async fn certify_itself(self: &Arc<Self>, turn: Turn) -> Result<(), Status> {
+    pub(super) async fn certify_itself(self: &Arc<Self>, turn: WriteLock) -> Result<(), Status> {
         let failed = |error: membership::Error| Status::internal(error.to_string());
         let (request, key) = self.member.certificate_request().map_err(failed)?;
         let (directory, principal) = (self.directory(), self.member.principal());
@@ -65,11 +65,11 @@ impl Keeper {
 
     async fn issue(
         self: &Arc<Self>,
-        turn: Turn,
+        turn: WriteLock,
         mut admission: Admission,
         request: &EnrolRequest,
         certified: Option<&Certified>,
-    ) -> Result<(Enrolment, Turn), Status> {
+    ) -> Result<(Enrolment, WriteLock), Status> {
         let (chain, now_ms) = (self.sign(&mut admission, request, certified)?, datetime::now());
         let (key, machine) = (self.key()?, &admission.machine);
         let principal = format!("{}:{}", machine.kind, admission.name);
@@ -79,7 +79,7 @@ impl Keeper {
         let renew_ms = now_ms + milliseconds(self.policy.lifetime) / 2;
         let by = Principal::new(&principal).map_err(|error| Status::invalid_argument(error.to_string()))?;
         let turn = self.store(turn, &by, Vec::new(), admission.changes()).await?;
-        let standing = Some(self.standing());
+        let standing = Some(self.security_state());
         Ok((Enrolment { principal, chain, renew_ms, standing, master_key, framework_key }, turn))
     }
 

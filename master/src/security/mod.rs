@@ -15,9 +15,9 @@ mod renewal;
 mod visibility;
 mod warnings;
 
-pub(crate) use access_store::{Keeper, refused};
+pub(crate) use access_store::{AccessStore, refused};
 pub(crate) use bootstrap::new_token;
-pub(crate) use visibility::Sight;
+pub(crate) use visibility::Visibility;
 
 use crate::{driver::handle::Handle, options::Options};
 use access::directory::Refusal;
@@ -54,7 +54,7 @@ pub enum Error {
     Member(#[from] membership::Error),
     /// The certificate authority cannot be created.
     #[error("cannot create the cluster's certificate authority: {0}")]
-    Founding(String),
+    Bootstrap(String),
 }
 
 /// What decides about security in every term of this master.
@@ -95,34 +95,34 @@ pub(crate) struct Security {
     pub(crate) policy: Policy,
     handle: Arc<Handle>,
     /// That of the present term.
-    keeper: ArcSwapOption<Keeper>,
+    access: ArcSwapOption<AccessStore>,
 }
 
 impl Security {
     pub(crate) fn new(member: Member, policy: Policy, handle: Arc<Handle>) -> Self {
-        Self { member, policy, handle, keeper: ArcSwapOption::empty() }
+        Self { member, policy, handle, access: ArcSwapOption::empty() }
     }
 
-    pub(crate) fn lead(&self, keeper: Option<Arc<Keeper>>) {
-        self.keeper.store(keeper);
+    pub(crate) fn lead(&self, access: Option<Arc<AccessStore>>) {
+        self.access.store(access);
     }
 
-    /// The keeper of the present term, without waiting for a term that is about to begin.
-    pub(crate) fn present_keeper(&self) -> Option<Arc<Keeper>> {
-        self.keeper.load_full()
+    /// The access store of the present term, without waiting for a term that is about to begin.
+    pub(crate) fn current_access(&self) -> Option<Arc<AccessStore>> {
+        self.access.load_full()
     }
 
-    /// The keeper of the present term.
-    pub(crate) async fn keeper(&self) -> Result<Arc<Keeper>, Status> {
+    /// The access store of the present term.
+    pub(crate) async fn access(&self) -> Result<Arc<AccessStore>, Status> {
         if !self.handle.leads() {
             self.handle.inputs().await?;
         }
-        self.keeper.load_full().ok_or_else(|| self.handle.not_leader())
+        self.access.load_full().ok_or_else(|| self.handle.not_leader())
     }
 
     async fn identify(&self, proof: &Proof, is_call: bool) -> Result<Verified, Denial> {
-        match self.keeper().await {
-            Ok(keeper) => keeper.identify(proof),
+        match self.access().await {
+            Ok(access) => access.identify(proof),
             Err(_) if is_call => Err(Denial::Elsewhere(self.handle.leader())),
             Err(_) => self.member.verify(proof, is_call).await,
         }
@@ -136,7 +136,7 @@ impl Verifier for Security {
 
     fn is_open(&self) -> bool {
         let is_open =
-            || self.keeper.load().as_ref().map_or_else(|| self.member.is_open(), |keeper| keeper.directory().is_open());
+            || self.access.load().as_ref().map_or_else(|| self.member.is_open(), |access| access.directory().is_open());
         !self.policy.is_strict && is_open()
     }
 

@@ -1,12 +1,12 @@
 //! The leader's background work for security: it renews its certificate, revokes those of gone agents and updates its
 //! local copy of the records.
 
-use super::{Error, Keeper, access_store::Records, bootstrap::ADMINISTRATOR_FILE, local_copy};
+use super::{AccessStore, Error, access_store::Records, bootstrap::ADMINISTRATOR_FILE, local_copy};
 use access::{
     directory::{Change, Directory, Settings},
     token::Token,
 };
-use master_core::effect::AgentStanding;
+use master_core::effect::AgentState;
 use proffer_client::credentials::logins::{Addresses, Login};
 use proto_types::Principal;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -18,8 +18,8 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// In every so-manieth round, all agents and machines are looked at.
 const THOROUGH_ROUNDS: u32 = 120;
 
-impl Keeper {
-    /// Makes the cluster ready for callers: it founds it, or restores its records, and renews the master's certificate.
+impl AccessStore {
+    /// Makes the cluster ready for callers: it bootstraps it, or restores its records, and renews the master's certificate.
     ///
     /// # Errors
     /// The master needs a certificate authority and cannot create it.
@@ -27,7 +27,7 @@ impl Keeper {
         match self.prepare().await {
             // The term is over, and the next leader does it.
             Err(status) if status.code() != Code::Unavailable && self.directory().settings.is_none() => {
-                Err(Error::Founding(status.message().to_owned()))
+                Err(Error::Bootstrap(status.message().to_owned()))
             }
             _ => Ok(()),
         }
@@ -40,15 +40,15 @@ impl Keeper {
             self.store(self.turn().await, &self.principal(), records, Vec::new()).await?;
         }
         let is_needed = self.policy.is_strict || self.member.operator_name().is_some();
-        if is_needed && let Some(token) = self.found(&self.principal()).await? {
-            self.welcome(token);
+        if is_needed && let Some(token) = self.bootstrap(&self.principal()).await? {
+            self.print_next_steps(token);
         }
-        self.member.update_security(self.standing());
+        self.member.update_security(self.security_state());
         self.keep_current().await
     }
 
     /// Logs the user in who started the master, and says how to go on.
-    fn welcome(&self, token: Token) {
+    fn print_next_steps(&self, token: Token) {
         let (master, file) = (&self.model.leader, self.policy.directory.join(ADMINISTRATOR_FILE));
         let login = Login { token, addresses: Addresses { master: master.clone(), ..Addresses::default() } };
         let here = match login.save() {
@@ -68,15 +68,15 @@ impl Keeper {
     }
 
     /// Keeps certificates, revocations and the copy up to date, for ever.
-    pub(crate) async fn keep_up(self: &Arc<Self>) {
+    pub(crate) async fn keep_renewing(self: &Arc<Self>) {
         let (mut copied, mut gone, mut said) = (Records::new(), 0, String::new());
         for round in (0..THOROUGH_ROUNDS).cycle() {
-            let now_gone = self.model.snapshot().counts.agents.get(&AgentStanding::Gone).copied().unwrap_or(0);
+            let now_gone = self.model.snapshot().counts.agents.get(&AgentState::Gone).copied().unwrap_or(0);
             let is_thorough = std::mem::replace(&mut gone, now_gone) != now_gone || round == 0;
-            let trouble = self.round(is_thorough, &mut copied).await.err().map(|status| status.message().to_owned());
-            let trouble = trouble.unwrap_or_default();
-            if trouble != std::mem::replace(&mut said, trouble.clone()) && !trouble.is_empty() {
-                tracing::warn!("cannot keep certificates up to date: {trouble}");
+            let error = self.round(is_thorough, &mut copied).await.err().map(|status| status.message().to_owned());
+            let error = error.unwrap_or_default();
+            if error != std::mem::replace(&mut said, error.clone()) && !error.is_empty() {
+                tracing::warn!("cannot keep certificates up to date: {error}");
             }
             tokio::time::sleep(INTERVAL).await;
         }
@@ -143,7 +143,7 @@ impl Keeper {
     fn obsolete(&self, directory: &Directory) -> Vec<Change> {
         let snapshot = self.model.snapshot();
         let (left, present): (Vec<_>, Vec<_>) =
-            snapshot.agents.values().partition(|agent| agent.standing == AgentStanding::Gone);
+            snapshot.agents.values().partition(|agent| agent.state == AgentState::Gone);
         let mut gone: BTreeSet<&Principal> = left.iter().map(|agent| &agent.principal).collect();
         // With --join-anew it may be back already, as another agent.
         for agent in present {

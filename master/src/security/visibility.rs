@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 /// What a caller may see: with `view` everything, otherwise their own frameworks, roles and tasks.
 #[derive(Debug, Clone)]
-pub(crate) struct Sight {
+pub(crate) struct Visibility {
     caller: Arc<Identity>,
     is_complete: bool,
 }
 
-impl Sight {
+impl Visibility {
     pub(crate) fn of(caller: Arc<Identity>) -> Self {
         Self { is_complete: caller.may(&Permission::View), caller }
     }

@@ -1,11 +1,11 @@
 //! What an operator should do something about.
 
-use super::Keeper;
+use super::AccessStore;
 use access::{
     Kind,
     directory::{Directory, StoredToken},
 };
-use master_core::{effect::AgentStanding, problems::names};
+use master_core::{effect::AgentState, problems::names};
 use proffer_client::datetime;
 use proffer_proto::v1::Warning;
 use proto_types::{
@@ -141,7 +141,7 @@ fn dated(name: &str, expires_ms: u64) -> String {
     format!("{name} ({})", datetime::show(expires_ms))
 }
 
-impl Keeper {
+impl AccessStore {
     /// What an operator should do something about.
     pub(crate) fn warnings(&self) -> Vec<Warning> {
         self.findings().map(Finding::warning).collect()
@@ -163,10 +163,8 @@ impl Keeper {
         let followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
         let insecure = followers.iter().filter(|(_, follower)| follower.is_insecure).map(|(name, _)| name.clone());
         let snapshot = self.model.snapshot();
-        let agents = snapshot
-            .agents
-            .values()
-            .filter(|agent| agent.standing != AgentStanding::Gone && !agent.principal.is_verified());
+        let agents =
+            snapshot.agents.values().filter(|agent| agent.state != AgentState::Gone && !agent.principal.is_verified());
         let frameworks =
             snapshot.frameworks.values().filter(|framework| !framework.removed && !framework.principal.is_verified());
         let anonymous = agents.map(|agent| format!("agent {}", agent.info.hostname));

@@ -1,6 +1,6 @@
 //! The addresses of the masters and frameworks, for clients that know only one of them.
 
-use super::{Board, announcement::MASTER};
+use super::{StatusMonitor, announcement::MASTER};
 use crate::read_model::Snapshot;
 use proffer_client::datetime;
 use proffer_proto::v1;
@@ -17,7 +17,7 @@ const REPORTING_TIME: Duration = Duration::from_secs(10);
 /// How long a silent server stays in the lists, in milliseconds. It may only be restarting.
 const SILENCE_MAX_MS: u64 = 10 * 60 * 1000;
 
-impl Board {
+impl StatusMonitor {
     /// The current addresses, and every change.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! The number of problems as a metric.
 
-use super::Board;
+use super::StatusMonitor;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeLabelSet},
@@ -11,7 +11,7 @@ use std::{fmt, sync::Arc};
 
 /// Counts the problems at each scrape. Only the leader has them.
 #[derive(Debug)]
-pub(super) struct Problems(pub(super) Arc<Board>);
+pub(super) struct Problems(pub(super) Arc<StatusMonitor>);
 
 #[derive(Debug, EncodeLabelSet)]
 struct Labels {

@@ -1,4 +1,4 @@
-//! The status of the cluster: the problems that the core's survey finds, merged with those that servers announce.
+//! The status of the cluster: the problems that the core's problem detector finds, merged with those that servers announce.
 //!
 //! One task computes the status whenever something changes. Calls, pages and metrics share the result.
 
@@ -15,7 +15,7 @@ use crate::{
     lists,
     options::Options,
     read_model::ReadModel,
-    security::{Keeper, Security, Sight},
+    security::{AccessStore, Security, Visibility},
     usage::Usages,
 };
 use arc_swap::ArcSwapOption;
@@ -34,7 +34,7 @@ use tonic::Status;
 
 /// The status of the cluster, over all terms of this master.
 #[derive(Debug)]
-pub(crate) struct Board {
+pub(crate) struct StatusMonitor {
     handle: Arc<Handle>,
     security: Arc<Security>,
     usages: Arc<Usages>,
@@ -45,13 +45,13 @@ pub(crate) struct Board {
     shown: ArcSwapOption<v1::ClusterStatus>,
     addresses: watch::Sender<Arc<v1::ClusterAddresses>>,
     /// Asks for an update.
-    news: Notify,
+    update_wanted: Notify,
     /// Held while changes of servers are stored, so that they keep their order.
     storing: tokio::sync::Mutex<()>,
     changes: watch::Sender<u64>,
 }
 
-impl Board {
+impl StatusMonitor {
     /// Starts the task that keeps it up to date until `stop`.
     pub(crate) fn start(
         options: &Options,
@@ -61,7 +61,7 @@ impl Board {
         events: &Arc<Events>,
         stop: &CancellationToken,
     ) -> Arc<Self> {
-        let board = Arc::new(Self {
+        let monitor = Arc::new(Self {
             handle: Arc::clone(handle),
             security: Arc::clone(security),
             usages: Arc::clone(usages),
@@ -71,12 +71,12 @@ impl Board {
             term: Mutex::default(),
             shown: ArcSwapOption::empty(),
             addresses: watch::Sender::default(),
-            news: Notify::new(),
+            update_wanted: Notify::new(),
             storing: tokio::sync::Mutex::default(),
             changes: watch::Sender::default(),
         });
-        tokio::spawn(stop.clone().run_until_cancelled_owned(Arc::clone(&board).observe()));
-        board
+        tokio::spawn(stop.clone().run_until_cancelled_owned(Arc::clone(&monitor).observe()));
+        monitor
     }
 
     /// Adds the metric `proffer_problems`.
@@ -92,9 +92,9 @@ impl Board {
         let model = self.handle.model()?;
         let is_of_term = |status: &Arc<v1::ClusterStatus>| epoch_of(status) == Some(model.epoch);
         let first = || {
-            let keeper = self.security.present_keeper()?;
-            self.look(&model, &keeper);
-            self.update(&model, &keeper)
+            let access = self.security.current_access()?;
+            self.poll(&model, &access);
+            self.update(&model, &access)
         };
         self.shown.load_full().filter(is_of_term).or_else(first).ok_or_else(|| self.handle.not_leader())
     }
@@ -108,14 +108,17 @@ impl Board {
     ///
     /// # Errors
     /// This master does not lead, the caller may not say this, or it is invalid.
-    pub(crate) fn hear(&self, caller: &Caller, announcement: v1::Announcement) -> Result<(), Status> {
+    pub(crate) fn receive_announcement(&self, caller: &Caller, announcement: v1::Announcement) -> Result<(), Status> {
         let (checked, model) = (announcement::check(caller, announcement)?, self.handle.model()?);
         // This master sent it while it stood by.
         if checked.key.role == announcement::MASTER && checked.key.address == model.leader {
             return Ok(());
         }
-        if self.with_term(&model, |term| term.hear(checked)).ok_or_else(|| self.handle.not_leader())?? {
-            self.news.notify_one();
+        if self
+            .with_term(&model, |term| term.receive_announcement(checked))
+            .ok_or_else(|| self.handle.not_leader())??
+        {
+            self.update_wanted.notify_one();
         }
         Ok(())
     }
@@ -134,16 +137,16 @@ impl Board {
     }
 
     /// Computes the status anew, and shows it.
-    fn update(&self, model: &ReadModel, keeper: &Keeper) -> Option<Arc<v1::ClusterStatus>> {
+    fn update(&self, model: &ReadModel, access: &AccessStore) -> Option<Arc<v1::ClusterStatus>> {
         let used = self.usages.latest(None).and_then(|record| record.used).unwrap_or_default();
-        let directory = keeper.directory();
+        let directory = access.directory();
         let authority = directory.settings.as_ref().and_then(|settings| settings.authorities.last());
         self.with_term(model, |term| {
             term.follow(model.snapshot());
             let status = Arc::new(v1::ClusterStatus {
-                cluster: Some(lists::cluster(model, &Sight::of(Caller::unchecked().identity()))),
+                cluster: Some(lists::cluster(model, &Visibility::of(Caller::unchecked().identity()))),
                 registry: self.registry(&term.observations.zookeeper),
-                is_secured: keeper.is_secured(),
+                is_secured: access.is_secured(),
                 authority: authority.map(|authority| authority.fingerprint.clone()).unwrap_or_default(),
                 console_url: self.security.member.console_url().map_or_else(|| self.url(), str::to_owned),
                 used_cpus_milli: used.cpus_milli,

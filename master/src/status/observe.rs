@@ -1,7 +1,7 @@
-//! Keeps the board up to date while this master leads, and announces this master while it stands by.
+//! Keeps the status up to date while this master leads, and announces this master while it stands by.
 
-use super::{Board, announcement::MASTER, term::election};
-use crate::{read_model::ReadModel, security::Keeper};
+use super::{StatusMonitor, announcement::MASTER, term::election};
+use crate::{read_model::ReadModel, security::AccessStore};
 use master_core::problems::{Clock, ELECTION_WINDOW, Election, ZooKeeperServer};
 use proffer_client::datetime;
 use proffer_proto::v1;
@@ -14,7 +14,7 @@ use tokio::{
 };
 
 /// Between two looks at everything that changes without notice, such as the time left until a certificate expires.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The least pause between two updates.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
@@ -29,14 +29,14 @@ const ZOOKEEPER_INTERVAL: Duration = Duration::from_secs(3);
 const ELECTION_PAUSES: [Duration; 4] =
     [Duration::ZERO, Duration::from_secs(2), Duration::from_secs(10), Duration::from_secs(60)];
 
-impl Board {
+impl StatusMonitor {
     /// Stands by and leads in turn, for ever.
     pub(super) async fn observe(self: Arc<Self>) {
         let mut terms = self.handle.terms();
         loop {
-            match self.handle.model().ok().zip(self.security.present_keeper()) {
-                Some((model, keeper)) => {
-                    keeper.ended.run_until_cancelled(Box::pin(self.lead(&model, &keeper))).await;
+            match self.handle.model().ok().zip(self.security.current_access()) {
+                Some((model, access)) => {
+                    access.ended.run_until_cancelled(Box::pin(self.lead(&model, &access))).await;
                     self.step_down(model.epoch);
                 }
                 None => self.stand_by(&mut terms).await,
@@ -50,7 +50,7 @@ impl Board {
         let _ends_announcing = stop.clone().drop_guard();
         self.security.member.announce(announcements.subscribe(), &stop);
         // Its pages move to https when the cluster is secured.
-        while tokio::time::timeout(LOOK_INTERVAL, terms.changed()).await.is_err() {
+        while tokio::time::timeout(POLL_INTERVAL, terms.changed()).await.is_err() {
             announcements.send_if_modified(|said| std::mem::replace(said, self.as_standby()) != *said);
         }
     }
@@ -60,50 +60,50 @@ impl Board {
         v1::Announcement { role, address, url, is_standby: true, ..v1::Announcement::default() }
     }
 
-    async fn lead(&self, model: &ReadModel, keeper: &Keeper) {
+    async fn lead(&self, model: &ReadModel, access: &AccessStore) {
         tokio::join!(
-            self.follow(model, keeper),
+            self.follow(model, access),
             self.read_elections(model),
             self.examine_zookeeper(model),
             self.keep_servers_stored(model)
         );
     }
 
-    async fn follow(&self, model: &ReadModel, keeper: &Keeper) {
-        let (mut versions, mut directory) = (model.versions(), keeper.changes.subscribe());
-        let mut next_look = Instant::now();
+    async fn follow(&self, model: &ReadModel, access: &AccessStore) {
+        let (mut versions, mut directory) = (model.versions(), access.changes.subscribe());
+        let mut next_poll = Instant::now();
         loop {
             let begin = Instant::now();
-            if begin >= next_look {
-                self.look(model, keeper);
-                next_look = begin + LOOK_INTERVAL;
+            if begin >= next_poll {
+                self.poll(model, access);
+                next_poll = begin + POLL_INTERVAL;
             }
-            self.update(model, keeper);
-            sleep(PAUSE_MIN.max(begin.elapsed() * PAUSE_FACTOR).min(LOOK_INTERVAL)).await;
+            self.update(model, access);
+            sleep(PAUSE_MIN.max(begin.elapsed() * PAUSE_FACTOR).min(POLL_INTERVAL)).await;
             tokio::select! {
                 _ = versions.changed() => {}
-                () = self.news.notified() => {}
-                _ = directory.changed() => next_look = begin,
-                () = tokio::time::sleep_until(next_look) => {}
+                () = self.update_wanted.notified() => {}
+                _ = directory.changed() => next_poll = begin,
+                () = tokio::time::sleep_until(next_poll) => {}
             }
         }
     }
 
     /// Looks at clocks, certificates and the history.
-    pub(super) fn look(&self, model: &ReadModel, keeper: &Keeper) {
+    pub(super) fn poll(&self, model: &ReadModel, access: &AccessStore) {
         self.note_leader(model);
         let snapshot = model.snapshot();
         let clocks = self.usages.clock_differences().into_iter().filter_map(|(id, ahead_ms, since)| {
             let host = snapshot.agents.get(&id)?.info.hostname.clone();
             Some(Clock { subject: Subject::agent(&id, &host), host, ahead_ms, since })
         });
-        let (clocks, security) = (clocks.collect(), keeper.problems(Wall(datetime::now())));
-        let history_trouble = self.events.trouble();
+        let (clocks, security) = (clocks.collect(), access.problems(Wall(datetime::now())));
+        let history_error = self.events.error();
         let setups = self.usages.setups(&snapshot);
         self.with_term(model, |term| {
             let observations = &mut term.observations;
             (observations.clocks, observations.security) = (clocks, security);
-            observations.history_trouble = history_trouble;
+            observations.history_error = history_error;
             observations.setups = setups;
         });
     }
@@ -120,7 +120,7 @@ impl Board {
             let earlier = page.events.iter().filter_map(recorded_election).filter(|one| one.epoch < own.epoch);
             let elections = earlier.chain([own.clone()]).collect();
             self.with_term(model, |term| term.observations.elections = elections);
-            self.news.notify_one();
+            self.update_wanted.notify_one();
         }
     }
 
@@ -130,12 +130,12 @@ impl Board {
         let mut previous = vec![None; servers.len()];
         loop {
             let faults = coordination::zookeeper::examine_servers(ensemble).await;
-            // A fault counts at its second sighting, since servers pause while they elect their own leader.
+            // A fault counts at the second time it is seen, since servers pause while they elect their own leader.
             let lasting = faults.iter().zip(&previous).map(|(fault, previous)| previous.as_ref().and(fault.clone()));
             let states =
                 servers.iter().cloned().zip(lasting).map(|(address, fault)| ZooKeeperServer { address, fault });
             self.with_term(model, |term| term.observations.zookeeper = states.collect());
-            self.news.notify_one();
+            self.update_wanted.notify_one();
             previous = faults;
             sleep(ZOOKEEPER_INTERVAL).await;
         }

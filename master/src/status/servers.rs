@@ -1,6 +1,6 @@
 //! Keeps the list of servers in the registry, and removes servers on request.
 
-use super::{Board, announcement};
+use super::{StatusMonitor, announcement};
 use crate::read_model::ReadModel;
 use master_core::{OperatorCall, problems::ServerKey};
 use proffer_proto::v1;
@@ -12,7 +12,7 @@ use tonic::Status;
 /// The longest time for which a change of a server waits before it is stored.
 const STORE_INTERVAL: Duration = Duration::from_secs(1);
 
-impl Board {
+impl StatusMonitor {
     /// Removes servers from the list, and returns them once that is stored.
     ///
     /// # Errors
@@ -22,7 +22,7 @@ impl Board {
         by: Principal,
         request: &v1::RemoveServerRequest,
     ) -> Result<Vec<v1::ServerRecord>, Status> {
-        let (model, keeper) = (self.handle.model()?, self.security.keeper().await?);
+        let (model, access) = (self.handle.model()?, self.security.access().await?);
         let address = &request.address;
         if address.is_empty() {
             return Err(Status::invalid_argument("address: must be HOST:PORT"));
@@ -40,7 +40,7 @@ impl Board {
             });
         }
         self.store_servers(&model, by).await?;
-        self.update(&model, &keeper);
+        self.update(&model, &access);
         Ok(removed)
     }
 
@@ -57,7 +57,7 @@ impl Board {
             principal: principal.unwrap_or_else(|| Principal::anonymous().to_string()),
             machine: proffer_server::origin_check::host_of(&own.address).to_owned(),
         };
-        self.with_term(model, |term| term.hear_leader(key, announcement::report(&own, None)));
+        self.with_term(model, |term| term.note_leader(key, announcement::report(&own, None)));
     }
 
     /// Stores every change of the list, until the term ends.
@@ -71,11 +71,11 @@ impl Board {
 
     async fn store_servers(&self, model: &ReadModel, by: Principal) -> Result<(), Status> {
         let _turn = self.storing.lock().await;
-        let changes = self.with_term(model, |term| term.survey.unstored_servers());
+        let changes = self.with_term(model, |term| term.detector.unstored_servers());
         let changes = changes.ok_or_else(|| self.handle.not_leader())?;
         if !changes.is_empty() {
             self.handle.operate(by, OperatorCall::StoreServers(changes.clone())).await?;
-            self.with_term(model, |term| term.survey.note_stored(changes));
+            self.with_term(model, |term| term.detector.note_stored(changes));
         }
         Ok(())
     }

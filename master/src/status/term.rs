@@ -4,8 +4,8 @@ use super::announcement::{self, Checked};
 use crate::read_model::{ReadModel, Snapshot};
 use imbl::{OrdMap, ordmap::DiffItem};
 use master_core::{
-    effect::{AgentStanding, AgentView},
-    problems::{Election, Observations, ServerKey, ServerReport, Survey},
+    effect::{AgentState, AgentView},
+    problems::{Election, Observations, ProblemDetector, ServerKey, ServerReport},
 };
 use proffer_proto::v1;
 use proto_types::{
@@ -35,9 +35,9 @@ pub(super) struct Term {
     pub(super) observations: Observations,
     /// The term's clock, and when it was last read.
     clock: (Monotonic, Instant),
-    /// The state that the survey has seen.
+    /// The state that the detector has seen.
     seen: Arc<Snapshot>,
-    pub(super) survey: Survey,
+    pub(super) detector: ProblemDetector,
     announcements: BTreeMap<ServerKey, v1::Announcement>,
     agent_versions: BTreeMap<String, u32>,
 }
@@ -58,7 +58,7 @@ impl Term {
             observations: Observations { elections: vec![election(model)], ..Observations::default() },
             clock: (now.monotonic, Instant::now()),
             seen: Arc::default(),
-            survey: Survey::new(stored, now),
+            detector: ProblemDetector::new(stored, now),
             announcements,
             agent_versions: BTreeMap::new(),
         }
@@ -71,19 +71,19 @@ impl Term {
     }
 
     /// Notes an announcement, and says whether it differs from the server's previous one.
-    pub(super) fn hear(&mut self, checked: Checked) -> Result<bool, Status> {
+    pub(super) fn receive_announcement(&mut self, checked: Checked) -> Result<bool, Status> {
         let (Checked { key, report, announcement }, now) = (checked, self.now());
-        let noted = self.survey.note_server(key.clone(), report, now);
+        let noted = self.detector.note_server(key.clone(), report, now);
         noted.map_err(|full| Status::resource_exhausted(full.to_string()))?;
         let previous = self.announcements.insert(key, announcement.clone());
         Ok(previous.map(announcement::timeless) != Some(announcement::timeless(announcement)))
     }
 
     /// Notes the leader itself, so that the next leader expects it. It is not listed among the other servers.
-    pub(super) fn hear_leader(&mut self, key: ServerKey, report: ServerReport) {
+    pub(super) fn note_leader(&mut self, key: ServerKey, report: ServerReport) {
         let now = self.now();
         self.announcements.remove(&key);
-        if let Err(full) = self.survey.note_server(key, report, now) {
+        if let Err(full) = self.detector.note_server(key, report, now) {
             tracing::debug!(%full, "the leader is not in the list of servers");
         }
     }
@@ -99,16 +99,16 @@ impl Term {
             meant.retain(|(_, record)| !record.down.is_empty());
         }
         let (keys, records): (Vec<_>, Vec<_>) = meant.into_iter().map(|(key, record)| (key.clone(), record)).unzip();
-        keys.iter().for_each(|key| self.survey.remove_server(key));
+        keys.iter().for_each(|key| self.detector.remove_server(key));
         records
     }
 
     /// The servers other than the leader. Their records still have their problems.
     fn servers(&self) -> impl Iterator<Item = (&ServerKey, v1::ServerRecord)> {
-        self.survey.servers().filter_map(|(key, heard, down)| {
+        self.detector.servers().filter_map(|(key, last_seen, down)| {
             let (announcement, down) =
                 (Some(self.announcements.get(key)?.clone()), down.unwrap_or_default().to_owned());
-            Some((key, v1::ServerRecord { announcement, heard_ms: heard.0, down, machine: key.machine.clone() }))
+            Some((key, v1::ServerRecord { announcement, heard_ms: last_seen.0, down, machine: key.machine.clone() }))
         })
     }
 
@@ -116,20 +116,20 @@ impl Term {
     pub(super) fn follow(&mut self, snapshot: Arc<Snapshot>) {
         let (now, seen) = (self.now(), std::mem::replace(&mut self.seen, Arc::clone(&snapshot)));
         for (id, old, new) in changes(&seen.agents, &snapshot.agents) {
-            self.survey.note_agent(id, old, new, now);
+            self.detector.note_agent(id, old, new, now);
             self.count_versions(old, new.map(Arc::as_ref));
         }
         for (id, old, new) in changes(&seen.frameworks, &snapshot.frameworks) {
-            self.survey.note_framework(id, old, new, now);
+            self.detector.note_framework(id, old, new, now);
         }
         for (key, _, new) in changes(&seen.tasks, &snapshot.tasks) {
-            self.survey.note_task(key, new, now);
+            self.detector.note_task(key, new, now);
         }
     }
 
     fn count_versions(&mut self, old: Option<&AgentView>, new: Option<&AgentView>) {
         let [old, new] = [old, new]
-            .map(|view| view.filter(|view| view.standing == AgentStanding::Connected).map(|view| &view.info.version));
+            .map(|view| view.filter(|view| view.state == AgentState::Connected).map(|view| &view.info.version));
         if old == new {
             return;
         }
@@ -146,9 +146,9 @@ impl Term {
     /// The problems, servers and versions of the status.
     pub(super) fn status(&mut self) -> v1::ClusterStatus {
         let now = self.now();
-        let own = self.survey.problems(&self.observations, now);
+        let own = self.detector.problems(&self.observations, now);
         let mut problems: Vec<v1::Problem> = own.into_iter().map(Into::into).collect();
-        let known: BTreeSet<&ServerKey> = self.survey.servers().map(|(key, ..)| key).collect();
+        let known: BTreeSet<&ServerKey> = self.detector.servers().map(|(key, ..)| key).collect();
         self.announcements.retain(|key, _| known.contains(key));
         let mut servers: Vec<_> = self.servers().map(|(_, record)| record).collect();
         for record in &mut servers {

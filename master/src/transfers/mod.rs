@@ -18,7 +18,7 @@ use proto_types::{
     AgentId, FrameworkId, Principal, TaskId, TaskKey,
     files::{FileAction, FileRequest, OpenData},
 };
-use session_limits::{Share, Shares};
+use session_limits::{OpenStreams, StreamSlot};
 use std::{
     collections::BTreeMap,
     fmt,
@@ -38,20 +38,20 @@ const ASKED_MAX: usize = 1024;
 /// Streams that agents were asked to open.
 #[derive(Default)]
 pub(crate) struct Transfers {
-    asked: Mutex<BTreeMap<String, Asked>>,
+    asked: Mutex<BTreeMap<String, PendingStream>>,
     history: OnceLock<Weak<Events>>,
-    shares: Shares,
+    streams: OpenStreams,
 }
 
 /// A stream that somebody waits for.
-struct Asked {
-    answer: oneshot::Sender<Answer>,
+struct PendingStream {
+    answer: oneshot::Sender<OpenedStream>,
     /// What the caller of a session sends. None: files are wanted.
     inputs: Option<ToAgent>,
 }
 
 /// The stream that an agent has opened.
-struct Answer {
+struct OpenedStream {
     data: Streaming<v1::AgentData>,
     is_session: bool,
     /// Dropping this ends the stream to the agent.
@@ -60,7 +60,7 @@ struct Answer {
 
 /// Where a task is or was.
 #[derive(Debug)]
-pub(crate) struct Place {
+pub(crate) struct TaskLocation {
     pub(crate) key: TaskKey,
     agent: AgentId,
     link: Option<LinkId>,
@@ -71,7 +71,7 @@ type ToAgent = BoxStream<'static, v1::MasterData>;
 
 impl Transfers {
     /// Lets owners read the files of tasks that only this history still knows.
-    pub(crate) fn consult(&self, history: &Arc<Events>) {
+    pub(crate) fn use_history(&self, history: &Arc<Events>) {
         self.history.get_or_init(|| Arc::downgrade(history));
     }
 
@@ -81,7 +81,7 @@ impl Transfers {
         let gone = || Status::not_found("data.header.token: this stream is no longer needed");
         let asked = self.asked().remove(&header.token).ok_or_else(gone)?;
         let (wanted, unwanted) = oneshot::channel();
-        asked.answer.send(Answer { data, is_session: header.session, wanted }).map_err(|_| gone())?;
+        asked.answer.send(OpenedStream { data, is_session: header.session, wanted }).map_err(|_| gone())?;
         let inputs = asked.inputs.filter(|_| header.session).unwrap_or_else(|| stream::pending().boxed());
         Ok(inputs.take_until(unwanted).boxed())
     }
@@ -107,9 +107,9 @@ impl Transfers {
             Box::pin(history.may_read_files(&caller, &place.key)).await.map_err(forbidden)?;
         }
         request.framework_id = place.key.framework.to_string();
-        let share = self.shares.take(&place.agent, &caller, false)?;
+        let slot = self.streams.take(&place.agent, &caller, false)?;
         let answer = self.open(handle, &place, FileRequest::try_from(request)?, None).await?;
-        Ok(answer.pick(place.agent, share, |data| if let Data::Chunk(chunk) = data { Some(chunk) } else { None }))
+        Ok(answer.pick(place.agent, slot, |data| if let Data::Chunk(chunk) = data { Some(chunk) } else { None }))
     }
 
     /// Has the task's agent open a stream for a session, which must be authorised, and passes on what both sides send.
@@ -117,10 +117,10 @@ impl Transfers {
         &self,
         handle: &Handle,
         caller: &Caller,
-        place: &Place,
+        place: &TaskLocation,
         inputs: ToAgent,
     ) -> Result<BoxStream<'static, Result<v1::ExecOutput, Status>>, Status> {
-        let share = self.shares.take(&place.agent, caller, true)?;
+        let slot = self.streams.take(&place.agent, caller, true)?;
         // An agent that knows no sessions answers this harmless request, so the caller does not wait for a timeout.
         let (key, path) = (place.key.clone(), String::new());
         let request = FileRequest { key, path, action: FileAction::List, offset: 0, length: None, whole: false };
@@ -129,16 +129,16 @@ impl Transfers {
             let why = format!("agent {agent} is too old for exec and cp; upgrade it (its tasks keep running)");
             return Err(Status::failed_precondition(why));
         }
-        Ok(answer.pick(agent, share, |data| if let Data::Output(output) = data { Some(output) } else { None }))
+        Ok(answer.pick(agent, slot, |data| if let Data::Output(output) = data { Some(output) } else { None }))
     }
 
     async fn open(
         &self,
         handle: &Handle,
-        Place { agent, link, .. }: &Place,
+        TaskLocation { agent, link, .. }: &TaskLocation,
         request: FileRequest,
         inputs: Option<ToAgent>,
-    ) -> Result<Answer, Status> {
+    ) -> Result<OpenedStream, Status> {
         let link = link.ok_or_else(|| {
             Status::unavailable(format!("agent {agent}, which has the task's files, is not connected"))
         })?;
@@ -154,18 +154,18 @@ impl Transfers {
         tokio::time::timeout(OPEN_TIMEOUT, asked).await.map_err(|_| late())?.map_err(|_| late())
     }
 
-    fn ask(&self, inputs: Option<ToAgent>) -> Result<(oneshot::Receiver<Answer>, Token<'_>), Status> {
+    fn ask(&self, inputs: Option<ToAgent>) -> Result<(oneshot::Receiver<OpenedStream>, Token<'_>), Status> {
         let (answer, receiver) = oneshot::channel();
         let name = uuid::Uuid::new_v4().to_string();
         let mut asked = self.asked();
         if asked.len() == ASKED_MAX {
             return Err(Status::resource_exhausted("too many file requests at a time; try again later"));
         }
-        asked.insert(name.clone(), Asked { answer, inputs });
+        asked.insert(name.clone(), PendingStream { answer, inputs });
         Ok((receiver, Token { name, transfers: self }))
     }
 
-    fn asked(&self) -> MutexGuard<'_, BTreeMap<String, Asked>> {
+    fn asked(&self) -> MutexGuard<'_, BTreeMap<String, PendingStream>> {
         self.asked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -181,7 +181,7 @@ pub(crate) async fn locate(
     handle: &Handle,
     principal: Principal,
     [framework, task, agent]: [&str; 3],
-) -> Result<Place, Status> {
+) -> Result<TaskLocation, Status> {
     let invalid = |field: &str, error: &dyn std::error::Error| {
         Status::from(Invalid { field: field.to_owned(), message: error.to_string() })
     };
@@ -198,7 +198,7 @@ pub(crate) async fn locate(
     let OperatorReply::Located { framework, agent, link } = located else {
         return Err(Status::internal("internal error: unexpected answer to a task lookup"));
     };
-    Ok(Place { key: TaskKey { framework, task }, agent, link })
+    Ok(TaskLocation { key: TaskKey { framework, task }, agent, link })
 }
 
 /// A token that is forgotten when nobody waits for its stream any more.
@@ -213,18 +213,18 @@ impl Drop for Token<'_> {
     }
 }
 
-impl Answer {
+impl OpenedStream {
     /// The messages of one kind, and errors.
     fn pick<T: Send + 'static>(
         self,
         agent: AgentId,
-        share: Share,
+        slot: StreamSlot,
         kind: fn(Data) -> Option<T>,
     ) -> BoxStream<'static, Result<T, Status>> {
         let Self { data, wanted, .. } = self;
         let picked = data.filter_map(move |message| {
             // Held by the stream: when the caller goes away it is dropped, and the agent's stream ends.
-            let _held = (&wanted, &share);
+            let _held = (&wanted, &slot);
             std::future::ready(match message.map(|message| message.data) {
                 Ok(Some(Data::Error(error))) if error.not_found => Some(Err(Status::not_found(error.message))),
                 Ok(Some(Data::Error(error))) => Some(Err(Status::failed_precondition(error.message))),

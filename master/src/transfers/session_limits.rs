@@ -23,17 +23,17 @@ type Holder = (Principal, bool);
 
 /// The open streams of each agent.
 #[derive(Clone, Default)]
-pub(super) struct Shares(Arc<Mutex<BTreeMap<AgentId, Vec<Holder>>>>);
+pub(super) struct OpenStreams(Arc<Mutex<BTreeMap<AgentId, Vec<Holder>>>>);
 
 /// Counts as an open stream until it is dropped.
-pub(super) struct Share {
-    shares: Shares,
+pub(super) struct StreamSlot {
+    streams: OpenStreams,
     agent: AgentId,
     holder: Holder,
 }
 
-impl Shares {
-    pub(super) fn take(&self, agent: &AgentId, caller: &Identity, is_session: bool) -> Result<Share, Status> {
+impl OpenStreams {
+    pub(super) fn take(&self, agent: &AgentId, caller: &Identity, is_session: bool) -> Result<StreamSlot, Status> {
         let mut agents = self.lock();
         let open = agents.entry(agent.clone()).or_default();
         // Services and callers without credentials stand for many people.
@@ -57,7 +57,7 @@ impl Shares {
         }
         let holder = (caller.principal.clone(), is_session);
         open.push(holder.clone());
-        Ok(Share { shares: self.clone(), agent: agent.clone(), holder })
+        Ok(StreamSlot { streams: self.clone(), agent: agent.clone(), holder })
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<AgentId, Vec<Holder>>> {
@@ -65,9 +65,9 @@ impl Shares {
     }
 }
 
-impl Drop for Share {
+impl Drop for StreamSlot {
     fn drop(&mut self) {
-        let mut agents = self.shares.lock();
+        let mut agents = self.streams.lock();
         let Some(open) = agents.get_mut(&self.agent) else { return };
         if let Some(index) = open.iter().position(|holder| *holder == self.holder) {
             open.swap_remove(index);
@@ -87,17 +87,17 @@ mod tests {
         let user =
             |name: &str| Identity { principal: name.parse().unwrap(), kind: Kind::User, ..Identity::unchecked() };
         let [agent, other] = ["A1", "A2"].map(|id| AgentId::new(id).unwrap());
-        let (shares, ann, bob) = (Shares::default(), user("user:ann"), user("user:bob"));
-        let fill = |caller: &Identity, is_session: bool| -> Vec<Share> {
-            std::iter::from_fn(|| shares.take(&agent, caller, is_session).ok()).collect()
+        let (streams, ann, bob) = (OpenStreams::default(), user("user:ann"), user("user:bob"));
+        let fill = |caller: &Identity, is_session: bool| -> Vec<StreamSlot> {
+            std::iter::from_fn(|| streams.take(&agent, caller, is_session).ok()).collect()
         };
         let (mut sessions, files) = (fill(&ann, true), fill(&ann, false));
         assert_eq!((sessions.len(), files.len()), (32, 168));
-        assert!(shares.take(&agent, &bob, true).is_ok() && shares.take(&other, &ann, true).is_ok());
+        assert!(streams.take(&agent, &bob, true).is_ok() && streams.take(&other, &ann, true).is_ok());
         assert_eq!(fill(&Identity::unchecked(), true).len(), 56);
         sessions.pop();
         assert_eq!(fill(&ann, true).len(), 1);
         drop((sessions, files));
-        assert!(shares.lock().is_empty());
+        assert!(streams.lock().is_empty());
     }
 }

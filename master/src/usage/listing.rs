@@ -4,7 +4,7 @@ use super::{
     Usages,
     records::{is_reachable, sees_sum, sees_task, sum_record},
 };
-use crate::{read_model::Snapshot, security::Sight};
+use crate::{read_model::Snapshot, security::Visibility};
 use master_core::effect::TaskView;
 use proffer_proto::v1;
 use prost::Message;
@@ -34,7 +34,7 @@ pub(crate) struct Selection {
 struct Listing<'a> {
     usages: &'a Usages,
     snapshot: &'a Snapshot,
-    sight: &'a Sight,
+    visibility: &'a Visibility,
     selection: &'a Selection,
     /// The last object of the previous page: its agent, framework and id. They are empty on the first page.
     after: [&'a str; 3],
@@ -48,7 +48,7 @@ impl Usages {
     /// This master does not lead, or the token is not one of its own.
     pub(crate) fn list(
         &self,
-        sight: &Sight,
+        visibility: &Visibility,
         selection: &Selection,
         token: &str,
     ) -> Result<v1::ListUsageResponse, Status> {
@@ -58,9 +58,9 @@ impl Usages {
             _ => return Err(Status::invalid_argument("page_token: this is not a token of this list; leave it out")),
         };
         let (snapshot, now) = (self.handle.model()?.snapshot(), self.now().monotonic);
-        let listing = Listing { usages: self, snapshot: &snapshot, sight, selection, after, now };
+        let listing = Listing { usages: self, snapshot: &snapshot, visibility, selection, after, now };
         Ok(match selection.kind {
-            None => page(self.record(&snapshot, None, now).into_iter().filter(|_| sight.is_complete())),
+            None => page(self.record(&snapshot, None, now).into_iter().filter(|_| visibility.is_complete())),
             Some(SubjectKind::Task) => listing.tasks(),
             Some(SubjectKind::Agent) => listing.agents(),
             Some(SubjectKind::Executor) => listing.executors(),
@@ -76,7 +76,7 @@ impl Listing<'_> {
         let tasks = self.snapshot.tasks.range((last.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
         let wanted = tasks.filter(|(key, task)| self.wants_task(key, task));
         page(wanted.filter_map(|(key, task): (_, &Arc<TaskView>)| {
-            self.usages.task_record(key, task, self.now).filter(|_| sees_task(self.sight, key, task))
+            self.usages.task_record(key, task, self.now).filter(|_| sees_task(self.visibility, key, task))
         }))
     }
 
@@ -94,7 +94,7 @@ impl Listing<'_> {
     fn agents(&self) -> v1::ListUsageResponse {
         let [_, _, last] = self.after;
         let agents = self.snapshot.agents.iter().skip_while(|(id, _)| id.as_str() <= last);
-        let wanted = agents.filter(|(id, _)| self.sight.is_complete() && self.wants_agent(id));
+        let wanted = agents.filter(|(id, _)| self.visibility.is_complete() && self.wants_agent(id));
         page(wanted.filter_map(|(id, agent)| self.usages.agent_record(id, agent, self.now)))
     }
 
@@ -108,7 +108,7 @@ impl Listing<'_> {
         page(executors.filter_map(|(agent, ((framework, executor), latest))| {
             let is_wanted = [agent.as_str(), framework.as_str(), executor.as_str()] > self.after
                 && self.wants_framework(framework.as_str())
-                && (self.sight.is_complete() || self.sight.owns_framework(self.snapshot, framework));
+                && (self.visibility.is_complete() || self.visibility.owns_framework(self.snapshot, framework));
             let subject = is_wanted.then(|| Subject::new(SubjectKind::Executor, executor).of(framework))?;
             latest.record(Some(subject), agent.as_str(), self.now)
         }))
@@ -122,7 +122,7 @@ impl Listing<'_> {
             let framework = key.framework.as_ref().map_or(key.id.as_str(), FrameworkId::as_str);
             **key != last
                 && (kind == SubjectKind::Role || self.wants_framework(framework))
-                && sees_sum(self.snapshot, self.sight, key, sum)
+                && sees_sum(self.snapshot, self.visibility, key, sum)
         });
         page(wanted.filter_map(|(key, sum)| sum_record(self.snapshot, Some(key), sum, self.now)))
     }

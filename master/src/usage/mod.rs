@@ -14,7 +14,7 @@ mod tests;
 pub(crate) use listing::Selection;
 
 use crate::{driver::handle::Handle, read_model::Snapshot};
-use master_core::problems::Setup;
+use master_core::problems::SetupProblem;
 use proffer_proto::v1;
 use proffer_server::{gate::Caller, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
@@ -86,7 +86,7 @@ impl Usages {
     }
 
     /// What connected agents report about their machines.
-    pub(crate) fn setups(&self, snapshot: &Snapshot) -> Vec<Setup> {
+    pub(crate) fn setups(&self, snapshot: &Snapshot) -> Vec<SetupProblem> {
         self.reports().setups(snapshot)
     }
 

@@ -29,7 +29,7 @@ pub(super) struct Latest {
 
 /// One object's latest usage and its last hour.
 #[derive(Debug)]
-pub(super) struct Track {
+pub(super) struct ObjectUsage {
     pub(super) latest: Latest,
     series: Series,
 }
@@ -51,7 +51,7 @@ impl Latest {
     }
 }
 
-impl Track {
+impl ObjectUsage {
     /// A track with an empty series.
     pub(super) fn new(latest: Latest) -> Self {
         Self { latest, series: Series::default() }

@@ -4,7 +4,7 @@ use super::{
     Usages,
     sums::{Sum, is_active},
 };
-use crate::{read_model::Snapshot, security::Sight};
+use crate::{read_model::Snapshot, security::Visibility};
 use master_core::effect::{AgentView, TaskView};
 use proffer_proto::v1;
 use proto_types::{
@@ -64,16 +64,16 @@ impl Usages {
     }
 
     /// Whether a caller may see the usage of an object, or of the cluster.
-    pub(crate) fn is_visible(&self, snapshot: &Snapshot, sight: &Sight, subject: Option<&Subject>) -> bool {
+    pub(crate) fn is_visible(&self, snapshot: &Snapshot, visibility: &Visibility, subject: Option<&Subject>) -> bool {
         match subject {
-            _ if sight.is_complete() => true,
+            _ if visibility.is_complete() => true,
             Some(subject) if subject.kind == SubjectKind::Task => {
                 let key = task_key(snapshot, subject);
                 let task = key.as_ref().and_then(|key| snapshot.tasks.get_key_value(key));
-                task.is_some_and(|(key, task)| sees_task(sight, key, task))
+                task.is_some_and(|(key, task)| sees_task(visibility, key, task))
             }
             _ => match self.sums().find(subject) {
-                Some((Some(key), sum)) => sees_sum(snapshot, sight, key, sum),
+                Some((Some(key), sum)) => sees_sum(snapshot, visibility, key, sum),
                 _ => false,
             },
         }
@@ -82,8 +82,8 @@ impl Usages {
 
 /// Whether an agent's last report may still be true.
 pub(super) fn is_reachable(agent: &AgentView) -> bool {
-    use master_core::effect::AgentStanding::{Gone, Unreachable};
-    !matches!(agent.standing, Unreachable | Gone)
+    use master_core::effect::AgentState::{Gone, Unreachable};
+    !matches!(agent.state, Unreachable | Gone)
 }
 
 pub(super) fn sum_record(
@@ -102,20 +102,20 @@ fn framework_name<'a>(snapshot: &'a Snapshot, subject: &Subject) -> &'a str {
     framework.map_or("", |framework| &framework.info.name)
 }
 
-pub(super) fn sees_task(sight: &Sight, key: &TaskKey, task: &TaskView) -> bool {
-    sight.is_complete() || sight.task(&crate::read_model::records::task_record(key, task))
+pub(super) fn sees_task(visibility: &Visibility, key: &TaskKey, task: &TaskView) -> bool {
+    visibility.is_complete() || visibility.task(&crate::read_model::records::task_record(key, task))
 }
 
 /// An app or a job is visible to the callers who see its tasks.
-pub(super) fn sees_sum(snapshot: &Snapshot, sight: &Sight, key: &Subject, sum: &Sum) -> bool {
+pub(super) fn sees_sum(snapshot: &Snapshot, visibility: &Visibility, key: &Subject, sum: &Sum) -> bool {
     match (key.kind, &key.framework) {
-        _ if sight.is_complete() => true,
-        (SubjectKind::Role, _) => sight.role(&key.id),
-        (_, None) => key.id.parse().is_ok_and(|framework| sight.owns_framework(snapshot, &framework)),
+        _ if visibility.is_complete() => true,
+        (SubjectKind::Role, _) => visibility.role(&key.id),
+        (_, None) => key.id.parse().is_ok_and(|framework| visibility.owns_framework(snapshot, &framework)),
         (_, Some(framework)) => {
             let info = Some(v1::TaskInfo { labels: sum.owner.clone(), ..v1::TaskInfo::default() });
-            sight.owns_framework(snapshot, framework)
-                || sight.task(&v1::TaskRecord { info, ..v1::TaskRecord::default() })
+            visibility.owns_framework(snapshot, framework)
+                || visibility.task(&v1::TaskRecord { info, ..v1::TaskRecord::default() })
         }
     }
 }

@@ -1,10 +1,10 @@
 //! The usage of agents, executors and tasks, as agents have reported it.
 
-use super::object_usage::{Latest, Track, forget_old};
+use super::object_usage::{Latest, ObjectUsage, forget_old};
 use crate::read_model::Snapshot;
 use master_core::{
-    effect::{AgentStanding, AgentView},
-    problems::Setup,
+    effect::{AgentState, AgentView},
+    problems::SetupProblem,
 };
 use proffer_client::printable;
 use proffer_proto::v1;
@@ -39,13 +39,13 @@ const TEXT_MAX: usize = 1000;
 #[derive(Debug, Default)]
 pub(super) struct Reports {
     pub(super) agents: BTreeMap<AgentId, Agent>,
-    pub(super) tasks: BTreeMap<TaskKey, Track>,
+    pub(super) tasks: BTreeMap<TaskKey, ObjectUsage>,
 }
 
 /// An agent's machine and its executors.
 #[derive(Debug)]
 pub(super) struct Agent {
-    pub(super) machine: Track,
+    pub(super) machine: ObjectUsage,
     pub(super) executors: BTreeMap<(FrameworkId, ExecutorId), Latest>,
     clock: Option<ClockDifference>,
     problems: Vec<v1::AgentProblem>,
@@ -94,8 +94,12 @@ impl Reports {
     /// The machine's record begins each round of reports, so the executors of the previous round are dropped.
     fn note_machine(&mut self, id: &AgentId, latest: Latest, report: &v1::UsageReport) {
         let objects = self.agents.len();
-        let new =
-            || Agent { machine: Track::new(latest), executors: BTreeMap::new(), clock: None, problems: Vec::new() };
+        let new = || Agent {
+            machine: ObjectUsage::new(latest),
+            executors: BTreeMap::new(),
+            clock: None,
+            problems: Vec::new(),
+        };
         let agent = self.agents.entry(id.clone()).or_insert_with(new);
         agent.machine.note(latest, objects);
         agent.executors.clear();
@@ -118,7 +122,7 @@ impl Reports {
         let Some(info) = view.info.as_ref().filter(|_| view.agent == *agent) else { return };
         let latest = Latest { requested: v1::Usage::requested(|name| info.resources.scalar(name)), ..latest };
         let objects = self.tasks.len();
-        self.tasks.entry(key.clone()).or_insert_with(|| Track::new(latest)).note(latest, objects);
+        self.tasks.entry(key.clone()).or_insert_with(|| ObjectUsage::new(latest)).note(latest, objects);
     }
 
     /// Removes old series.
@@ -137,12 +141,12 @@ impl Reports {
     }
 
     /// The problems that the connected agents have reported last.
-    pub(super) fn setups(&self, snapshot: &Snapshot) -> Vec<Setup> {
+    pub(super) fn setups(&self, snapshot: &Snapshot) -> Vec<SetupProblem> {
         let all = self.agents.iter().flat_map(|(id, agent)| agent.problems.iter().map(move |problem| (id, problem)));
         let setups = all.filter_map(|(id, problem)| {
-            let view = snapshot.agents.get(id).filter(|view| view.standing == AgentStanding::Connected)?;
+            let view = snapshot.agents.get(id).filter(|view| view.state == AgentState::Connected)?;
             let v1::AgentProblem { state, reason, command } = problem.clone();
-            Some(Setup { agent: Subject::agent(id, &view.info.hostname), state, reason, command })
+            Some(SetupProblem { agent: Subject::agent(id, &view.info.hostname), state, reason, command })
         });
         setups.collect()
     }

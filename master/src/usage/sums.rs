@@ -1,7 +1,7 @@
 //! The usage of apps, jobs, frameworks, roles and the cluster: sums over their tasks.
 
 use super::{
-    object_usage::{Latest, Track, forget_old},
+    object_usage::{Latest, ObjectUsage, forget_old},
     reports::Reports,
 };
 use crate::read_model::Snapshot;
@@ -24,7 +24,7 @@ pub(super) struct Sums(pub(super) BTreeMap<Option<Subject>, Sum>);
 /// One object's sum.
 #[derive(Debug)]
 pub(super) struct Sum {
-    pub(super) track: Track,
+    pub(super) track: ObjectUsage,
     /// The labels that say whose an app or job is.
     pub(super) owner: Labels,
 }
@@ -116,7 +116,8 @@ impl Sums {
         let objects = self.0.len();
         for (key, Total { requested, used }, owner) in totals.finish(snapshot) {
             let latest = Latest { requested, used, time: now, lifetime: LIFETIME };
-            let sum = self.0.entry(key).or_insert_with(|| Sum { track: Track::new(latest), owner: Labels::new() });
+            let sum =
+                self.0.entry(key).or_insert_with(|| Sum { track: ObjectUsage::new(latest), owner: Labels::new() });
             sum.track.note(latest, objects);
             sum.owner = owner;
         }

@@ -1,10 +1,10 @@
 //! Reports, sums and lists on a real read model.
 
 use super::*;
-use crate::{read_model::ReadModel, security::Sight};
+use crate::{read_model::ReadModel, security::Visibility};
 use master_core::{
     Change,
-    effect::{AgentStanding, AgentView, TaskView},
+    effect::{AgentState, AgentView, TaskView},
 };
 use proto_types::{
     ClusterId, Epoch, ExecutorId, Principal, Role, TaskInfo, TaskKey, TaskState, TaskStatus, agent::Duty,
@@ -29,7 +29,7 @@ impl World {
         for id in ["a", "b"] {
             let view = AgentView {
                 info: Arc::default(),
-                standing: AgentStanding::Connected,
+                state: AgentState::Connected,
                 since: Wall(0),
                 reservations: Vec::new(),
                 duty: Duty::Active,
@@ -157,7 +157,8 @@ fn pages_contain_every_visible_task_once() {
         world.report(&Caller::unchecked(), "a", &part.iter().map(String::as_str).collect::<Vec<_>>(), 0).unwrap();
     }
     let selection = Selection { kind: Some(SubjectKind::Task), ..Selection::default() };
-    let list = |caller: Caller, token| world.usages.list(&Sight::of(caller.identity()), &selection, token).unwrap();
+    let list =
+        |caller: Caller, token| world.usages.list(&Visibility::of(caller.identity()), &selection, token).unwrap();
     let first = list(Caller::unchecked(), "");
     let second = list(Caller::unchecked(), &first.next_page_token);
     let listed = first.records.iter().chain(&second.records).map(|record| &record.subject.as_ref().unwrap().id);

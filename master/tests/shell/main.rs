@@ -1,6 +1,6 @@
 //! A real master in this process, spoken to over the wire.
 
-mod conversations;
+mod grpc;
 mod registry;
 mod sizes;
 mod web;

@@ -56,7 +56,7 @@ async fn a_failed_write_ends_the_term_and_another_begins() {
         }
     };
     assert_eq!(status::read(&end), Some(Problem::NotLeader { leader: None }));
-    let end = agent.hear().await.err().unwrap();
+    let end = agent.receive().await.err().unwrap();
     assert_eq!(status::read(&end), Some(Problem::NotLeader { leader: None }));
     let again = loop {
         match Scheduler::subscribe(&master.channel, framework(&known.id, "known")).await {
@@ -158,7 +158,7 @@ async fn a_registry_that_was_restored_from_a_backup_gets_its_agents_back() {
     let registered = loop {
         // Refused by the first term, and sent away until the next one begins.
         if let Ok(mut agent) = Agent::try_link(&master.channel, register.clone()).await
-            && let Ok(Some(ToAgent::Registered(registered))) = agent.hear().await
+            && let Ok(Some(ToAgent::Registered(registered))) = agent.receive().await
         {
             break registered;
         }

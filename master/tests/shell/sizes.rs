@@ -21,7 +21,7 @@ async fn a_new_scheduler_gets_a_backlog_of_100_megabytes() {
         let update = v1::AgentUpdate { framework_id: id.clone(), status: Some(status) };
         agent.say(FromAgent::Updates(v1::AgentUpdates { updates: vec![update] })).await;
     }
-    agent.until_heard().await;
+    agent.until_received().await;
     let mut second = Scheduler::subscribe(&master.channel, framework(&id, "test")).await.unwrap();
     let mut received = Vec::new();
     while received.last() != Some(&UPDATES) {
@@ -34,11 +34,11 @@ async fn a_new_scheduler_gets_a_backlog_of_100_megabytes() {
 }
 
 #[tokio::test]
-async fn an_agent_is_told_that_its_message_is_too_large() {
+async fn an_agent_learns_that_its_message_is_too_large() {
     let directory = tempfile::tempdir().unwrap();
     let master = Running::start(directory.path()).await;
     let register = v1::Register { version: "x".repeat(64 << 20), ..Default::default() };
-    let heard = Agent::link(&master.channel, register).await.hear().await;
+    let heard = Agent::link(&master.channel, register).await.receive().await;
     let Ok(Some(ToAgent::Refused(refused))) = heard else { panic!("{heard:?}") };
     assert!(refused.message.contains("67108864") && refused.message.contains("upgrade the agent"), "{refused:?}");
     master.stop().await;

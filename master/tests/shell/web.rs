@@ -131,7 +131,7 @@ async fn metrics_say_how_much_there_is_of_what() {
 }
 
 #[tokio::test]
-async fn health_is_told_to_both_kinds_of_clients() {
+async fn health_is_served_to_both_kinds_of_clients() {
     let directory = tempfile::tempdir().unwrap();
     let master = Running::start(directory.path()).await;
     let health = get(&master.address, "/health").await;

@@ -51,7 +51,7 @@ pub fn agents(world: &World) -> String {
         let view = agent.id.as_ref().and_then(|id| world.model.agents.get(id));
         let shown = view.map_or("unknown".to_owned(), |view| {
             let duty = if view.duty == Duty::Active { String::new() } else { format!(" {}", view.duty.name()) };
-            format!("{}{duty}, used {}, offered {}", view.standing.name(), view.used, view.offered)
+            format!("{}{duty}, used {}, offered {}", view.state.name(), view.used, view.offered)
         });
         let id = agent.id.as_ref().map_or("-", |id| id.as_str());
         let running = agent.machine.running().map(ToString::to_string).collect::<Vec<_>>().join(" ");

@@ -1,6 +1,6 @@
 //! Deactivates, drains and reactivates agents.
 
-use crate::{LogIndex, Master, agents::Agent, effect::AgentStanding, state::timers::Timer};
+use crate::{LogIndex, Master, agents::Agent, effect::AgentState, state::timers::Timer};
 use proto_types::{
     AgentId, FrameworkId, KillPolicy, Principal, TaskId, TaskKey, TaskState, TaskStatus,
     agent::{Drain, Duty},
@@ -28,7 +28,7 @@ impl Master {
         }
         let written = self.out.append(principal, Fact::AgentDeactivated { agent: id.clone() });
         self.agents.set_duty(id, Duty::Deactivated, principal);
-        self.withdraw(id, written);
+        self.rescind_agent_offers(id, written);
         Some(written)
     }
 
@@ -45,7 +45,7 @@ impl Master {
         }
         let written = self.out.append(principal, Fact::AgentReactivated { agent: id.clone() });
         self.agents.set_duty(id, Duty::Active, principal);
-        self.readmit(id, written);
+        self.resume_offers(id, written);
         Some(written)
     }
 
@@ -61,7 +61,7 @@ impl Master {
     fn begin_drain(&mut self, id: &AgentId, principal: &Principal, drain: Drain) -> LogIndex {
         let written = self.out.append(principal, Fact::AgentDrainBegun { agent: id.clone(), drain });
         self.agents.set_duty(id, Duty::Draining(drain), principal);
-        self.withdraw(id, written);
+        self.rescind_agent_offers(id, written);
         self.arm_drain(id);
         self.kill_for_drain(id);
         written
@@ -80,7 +80,7 @@ impl Master {
     }
 
     /// Takes back what of the agent is offered, and has nothing more offered.
-    pub(crate) fn withdraw(&mut self, id: &AgentId, written: LogIndex) {
+    pub(crate) fn rescind_agent_offers(&mut self, id: &AgentId, written: LogIndex) {
         let Some(agent) = self.agents.change(id) else { return };
         agent.written = Some(written);
         let offers: Vec<_> = agent.offers.iter().cloned().collect();
@@ -89,7 +89,7 @@ impl Master {
     }
 
     /// The agent is offered again.
-    pub(crate) fn readmit(&mut self, id: &AgentId, written: LogIndex) {
+    pub(crate) fn resume_offers(&mut self, id: &AgentId, written: LogIndex) {
         let Some(agent) = self.agents.change(id) else { return };
         agent.written = Some(written);
         self.timers.cancel(agent.drain_timer.take());
@@ -147,7 +147,7 @@ impl Master {
         let mut kills: BTreeMap<FrameworkId, Vec<TaskId>> = BTreeMap::new();
         // A task that its framework is stopping already gets the drain's limit too.
         let is_due = |key: &TaskKey| !self.is_kept(agent, key) || agent.kills.contains_key(key);
-        for key in self.tasks_of_agent(id).into_iter().filter(is_due).chain(agent.strays.keys().cloned()) {
+        for key in self.tasks_of_agent(id).into_iter().filter(is_due).chain(agent.orphans.keys().cloned()) {
             kills.entry(key.framework).or_default().push(key.task);
         }
         for (framework, tasks) in kills {
@@ -179,7 +179,7 @@ impl Master {
     /// Whether nothing runs on a draining agent, and we have it from itself. If it is to be gone, its frameworks have to
     /// know too, as long as there is time: the agent does not keep for them what they have not acknowledged.
     fn is_drained(&self, id: &AgentId) -> bool {
-        let Some(agent) = self.agents.get(id).filter(|agent| agent.standing == AgentStanding::Connected) else {
+        let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Connected) else {
             return false;
         };
         let waits = |drain: Drain| drain.mark_gone && !is_overdue(agent, drain) && !agent.tasks.is_empty();

@@ -1,7 +1,7 @@
 //! Marks agents as gone for good, at an operator's request or after they were unreachable for too long.
 
-use super::liveness::Was;
-use crate::{Body, Change, LogIndex, Master, effect::AgentStanding, state::timers::Timer};
+use super::liveness::CountedAs;
+use crate::{Body, Change, LogIndex, Master, effect::AgentState, state::timers::Timer};
 use proto_types::{
     AgentId, Principal, TaskId, TaskState, TaskStatus,
     link::{RefusedReason, ToAgent},
@@ -13,27 +13,27 @@ use std::time::Duration;
 
 /// The least part of [`crate::Config::gone_after`] that a leader waits by its own clock before it gives up an agent that
 /// is unreachable since before: a wall clock that jumps ahead says nothing about agents.
-const WATCHED_PART: u32 = 14;
+const GONE_AFTER_DIVISOR: u32 = 14;
 
 impl Master {
     /// Sets when an agent that is unreachable is given up, if it stays away for so long.
-    pub(crate) fn arm_giving_up(&mut self, id: &AgentId, left: Duration) {
-        let timer = self.timers.set(self.now.monotonic + left, Timer::GivenUp(id.clone()));
+    pub(crate) fn arm_gone_timeout(&mut self, id: &AgentId, left: Duration) {
+        let timer = self.timers.set(self.now.monotonic + left, Timer::GoneTimeout(id.clone()));
         if let Some(agent) = self.agents.change(id) {
             self.timers.cancel(agent.liveness.timer.replace(timer));
         }
     }
 
     /// How long a new leader waits for an agent that is unreachable since then.
-    pub(crate) fn waits_for(&self, since: Wall) -> Duration {
+    pub(crate) fn gone_timeout_left(&self, since: Wall) -> Duration {
         let away = Duration::from_millis(self.now.wall.0.saturating_sub(since.0));
-        self.config.gone_after.saturating_sub(away).max(self.config.gone_after / WATCHED_PART)
+        self.config.gone_after.saturating_sub(away).max(self.config.gone_after / GONE_AFTER_DIVISOR)
     }
 
     /// The agent has been unreachable for so long that nobody waits for it any more. This is also what ends the doubt
     /// about tasks that nobody knows of but that it might hold.
-    pub(crate) fn give_up(&mut self, id: &AgentId) {
-        let Some(agent) = self.agents.get(id).filter(|agent| agent.standing == AgentStanding::Unreachable) else {
+    pub(crate) fn on_gone_timeout(&mut self, id: &AgentId) {
+        let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Unreachable) else {
             return;
         };
         let away = Duration::from_secs(self.now.wall.0.saturating_sub(agent.since.0) / 1000);
@@ -49,7 +49,7 @@ impl Master {
     /// dead.
     pub(crate) fn mark_gone(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
-        if agent.standing == AgentStanding::Gone {
+        if agent.state == AgentState::Gone {
             return agent.written;
         }
         let message = format!("agent {id} ({}) was marked gone by an operator", agent.info.hostname);
@@ -69,7 +69,7 @@ impl Master {
         lost: impl Fn(TaskId) -> TaskStatus,
     ) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
-        let (was, link, wall) = (Was::of(agent), agent.link, self.now.wall);
+        let (was, link, wall) = (CountedAs::of(agent), agent.link, self.now.wall);
         let written = self.out.append(principal, Fact::AgentMarkedGone { agent: id.clone(), since: wall });
         self.last_removal = Some(written);
         if let Some(link) = link {
@@ -84,7 +84,7 @@ impl Master {
             self.timers.cancel(agent.drain_timer.take());
         }
         self.detach(id, was);
-        self.tell_lost(id, message, lost);
+        self.report_agent_lost(id, message, lost);
         Some(written)
     }
 

@@ -1,6 +1,6 @@
 //! Pings agents and marks silent ones as unreachable. The tick, which fires all timers, is handled here too.
 
-use crate::{Body, Master, agents::Agent, effect::AgentStanding, state::timers::Timer};
+use crate::{Body, Master, agents::Agent, effect::AgentState, state::timers::Timer};
 use proto_types::{
     AgentId, Principal, TaskId, TaskState, TaskStatus,
     link::ToAgent,
@@ -17,22 +17,22 @@ const MASS_FRACTION: usize = 5;
 
 /// How an agent was counted before it was given up.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Was {
+pub(crate) struct CountedAs {
     /// Its resources count towards the cluster's.
     counted: bool,
     /// It was known to the master before and expected back, with all that it has perhaps in use.
     expected: bool,
 }
 
-impl Was {
+impl CountedAs {
     pub(crate) fn of(agent: &Agent) -> Self {
-        Self { counted: agent.counts(), expected: agent.standing == AgentStanding::Recovered }
+        Self { counted: agent.counts(), expected: agent.state == AgentState::Recovered }
     }
 }
 
 /// How many agents were missing when last one was due to be marked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Absence {
+pub struct MissingAgents {
     at: Monotonic,
     /// Agents that should be here.
     pub agents: usize,
@@ -40,7 +40,7 @@ pub struct Absence {
     pub missing: usize,
 }
 
-impl Absence {
+impl MissingAgents {
     fn is_mass(self) -> bool {
         self.missing > 1 && self.missing * MASS_FRACTION > self.agents
     }
@@ -62,12 +62,12 @@ impl Master {
                 Timer::Filter(agent, framework, role) => self.on_filter_expired(&agent, &framework, &role),
                 Timer::Ping(id) => self.on_ping_due(&id),
                 Timer::Missing(id) => self.on_missing(&id),
-                Timer::GivenUp(id) => self.give_up(&id),
+                Timer::GoneTimeout(id) => self.on_gone_timeout(&id),
                 Timer::DrainDeadline(id) => self.on_drain_deadline(&id),
                 Timer::Failover(id) => self.on_failover_timeout(&id),
                 Timer::FailoverCheckpoint(id) => self.on_failover_checkpoint(&id),
                 Timer::Heartbeat(id) => self.on_heartbeat(&id),
-                Timer::Neglect(id) => self.on_neglect_over(&id),
+                Timer::ExpiryBackoff(id) => self.on_backoff_over(&id),
             }
         }
         self.keep_maintenance();
@@ -80,16 +80,16 @@ impl Master {
         let window = self.config.ping_interval * self.config.ping_misses;
         for id in ids {
             let Some(agent) = self.agents.get(&id) else { continue };
-            let timer = match agent.standing {
-                AgentStanding::Connected => {
+            let timer = match agent.state {
+                AgentState::Connected => {
                     self.timers.set(self.now.monotonic + self.config.ping_interval, Timer::Ping(id.clone()))
                 }
-                AgentStanding::Disconnected => self.timers.set(self.now.monotonic + window, Timer::Missing(id.clone())),
-                AgentStanding::Recovered => {
+                AgentState::Disconnected => self.timers.set(self.now.monotonic + window, Timer::Missing(id.clone())),
+                AgentState::Recovered => {
                     let due = self.now.monotonic + self.config.reregistration_timeout;
                     self.timers.set(due, Timer::Missing(id.clone()))
                 }
-                AgentStanding::Unreachable | AgentStanding::Gone => continue,
+                AgentState::Unreachable | AgentState::Gone => continue,
             };
             if let Some(agent) = self.agents.change(&id) {
                 (agent.liveness.unanswered, agent.liveness.silent_since) = (0, None);
@@ -154,7 +154,7 @@ impl Master {
     fn on_missing(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.change(id) else { return };
         agent.liveness.timer = None;
-        if matches!(agent.standing, AgentStanding::Unreachable | AgentStanding::Gone) {
+        if matches!(agent.state, AgentState::Unreachable | AgentState::Gone) {
             return;
         }
         if !self.may_mark_now() {
@@ -170,33 +170,37 @@ impl Master {
 
     /// Whether an agent may be marked now, or should wait because too many are missing at once.
     fn may_mark_now(&mut self) -> bool {
-        if self.absence.is_none_or(|absence| absence.at != self.now.monotonic) {
-            self.absence = Some(self.count_absence());
+        if self.missing_agents.is_none_or(|missing_agents| missing_agents.at != self.now.monotonic) {
+            self.missing_agents = Some(self.count_missing_agents());
         }
-        let many = self.absence.is_some_and(Absence::is_mass);
+        let many = self.missing_agents.is_some_and(MissingAgents::is_mass);
         !many || self.last_marked.is_none_or(|last| self.now.monotonic.since(last) >= self.config.ping_interval)
     }
 
-    fn count_absence(&self) -> Absence {
-        let here = self.agents.iter().filter(|(_, agent)| agent.counts() || agent.standing == AgentStanding::Recovered);
-        let none = Absence { at: self.now.monotonic, agents: 0, missing: 0 };
-        here.fold(none, |absence, (_, agent)| {
+    fn count_missing_agents(&self) -> MissingAgents {
+        let here = self.agents.iter().filter(|(_, agent)| agent.counts() || agent.state == AgentState::Recovered);
+        let none = MissingAgents { at: self.now.monotonic, agents: 0, missing: 0 };
+        here.fold(none, |missing_agents, (_, agent)| {
             let silent = agent.link.is_none() || agent.liveness.unanswered >= self.config.ping_misses;
-            Absence { agents: absence.agents + 1, missing: absence.missing + usize::from(silent), ..absence }
+            MissingAgents {
+                agents: missing_agents.agents + 1,
+                missing: missing_agents.missing + usize::from(silent),
+                ..missing_agents
+            }
         })
     }
 
     /// How many of the agents are missing, if that are so many that they are marked one by one.
     #[must_use]
-    pub fn mass_absence(&self) -> Option<Absence> {
-        self.absence.filter(|absence| absence.is_mass())
+    pub fn many_missing_agents(&self) -> Option<MissingAgents> {
+        self.missing_agents.filter(|missing_agents| missing_agents.is_mass())
     }
 
     fn mark_unreachable(&mut self, id: &AgentId) {
         self.last_marked = Some(self.now.monotonic);
-        if let Some(absence) = &mut self.absence {
-            absence.agents = absence.agents.saturating_sub(1);
-            absence.missing = absence.missing.saturating_sub(1);
+        if let Some(missing_agents) = &mut self.missing_agents {
+            missing_agents.agents = missing_agents.agents.saturating_sub(1);
+            missing_agents.missing = missing_agents.missing.saturating_sub(1);
         }
         let wall = self.now.wall;
         let fact = Fact::AgentMarkedUnreachable { agent: id.clone(), since: wall };
@@ -204,27 +208,27 @@ impl Master {
         let written = self.out.append(&principal, fact);
         self.last_removal = Some(written);
         let Some(agent) = self.agents.get(id) else { return };
-        let (was, link) = (Was::of(agent), agent.link);
+        let (was, link) = (CountedAs::of(agent), agent.link);
         let message = format!("agent {id} ({}) does not answer", agent.info.hostname);
         let Some(agent) = self.agents.change(id) else { return };
-        (agent.standing, agent.since, agent.written) = (AgentStanding::Unreachable, wall, Some(written));
+        (agent.state, agent.since, agent.written) = (AgentState::Unreachable, wall, Some(written));
         agent.marked_by = principal;
         if let Some(link) = link {
             self.out.push(None, Body::CloseLink(link));
         }
         self.detach(id, was);
-        self.arm_giving_up(id, self.config.gone_after);
+        self.arm_gone_timeout(id, self.config.gone_after);
         let lost = |task| {
             let mut status = TaskStatus::new(task, TaskState::Unreachable, Source::Master, wall)
                 .because(Reason::AgentRemoved, format!("{message}; the task may still run there"));
             status.unreachable_since = Some(wall);
             status
         };
-        self.tell_lost(id, &message, lost);
+        self.report_agent_lost(id, &message, lost);
     }
 
-    /// Gives up what was bound to the agent: its link, its offers and filters, and what its executors and strays use.
-    pub(crate) fn detach(&mut self, id: &AgentId, was: Was) {
+    /// Gives up what was bound to the agent: its link, its offers and filters, and what its executors and orphans use.
+    pub(crate) fn detach(&mut self, id: &AgentId, was: CountedAs) {
         let Some(agent) = self.agents.change(id) else { return };
         let (link, total) = (agent.link.take(), agent.total.clone());
         let offers: Vec<_> = agent.offers.iter().cloned().collect();
@@ -243,13 +247,13 @@ impl Master {
         for executor in executors.values() {
             self.discharge(id, &executor.framework, &executor.role, &executor.info.resources);
         }
-        self.release_strays(id);
+        self.release_orphans(id);
         self.clear_agent_filters(id);
         self.agents.account(id);
     }
 
     /// Tells frameworks that the agent is lost, and what becomes of each of their tasks there.
-    pub(crate) fn tell_lost(&mut self, id: &AgentId, message: &str, lost: impl Fn(TaskId) -> TaskStatus) {
+    pub(crate) fn report_agent_lost(&mut self, id: &AgentId, message: &str, lost: impl Fn(TaskId) -> TaskStatus) {
         let written = self.agents.get(id).and_then(|agent| agent.written);
         let mut frameworks = BTreeSet::new();
         for key in self.tasks_of_agent(id) {
@@ -259,8 +263,8 @@ impl Master {
         }
         for framework in frameworks {
             let message = message.to_owned();
-            self.tell(&framework, written, Event::Failure { agent: id.clone(), executor: None, message });
-            self.pump(&framework);
+            self.send_event(&framework, written, Event::Failure { agent: id.clone(), executor: None, message });
+            self.send_updates(&framework);
         }
     }
 }

@@ -28,7 +28,7 @@ impl Master {
         let written = self.out.append(principal, fact);
         self.agents.set_unavailability(id, Some(unavailability), principal);
         // Whoever holds offers has to hear of it: they are made anew.
-        self.withdraw(id, written);
+        self.rescind_agent_offers(id, written);
         self.keep_maintenance();
         self.agents.get(id)?.written
     }
@@ -73,8 +73,8 @@ impl Master {
         let written = self.out.append(principal, Fact::AgentMaintenanceEnded { agent: id.clone() });
         self.agents.end_maintenance(id, principal);
         if self.agents.get(id)?.duty == Duty::Active {
-            self.withdraw(id, written);
-            self.readmit(id, written);
+            self.rescind_agent_offers(id, written);
+            self.resume_offers(id, written);
         } else if let Some(agent) = self.agents.change(id) {
             agent.written = Some(written);
         }

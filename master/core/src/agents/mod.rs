@@ -11,13 +11,13 @@ pub(crate) mod volumes;
 
 use crate::{
     allocator::Refusals,
-    effect::{AgentStanding, AgentView, LogIndex},
+    effect::{AgentState, AgentView, LogIndex},
     input::LinkId,
     state::{
         collections::{Map, Table, Touched},
         timers::TimerKey,
     },
-    tasks::orphans::Stray,
+    tasks::orphans::Orphan,
 };
 use proto_types::{
     AgentId, AgentInfo, ExecutorId, FrameworkId, KillPolicy, OfferId, Principal, ReservationId, ReservationInfo,
@@ -40,7 +40,7 @@ pub(crate) struct Agents {
     by_id: Table<AgentId, Agent>,
     links: BTreeMap<LinkId, AgentId>,
     /// Those that have not registered in this term and are not gone.
-    unheard: BTreeSet<AgentId>,
+    unregistered: BTreeSet<AgentId>,
     /// Those with something to offer, and some that had it. An offer that is declined does not change this set.
     offerable: BTreeSet<AgentId>,
     /// Those of which a round of allocation must look at anew.
@@ -69,9 +69,9 @@ pub(crate) struct Agent {
     pub(crate) discarded: BTreeSet<VolumeId>,
     /// Who registered the description.
     pub(crate) principal: Principal,
-    pub(crate) standing: AgentStanding,
+    pub(crate) state: AgentState,
     pub(crate) since: Wall,
-    /// Who caused the standing that the registry holds.
+    /// Who caused the state that the registry holds.
     pub(crate) marked_by: Principal,
     pub(crate) duty: Duty,
     /// Who wants it so.
@@ -96,7 +96,7 @@ pub(crate) struct Agent {
     /// Its tasks that were lost when it did not answer any more.
     pub(crate) lost_tasks: u32,
     /// Tasks that it holds for nobody, and was told to end.
-    pub(crate) strays: BTreeMap<TaskKey, Stray>,
+    pub(crate) orphans: BTreeMap<TaskKey, Orphan>,
     pub(crate) executors: BTreeMap<(FrameworkId, ExecutorId), HeldExecutor>,
     /// Tasks of frameworks' own executors on which it has not reported yet.
     pub(crate) under_way: BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>,
@@ -144,14 +144,14 @@ pub(crate) struct Filter {
 }
 
 impl Agent {
-    pub(crate) fn new(info: Arc<AgentInfo>, principal: Principal, standing: AgentStanding, since: Wall) -> Self {
+    pub(crate) fn new(info: Arc<AgentInfo>, principal: Principal, state: AgentState, since: Wall) -> Self {
         Self {
             total: info.resources.clone(),
             info,
             reservations: BTreeMap::new(),
             discarded: BTreeSet::new(),
             principal,
-            standing,
+            state,
             since,
             marked_by: Principal::anonymous(),
             duty: Duty::Active,
@@ -167,7 +167,7 @@ impl Agent {
             tasks: BTreeSet::new(),
             active_tasks: 0,
             lost_tasks: 0,
-            strays: BTreeMap::new(),
+            orphans: BTreeMap::new(),
             executors: BTreeMap::new(),
             under_way: BTreeMap::new(),
             unused: Resources::default(),
@@ -234,17 +234,17 @@ impl Agent {
 
     /// Whether all its tasks have ended.
     pub(crate) fn is_idle(&self) -> bool {
-        self.active_tasks + self.lost_tasks == 0 && self.strays.is_empty()
+        self.active_tasks + self.lost_tasks == 0 && self.orphans.is_empty()
     }
 
     /// Whether its resources may be offered and used: it is there, and no operator wants it otherwise.
     pub(crate) fn may_be_offered(&self) -> bool {
-        self.standing == AgentStanding::Connected && self.duty == Duty::Active
+        self.state == AgentState::Connected && self.duty == Duty::Active
     }
 
     /// Whether its resources count as the cluster's.
     pub(crate) fn counts(&self) -> bool {
-        matches!(self.standing, AgentStanding::Connected | AgentStanding::Disconnected)
+        matches!(self.state, AgentState::Connected | AgentState::Disconnected)
     }
 
     /// The filter that keeps `resources` from the framework.
@@ -255,7 +255,7 @@ impl Agent {
     pub(crate) fn view(&self) -> AgentView {
         AgentView {
             info: Arc::clone(&self.info),
-            standing: self.standing,
+            state: self.state,
             since: self.since,
             reservations: self.reservations.values().map(|reserved| Arc::clone(&reserved.info)).collect(),
             duty: self.duty,
@@ -289,17 +289,17 @@ impl Agents {
 
     /// Whether some agent of the registry still has time to return to this master.
     pub(crate) fn are_awaited(&self) -> bool {
-        self.unheard.iter().filter_map(|id| self.get(id)).any(|agent| agent.standing == AgentStanding::Recovered)
+        self.unregistered.iter().filter_map(|id| self.get(id)).any(|agent| agent.state == AgentState::Recovered)
     }
 
     /// Whether tasks may run on some agent that this master does not know of.
     pub(crate) fn may_hold_unknown_tasks(&self) -> bool {
-        !self.unheard.is_empty()
+        !self.unregistered.is_empty()
     }
 
     pub(crate) fn insert(&mut self, id: AgentId, agent: Agent) {
         self.touched.insert(id.clone());
-        self.unheard.insert(id.clone());
+        self.unregistered.insert(id.clone());
         self.by_id.insert(id, agent);
     }
 
@@ -308,7 +308,7 @@ impl Agents {
         let agent = self.by_id.remove(id)?;
         self.offerable.remove(id);
         self.dirty.remove(id);
-        self.unheard.remove(id);
+        self.unregistered.remove(id);
         self.draining.remove(id);
         self.gone.remove(&(agent.since, id.clone()));
         self.set_edges(id, agent.unavailability, None);
@@ -356,10 +356,10 @@ impl Agents {
     /// The agent is gone for good: nothing is wanted of it or planned for it any more.
     pub(crate) fn set_gone(&mut self, id: &AgentId, since: Wall, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
-        (agent.standing, agent.since, agent.marked_by) = (AgentStanding::Gone, since, by.clone());
+        (agent.state, agent.since, agent.marked_by) = (AgentState::Gone, since, by.clone());
         agent.reservations.clear();
         agent.discarded.clear();
-        self.unheard.remove(id);
+        self.unregistered.remove(id);
         self.gone.insert((since, id.clone()));
         self.set_duty(id, Duty::Active, by);
         self.set_unavailability(id, None, by);
@@ -374,7 +374,7 @@ impl Agents {
     }
 
     pub(crate) fn bind(&mut self, link: LinkId, id: &AgentId) {
-        self.unheard.remove(id);
+        self.unregistered.remove(id);
         self.links.insert(link, id.clone());
     }
 

@@ -51,13 +51,13 @@ impl Master {
             (weight, after) = (weight + notice.weight(), after.max(agent.written));
             if weight > BATCH_MAX && !notices.is_empty() {
                 let full = AgentNotices::new(take(&mut notices), take(&mut snapshot));
-                self.tell(framework, after, Event::AgentNotices(full));
+                self.send_event(framework, after, Event::AgentNotices(full));
                 weight = notice.weight();
             }
             notices.push(notice);
         }
         if snapshot || !notices.is_empty() {
-            self.tell(framework, after, Event::AgentNotices(AgentNotices::new(notices, snapshot)));
+            self.send_event(framework, after, Event::AgentNotices(AgentNotices::new(notices, snapshot)));
         }
     }
 }

@@ -3,7 +3,7 @@
 use crate::{
     Body, LinkId, Master,
     agents::Agent,
-    effect::{AgentStanding, LogIndex},
+    effect::{AgentState, LogIndex},
     state::{accounting::Charges, timers::Timer},
     tasks::Task,
 };
@@ -28,19 +28,19 @@ const REGISTRATION_PAUSE: Duration = Duration::from_micros(250);
 /// What comes of the tasks that an agent came with, once all were looked at: it has many, and what they have in common
 /// is done once.
 #[derive(Debug, Default)]
-struct Taken {
+struct RegisteredTasks {
     /// Tasks that this master did not know.
     new: BTreeSet<TaskKey>,
     charges: Charges,
     /// Frameworks for which there are updates.
-    told: BTreeSet<FrameworkId>,
+    to_notify: BTreeSet<FrameworkId>,
 }
 
 impl Master {
     pub(crate) fn on_register(&mut self, link: LinkId, principal: Principal, registration: Registration) {
         if let Err((reason, message)) = self.may_register(&registration) {
             if reason == RefusedReason::NotLeader {
-                self.on_outranked(&principal, registration.epoch);
+                self.on_later_epoch(&principal, registration.epoch);
             }
             // It ends all that is its if it is told that it is gone: that has to be stored first.
             let written = registration.id.as_ref().and_then(|id| self.agents.get(id)).and_then(|agent| agent.written);
@@ -54,8 +54,8 @@ impl Master {
             self.out.push(None, Body::CloseLink(link));
             return;
         }
-        let id = registration.id.clone().unwrap_or_else(|| self.mint.agent());
-        let was_unreachable = self.agents.get(&id).is_some_and(|agent| agent.standing == AgentStanding::Unreachable);
+        let id = registration.id.clone().unwrap_or_else(|| self.ids.agent());
+        let was_unreachable = self.agents.get(&id).is_some_and(|agent| agent.state == AgentState::Unreachable);
         let written = self.admit_agent(&id, &principal, Arc::new(registration.info));
         self.link(&id, link);
         if let Some(agent) = self.agents.change(&id) {
@@ -71,7 +71,7 @@ impl Master {
         };
         self.out.send_agent(written, link, message);
         self.take_lost_frameworks(&principal, &registration.executors, &registration.tasks);
-        self.meet_frameworks(&id, link, &registration.executors, &registration.tasks);
+        self.note_frameworks(&id, link, &registration.executors, &registration.tasks);
         self.take_executors(&id, registration.executors);
         self.take_tasks(&id, registration.tasks, was_unreachable);
         self.resend_kills(&id, link);
@@ -110,7 +110,7 @@ impl Master {
             );
             return Err((RefusedReason::Invalid, message));
         }
-        if self.is_outranked(registration) {
+        if self.knows_later_leader(registration) {
             let message = format!(
                 "the agent knows a newer state of the cluster than this master (the agent has seen epoch {}, the \
                  master is in epoch {}); the agent can register when a leader starts a later epoch",
@@ -120,7 +120,7 @@ impl Master {
         }
         // An agent that names this cluster was admitted to it: if it is not known, it was gone and is forgotten.
         let gone = |id: &AgentId| match self.agents.get(id) {
-            Some(agent) => agent.standing == AgentStanding::Gone,
+            Some(agent) => agent.state == AgentState::Gone,
             None => registration.cluster.is_some() && !self.may_be_lost_agent(id),
         };
         if let Some(id) = registration.id.as_ref().filter(|id| gone(id)) {
@@ -148,7 +148,7 @@ impl Master {
         principal: &Principal,
         info: Arc<proto_types::AgentInfo>,
     ) -> Option<LogIndex> {
-        let old = self.agents.get(id).map(|agent| (Arc::clone(&agent.info), agent.standing));
+        let old = self.agents.get(id).map(|agent| (Arc::clone(&agent.info), agent.state));
         let mut written = None;
         // From now on only the holder of this certificate may register under the id.
         let is_claimed =
@@ -157,16 +157,16 @@ impl Master {
             let fact = Fact::AgentAdmitted { agent: id.clone(), info: Arc::clone(&info) };
             written = Some(self.out.append(principal, fact));
         }
-        if old.as_ref().is_some_and(|(_, standing)| *standing == AgentStanding::Unreachable) {
+        if old.as_ref().is_some_and(|(_, state)| *state == AgentState::Unreachable) {
             written = Some(self.out.append(principal, Fact::AgentMarkedReachable { agent: id.clone() }));
         }
         match self.agents.get(id) {
             None => {
-                let agent = Agent::new(Arc::clone(&info), principal.clone(), AgentStanding::Recovered, self.now.wall);
+                let agent = Agent::new(Arc::clone(&info), principal.clone(), AgentState::Recovered, self.now.wall);
                 self.agents.insert(id.clone(), agent);
             }
             Some(agent) if agent.counts() => self.roles.subtract_total(&agent.total),
-            Some(agent) if agent.standing == AgentStanding::Recovered => self.roles.expect_no_more(&agent.total),
+            Some(agent) if agent.state == AgentState::Recovered => self.roles.expect_no_more(&agent.total),
             Some(_) => {}
         }
         let wall = self.now.wall;
@@ -177,8 +177,8 @@ impl Master {
             }
             self.roles.add_total(&agent.total);
             agent.written = written.or(agent.written);
-            if agent.standing != AgentStanding::Connected {
-                (agent.standing, agent.since) = (AgentStanding::Connected, wall);
+            if agent.state != AgentState::Connected {
+                (agent.state, agent.since) = (AgentState::Connected, wall);
             }
             agent.known = true;
             return agent.written;
@@ -205,7 +205,7 @@ impl Master {
     }
 
     /// Notes where frameworks have something. What a dead one has has to end.
-    fn meet_frameworks(&mut self, id: &AgentId, link: LinkId, executors: &[HeldExecutor], tasks: &[HeldTask]) {
+    fn note_frameworks(&mut self, id: &AgentId, link: LinkId, executors: &[HeldExecutor], tasks: &[HeldTask]) {
         let of_tasks = tasks.iter().map(|task| &task.key.framework);
         let of_executors = executors.iter().map(|executor| &executor.framework);
         let met: BTreeSet<&FrameworkId> = of_tasks.chain(of_executors).collect();
@@ -243,13 +243,13 @@ impl Master {
     fn take_tasks(&mut self, id: &AgentId, held: Vec<HeldTask>, was_unreachable: bool) {
         let mut missing = self.agents.get(id).map(|agent| agent.tasks.clone()).unwrap_or_default();
         let mut done = Vec::new();
-        let mut taken = Taken::default();
-        self.release_strays(id);
+        let mut taken = RegisteredTasks::default();
+        self.release_orphans(id);
         for task in held {
             let known = missing.remove(&task.key);
             if !known && self.is_dead(&task.key.framework) {
                 done.extend(task.unacknowledged.iter().map(|status| (task.key.clone(), status.sequence)));
-                self.keep_stray(id, &task);
+                self.charge_orphan(id, &task);
                 continue;
             }
             self.take_task(id, task, was_unreachable, &mut taken);
@@ -261,18 +261,18 @@ impl Master {
         self.charge_tasks(id, taken.charges);
         for key in missing {
             self.on_task_missing(id, &key);
-            taken.told.insert(key.framework);
+            taken.to_notify.insert(key.framework);
         }
-        for framework in taken.told {
-            self.pump(&framework);
+        for framework in taken.to_notify {
+            self.send_updates(&framework);
         }
     }
 
-    fn take_task(&mut self, id: &AgentId, held: HeldTask, was_unreachable: bool, taken: &mut Taken) {
+    fn take_task(&mut self, id: &AgentId, held: HeldTask, was_unreachable: bool, taken: &mut RegisteredTasks) {
         let Some(framework) = self.frameworks.change(&held.key.framework) else { return };
         let completed = framework.completed_on.contains_key(&held.key.task);
         if framework.tasks.get(&held.key.task).map_or(completed, |known| known.agent != *id) {
-            self.end_stray(id, &held);
+            self.kill_orphan(id, &held);
             return;
         }
         let HeldTask { key, executor, role, info, latest, unacknowledged } = held;
@@ -292,38 +292,38 @@ impl Master {
                 sent: 0,
                 acknowledged,
                 received: acknowledged,
-                mastered: 0,
+                master_sequence: 0,
                 charged: false,
                 lost: false,
                 waits: false,
                 successors: VecDeque::new(),
             }
         });
-        let mut told = false;
+        let mut has_updates = false;
         for status in unacknowledged {
             if task.is_new(status.sequence) {
                 task.push(status);
-                told = true;
+                has_updates = true;
             }
         }
-        if !told && task.state() == TaskState::Unreachable {
+        if !has_updates && task.state() == TaskState::Unreachable {
             task.latest = TaskStatus { sequence: 0, ..latest.clone() };
         }
         if task.is_active() {
             taken.charges.add(&key.framework, task);
         }
-        if told {
+        if has_updates {
             framework.backlog.insert(key.task.clone());
-            taken.told.insert(key.framework.clone());
+            taken.to_notify.insert(key.framework.clone());
         }
         self.frameworks.touched_tasks.insert(key.clone());
-        self.settle(&key);
-        if (was_unreachable || was_left_out) && !told && !latest.state.is_terminal() {
+        self.sync_accounts(&key);
+        if (was_unreachable || was_left_out) && !has_updates && !latest.state.is_terminal() {
             let reason = if was_unreachable { Reason::AgentReregistered } else { Reason::Reconciliation };
             let status =
                 TaskStatus { sequence: 0, ..latest }.because(reason, "the agent came back and the task is still there");
             self.make_update(&key, status);
-            taken.told.insert(key.framework);
+            taken.to_notify.insert(key.framework);
         }
     }
 
@@ -366,7 +366,7 @@ impl Master {
         let missing = self.timers.set(self.now.monotonic + window, Timer::Missing(id.clone()));
         let wall = self.now.wall;
         let Some(agent) = self.agents.change(&id) else { return };
-        (agent.link, agent.standing, agent.since) = (None, AgentStanding::Disconnected, wall);
+        (agent.link, agent.state, agent.since) = (None, AgentState::Disconnected, wall);
         self.timers.cancel(agent.liveness.timer.replace(missing));
         let offers: Vec<_> = agent.offers.iter().cloned().collect();
         self.agents.account(&id);
@@ -375,7 +375,7 @@ impl Master {
 
     pub(crate) fn on_executor_message(&mut self, id: &AgentId, message: ExecutorMessage) {
         let event = Event::Message { agent: id.clone(), executor: message.executor, data: message.data };
-        self.tell(&message.framework, None, event);
+        self.send_event(&message.framework, None, event);
     }
 
     pub(crate) fn on_executor_exited(
@@ -393,7 +393,7 @@ impl Master {
             self.discharge(id, &framework, &held.role, &held.info.resources);
         }
         let event = Event::Failure { agent: id.clone(), executor: Some(executor), message };
-        self.tell(&framework, None, event);
+        self.send_event(&framework, None, event);
     }
 
     /// Whether the framework is torn down or was never registered: its tasks must end.
@@ -431,11 +431,11 @@ mod tests {
         let (message, mut effects) = (FromAgent::Register(Box::new(registration)), Vec::new());
         master.handle(now, Input::Agent { link: LinkId(1), principal: Principal::anonymous(), message }, &mut effects);
         let stores = effects.iter().any(|effect| matches!(effect.body, Body::Append(..)));
-        let told = effects.into_iter().find_map(|effect| match effect.body {
+        let sent = effects.into_iter().find_map(|effect| match effect.body {
             Body::ToAgent(_, message) => Some(message),
             _ => None,
         });
-        (told.unwrap(), stores)
+        (sent.unwrap(), stores)
     }
 
     #[test]

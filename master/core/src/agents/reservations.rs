@@ -6,7 +6,7 @@
 use crate::{
     LogIndex, Master,
     agents::{Agent, Reserved, unused},
-    effect::AgentStanding,
+    effect::AgentState,
 };
 use proto_types::{
     AgentId, FrameworkId, OfferId, Principal, ReservationId, ReservationInfo, Resources, Role, VolumeId, link::ToAgent,
@@ -120,10 +120,10 @@ impl Master {
                 Refusal::NotFound(format!("there is no agent {id}"))
             });
         };
-        match agent.standing {
-            AgentStanding::Connected => Ok(agent),
-            AgentStanding::Gone => Err(Refusal::NotFound(format!("agent {id} is gone"))),
-            standing => Err(Refusal::Conflict(format!("agent {id} is {}; try again later", standing.name()))),
+        match agent.state {
+            AgentState::Connected => Ok(agent),
+            AgentState::Gone => Err(Refusal::NotFound(format!("agent {id} is gone"))),
+            state => Err(Refusal::Conflict(format!("agent {id} is {}; try again later", state.name()))),
         }
     }
 

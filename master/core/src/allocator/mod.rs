@@ -12,7 +12,7 @@ mod search;
 mod waiting;
 
 pub(crate) use refusals::Refusals;
-pub(crate) use rules::{Room, WhyNot, offerable};
+pub(crate) use rules::{Headroom, WhyNot, offerable};
 
 use crate::{
     Master,
@@ -74,7 +74,7 @@ impl Allocator {
     fn wake_behind_guarantees(&mut self, master: &mut Master) {
         let roles = self.waiting.behind_guarantees.clone();
         for (id, slot) in self.unstarve(master, &roles) {
-            self.parked.remove(master.roles.ranking().lineage(slot));
+            self.parked.remove(master.roles.ranking().ancestors(slot));
             master.frameworks.dirty.insert(id);
         }
         // The next round still has to try their waiting agents.
@@ -109,6 +109,6 @@ impl Master {
     pub(crate) fn on_offer_expired(&mut self, id: &OfferId, expired: Monotonic) {
         let Some(offer) = self.offers.get(id).cloned() else { return };
         self.rescind([id.clone()]);
-        self.on_offer_neglected(&offer, Monotonic(expired.0.saturating_sub(self.config.offer_timeout)));
+        self.back_off_after_expiry(&offer, Monotonic(expired.0.saturating_sub(self.config.offer_timeout)));
     }
 }

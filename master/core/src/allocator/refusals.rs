@@ -1,6 +1,6 @@
 //! The frameworks that are known not to get the free resources of one agent, so that no round asks them twice.
 
-use super::{Room, waiting::Waiting};
+use super::{Headroom, waiting::Waiting};
 use crate::{
     Master,
     roles::{Roles, slots::Slots},
@@ -33,7 +33,7 @@ impl Refusals {
     /// The framework's filter has ended or was replaced.
     pub(crate) fn forget_filter(&mut self, roles: &Roles, framework: &FrameworkId, role: &Role) {
         if let Some(slot) = roles.active_slot(role, framework) {
-            self.slots.remove(roles.ranking().lineage(slot));
+            self.slots.remove(roles.ranking().ancestors(slot));
         }
     }
 
@@ -55,7 +55,7 @@ impl Refusals {
             if grown {
                 waiting.remove_agent(role, agent, bounds);
                 self.slots.remove(
-                    ranking.members(node.own_slot).order().iter().copied().chain(ranking.lineage(node.own_slot)),
+                    ranking.members(node.own_slot).order().iter().copied().chain(ranking.ancestors(node.own_slot)),
                 );
             }
             !grown
@@ -63,7 +63,7 @@ impl Refusals {
     }
 
     /// Notes that a framework of the role would get an offer if the role had more room.
-    pub(super) fn wait_for_room(&mut self, agent: &AgentId, role: &Role, room: &Room, waiting: &mut Waiting) {
+    pub(super) fn wait_for_room(&mut self, agent: &AgentId, role: &Role, room: &Headroom, waiting: &mut Waiting) {
         let bounds = self.bounds.entry(role.clone()).or_default();
         waiting.remove_agent(role, agent, bounds);
         *bounds = room.cutting(&self.free);

@@ -1,6 +1,6 @@
 //! Which agents a round looks at, and in which order.
 
-use super::{Allocator, RoundReport, search::Taker};
+use super::{Allocator, RoundReport, search::Candidate};
 use crate::{Body, Change, LogIndex, Master, roles::slots::Slot, state::collections::Map};
 use proto_types::{
     AgentId, FrameworkId, Offer, Role,
@@ -38,7 +38,7 @@ impl Batch {
     }
 
     fn send(self, master: &mut Master, framework: &FrameworkId) {
-        master.tell(framework, self.after, Event::Offers(self.offers));
+        master.send_event(framework, self.after, Event::Offers(self.offers));
     }
 }
 
@@ -67,7 +67,7 @@ impl<'a> Round<'a> {
 
     /// Returns the waiting roles whose room may have grown. Their frameworks want offers unless they are still starved.
     fn review_rooms(&mut self) -> BTreeSet<Role> {
-        let mut roles = self.allocator.waiting.among(&self.master.roles.take_loosened());
+        let mut roles = self.allocator.waiting.among(&self.master.roles.take_relaxed());
         let master = &*self.master;
         if self.allocator.may_have_more_to_spare(master) {
             roles.extend(self.allocator.waiting.behind_guarantees.iter().cloned());
@@ -87,7 +87,7 @@ impl<'a> Round<'a> {
             self.wanting.insert(id, slots);
         }
         let ranking = self.master.roles.ranking();
-        self.allocator.parked.remove(self.wanting.values().flatten().flat_map(|slot| ranking.lineage(*slot)));
+        self.allocator.parked.remove(self.wanting.values().flatten().flat_map(|slot| ranking.ancestors(*slot)));
         self.report.frameworks = self.wanting.len();
     }
 
@@ -96,7 +96,7 @@ impl<'a> Round<'a> {
     fn serve_wanting(&mut self, changed: &BTreeSet<AgentId>) {
         let (mut taking, mut later) = (Vec::new(), BTreeSet::new());
         for (id, slots) in &self.wanting {
-            match self.master.frameworks.get(id).and_then(|framework| framework.neglect.last_agent()) {
+            match self.master.frameworks.get(id).and_then(|framework| framework.expiry.last_agent()) {
                 Some(last) => later.extend(slots.iter().map(|slot| (last.clone(), *slot))),
                 None => taking.extend(slots),
             }
@@ -106,7 +106,7 @@ impl<'a> Round<'a> {
         let mut start = Bound::Unbounded;
         for (last, slot) in later {
             self.offer_range(start, Bound::Included(&last), changed, &mut taking);
-            self.allocator.parked.remove(self.master.roles.ranking().lineage(slot));
+            self.allocator.parked.remove(self.master.roles.ranking().ancestors(slot));
             taking.push(slot);
             start = Bound::Excluded(last);
         }
@@ -142,12 +142,12 @@ impl<'a> Round<'a> {
         let Some(agent) = self.master.agents.change_unseen(id) else { return };
         let mut refusals = std::mem::take(&mut agent.refusals);
         while let Some(agent) = self.master.agents.get(id)
-            && let Some(Taker { role, framework, resources }) =
-                self.allocator.next_taker(self.master, id, agent, &mut refusals)
+            && let Some(Candidate { role, framework, resources }) =
+                self.allocator.next_candidate(self.master, id, agent, &mut refusals)
         {
             let (takes_all, after) = (resources == agent.free, agent.written);
             let offer = Arc::new(Offer {
-                id: self.master.mint.offer(),
+                id: self.master.ids.offer(),
                 framework,
                 role,
                 agent: id.clone(),

@@ -31,19 +31,19 @@ pub(crate) enum WhyNot {
     /// The framework holds as many offers as it can take.
     NoCredit,
     /// Its scheduler let offers expire without a word.
-    Neglected,
+    OffersExpired,
 }
 
 /// How much more of what is for everybody a role may be offered.
 #[derive(Debug, Default)]
-pub(crate) struct Room {
+pub(crate) struct Headroom {
     /// By its limit and those above it.
     pub(crate) limit: Limits,
     /// So that what is guaranteed to others stays free.
     pub(crate) spare: Limits,
 }
 
-impl Room {
+impl Headroom {
     /// The lower of both bounds. None if the name is unbounded.
     pub(super) fn get(&self, name: &ResourceName) -> Option<Scalar> {
         self.limit.get(name).into_iter().chain(self.spare.get(name)).min()
@@ -67,18 +67,18 @@ impl Room {
 
 impl Master {
     /// How much more of what is for everybody the role may be offered.
-    pub(crate) fn room(&self, role: &Role) -> Room {
+    pub(crate) fn room(&self, role: &Role) -> Headroom {
         if self.roles.has_no_bounds(role) {
-            return Room::default();
+            return Headroom::default();
         }
         let left = |(name, withheld): &(ResourceName, Scalar)| {
             (name.clone(), self.agents.free.get(name).saturating_sub(*withheld))
         };
-        Room { limit: self.roles.headroom(role), spare: self.roles.withheld_from(role).iter().map(left).collect() }
+        Headroom { limit: self.roles.headroom(role), spare: self.roles.withheld_from(role).iter().map(left).collect() }
     }
 
     /// Whether the role's room is too small for an offer to the framework, whatever is free on an agent.
-    pub(super) fn is_starved(&self, framework: &Framework, role: &Role, room: &Room) -> bool {
+    pub(super) fn is_starved(&self, framework: &Framework, role: &Role, room: &Headroom) -> bool {
         !is_enough(framework.wants.constraints.get(role), |name| room.get(name).unwrap_or(Scalar::MAX))
             && !self.roles.may_have_reservations(role)
     }
@@ -98,10 +98,10 @@ pub(crate) fn offerable(
     id: &FrameworkId,
     framework: &Framework,
     role: &Role,
-    room: &Room,
+    room: &Headroom,
 ) -> Result<Resources, WhyNot> {
-    if framework.neglect.until().is_some() {
-        return Err(WhyNot::Neglected);
+    if framework.expiry.until().is_some() {
+        return Err(WhyNot::OffersExpired);
     }
     if !framework.has_credit() {
         return Err(WhyNot::NoCredit);

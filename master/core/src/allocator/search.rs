@@ -1,6 +1,6 @@
 //! Finds the first framework in the ranking that gets an offer of an agent, and remembers why earlier ones don't.
 
-use super::{Allocator, Room, WhyNot, offerable, refusals::Refusals, waiting::Waiting};
+use super::{Allocator, Headroom, WhyNot, offerable, refusals::Refusals, waiting::Waiting};
 use crate::{
     Master,
     agents::Agent,
@@ -12,7 +12,7 @@ use crate::{
 use proto_types::{AgentId, FrameworkId, Resources, Role};
 
 /// The next offer to make.
-pub(super) struct Taker {
+pub(super) struct Candidate {
     pub(super) role: Role,
     pub(super) framework: FrameworkId,
     pub(super) resources: Resources,
@@ -29,13 +29,13 @@ struct Search<'a> {
 
 impl Allocator {
     /// The next offer of the agent. None if no framework gets any of its free resources.
-    pub(super) fn next_taker(
+    pub(super) fn next_candidate(
         &mut self,
         master: &Master,
         id: &AgentId,
         agent: &Agent,
         refusals: &mut Refusals,
-    ) -> Option<Taker> {
+    ) -> Option<Candidate> {
         refusals.update(master, id, &agent.free, &mut self.waiting);
         if agent.free.is_empty() || refusals.slots.contains(ROOT) || self.parked.contains(ROOT) {
             return None;
@@ -53,34 +53,34 @@ impl Search<'_> {
         Some(members.order()[found])
     }
 
-    /// The first taker below an entry. If there is none, later searches skip the entry.
-    fn below(&mut self, slot: Slot) -> Option<Taker> {
+    /// The first candidate below an entry. If there is none, later searches skip the entry.
+    fn below(&mut self, slot: Slot) -> Option<Candidate> {
         let ranking = self.master.roles.ranking();
-        let taker = match ranking.member(slot) {
+        let candidate = match ranking.member(slot) {
             Member::FrameworksOf(role) => self.among_frameworks(role, slot),
             _ => self.among_roles(slot),
         };
-        if taker.is_none() {
+        if candidate.is_none() {
             for known in [&mut self.refusals.slots, &mut *self.parked] {
                 if ranking.members(slot).first_outside(0, [known, known]).is_none() {
                     known.insert(slot);
                 }
             }
         }
-        taker
+        candidate
     }
 
-    fn among_roles(&mut self, parent: Slot) -> Option<Taker> {
+    fn among_roles(&mut self, parent: Slot) -> Option<Candidate> {
         let mut position = 0;
         while let Some(slot) = self.next_open(parent, &mut position) {
-            if let Some(taker) = self.below(slot) {
-                return Some(taker);
+            if let Some(candidate) = self.below(slot) {
+                return Some(candidate);
             }
         }
         None
     }
 
-    fn among_frameworks(&mut self, role: &Role, parent: Slot) -> Option<Taker> {
+    fn among_frameworks(&mut self, role: &Role, parent: Slot) -> Option<Candidate> {
         let master = self.master;
         let room = master.room(role);
         // Stays true until the agent is noted as waiting for room.
@@ -90,15 +90,15 @@ impl Search<'_> {
             let Member::Framework(id) = master.roles.ranking().member(slot) else { continue };
             let Some(framework) = master.frameworks.get(id) else { continue };
             match offerable(self.agent, id, framework, role, &room) {
-                Ok(resources) => return Some(Taker { role: role.clone(), framework: id.clone(), resources }),
-                Err(WhyNot::NoCredit | WhyNot::Neglected) => self.parked.insert(slot),
+                Ok(resources) => return Some(Candidate { role: role.clone(), framework: id.clone(), resources }),
+                Err(WhyNot::NoCredit | WhyNot::OffersExpired) => self.parked.insert(slot),
                 Err(WhyNot::Limit | WhyNot::Guaranteed) if master.is_starved(framework, role, &room) => {
                     self.parked.insert(slot);
                     self.waiting.add_framework(role, &room, id);
                 }
                 Err(_) => {
                     self.refusals.slots.insert(slot);
-                    if may_wait && offerable(self.agent, id, framework, role, &Room::default()).is_ok() {
+                    if may_wait && offerable(self.agent, id, framework, role, &Headroom::default()).is_ok() {
                         self.refusals.wait_for_room(self.id, role, &room, self.waiting);
                         may_wait = false;
                     }

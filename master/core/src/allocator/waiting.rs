@@ -1,7 +1,7 @@
 //! Offers that were not made because a role had too little room. When the room grows, only these are tried again.
 
-use super::Room;
-use crate::roles::Loosened;
+use super::Headroom;
+use crate::roles::RelaxedLimits;
 use proto_types::{AgentId, FrameworkId, ResourceName, Role, Scalar, resources::Limits};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,14 +25,14 @@ struct Waiters {
 }
 
 impl Waiting {
-    fn waiters(&mut self, role: &Role, room: &Room) -> &mut Waiters {
+    fn waiters(&mut self, role: &Role, room: &Headroom) -> &mut Waiters {
         if room.depends_on_guarantees() {
             self.behind_guarantees.insert(role.clone());
         }
         self.roles.entry(role.clone()).or_default()
     }
 
-    pub(super) fn add_framework(&mut self, role: &Role, room: &Room, framework: &FrameworkId) {
+    pub(super) fn add_framework(&mut self, role: &Role, room: &Headroom, framework: &FrameworkId) {
         self.waiters(role, room).starved.insert(framework.clone());
     }
 
@@ -43,7 +43,7 @@ impl Waiting {
     }
 
     /// The agent waits until the role's room exceeds one of the bounds.
-    pub(super) fn add_agent(&mut self, role: &Role, room: &Room, agent: &AgentId, bounds: &Limits) {
+    pub(super) fn add_agent(&mut self, role: &Role, room: &Headroom, agent: &AgentId, bounds: &Limits) {
         let waiters = self.waiters(role, room);
         for (name, bound) in bounds.iter() {
             waiters.agents.entry(name.clone()).or_default().insert((*bound, agent.clone()));
@@ -64,13 +64,13 @@ impl Waiting {
         self.behind_guarantees.remove(role);
     }
 
-    /// The waiting roles among the loosened ones.
-    pub(super) fn among(&self, loosened: &Loosened) -> BTreeSet<Role> {
-        if loosened.all || self.roles.is_empty() {
+    /// The waiting roles among those with relaxed limits.
+    pub(super) fn among(&self, relaxed: &RelaxedLimits) -> BTreeSet<Role> {
+        if relaxed.all || self.roles.is_empty() {
             return self.roles.keys().cloned().collect();
         }
         let mut roles = BTreeSet::new();
-        for top in &loosened.within {
+        for top in &relaxed.within {
             let prefix = format!("{top}/");
             let after = self.roles.range::<str, _>((Bound::Included(prefix.as_str()), Bound::Unbounded));
             let below = after.take_while(|(role, _)| role.is_within(top));
@@ -80,7 +80,7 @@ impl Waiting {
     }
 
     /// Notes the role's new room, and keeps only the frameworks that are still starved.
-    pub(super) fn review(&mut self, role: &Role, room: &Room, is_starved: impl FnMut(&FrameworkId) -> bool) {
+    pub(super) fn review(&mut self, role: &Role, room: &Headroom, is_starved: impl FnMut(&FrameworkId) -> bool) {
         self.behind_guarantees.remove(role);
         let waiters = self.waiters(role, room);
         waiters.starved.retain(is_starved);
@@ -90,7 +90,7 @@ impl Waiting {
     }
 
     /// Takes out an agent of which the role may get more with this room than when it was tried last.
-    pub(super) fn pop_agent(&mut self, role: &Role, room: &Room) -> Option<AgentId> {
+    pub(super) fn pop_agent(&mut self, role: &Role, room: &Headroom) -> Option<AgentId> {
         self.roles.get(role)?;
         let mut lists = self.waiters(role, room).agents.iter_mut();
         let (_, agents) =

@@ -3,7 +3,7 @@
 //! Tasks of one shape share a search, which drops every agent that is too full. So the cost grows with the number of
 //! tasks, and only a shape that fits nowhere looks at all agents.
 
-use super::{Imagined, Move};
+use super::{Move, SimulatedCluster};
 use crate::effect::TaskView;
 use proto_types::{
     AgentId, Resource, ResourceName, Resources, Role, Scalar, TaskKey,
@@ -19,7 +19,7 @@ struct Shape<'a> {
 }
 
 struct Search<'a> {
-    imagined: &'a mut Imagined,
+    simulated: &'a mut SimulatedCluster,
     agents: Vec<AgentId>,
     /// The position of the agent that is tried next.
     turn: usize,
@@ -28,7 +28,7 @@ struct Search<'a> {
 }
 
 /// Finds a place for each task, or the reason why there is none.
-pub(super) fn place(imagined: &mut Imagined, tasks: BTreeMap<&TaskKey, &TaskView>) -> Vec<Move> {
+pub(super) fn place(simulated: &mut SimulatedCluster, tasks: BTreeMap<&TaskKey, &TaskView>) -> Vec<Move> {
     let mut moves = Vec::new();
     let mut note = |task: &TaskKey, to| moves.push(Move { task: task.clone(), to, is_estimate: true });
     let mut shapes: BTreeMap<Shape<'_>, Vec<&TaskKey>> = BTreeMap::new();
@@ -38,8 +38,8 @@ pub(super) fn place(imagined: &mut Imagined, tasks: BTreeMap<&TaskKey, &TaskView
             Err(reason) => note(key, Err(reason)),
         }
     }
-    let agents = imagined.free().keys().cloned().collect();
-    let mut search = Search { imagined, agents, turn: 0, most: BTreeMap::new() };
+    let agents = simulated.free().keys().cloned().collect();
+    let mut search = Search { simulated, agents, turn: 0, most: BTreeMap::new() };
     for (shape, tasks) in shapes.iter().rev() {
         let places = search.place(shape, tasks);
         tasks.iter().zip(places).for_each(|(task, to)| note(task, to));
@@ -105,9 +105,9 @@ impl Search<'_> {
                 break;
             };
             let id = &self.agents[agent];
-            if let Some(free) = self.imagined.free().get(id).filter(|free| shape.fits(free)) {
+            if let Some(free) = self.simulated.free().get(id).filter(|free| shape.fits(free)) {
                 let portion = shape.portion(free);
-                places.push(self.imagined.launch(task, shape.role, id, &portion).map(|()| id.clone()));
+                places.push(self.simulated.launch(task, shape.role, id, &portion).map(|()| id.clone()));
                 roomy.push_back(agent);
             }
         }
@@ -123,7 +123,7 @@ impl Search<'_> {
     /// Finds the most that one agent has free for a role.
     fn measure(&mut self, role: &Role) {
         let mut most = Quantities::default();
-        for free in self.imagined.free().values() {
+        for free in self.simulated.free().values() {
             for (name, amount) in sizes(usable(free, role)).iter() {
                 most.set(name, most.get(name).max(*amount));
             }

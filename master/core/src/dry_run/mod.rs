@@ -8,7 +8,7 @@ mod simulation;
 #[cfg(test)]
 mod tests;
 
-pub use simulation::Imagined;
+pub use simulation::SimulatedCluster;
 
 use crate::effect::{AgentView, RoleView, TaskView};
 use imbl::OrdMap;
@@ -35,7 +35,7 @@ pub enum Proposal {
     /// It would start a replacement on this agent, with these resources.
     Replace(AgentId, Resources),
     /// It would find no place, for this reason.
-    Stranded(String),
+    Unplaceable(String),
     /// It would need no replacement.
     Unneeded,
 }
@@ -56,7 +56,7 @@ pub struct Move {
 /// A proposal may also concern a task on another agent, which would restart together with an affected one.
 #[must_use]
 pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<(TaskKey, Proposal)>) -> Vec<Move> {
-    let mut imagined = Imagined::new(cluster, agents);
+    let mut simulated = SimulatedCluster::new(cluster, agents);
     let is_affected = |(_, task): &(&TaskKey, &Arc<TaskView>)| agents.contains(&task.agent) && holds_room(task);
     let mut undecided: BTreeMap<&TaskKey, &TaskView> =
         cluster.tasks.iter().filter(is_affected).map(|(key, task)| (key, &**task)).collect();
@@ -66,7 +66,7 @@ pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<
         let Some((key, task)) = cluster.tasks.get_key_value(&key) else { continue };
         if holds_room(task) && decided.insert(key) {
             if undecided.remove(key).is_none() {
-                imagined.release(key, task);
+                simulated.release(key, task);
             }
             proposed.push((key, task, proposal));
         }
@@ -74,18 +74,20 @@ pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<
     let mut moves = Vec::new();
     for (key, task, proposal) in proposed {
         let to = match proposal {
-            Proposal::Replace(agent, resources) => imagined.launch(key, &task.role, &agent, &resources).map(|()| agent),
-            Proposal::Stranded(reason) => Err(reason),
+            Proposal::Replace(agent, resources) => {
+                simulated.launch(key, &task.role, &agent, &resources).map(|()| agent)
+            }
+            Proposal::Unplaceable(reason) => Err(reason),
             Proposal::Unneeded => continue,
         };
         moves.push(Move { task: key.clone(), to, is_estimate: false });
     }
-    moves.extend(estimate::place(&mut imagined, undecided));
+    moves.extend(estimate::place(&mut simulated, undecided));
     moves.sort_by(|one, other| (one.to.is_ok(), &one.task).cmp(&(other.to.is_ok(), &other.task)));
     moves
 }
 
-/// Whether a task is active and has resources of its own. A successor that still waits shares those of its line.
+/// Whether a task is active and has resources of its own. A successor that still waits shares those of its chain.
 fn holds_room(task: &TaskView) -> bool {
     let is_successor = task.info.as_ref().is_some_and(|info| info.successor_of().is_some());
     let waits = is_successor && task.latest.state == TaskState::Staging;

@@ -3,7 +3,7 @@
 use super::{Cluster, holds_room};
 use crate::{
     agents::{is_plain_disk, unused},
-    effect::{AgentStanding, AgentView, TaskView},
+    effect::{AgentState, AgentView, TaskView},
     roles::{Roles, Settings},
 };
 use proto_types::{
@@ -18,7 +18,7 @@ use std::{
 
 /// The free resources and the roles of a cluster from which some agents and their tasks are gone.
 #[derive(Debug)]
-pub struct Imagined {
+pub struct SimulatedCluster {
     free: BTreeMap<AgentId, Resources>,
     /// The sum of the free resources that are not reserved.
     unreserved: Quantities,
@@ -26,12 +26,12 @@ pub struct Imagined {
     roles: Option<Roles>,
 }
 
-impl Imagined {
+impl SimulatedCluster {
     /// The cluster without these agents.
     #[must_use]
     pub fn new(cluster: Cluster<'_>, without: &BTreeSet<AgentId>) -> Self {
         let takes_tasks = |(id, agent): &(&AgentId, &Arc<AgentView>)| {
-            agent.standing == AgentStanding::Connected && agent.duty == Duty::Active && !without.contains(*id)
+            agent.state == AgentState::Connected && agent.duty == Duty::Active && !without.contains(*id)
         };
         let free: BTreeMap<AgentId, Resources> =
             cluster.agents.iter().filter(takes_tasks).map(|(id, agent)| (id.clone(), free_of(agent))).collect();
@@ -120,13 +120,13 @@ fn roles_of(cluster: Cluster<'_>, without: &BTreeSet<AgentId>) -> Roles {
     }
     let mut counted = BTreeSet::new();
     for (id, agent) in cluster.agents.iter().filter(|(id, _)| !without.contains(*id)) {
-        match agent.standing {
-            AgentStanding::Connected | AgentStanding::Disconnected => {
+        match agent.state {
+            AgentState::Connected | AgentState::Disconnected => {
                 roles.add_total(&total_of(agent));
                 counted.insert(id);
             }
-            AgentStanding::Recovered => roles.expect(&agent.info.resources),
-            AgentStanding::Unreachable | AgentStanding::Gone => {}
+            AgentState::Recovered => roles.expect(&agent.info.resources),
+            AgentState::Unreachable | AgentState::Gone => {}
         }
     }
     for (key, task) in cluster.tasks.iter().filter(|(_, task)| holds_room(task) && counted.contains(&task.agent)) {

@@ -1,7 +1,7 @@
 //! Tests of dry runs.
 
 use super::*;
-use crate::effect::AgentStanding;
+use crate::effect::AgentState;
 use proto_types::{
     AgentInfo, Principal, ReservationInfo, Scalar, TaskInfo, TaskStatus,
     agent::Duty,
@@ -40,7 +40,7 @@ impl World {
         let info = AgentInfo { hostname: name.to_owned(), resources: resources(all), ..AgentInfo::default() };
         let view = AgentView {
             info: Arc::new(info),
-            standing: AgentStanding::Connected,
+            state: AgentState::Connected,
             since: Wall(0),
             reservations: Vec::new(),
             duty: Duty::Active,
@@ -139,7 +139,7 @@ fn only_active_agents_and_usable_resources_count() {
     let mut world = World::new(&[("old", all), ("a", all), ("b", all)]);
     world.run("t", "old", "web/shop", resources(all));
     world.agent("a").duty = Duty::Deactivated;
-    world.agent("b").standing = AgentStanding::Unreachable;
+    world.agent("b").state = AgentState::Unreachable;
     assert_eq!(world.moves(Vec::new()), ["t: no other agent is active"]);
     world.add_agent("c", all);
     world.agent("c").disk_full = true;
@@ -161,8 +161,8 @@ fn a_volume_holds_its_task_and_its_reservation() {
     world.run("data", "old", "db", reservation.makes());
     world.run("plain", "old", "db", resources("cpus:1"));
     world.agent("a").reservations.push(Arc::new(reservation));
-    let stranded = "plain: needs cpus:1, but no other agent has more than cpus:0 free";
-    assert_eq!(world.moves(Vec::new()), ["data: its persistent volume v is on old", stranded]);
+    let unplaceable = "plain: needs cpus:1, but no other agent has more than cpus:0 free";
+    assert_eq!(world.moves(Vec::new()), ["data: its persistent volume v is on old", unplaceable]);
 }
 
 #[test]
@@ -191,14 +191,14 @@ fn proposals_take_room_before_estimates() {
     world.run("small", "old", "*", resources("cpus:1"));
     let proposals = vec![
         (key("proposed"), Proposal::Replace(id("a"), resources("cpus:2"))),
-        (key("proposed"), Proposal::Stranded("said twice".to_owned())),
+        (key("proposed"), Proposal::Unplaceable("said twice".to_owned())),
         (key("stopping"), Proposal::Unneeded),
         (key("partner"), Proposal::Unneeded),
-        (key("unique"), Proposal::Stranded("its constraint".to_owned())),
+        (key("unique"), Proposal::Unplaceable("its constraint".to_owned())),
         (key("unknown"), Proposal::Replace(id("b"), resources("cpus:1"))),
     ];
-    let stranded = "estimated: needs cpus:2, but no other agent has more than cpus:1 free";
-    assert_eq!(world.moves(proposals), [stranded, "unique: its constraint", "proposed -> a", "small -> b"]);
+    let unplaceable = "estimated: needs cpus:2, but no other agent has more than cpus:1 free";
+    assert_eq!(world.moves(proposals), [unplaceable, "unique: its constraint", "proposed -> a", "small -> b"]);
 }
 
 #[test]

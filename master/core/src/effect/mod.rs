@@ -116,7 +116,7 @@ pub enum Change {
 
 /// Where an agent stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum AgentStanding {
+pub enum AgentState {
     /// It has a link.
     Connected,
     /// It has none now.
@@ -129,7 +129,7 @@ pub enum AgentStanding {
     Gone,
 }
 
-impl AgentStanding {
+impl AgentState {
     /// Every one.
     pub const ALL: [Self; 5] = [Self::Connected, Self::Disconnected, Self::Unreachable, Self::Recovered, Self::Gone];
 
@@ -152,7 +152,7 @@ pub struct AgentView {
     /// Its description.
     pub info: Arc<AgentInfo>,
     /// Where it stands.
-    pub standing: AgentStanding,
+    pub state: AgentState,
     /// Since when.
     pub since: Wall,
     /// What is reserved on it at run time.
@@ -179,13 +179,13 @@ impl AgentView {
     /// Whether it is connected, but does not answer.
     #[must_use]
     pub fn is_silent(&self) -> bool {
-        self.standing == AgentStanding::Connected && self.silent_since.is_some()
+        self.state == AgentState::Connected && self.silent_since.is_some()
     }
 
     /// Whether the master has no news of its tasks.
     #[must_use]
     pub fn is_away(&self) -> bool {
-        self.standing != AgentStanding::Connected || self.silent_since.is_some()
+        self.state != AgentState::Connected || self.silent_since.is_some()
     }
 }
 

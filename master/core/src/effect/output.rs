@@ -52,7 +52,7 @@ impl Output {
 
 impl Master {
     /// Tells a framework's scheduler; what it cannot hear now stays in its session's ring.
-    pub(crate) fn tell(&mut self, id: &FrameworkId, after: Option<LogIndex>, event: Event) {
+    pub(crate) fn send_event(&mut self, id: &FrameworkId, after: Option<LogIndex>, event: Event) {
         let Some(framework) = self.frameworks.change(id) else { return };
         let after = after.max(framework.written);
         let Some(session) = framework.session.as_mut() else { return };

@@ -1,7 +1,7 @@
 //! Where an agent stands, and who has its resources.
 
 use super::{count_of_tasks, explanation, line, seconds};
-use crate::{Master, agents::Agent, effect::AgentStanding};
+use crate::{Master, agents::Agent, effect::AgentState};
 use proto_types::{
     AgentId, FrameworkId, Resources,
     agent::Duty,
@@ -22,9 +22,9 @@ impl Master {
         let agent = self.agents.get(id).ok_or_else(|| Refusal::NotFound(format!("there is no agent {id}")))?;
         let since = Duration::from_millis(self.now.wall.0.saturating_sub(agent.since.0));
         let name = &agent.info.hostname;
-        let standing = agent.standing.name();
+        let state = agent.state.name();
         let mut reasons =
-            vec![line("state", format!("agent {id} ({name}) has been {standing} for {} s", seconds(since)), 1)];
+            vec![line("state", format!("agent {id} ({name}) has been {state} for {} s", seconds(since)), 1)];
         match agent.duty {
             Duty::Active => {}
             Duty::Deactivated => reasons.push(line(
@@ -49,7 +49,7 @@ impl Master {
             };
             reasons.push(line("maintenance", message, 1));
         }
-        if agent.standing != AgentStanding::Gone {
+        if agent.state != AgentState::Gone {
             let free = if agent.free.is_empty() { "nothing".to_owned() } else { agent.free.to_string() };
             reasons.push(line("resources", format!("it has {}, of which {free} is free", agent.total), 1));
         }

@@ -37,13 +37,13 @@ impl Master {
     }
 
     /// Explains why a scheduler that let offers expire gets fewer of them.
-    pub(super) fn explain_neglect(&self, framework: &Framework) -> Option<ReasonLine> {
-        let silences = framework.neglect.silences();
-        if silences == 0 {
+    pub(super) fn explain_expiry(&self, framework: &Framework) -> Option<ReasonLine> {
+        let unanswered = framework.expiry.unanswered();
+        if unanswered == 0 {
             return None;
         }
-        let left = framework.neglect.until().map_or(Duration::ZERO, |until| until.since(self.now.monotonic));
-        let times = if silences == 1 { "once".to_owned() } else { format!("{silences} times in a row") };
+        let left = framework.expiry.until().map_or(Duration::ZERO, |until| until.since(self.now.monotonic));
+        let times = if unanswered == 1 { "once".to_owned() } else { format!("{unanswered} times in a row") };
         let message = format!(
             "its scheduler let offers expire {times} without an answer, so it gets one offer at a time until it \
              accepts or declines one; the next offer comes in {} s",

@@ -8,7 +8,7 @@ mod task;
 use crate::{
     Master,
     allocator::{WhyNot, offerable},
-    effect::AgentStanding,
+    effect::AgentState,
     frameworks::Framework,
 };
 use proto_types::{
@@ -22,7 +22,7 @@ use std::time::Duration;
 
 /// Agents by what keeps their resources from a framework.
 #[derive(Debug, Default)]
-struct Census {
+struct AgentCounts {
     agents: u32,
     away: u32,
     withdrawn: u32,
@@ -60,7 +60,7 @@ impl Master {
             let message = format!("its scheduler is not connected; the framework is removed in {} s", seconds(left));
             reasons.push(line("disconnected", message, 0));
         }
-        reasons.extend(self.explain_neglect(framework));
+        reasons.extend(self.explain_expiry(framework));
         if !framework.offers.is_empty() {
             let message = format!(
                 "it holds {} with {} and only needs to accept these resources",
@@ -88,64 +88,64 @@ impl Master {
             reasons.push(line("suppressed", message, 0));
             return;
         }
-        let census = self.census(id, framework, role);
-        self.explain_limits(role, &census, reasons);
-        let holders = if census.busy + census.small > 0 { self.holders(id) } else { None };
+        let counts = self.count_agents(id, framework, role);
+        self.explain_limits(role, &counts, reasons);
+        let holders = if counts.busy + counts.small > 0 { self.holders(id) } else { None };
         let mut push = |count: u32, code, message: String| {
             if count > 0 {
                 reasons.push(line(code, format!("role {role}: {message}"), count));
             }
         };
-        if census.agents == 0 && census.withdrawn == 0 {
+        if counts.agents == 0 && counts.withdrawn == 0 {
             push(1, "no_agents", "no agent is connected".to_owned());
         }
-        let withdrawn = format!("{} draining, drained or deactivated by an operator", count_of(census.withdrawn));
-        push(census.withdrawn, "withdrawn", withdrawn);
-        let until = census.filtered_until.map_or(Duration::ZERO, |until| until.since(self.now.monotonic));
+        let withdrawn = format!("{} draining, drained or deactivated by an operator", count_of(counts.withdrawn));
+        push(counts.withdrawn, "withdrawn", withdrawn);
+        let until = counts.filtered_until.map_or(Duration::ZERO, |until| until.since(self.now.monotonic));
         let filtered = format!(
             "the framework declined the offers of {}; new offers follow after {} s",
-            count_of(census.filtered),
+            count_of(counts.filtered),
             seconds(until)
         );
-        push(census.filtered, "filtered", filtered);
-        let until = census.ignored_until.map_or(Duration::ZERO, |until| until.since(self.now.monotonic));
+        push(counts.filtered, "filtered", filtered);
+        let until = counts.ignored_until.map_or(Duration::ZERO, |until| until.since(self.now.monotonic));
         let ignored = format!(
             "{} withheld because the scheduler let their offers expire; the first is offered again in {} s",
-            count_of(census.ignored),
+            count_of(counts.ignored),
             seconds(until)
         );
-        push(census.ignored, "ignored", ignored);
-        push(census.busy, "busy", format!("{} without free resources", count_of(census.busy)));
-        push(census.small, "insufficient", self.explain_minimum(framework, role, &census));
+        push(counts.ignored, "ignored", ignored);
+        push(counts.busy, "busy", format!("{} without free resources", count_of(counts.busy)));
+        push(counts.small, "insufficient", self.explain_minimum(framework, role, &counts));
         if let Some(holders) = holders {
-            push(census.busy + census.small, "held", holders);
+            push(counts.busy + counts.small, "held", holders);
         }
         let others = some(&self.roles.withheld_from(role));
         let withheld = format!(
             "{} with nothing free except {others}, which is guaranteed to other roles",
-            count_of(census.withheld)
+            count_of(counts.withheld)
         );
-        push(census.withheld, "guaranteed", withheld);
+        push(counts.withheld, "guaranteed", withheld);
         let full = format!(
             "{} with no disk space to offer because the disk is full: {}",
-            count_of(count(census.full.iter())),
-            names(&census.full)
+            count_of(count(counts.full.iter())),
+            names(&counts.full)
         );
-        push(count(census.full.iter()), "disk_full", full);
+        push(count(counts.full.iter()), "disk_full", full);
         push(
-            census.excluded,
+            counts.excluded,
             "constraint",
-            format!("{} excluded by the framework's constraints", count_of(census.excluded)),
+            format!("{} excluded by the framework's constraints", count_of(counts.excluded)),
         );
-        push(census.away, "away", format!("{} not connected", count_of(census.away)));
+        push(counts.away, "away", format!("{} not connected", count_of(counts.away)));
     }
 
-    fn explain_limits(&self, role: &Role, census: &Census, reasons: &mut Vec<ReasonLine>) {
-        if census.limited == 0 {
+    fn explain_limits(&self, role: &Role, counts: &AgentCounts, reasons: &mut Vec<ReasonLine>) {
+        if counts.limited == 0 {
             return;
         }
-        let lineage = std::iter::successors(Some(role.clone()), Role::parent);
-        for ancestor in lineage {
+        let ancestors = std::iter::successors(Some(role.clone()), Role::parent);
+        for ancestor in ancestors {
             let Some(node) = self.roles.get(&ancestor).filter(|node| !node.limit.is_empty()) else { continue };
             let message = format!(
                 "role {ancestor} is at its limit: it may have {} and has {}{}",
@@ -153,7 +153,7 @@ impl Master {
                 some(&node.allocated),
                 self.explain_missing()
             );
-            reasons.push(line("limit", message, census.limited));
+            reasons.push(line("limit", message, counts.limited));
         }
     }
 
@@ -168,55 +168,55 @@ impl Master {
         )
     }
 
-    fn explain_minimum(&self, framework: &Framework, role: &Role, census: &Census) -> String {
+    fn explain_minimum(&self, framework: &Framework, role: &Role, counts: &AgentCounts) -> String {
         let minimum = framework.wants.constraints.get(role).map(|constraints| &constraints.minimum);
         match minimum.filter(|minimum| !minimum.is_empty()) {
             Some(minimum) => format!(
                 "it wants at least {minimum} on one agent, but the largest has {} free",
                 each(minimum, &self.largest_free(role, minimum))
             ),
-            None => format!("{} with too few free resources for an offer", count_of(census.small)),
+            None => format!("{} with too few free resources for an offer", count_of(counts.small)),
         }
     }
 
-    fn census(&self, id: &FrameworkId, framework: &Framework, role: &Role) -> Census {
-        let mut census = Census::default();
+    fn count_agents(&self, id: &FrameworkId, framework: &Framework, role: &Role) -> AgentCounts {
+        let mut counts = AgentCounts::default();
         let room = self.room(role);
         for (agent_id, agent) in self.agents.iter() {
-            match agent.standing {
-                AgentStanding::Connected if !agent.may_be_offered() => {
-                    census.withdrawn += 1;
+            match agent.state {
+                AgentState::Connected if !agent.may_be_offered() => {
+                    counts.withdrawn += 1;
                     continue;
                 }
-                AgentStanding::Connected => census.agents += 1,
-                AgentStanding::Gone => continue,
-                AgentStanding::Disconnected | AgentStanding::Recovered | AgentStanding::Unreachable => {
-                    census.away += 1;
+                AgentState::Connected => counts.agents += 1,
+                AgentState::Gone => continue,
+                AgentState::Disconnected | AgentState::Recovered | AgentState::Unreachable => {
+                    counts.away += 1;
                     continue;
                 }
             }
             if agent.disk_full {
-                census.full.push(format!("{agent_id} ({})", agent.info.hostname));
+                counts.full.push(format!("{agent_id} ({})", agent.info.hostname));
             }
             match offerable(agent, id, framework, role, &room) {
-                Ok(_) | Err(WhyNot::NoCredit | WhyNot::Neglected) => census.offerable += 1,
-                Err(WhyNot::Constraint) => census.excluded += 1,
-                Err(WhyNot::Limit) => census.limited += 1,
-                Err(WhyNot::Guaranteed) => census.withheld += 1,
-                Err(WhyNot::TooLittle) if agent.free.is_empty() => census.busy += 1,
-                Err(WhyNot::TooLittle) => census.small += 1,
+                Ok(_) | Err(WhyNot::NoCredit | WhyNot::OffersExpired) => counts.offerable += 1,
+                Err(WhyNot::Constraint) => counts.excluded += 1,
+                Err(WhyNot::Limit) => counts.limited += 1,
+                Err(WhyNot::Guaranteed) => counts.withheld += 1,
+                Err(WhyNot::TooLittle) if agent.free.is_empty() => counts.busy += 1,
+                Err(WhyNot::TooLittle) => counts.small += 1,
                 Err(WhyNot::Filtered { until, ignored }) => {
                     let (count, first) = if ignored {
-                        (&mut census.ignored, &mut census.ignored_until)
+                        (&mut counts.ignored, &mut counts.ignored_until)
                     } else {
-                        (&mut census.filtered, &mut census.filtered_until)
+                        (&mut counts.filtered, &mut counts.filtered_until)
                     };
                     *count += 1;
                     *first = Some(first.map_or(until, |first| first.min(until)));
                 }
             }
         }
-        census
+        counts
     }
 
     pub(crate) fn explain_role(&self, role: &Role) -> Result<Explanation, Refusal> {
@@ -245,13 +245,13 @@ impl Master {
         }
         for id in node.frameworks() {
             let Some(framework) = self.frameworks.get(id) else { continue };
-            let standing = match (framework.is_connected(), framework.suppressed.contains(role)) {
+            let state = match (framework.is_connected(), framework.suppressed.contains(role)) {
                 (false, _) => "not connected",
                 (true, true) => "suppressed",
                 (true, false) => "eligible for offers",
             };
             let message =
-                format!("framework {id} ({}) is {standing} and has {}", framework.info.name, some(&framework.used));
+                format!("framework {id} ({}) is {state} and has {}", framework.info.name, some(&framework.used));
             reasons.push(line("framework", message, 0));
         }
         Ok(explanation(reasons))

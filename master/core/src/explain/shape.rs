@@ -1,7 +1,7 @@
 //! Whether and where a task of a given size would fit.
 
 use super::{count, count_of, each, explanation, line};
-use crate::{Master, agents::Agent, effect::AgentStanding};
+use crate::{Master, agents::Agent, effect::AgentState};
 use proto_types::{
     FrameworkId, ResourceName, Resources, Role, Scalar,
     resources::{Quantities, Ranges},
@@ -81,7 +81,7 @@ impl Master {
             return line("insufficient", message, all);
         }
         let absent = self.agents.iter().map(|(_, agent)| agent);
-        let absent = absent.filter(|agent| agent.standing != AgentStanding::Gone && !agent.may_be_offered());
+        let absent = absent.filter(|agent| agent.state != AgentState::Gone && !agent.may_be_offered());
         let away = count(absent.filter(large_enough));
         if away > 0 {
             let message = format!(

@@ -3,7 +3,7 @@
 use super::{explanation, line, seconds};
 use crate::{
     Master,
-    effect::{AgentStanding, TaskView},
+    effect::{AgentState, TaskView},
 };
 use proto_types::{
     TaskKey, TaskState,
@@ -29,10 +29,10 @@ impl Master {
             message.push_str(&task.latest.message);
         }
         let mut reasons = vec![line("state", message, 0)];
-        if let Some(agent) = agent.filter(|agent| agent.standing != AgentStanding::Connected) {
+        if let Some(agent) = agent.filter(|agent| agent.state != AgentState::Connected) {
             reasons.push(line(
                 "agent",
-                format!("agent {} is {}, so this state may be out of date", task.agent, agent.standing.name()),
+                format!("agent {} is {}, so this state may be out of date", task.agent, agent.state.name()),
                 1,
             ));
         }

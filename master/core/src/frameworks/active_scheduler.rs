@@ -9,9 +9,9 @@ use proto_types::{
 /// The age of a session: later ones are greater, also over terms.
 type Age = (Epoch, u64);
 
-/// The present scheduler of a framework.
+/// The active scheduler of a framework.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Seat {
+pub(crate) struct ActiveScheduler {
     scheduler: Option<SchedulerId>,
     /// Its first session in this term. All later sessions of the framework are its own, too.
     first: Age,
@@ -19,19 +19,19 @@ pub(crate) struct Seat {
     brought: Option<Age>,
 }
 
-/// A subscriber, compared with the present scheduler of the same incarnation.
+/// A subscriber, compared with the active scheduler of the same incarnation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Claimant {
-    /// The present scheduler.
-    Present,
+pub(crate) enum Subscriber {
+    /// The active scheduler.
+    Active,
     /// One that came later: it takes over.
     Later,
     /// One that was replaced before.
     Earlier,
 }
 
-impl Seat {
-    /// The seat of a scheduler that subscribed so and got this session.
+impl ActiveScheduler {
+    /// The record of a scheduler that subscribed so and got this session.
     pub(crate) fn new(request: &Subscribe, session: &SessionId) -> Self {
         let first = number_of(session.as_str()).unwrap_or_default();
         let brought = request.resume.as_ref().and_then(age).filter(|age| age.0 < first.0);
@@ -39,19 +39,19 @@ impl Seat {
     }
 
     /// Decides which scheduler a subscription comes from.
-    pub(crate) fn judge(&self, request: &Subscribe) -> Claimant {
+    pub(crate) fn classify(&self, request: &Subscribe) -> Subscriber {
         let other = match (&self.scheduler, &request.scheduler) {
-            (Some(present), Some(claimant)) if present == claimant => return Claimant::Present,
+            (Some(present), Some(claimant)) if present == claimant => return Subscriber::Active,
             (Some(_), Some(_)) => true,
             _ => false,
         };
-        let Some(session) = request.resume.as_ref().and_then(age) else { return Claimant::Later };
+        let Some(session) = request.resume.as_ref().and_then(age) else { return Subscriber::Later };
         if !other && (session >= self.first || self.brought == Some(session)) {
-            return Claimant::Present;
+            return Subscriber::Active;
         }
         // Both were there in an earlier term: then the one with the later session is the later scheduler.
         let is_later = session.0 < self.first.0 && self.brought.is_some_and(|brought| session > brought);
-        if is_later { Claimant::Later } else { Claimant::Earlier }
+        if is_later { Subscriber::Later } else { Subscriber::Earlier }
     }
 }
 

@@ -9,14 +9,14 @@ pub(crate) mod teardown;
 use crate::{
     effect::{FrameworkView, LogIndex, TaskView},
     input::ConnectionId,
-    offers::{expiry::Neglect, verdicts::Answers},
+    offers::{expiry::ExpiryBackoff, verdicts::VerdictCache},
     state::{
         collections::{Map, Set, Table, Touched},
         timers::TimerKey,
     },
     tasks::Task,
 };
-use active_scheduler::Seat;
+use active_scheduler::ActiveScheduler;
 use imbl::OrdSet;
 use proto_types::{
     AgentId, FrameworkId, FrameworkInfo, OfferId, Principal, Role, SessionId, TaskId, TaskKey,
@@ -58,12 +58,12 @@ pub(crate) struct Framework {
     /// The last write about it.
     pub(crate) written: Option<LogIndex>,
     pub(crate) session: Option<Session>,
-    /// The present scheduler. None: no scheduler has subscribed in this term.
-    pub(crate) seat: Option<Seat>,
+    /// The active scheduler. None: no scheduler has subscribed in this term.
+    pub(crate) active_scheduler: Option<ActiveScheduler>,
     /// Whether a scheduler has asked about all tasks in this term. It then hears of those on agents that return later.
     pub(crate) has_reconciled_all: bool,
     /// How it treats its offers.
-    pub(crate) neglect: Neglect,
+    pub(crate) expiry: ExpiryBackoff,
     /// Acceptances in a row of which every task was refused.
     pub(crate) rejections: u32,
     pub(crate) wants: Wants,
@@ -83,12 +83,12 @@ pub(crate) struct Framework {
     pub(crate) filtered: Set<(AgentId, Role)>,
     pub(crate) used: Quantities,
     pub(crate) offered: Quantities,
-    pub(crate) answers: Answers,
+    pub(crate) verdict_cache: VerdictCache,
     /// Updates sent and not acknowledged.
     pub(crate) in_flight: u32,
     /// Tasks with updates that wait for credit.
     pub(crate) backlog: BTreeSet<TaskId>,
-    pub(crate) away: Option<Away>,
+    pub(crate) away: Option<FailoverTimeout>,
     pub(crate) heartbeat: Option<TimerKey>,
     /// It is dead; it stays until its tasks are over.
     pub(crate) removed: bool,
@@ -100,7 +100,7 @@ pub(crate) struct Framework {
 
 /// While a framework has no scheduler.
 #[derive(Debug)]
-pub(crate) struct Away {
+pub(crate) struct FailoverTimeout {
     pub(crate) deadline: Monotonic,
     pub(crate) deadline_wall: Wall,
     pub(crate) failover: TimerKey,
@@ -140,9 +140,9 @@ impl Framework {
             registered,
             written: None,
             session: None,
-            seat: None,
+            active_scheduler: None,
             has_reconciled_all: false,
-            neglect: Neglect::default(),
+            expiry: ExpiryBackoff::default(),
             rejections: 0,
             wants: Wants::default(),
             drain_policy: DrainPolicy::default(),
@@ -156,7 +156,7 @@ impl Framework {
             filtered: Set::default(),
             used: Quantities::default(),
             offered: Quantities::default(),
-            answers: Answers::default(),
+            verdict_cache: VerdictCache::default(),
             in_flight: 0,
             backlog: BTreeSet::new(),
             away: None,
@@ -183,7 +183,7 @@ impl Framework {
 
     /// Whether it can take another offer.
     pub(crate) fn has_credit(&self) -> bool {
-        self.offers.len() < self.neglect.credit(self.wants.credit.offers) as usize
+        self.offers.len() < self.expiry.credit(self.wants.credit.offers) as usize
     }
 
     /// Whether a task of this id was there before.
@@ -201,7 +201,7 @@ impl Framework {
             used: self.used.clone(),
             offered: self.offered.clone(),
             tasks: self.active_tasks + self.lost_tasks,
-            ignored_offers: self.neglect.silences(),
+            ignored_offers: self.expiry.unanswered(),
             principal: self.principal.clone(),
             registered: self.registered,
             removed: self.removed,
@@ -300,7 +300,7 @@ impl Frameworks {
             let Some(framework) = self.by_id.get_mut(&id) else { continue };
             framework.listed_on.remove(agent);
             framework.agents.remove(agent);
-            framework.neglect.forget_agent(agent);
+            framework.expiry.forget_agent(agent);
         }
     }
 

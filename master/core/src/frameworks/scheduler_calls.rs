@@ -124,8 +124,8 @@ impl Master {
             if self.offers.get(offer_id).is_none_or(|offer| offer.framework != *id) {
                 continue;
             }
-            if let Some(offer) = self.let_go(offer_id) {
-                self.heed(&offer);
+            if let Some(offer) = self.release_offer(offer_id) {
+                self.on_offer_answered(&offer);
                 self.refuse(&offer.agent, id, &offer.role, &offer.resources, filters);
                 declined += 1;
             }
@@ -183,7 +183,7 @@ impl Master {
             .into_iter()
             .partition(|(_, of)| roles.is_none_or(|roles| roles.contains(of)));
         framework.filtered = kept;
-        framework.neglect.forget_roles(roles);
+        framework.expiry.forget_roles(roles);
         for (agent_id, of) in cleared {
             let Some(agent) = self.agents.change_unseen(&agent_id) else { continue };
             if let Some(filter) = agent.filters.swap_remove(&(id.clone(), of)) {

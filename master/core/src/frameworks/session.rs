@@ -19,14 +19,14 @@ pub(crate) struct Session {
     pub(crate) connection: Option<ConnectionId>,
     epoch: Epoch,
     last: u64,
-    ring: VecDeque<Kept>,
+    ring: VecDeque<BufferedEvent>,
     ring_max: usize,
     ring_weight: usize,
 }
 
 /// An event that a broken stream may have missed.
 #[derive(Debug, Clone)]
-pub(crate) struct Kept {
+pub(crate) struct BufferedEvent {
     /// It may leave only once this is stored.
     pub(crate) after: Option<LogIndex>,
     pub(crate) event: Arc<NumberedEvent>,
@@ -42,7 +42,7 @@ impl Session {
         self.last += 1;
         let numbered = Arc::new(NumberedEvent { number: self.last, epoch: self.epoch, event });
         self.ring_weight += numbered.weight();
-        self.ring.push_back(Kept { after, event: Arc::clone(&numbered) });
+        self.ring.push_back(BufferedEvent { after, event: Arc::clone(&numbered) });
         while self.ring.len() > self.ring_max || self.ring_weight > RING_WEIGHT_MAX {
             let Some(oldest) = self.ring.pop_front() else { break };
             self.ring_weight -= oldest.event.weight();
@@ -60,7 +60,7 @@ impl Session {
     }
 
     /// The events after this one; none if some of them are forgotten or it was never sent.
-    pub(crate) fn after(&self, number: u64) -> Option<Vec<Kept>> {
+    pub(crate) fn after(&self, number: u64) -> Option<Vec<BufferedEvent>> {
         let oldest = self.last - self.ring.len() as u64;
         if number < oldest || number > self.last {
             return None;
@@ -78,7 +78,7 @@ mod tests {
         Session::new(SessionId::new("S1-1").unwrap(), ConnectionId(1), Epoch(1), ring_max)
     }
 
-    fn numbers(kept: &[Kept]) -> Vec<u64> {
+    fn numbers(kept: &[BufferedEvent]) -> Vec<u64> {
         kept.iter().map(|kept| kept.event.number).collect()
     }
 

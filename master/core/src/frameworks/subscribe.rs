@@ -1,10 +1,12 @@
 //! Subscribes, resubscribes, replaces and disconnects schedulers, and starts the failover timeout.
 
 use super::{
-    active_scheduler::{Claimant, Seat},
-    session::{Kept, Session},
+    active_scheduler::{ActiveScheduler, Subscriber},
+    session::{BufferedEvent, Session},
 };
-use crate::{Body, ConnectionId, Master, frameworks::Away, offers::expiry::Neglect, state::timers::Timer};
+use crate::{
+    Body, ConnectionId, Master, frameworks::FailoverTimeout, offers::expiry::ExpiryBackoff, state::timers::Timer,
+};
 use proto_types::{
     Epoch, FrameworkId, FrameworkInfo, Principal, Role,
     registry::Fact,
@@ -29,9 +31,9 @@ impl Master {
         if let Some(later) = self.later_leader(request) {
             // One that doesn't name its cluster may be of another one: epochs count differently there.
             if request.cluster.is_some() {
-                self.on_outranked(principal, later);
+                self.on_later_epoch(principal, later);
             }
-            return self.send_away(connection);
+            return self.close_as_stale_leader(connection);
         }
         match self.admit(request) {
             Err(refusal) => {
@@ -46,7 +48,7 @@ impl Master {
                 self.reregister_framework(&id, principal, request);
                 self.frameworks.supersede_session(&id, given);
                 self.close_stream(&id, CloseReason::Superseded, &superseded(request.incarnation, given));
-                self.seat(&id, connection, request);
+                self.make_active(&id, connection, request);
             }
             Ok(Admission::Reconnects(id)) => {
                 self.reregister_framework(&id, principal, request);
@@ -72,7 +74,7 @@ impl Master {
         Self::latest_epoch(framework.into_iter().chain(session)).filter(|epoch| *epoch > self.epoch)
     }
 
-    fn send_away(&mut self, connection: ConnectionId) {
+    fn close_as_stale_leader(&mut self, connection: ConnectionId) {
         let message = "a newer master has become the leader".to_owned();
         let event = Event::Closed { reason: CloseReason::LeadershipLost, message };
         let last = Arc::new(NumberedEvent { number: 0, epoch: self.epoch, event });
@@ -91,35 +93,38 @@ impl Master {
             return if lost { Ok(Admission::New) } else { Err(Refusal::FrameworkRemoved(id)) };
         };
         let claimant = match request.incarnation.cmp(&framework.incarnation) {
-            Ordering::Less => Claimant::Earlier,
-            Ordering::Equal => framework.seat.as_ref().map_or(Claimant::Later, |seat| seat.judge(request)),
-            Ordering::Greater => Claimant::Later,
+            Ordering::Less => Subscriber::Earlier,
+            Ordering::Equal => {
+                framework.active_scheduler.as_ref().map_or(Subscriber::Later, |active| active.classify(request))
+            }
+            Ordering::Greater => Subscriber::Later,
         };
         match claimant {
-            Claimant::Present => Ok(Admission::Reconnects(id)),
-            Claimant::Later => Ok(Admission::TakesOver(id)),
-            Claimant::Earlier => {
+            Subscriber::Active => Ok(Admission::Reconnects(id)),
+            Subscriber::Later => Ok(Admission::TakesOver(id)),
+            Subscriber::Earlier => {
                 Err(Refusal::Superseded { current: framework.incarnation, given: request.incarnation })
             }
         }
     }
 
     /// Makes this scheduler the framework's present one, with a session of its own.
-    fn seat(&mut self, id: &FrameworkId, connection: ConnectionId, request: &Subscribe) {
+    fn make_active(&mut self, id: &FrameworkId, connection: ConnectionId, request: &Subscribe) {
         self.open_session(id, connection);
         let Some(framework) = self.frameworks.change(id) else { return };
-        framework.seat = framework.session.as_ref().map(|session| Seat::new(request, &session.id));
+        framework.active_scheduler =
+            framework.session.as_ref().map(|session| ActiveScheduler::new(request, &session.id));
     }
 
     fn register_framework(&mut self, connection: ConnectionId, principal: &Principal, request: &Subscribe) {
         // One that comes with an id was in the registry that this one takes the place of.
-        let id = request.framework.id.clone().unwrap_or_else(|| self.mint.framework());
+        let id = request.framework.id.clone().unwrap_or_else(|| self.ids.framework());
         let info = Arc::new(FrameworkInfo { id: Some(id.clone()), ..request.framework.clone() });
         self.store_framework(id.clone(), info, request.incarnation, principal);
         self.set_drain_policy(&id, request.drain_policy);
         self.take_wants(&id, request.wants.clone());
         self.subscribe_roles(&id);
-        self.seat(&id, connection, request);
+        self.make_active(&id, connection, request);
     }
 
     fn reregister_framework(&mut self, id: &FrameworkId, principal: &Principal, request: &Subscribe) {
@@ -204,14 +209,14 @@ impl Master {
     fn open_session(&mut self, id: &FrameworkId, connection: ConnectionId) {
         let offers: Vec<_> = self.frameworks.get(id).map(|f| f.offers.iter().cloned().collect()).unwrap_or_default();
         for offer in &offers {
-            self.let_go(offer);
+            self.release_offer(offer);
         }
-        let session = self.mint.session();
+        let session = self.ids.session();
         let ring = self.config.event_ring;
         let new = Session::new(session.clone(), connection, self.epoch, ring);
         self.frameworks.set_session(id, Some(new));
         let Some(framework) = self.frameworks.change(id) else { return };
-        framework.neglect = Neglect::default();
+        framework.expiry = ExpiryBackoff::default();
         framework.in_flight = 0;
         framework.backlog.clear();
         for (task_id, task) in &mut framework.tasks {
@@ -222,9 +227,9 @@ impl Master {
         }
         self.connect(id, connection);
         let event = self.subscribed(id, session, false);
-        self.tell(id, None, event);
+        self.send_event(id, None, event);
         self.send_notice_snapshot(id);
-        self.pump(id);
+        self.send_updates(id);
     }
 
     /// Goes on with a broken stream, if nothing of it is forgotten.
@@ -242,10 +247,10 @@ impl Master {
             return false;
         };
         self.out.push(written, Body::ToScheduler(connection, session.unnumbered(resume.after_event, event)));
-        for Kept { after, event } in missed {
+        for BufferedEvent { after, event } in missed {
             self.out.push(after, Body::ToScheduler(connection, event));
         }
-        self.pump(id);
+        self.send_updates(id);
         true
     }
 
@@ -316,7 +321,7 @@ impl Master {
             self.timers.set(self.now.monotonic + CHECKPOINT_INTERVAL, Timer::FailoverCheckpoint(id.clone()));
         let deadline_wall = Wall(self.now.wall.0.saturating_add(u64::try_from(left.as_millis()).unwrap_or(u64::MAX)));
         if let Some(framework) = self.frameworks.change(id) {
-            framework.away = Some(Away { deadline, deadline_wall, failover, checkpoint });
+            framework.away = Some(FailoverTimeout { deadline, deadline_wall, failover, checkpoint });
         }
     }
 

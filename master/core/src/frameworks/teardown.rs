@@ -31,7 +31,7 @@ impl Master {
         self.remember_dead_framework(id);
         self.close_stream(id, CloseReason::Removed, "the framework was removed");
         for offer in offers {
-            self.let_go(&offer);
+            self.release_offer(&offer);
         }
         self.clear_filters(id, None);
         for role in &roles {
@@ -45,13 +45,13 @@ impl Master {
             self.acknowledge_all(&TaskKey { framework: id.clone(), task });
         }
         if self.frameworks.get(id).is_some_and(|framework| framework.tasks.is_empty()) {
-            self.bury(id);
+            self.archive_framework(id);
         }
         Some(written)
     }
 
     /// Nothing of the removed framework runs any more: only people still want to see it.
-    pub(crate) fn bury(&mut self, id: &FrameworkId) {
+    pub(crate) fn archive_framework(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.remove(id) else { return };
         self.out.push(framework.written, Body::Changed(Change::Framework(id.clone(), Arc::new(framework.view()))));
         self.history.keep(id.clone(), framework.completed_on);

@@ -5,9 +5,9 @@ use super::plan::{Plan, Savepoint, Step};
 use crate::{
     CallId, Master,
     agents::{is_plain_disk, volumes::check_mounts},
-    roles::lineage,
+    roles::ancestors,
     state::{accounting::Charges, ids::epoch_of},
-    tasks::{Task, successors::Firsts, validate::validate_task},
+    tasks::{Task, successors::ChainHeads, validate::validate_task},
 };
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkId, OfferId, Principal, Rejection, RejectionKind, Resource, Resources, Role,
@@ -31,7 +31,7 @@ impl Master {
     pub(crate) fn on_accept(&mut self, call: CallId, principal: &Principal, id: &FrameworkId, accept: Accept) {
         let Some(framework) = self.frameworks.get(id) else { return };
         let written = framework.written;
-        if let Some(answer) = framework.answers.get(&accept.request) {
+        if let Some(answer) = framework.verdict_cache.get(&accept.request) {
             let verdicts = answer.to_vec();
             self.out.reply(written, call, Ok(Reply::Verdicts(verdicts)));
             return;
@@ -50,7 +50,7 @@ impl Master {
         let mut verdicts = plan.verdicts;
         shorten(&mut verdicts);
         if let Some(framework) = self.frameworks.change(id) {
-            framework.answers.keep(accept.request, verdicts.clone());
+            framework.verdict_cache.keep(accept.request, verdicts.clone());
         }
         self.out.reply(written, call, Ok(Reply::Verdicts(verdicts)));
     }
@@ -158,7 +158,7 @@ impl Master {
             }
         };
         let volumes = launch.group.then(|| launch.tasks.iter().flat_map(|task| task.own_volumes()).cloned().collect());
-        let (mut accepted, mut firsts) = (Vec::new(), Firsts::of(&launch));
+        let (mut accepted, mut heads) = (Vec::new(), ChainHeads::of(&launch));
         for (index, task) in numbers.into_iter().zip(launch.tasks) {
             let at = format!("{at}.tasks[{index}]");
             let extra = if needs_executor { launch.executor.as_ref() } else { None };
@@ -167,14 +167,14 @@ impl Master {
                 .and_then(|()| check_mounts(&at, &task, volumes.as_ref()))
                 .and_then(|()| self.plan_description(plan, id, &at, &task))
                 .and_then(|()| match task.successor_of() {
-                    Some(first) => firsts.check(&at, &task, first),
+                    Some(first) => heads.check(&at, &task, first),
                     None => self.plan_resources(plan, &at, step, &task, extra),
                 });
             let is_accepted = result.is_ok();
             plan.verdicts.push(TaskVerdict { task: task.id.clone(), result });
             if is_accepted {
                 needs_executor = false;
-                firsts.add(&task);
+                heads.add(&task);
                 accepted.push(task);
             }
         }
@@ -254,7 +254,7 @@ impl Master {
             return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free: Some(pool.clone()) });
         }
         if !beyond.is_empty() {
-            lineage(&step.role).for_each(|role| plan.beyond.entry(role).or_default().join(&beyond));
+            ancestors(&step.role).for_each(|role| plan.beyond.entry(role).or_default().join(&beyond));
             plan.taken.join(&beyond);
         }
         step.left = step.left.minus(&need);
@@ -290,8 +290,8 @@ impl Master {
 
     fn carry_out(&mut self, principal: &Principal, id: &FrameworkId, step: Step) {
         for offer in &step.offers {
-            if let Some(offer) = self.let_go(offer) {
-                self.heed(&offer);
+            if let Some(offer) = self.release_offer(offer) {
+                self.on_offer_answered(&offer);
             }
         }
         let repeated = self.repeats_mistakes(id, step.rejected && step.launches.is_empty());
@@ -338,14 +338,14 @@ impl Master {
                 sent: 0,
                 acknowledged: 0,
                 received: 0,
-                mastered: 0,
+                master_sequence: 0,
                 charged: false,
                 lost: false,
                 waits: info.successor_of().is_some(),
                 successors: VecDeque::new(),
             };
             if task.waits {
-                self.line_up(id, info);
+                self.append_to_chain(id, info);
             } else {
                 charges.add(id, &mut task);
             }

@@ -13,11 +13,11 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// How a scheduler treats its offers.
 #[derive(Debug, Default)]
-pub(crate) struct Neglect {
+pub(crate) struct ExpiryBackoff {
     /// When it last said what it does with offers, or wants some.
     answered: Option<Monotonic>,
     /// How often in a row offers expired without a word from it. Those that it held at the same time count once.
-    silences: u32,
+    unanswered: u32,
     /// When the first of these expired the last time.
     silent_at: Option<Monotonic>,
     /// Until when it is offered nothing.
@@ -28,10 +28,10 @@ pub(crate) struct Neglect {
     ignored: BTreeMap<AgentId, BTreeMap<Role, u32>>,
 }
 
-impl Neglect {
+impl ExpiryBackoff {
     /// Maximum number of outstanding offers for a scheduler that accepts `credit` of them.
     pub(crate) fn credit(&self, credit: u32) -> u32 {
-        if self.silences > 0 { credit.min(1) } else { credit }
+        if self.unanswered > 0 { credit.min(1) } else { credit }
     }
 
     /// Until when it is offered nothing.
@@ -40,13 +40,13 @@ impl Neglect {
     }
 
     /// How often in a row offers expired without a word from it.
-    pub(crate) fn silences(&self) -> u32 {
-        self.silences
+    pub(crate) fn unanswered(&self) -> u32 {
+        self.unanswered
     }
 
     /// Whose offer was the latest to expire without a word from it. None if it answers.
     pub(crate) fn last_agent(&self) -> Option<&AgentId> {
-        self.last_agent.as_ref().filter(|_| self.silences > 0)
+        self.last_agent.as_ref().filter(|_| self.unanswered > 0)
     }
 
     pub(crate) fn forget_agent(&mut self, agent: &AgentId) {
@@ -69,22 +69,22 @@ fn pause(times: u32) -> Duration {
 
 impl Master {
     /// An offer was held for too long, since it was made then. Its resources go to others first.
-    pub(crate) fn on_offer_neglected(&mut self, offer: &Offer, made: Monotonic) {
+    pub(crate) fn back_off_after_expiry(&mut self, offer: &Offer, made: Monotonic) {
         let now = self.now.monotonic;
         let Some(framework) = self.frameworks.change_on(&offer.framework, &offer.agent) else { return };
-        let neglect = &mut framework.neglect;
+        let expiry = &mut framework.expiry;
         let mut refuse = REFUSE_DEFAULT;
-        if neglect.answered.is_some_and(|answered| answered > made) {
-            let times = neglect.ignored.entry(offer.agent.clone()).or_default().entry(offer.role.clone()).or_default();
+        if expiry.answered.is_some_and(|answered| answered > made) {
+            let times = expiry.ignored.entry(offer.agent.clone()).or_default().entry(offer.role.clone()).or_default();
             *times += 1;
             refuse = pause(*times);
-        } else if neglect.silent_at.is_none_or(|last| made >= last) {
-            neglect.silent_at = Some(now);
-            neglect.silences += 1;
-            neglect.last_agent = Some(offer.agent.clone());
-            let until = now + pause(neglect.silences);
-            neglect.until = Some(until);
-            self.timers.set(until, Timer::Neglect(offer.framework.clone()));
+        } else if expiry.silent_at.is_none_or(|last| made >= last) {
+            expiry.silent_at = Some(now);
+            expiry.unanswered += 1;
+            expiry.last_agent = Some(offer.agent.clone());
+            let until = now + pause(expiry.unanswered);
+            expiry.until = Some(until);
+            self.timers.set(until, Timer::ExpiryBackoff(offer.framework.clone()));
         }
         self.refuse(&offer.agent, &offer.framework, &offer.role, &offer.resources, Filters { refuse });
         let key = (offer.framework.clone(), offer.role.clone());
@@ -94,19 +94,19 @@ impl Master {
     }
 
     /// The pause after an expired offer is over.
-    pub(crate) fn on_neglect_over(&mut self, id: &FrameworkId) {
+    pub(crate) fn on_backoff_over(&mut self, id: &FrameworkId) {
         let now = self.now.monotonic;
         let Some(framework) = self.frameworks.change(id) else { return };
-        if framework.neglect.until.is_some_and(|until| until <= now) {
-            framework.neglect.until = None;
+        if framework.expiry.until.is_some_and(|until| until <= now) {
+            framework.expiry.until = None;
             self.activate(id);
         }
     }
 
     /// The scheduler says what it does with this offer.
-    pub(crate) fn heed(&mut self, offer: &Offer) {
+    pub(crate) fn on_offer_answered(&mut self, offer: &Offer) {
         if let Some(framework) = self.frameworks.change_unseen(&offer.framework)
-            && let Some(ignored) = framework.neglect.ignored.get_mut(&offer.agent)
+            && let Some(ignored) = framework.expiry.ignored.get_mut(&offer.agent)
         {
             ignored.remove(&offer.role);
         }
@@ -116,9 +116,9 @@ impl Master {
     pub(crate) fn on_scheduler_answers(&mut self, id: &FrameworkId) {
         let now = self.now.monotonic;
         let Some(framework) = self.frameworks.change(id) else { return };
-        framework.neglect.answered = Some(now);
-        if framework.neglect.silences > 0 {
-            (framework.neglect.silences, framework.neglect.until) = (0, None);
+        framework.expiry.answered = Some(now);
+        if framework.expiry.unanswered > 0 {
+            (framework.expiry.unanswered, framework.expiry.until) = (0, None);
             self.activate(id);
         }
     }

@@ -1,6 +1,6 @@
 //! The plan of an Accept, which is made before any state changes.
 
-use crate::roles::lineage;
+use crate::roles::ancestors;
 use proto_types::{
     AgentId, ExecutorId, Filters, OfferId, Resources, Role, TaskId,
     resources::Quantities,
@@ -64,7 +64,7 @@ impl Savepoint {
     pub(crate) fn of(plan: &Plan, step: &Step) -> Self {
         Self {
             pool: plan.pools.get(&step.agent).cloned().unwrap_or_default(),
-            beyond: lineage(&step.role).map(|role| plan.beyond.get(&role).cloned().unwrap_or_default()).collect(),
+            beyond: ancestors(&step.role).map(|role| plan.beyond.get(&role).cloned().unwrap_or_default()).collect(),
             taken: plan.taken.clone(),
             left: step.left.clone(),
         }
@@ -73,7 +73,7 @@ impl Savepoint {
     /// Gives back the resources of a refused group.
     pub(crate) fn restore(self, plan: &mut Plan, step: &mut Step) {
         plan.pools.insert(step.agent.clone(), self.pool);
-        plan.beyond.extend(lineage(&step.role).zip(self.beyond));
+        plan.beyond.extend(ancestors(&step.role).zip(self.beyond));
         (plan.taken, step.left) = (self.taken, self.left);
     }
 }

@@ -11,14 +11,14 @@ const COUNT_MAX: usize = 1024;
 
 /// The newest answers. The last one is always kept.
 #[derive(Debug, Default)]
-pub(crate) struct Answers {
+pub(crate) struct VerdictCache {
     by_request: BTreeMap<RequestId, Vec<TaskVerdict>>,
     /// Oldest first, with their weights.
     order: VecDeque<(RequestId, usize)>,
     weight: usize,
 }
 
-impl Answers {
+impl VerdictCache {
     pub(crate) fn get(&self, request: &RequestId) -> Option<&[TaskVerdict]> {
         self.by_request.get(request).map(Vec::as_slice)
     }
@@ -53,12 +53,12 @@ mod tests {
     /// The numbers of the answers that are left after so many with messages of this size.
     fn kept(count: usize, bytes: usize) -> Vec<usize> {
         let request = |number: usize| RequestId::new(number.to_string()).unwrap();
-        let mut answers = Answers::default();
+        let mut verdict_cache = VerdictCache::default();
         for number in 0..count {
             let result = Err(reject(RejectionKind::Invalid, String::new(), "x".repeat(bytes)));
-            answers.keep(request(number), vec![TaskVerdict { task: "t".parse().unwrap(), result }]);
+            verdict_cache.keep(request(number), vec![TaskVerdict { task: "t".parse().unwrap(), result }]);
         }
-        (0..count).filter(|number| answers.get(&request(*number)).is_some()).collect()
+        (0..count).filter(|number| verdict_cache.get(&request(*number)).is_some()).collect()
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Agents that are away, have a full disk, or drain for too long.
 
 use super::{SINGLE_MAX, SUBJECTS_MAX, after, names};
-use crate::effect::{AgentStanding, AgentView};
+use crate::effect::{AgentState, AgentView};
 use proto_types::{
     AgentId,
     agent::Duty,
@@ -13,19 +13,19 @@ use proto_types::{
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// An agent that restarts is back within this time.
-const RESTART_PATIENCE: Duration = Duration::from_secs(10);
+const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A busy agent answers a ping within this time after the next one is due.
-const PING_PATIENCE: Duration = Duration::from_secs(3);
+const PING_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Agents find a new leader within this time.
-const RETURN_PATIENCE: Duration = Duration::from_secs(30);
+const RETURN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Tasks that are killed at a drain's deadline end within this time.
-const KILL_PATIENCE: Duration = Duration::from_secs(10);
+const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A drain without a deadline is overdue after this time, unless it grants its tasks more.
-const DRAIN_PATIENCE: Duration = Duration::from_secs(15 * 60);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// The agents that have a problem or may get one as time passes.
 #[derive(Debug, Default)]
@@ -44,7 +44,7 @@ struct Watched {
 }
 
 /// An agent with a problem.
-struct Case<'a> {
+struct AffectedAgent<'a> {
     id: &'a AgentId,
     view: &'a AgentView,
     since: Wall,
@@ -52,12 +52,12 @@ struct Case<'a> {
 
 impl Agents {
     pub(super) fn note(&mut self, id: &AgentId, old: Option<&AgentView>, new: Option<&Arc<AgentView>>, now: Wall) {
-        let new = new.filter(|view| view.standing != AgentStanding::Gone);
-        let old = old.filter(|view| view.standing != AgentStanding::Gone);
+        let new = new.filter(|view| view.state != AgentState::Gone);
+        let old = old.filter(|view| view.state != AgentState::Gone);
         self.rename(old.map(|view| &*view.info.hostname), new.map(|view| &*view.info.hostname));
         let before = self.watched.remove(id);
         let Some(view) = new else { return };
-        let (before, is_connected) = (before.as_ref(), view.standing == AgentStanding::Connected);
+        let (before, is_connected) = (before.as_ref(), view.state == AgentState::Connected);
         // A drained agent is expected to be switched off.
         let is_away = !is_connected && !matches!(view.duty, Duty::Drained(_));
         let away_since = is_away.then(|| before.and_then(|old| old.away_since).unwrap_or(view.since));
@@ -90,10 +90,13 @@ impl Agents {
 
     pub(super) fn problems(&self, now: Wall) -> Vec<Problem> {
         let mut problems = Vec::new();
-        let mut report = |since: &dyn Fn(&Watched) -> Option<Wall>, one: fn(&Case<'_>, &str) -> Problem, many: Many| {
+        let mut report = |since: &dyn Fn(&Watched) -> Option<Wall>,
+                          one: fn(&AffectedAgent<'_>, &str) -> Problem,
+                          many: GroupWording| {
             let watched = self.watched.iter();
-            let cases: Vec<_> =
-                watched.filter_map(|(id, agent)| Some(Case { id, view: &agent.view, since: since(agent)? })).collect();
+            let cases: Vec<_> = watched
+                .filter_map(|(id, agent)| Some(AffectedAgent { id, view: &agent.view, since: since(agent)? }))
+                .collect();
             match cases.len() > SINGLE_MAX {
                 true => problems.push(many.problem(&cases)),
                 false => problems.extend(cases.iter().map(|case| one(case, &self.argument(case)))),
@@ -106,7 +109,7 @@ impl Agents {
     }
 
     /// The word that names this agent, and no other, in a command.
-    fn argument(&self, case: &Case<'_>) -> String {
+    fn argument(&self, case: &AffectedAgent<'_>) -> String {
         let hostname = case.view.info.hostname.as_str();
         let is_clear = hostname.starts_with(|first: char| first.is_ascii_alphanumeric())
             && self.hostnames.get(&hostname.to_ascii_lowercase()) == Some(&1);
@@ -117,15 +120,15 @@ impl Agents {
 impl Watched {
     fn unreachable_since(&self, now: Wall) -> Option<Wall> {
         let silent_since = self.view.silent_since.filter(|_| self.view.tasks > 0);
-        if let Some(since) = silent_since.filter(|since| after(*since, PING_PATIENCE) <= now) {
+        if let Some(since) = silent_since.filter(|since| after(*since, PING_TIMEOUT) <= now) {
             return Some(since);
         }
-        let patience = match self.view.standing {
-            AgentStanding::Disconnected => RESTART_PATIENCE,
-            AgentStanding::Recovered => RETURN_PATIENCE,
+        let timeout = match self.view.state {
+            AgentState::Disconnected => RESTART_TIMEOUT,
+            AgentState::Recovered => RETURN_TIMEOUT,
             _ => return self.away_since,
         };
-        self.away_since.filter(|since| after(*since, patience) <= now)
+        self.away_since.filter(|since| after(*since, timeout) <= now)
     }
 
     fn overdue_since(&self, now: Wall) -> Option<Wall> {
@@ -134,16 +137,16 @@ impl Watched {
         if drain.let_jobs_finish && drain.deadline.is_none() {
             return None;
         }
-        let due = drain.deadline.unwrap_or_else(|| after(began, drain_patience(&self.view)));
-        (after(due, KILL_PATIENCE) <= now).then_some(due)
+        let due = drain.deadline.unwrap_or_else(|| after(began, drain_timeout(&self.view)));
+        (after(due, KILL_TIMEOUT) <= now).then_some(due)
     }
 }
 
-fn drain_patience(view: &AgentView) -> Duration {
-    view.duty.drain().and_then(|drain| drain.max_grace).unwrap_or_default().max(DRAIN_PATIENCE)
+fn drain_timeout(view: &AgentView) -> Duration {
+    view.duty.drain().and_then(|drain| drain.max_grace).unwrap_or_default().max(DRAIN_TIMEOUT)
 }
 
-impl Case<'_> {
+impl AffectedAgent<'_> {
     fn subject(&self) -> Subject {
         Subject::agent(self.id, &self.view.info.hostname)
     }
@@ -163,9 +166,9 @@ fn severity(kind: ProblemKind, tasks: u64) -> Severity {
     if tasks > 0 && kind != ProblemKind::DrainOverdue { Severity::Critical } else { Severity::Warning }
 }
 
-fn unreachable(case: &Case<'_>, agent: &str) -> Problem {
-    let (cause, tasks) = match (case.view.standing, case.view.tasks) {
-        (AgentStanding::Recovered, _) => {
+fn unreachable(case: &AffectedAgent<'_>, agent: &str) -> Problem {
+    let (cause, tasks) = match (case.view.state, case.view.tasks) {
+        (AgentState::Recovered, _) => {
             ("It has not returned since the leader changed", "Its tasks are unknown".to_owned())
         }
         (_, 0) => ("It does not answer", "No task is known to run there".to_owned()),
@@ -175,7 +178,7 @@ fn unreachable(case: &Case<'_>, agent: &str) -> Problem {
     case.problem(ProblemKind::AgentUnreachable, "is unreachable", reason, format!("proffer agent gone {agent}"))
 }
 
-fn disk_full(case: &Case<'_>, agent: &str) -> Problem {
+fn disk_full(case: &AffectedAgent<'_>, agent: &str) -> Problem {
     let reason = format!(
         "The disk of its work directory has less than 200 MiB free, or no room for more files. The agent has {}, and \
          offers no disk until there is room. Remove files there, or stop the task that fills the disk.",
@@ -184,17 +187,17 @@ fn disk_full(case: &Case<'_>, agent: &str) -> Problem {
     case.problem(ProblemKind::DiskFull, "has a full disk", reason, format!("proffer top --agent {agent} --sort disk"))
 }
 
-fn drain_overdue(case: &Case<'_>, agent: &str) -> Problem {
+fn drain_overdue(case: &AffectedAgent<'_>, agent: &str) -> Problem {
     let (drain, tasks) = (case.view.duty.drain().unwrap_or_default(), case.tasks());
-    let (reason, remedy) = if case.view.standing != AgentStanding::Connected {
+    let (reason, remedy) = if case.view.state != AgentState::Connected {
         let reason = format!("The drain cannot stop {tasks}, because the agent does not answer.");
         (reason, format!("proffer agent gone {agent}"))
     } else if drain.deadline.is_some() {
         (format!("The deadline has passed, and the agent still has {tasks}."), format!("proffer why {agent}"))
     } else {
-        let patience = span(drain_patience(case.view));
+        let timeout = span(drain_timeout(case.view));
         let reason = format!(
-            "It still has {tasks} after more than {patience}, and the drain has no deadline. Their framework may be \
+            "It still has {tasks} after more than {timeout}, and the drain has no deadline. Their framework may be \
              down, or their replacements may not be healthy. Set a deadline to kill the remaining tasks."
         );
         let mark_gone = if drain.mark_gone { " --mark-gone" } else { "" };
@@ -204,43 +207,43 @@ fn drain_overdue(case: &Case<'_>, agent: &str) -> Problem {
 }
 
 /// The words for many agents with the same problem.
-struct Many {
+struct GroupWording {
     kind: ProblemKind,
     state: &'static str,
     advice: &'static str,
     remedy: &'static str,
 }
 
-const MANY_UNREACHABLE: Many = Many {
+const MANY_UNREACHABLE: GroupWording = GroupWording {
     kind: ProblemKind::AgentUnreachable,
     state: "are unreachable",
     advice: "Check whether a shared network or power supply has failed.",
     remedy: "proffer agents",
 };
 
-const MANY_FULL: Many = Many {
+const MANY_FULL: GroupWording = GroupWording {
     kind: ProblemKind::DiskFull,
     state: "have a full disk",
     advice: "They offer no disk until there is room.",
     remedy: "proffer top --sort disk",
 };
 
-const MANY_OVERDUE: Many = Many {
+const MANY_OVERDUE: GroupWording = GroupWording {
     kind: ProblemKind::DrainOverdue,
     state: "have been draining for too long",
     advice: "A drain with --deadline kills remaining tasks.",
     remedy: "proffer agents",
 };
 
-impl Many {
-    fn problem(&self, cases: &[Case<'_>]) -> Problem {
+impl GroupWording {
+    fn problem(&self, cases: &[AffectedAgent<'_>]) -> Problem {
         let tasks = cases.iter().map(|case| u64::from(case.view.tasks)).sum();
         let hostnames = names(cases.iter().map(|case| case.view.info.hostname.as_str()));
         Problem {
             kind: self.kind,
             severity: severity(self.kind, tasks),
             since: cases.iter().map(|case| case.since).min().unwrap_or_default(),
-            subjects: cases.iter().take(SUBJECTS_MAX).map(Case::subject).collect(),
+            subjects: cases.iter().take(SUBJECTS_MAX).map(AffectedAgent::subject).collect(),
             title: format!("{} agents {}", cases.len(), self.state),
             reason: format!("{hostnames} have {} in total. {}", count(tasks, "task"), self.advice),
             remedy: self.remedy.to_owned(),

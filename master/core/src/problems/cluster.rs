@@ -78,14 +78,14 @@ pub(super) fn zookeeper(servers: &[ZooKeeperServer], now: Wall) -> impl Iterator
     })
 }
 
-pub(super) fn history(trouble: &str, now: Wall) -> Problem {
+pub(super) fn history(error: &str, now: Wall) -> Problem {
     Problem {
         kind: ProblemKind::Storage,
         severity: Severity::Warning,
         since: now,
         subjects: Vec::new(),
         title: "The history is behind".to_owned(),
-        reason: format!("{}. Make room on the leader's disk, or check --history.", trouble.trim_end_matches('.')),
+        reason: format!("{}. Make room on the leader's disk, or check --history.", error.trim_end_matches('.')),
         remedy: "df -h".to_owned(),
     }
 }

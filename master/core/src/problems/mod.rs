@@ -1,6 +1,6 @@
 //! The problems that a leading master can see by itself.
 //!
-//! A [`Survey`] follows the changes of agents, frameworks and tasks. It keeps only the agents and tasks that may need
+//! A [`ProblemDetector`] follows the changes of agents, frameworks and tasks. It keeps only the agents and tasks that may need
 //! attention, so its cost does not grow with the cluster.
 //! Reasons contain no elapsed times: a problem stays equal to itself while nothing happens.
 
@@ -17,7 +17,7 @@ pub use clocks::Clock;
 pub use cluster::{ELECTION_WINDOW, Election, ZooKeeperServer};
 pub use proto_types::server::ServerKey;
 pub use servers::{ServerReport, StoredServers, TooManyServers};
-pub use setup::Setup;
+pub use setup::SetupProblem;
 
 use crate::effect::{AgentView, FrameworkView, TaskView};
 use proto_types::{
@@ -47,18 +47,18 @@ pub struct Observations {
     /// The wrong clocks of agents.
     pub clocks: Vec<Clock>,
     /// What agents report about their machines.
-    pub setups: Vec<Setup>,
+    pub setups: Vec<SetupProblem>,
     /// Empty: the cluster has no ZooKeeper.
     pub zookeeper: Vec<ZooKeeperServer>,
     /// Why the history cannot be written.
-    pub history_trouble: Option<String>,
+    pub history_error: Option<String>,
     /// Problems with certificates and credentials.
     pub security: Vec<Problem>,
 }
 
 /// Computes the problems of one term.
 #[derive(Debug, Default)]
-pub struct Survey {
+pub struct ProblemDetector {
     agents: agents::Agents,
     servers: servers::Servers,
     outages: outages::Outages,
@@ -68,8 +68,8 @@ pub struct Survey {
     starts: BTreeMap<(ProblemKind, String, Option<Subject>), Wall>,
 }
 
-impl Survey {
-    /// The survey of a term that begins now, with the servers in its registry.
+impl ProblemDetector {
+    /// The detector of a term that begins now, with the servers in its registry.
     #[must_use]
     pub fn new(stored: StoredServers, now: Now) -> Self {
         Self { servers: servers::Servers::recover(stored, now), ..Self::default() }
@@ -110,7 +110,7 @@ impl Survey {
 
     /// The known servers by role and address, each with the time of its latest announcement and why it is down.
     pub fn servers(&self) -> impl Iterator<Item = (&ServerKey, Wall, Option<&'static str>)> {
-        self.servers.iter().map(|(key, server)| (key, server.heard(), server.down().map(|(why, _)| why)))
+        self.servers.iter().map(|(key, server)| (key, server.last_seen(), server.down().map(|(why, _)| why)))
     }
 
     /// Removes a server from the list.
@@ -141,7 +141,7 @@ impl Survey {
         problems.extend(setup::problems(&observations.setups, now.wall));
         problems.extend(cluster::leader_changes(&observations.elections, now.wall));
         problems.extend(cluster::zookeeper(&observations.zookeeper, now.wall));
-        problems.extend(observations.history_trouble.as_ref().map(|trouble| cluster::history(trouble, now.wall)));
+        problems.extend(observations.history_error.as_ref().map(|error| cluster::history(error, now.wall)));
         problems.extend(observations.security.iter().cloned());
         let earlier = std::mem::take(&mut self.starts);
         for problem in &mut problems {

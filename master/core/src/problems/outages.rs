@@ -14,7 +14,7 @@ use proto_types::{
 use std::{collections::BTreeMap, time::Duration};
 
 /// A scheduler that restarts, or looks for a new leader, is back within this time.
-const RETURN_PATIENCE: Duration = Duration::from_secs(10);
+const RETURN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The roles whose instances run a framework.
 const FRAMEWORK_ROLES: [&str; 2] = ["marathon", "batch"];
@@ -55,7 +55,7 @@ impl Outages {
         let since = self.leaderless.remove(role).unwrap_or(now);
         let first = waiting.first()?;
         self.leaderless.insert(role, since);
-        (now.monotonic.since(since.monotonic) >= RETURN_PATIENCE).then(|| Problem {
+        (now.monotonic.since(since.monotonic) >= RETURN_TIMEOUT).then(|| Problem {
             kind: ProblemKind::ServerDown,
             severity: Severity::Critical,
             since: since.wall,
@@ -107,7 +107,7 @@ fn traffic_unknown(key: &ServerKey, server: &Server) -> Option<Problem> {
     (is_awaited && [BALANCER, DNS].contains(&&*key.role)).then(|| Problem {
         kind: ProblemKind::Traffic,
         severity: Severity::Warning,
-        since: server.heard(),
+        since: server.last_seen(),
         subjects: vec![subject(key)],
         title: format!("The {} server at {} has not reported to the new leader yet", key.role, key.address),
         reason: "If it stopped while no master led, requests to it fail. Otherwise it reports in a few seconds.".into(),
@@ -116,7 +116,7 @@ fn traffic_unknown(key: &ServerKey, server: &Server) -> Option<Problem> {
 }
 
 fn is_missed(scheduler: &Scheduler, now: Now) -> bool {
-    let is_away = !scheduler.view.connected && now.monotonic.since(scheduler.since.monotonic) >= RETURN_PATIENCE;
+    let is_away = !scheduler.view.connected && now.monotonic.since(scheduler.since.monotonic) >= RETURN_TIMEOUT;
     is_away && scheduler.view.tasks > 0 && scheduler.is_lasting()
 }
 

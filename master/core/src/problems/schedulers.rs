@@ -15,7 +15,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 const FAILOVER_TIMEOUT_MIN: Duration = Duration::from_secs(60);
 
 /// A working scheduler acknowledges an update within this time.
-const ACKNOWLEDGEMENT_PATIENCE: Duration = Duration::from_secs(15);
+const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A scheduler may hold an offer until it expires, but not more often in a row without any answer.
 const IGNORED_OFFERS_MAX: u32 = 1;
@@ -96,7 +96,7 @@ impl Schedulers {
     }
 
     pub(super) fn problems(&self, now: Now) -> Vec<Problem> {
-        let is_long_ago = |since: Now| now.monotonic.since(since.monotonic) >= ACKNOWLEDGEMENT_PATIENCE;
+        let is_long_ago = |since: Now| now.monotonic.since(since.monotonic) >= ACKNOWLEDGEMENT_TIMEOUT;
         let mut overdue: BTreeMap<&FrameworkId, (u64, Wall)> = BTreeMap::new();
         for (key, backlog) in self.unacknowledged.iter().filter(|(_, backlog)| is_long_ago(backlog.since)) {
             let (tasks, since) = overdue.entry(&key.framework).or_insert((0, backlog.since.wall));
@@ -105,8 +105,8 @@ impl Schedulers {
         let problem = |(id, scheduler): (&FrameworkId, &Scheduler)| {
             if let Some((tasks, since)) = overdue.get(id).filter(|_| is_long_ago(scheduler.since)) {
                 let severity = if scheduler.is_lasting() { Severity::Critical } else { Severity::Warning };
-                let (tasks, patience) = (count(*tasks, "task"), span(ACKNOWLEDGEMENT_PATIENCE));
-                let symptom = format!("has not acknowledged the updates of {tasks} for more than {patience}");
+                let (tasks, timeout) = (count(*tasks, "task"), span(ACKNOWLEDGEMENT_TIMEOUT));
+                let symptom = format!("has not acknowledged the updates of {tasks} for more than {timeout}");
                 return Some(scheduler.stuck(id, severity, scheduler.since.wall.max(*since), &symptom));
             }
             let symptom = "lets its offers expire without an answer";

@@ -58,7 +58,7 @@ pub(super) struct Servers {
 pub(super) struct Server {
     pub(super) state: ServerState,
     /// When it last reported, or else when the term began.
-    heard: Now,
+    last_seen: Now,
     /// Its latest report. None: it has not reported to this leader.
     report: Option<Timing>,
     /// When its framework lost it, unless it has reported since.
@@ -94,8 +94,8 @@ impl Server {
         self.report.is_some() && self.down().is_none()
     }
 
-    pub(super) fn heard(&self) -> Wall {
-        self.state.silent_since.unwrap_or(self.heard.wall)
+    pub(super) fn last_seen(&self) -> Wall {
+        self.state.silent_since.unwrap_or(self.last_seen.wall)
     }
 
     /// Whether a server with a new key is this one again. A copy of its directory has the same id, but runs beside it.
@@ -106,7 +106,7 @@ impl Server {
         let is_local = key.address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
         let has_machine = key.machine == new_key.machine || !is_local && key.principal == new_key.principal;
         let has_address = key.address == new_key.address && has_machine;
-        let ended_before = self.report.is_none() || now.monotonic.since(self.heard.monotonic) >= new.uptime();
+        let ended_before = self.report.is_none() || now.monotonic.since(self.last_seen.monotonic) >= new.uptime();
         let is_same_process = has_id && self.report.is_some_and(|old| old.started == new.started);
         key.role == new_key.role && (is_same_process || ended_before && (has_id || has_address))
     }
@@ -122,7 +122,7 @@ impl ServerReport {
         let wrong_clock = before.and_then(|before| {
             let earlier = before.report?;
             let least = std::cmp::min_by_key(earlier.ahead_ms, ahead_ms, |ms| ms.unsigned_abs());
-            let since = earlier.wrong_clock.map_or(before.heard.wall, |(_, since)| since);
+            let since = earlier.wrong_clock.map_or(before.last_seen.wall, |(_, since)| since);
             (least.unsigned_abs() > CLOCK_DIFFERENCE_MAX_MS).then_some((least, since))
         });
         Timing { ahead_ms, wrong_clock, started: self.started }
@@ -133,7 +133,7 @@ impl Servers {
     pub(super) fn recover(stored: StoredServers, now: Now) -> Self {
         let expected = |state: &ServerState| Server {
             state: state.clone(),
-            heard: now,
+            last_seen: now,
             report: None,
             lost: None,
             disconnected: None,
@@ -161,7 +161,7 @@ impl Servers {
         // An instance only names its framework while it leads.
         let remembered = before.filter(|before| before.state.id == state.id).and_then(|before| before.state.framework);
         state.framework = state.framework.or(remembered);
-        self.known.insert(key, Server { state, heard: now, report: timing, lost: None, disconnected: None });
+        self.known.insert(key, Server { state, last_seen: now, report: timing, lost: None, disconnected: None });
         Ok(())
     }
 
@@ -203,9 +203,9 @@ impl Servers {
             server.lost = server.lost.or(lasting.map(|time| time.wall));
             // A load balancer without an id has version 0.2, and needs longer to find a new leader.
             let is_urgent = server.report.is_none() && key.role == BALANCER && !server.state.id.is_empty();
-            let patience = if is_urgent { FIRST_SILENCE_OF_BALANCER_MAX } else { SILENCE_MAX };
-            if now.monotonic.since(server.heard.monotonic) >= patience {
-                server.state.silent_since.get_or_insert(server.heard.wall);
+            let timeout = if is_urgent { FIRST_SILENCE_OF_BALANCER_MAX } else { SILENCE_MAX };
+            if now.monotonic.since(server.last_seen.monotonic) >= timeout {
+                server.state.silent_since.get_or_insert(server.last_seen.wall);
             }
         }
     }

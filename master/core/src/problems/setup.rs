@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 /// Something that an agent cannot do because of how its machine is set up.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Setup {
+pub struct SetupProblem {
     /// The agent, with its hostname as the name.
     pub agent: Subject,
     /// The end of the title, such as `has no cpu limits`.
@@ -21,8 +21,8 @@ pub struct Setup {
     pub command: String,
 }
 
-pub(super) fn problems(setups: &[Setup], now: Wall) -> Vec<Problem> {
-    let mut by_state: BTreeMap<&str, Vec<&Setup>> = BTreeMap::new();
+pub(super) fn problems(setups: &[SetupProblem], now: Wall) -> Vec<Problem> {
+    let mut by_state: BTreeMap<&str, Vec<&SetupProblem>> = BTreeMap::new();
     for setup in setups {
         by_state.entry(&setup.state).or_default().push(setup);
     }
@@ -30,8 +30,8 @@ pub(super) fn problems(setups: &[Setup], now: Wall) -> Vec<Problem> {
     entries.map(|same| problem(same, now)).collect()
 }
 
-fn problem(same: &[&Setup], since: Wall) -> Problem {
-    let Setup { agent, state, reason, command } = same[0];
+fn problem(same: &[&SetupProblem], since: Wall) -> Problem {
+    let SetupProblem { agent, state, reason, command } = same[0];
     let (title, reason) = if same.len() == 1 {
         (format!("Agent {} {state}", agent.name), reason.clone())
     } else {
@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn many_agents_with_the_same_problem_share_an_entry() {
-        let setup = |(host, state): (&str, &str)| Setup {
+        let setup = |(host, state): (&str, &str)| SetupProblem {
             agent: Subject::agent(&host.parse().unwrap(), host),
             state: format!("has no {state} limits"),
             reason: "Delegate it.".to_owned(),

@@ -15,10 +15,10 @@ use std::{
 };
 
 /// A task starts within this time. A killed task ends within this time after its drain time and grace period.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A task that may have to download an image or files starts within this time.
-const DOWNLOAD_PATIENCE: Duration = Duration::from_secs(5 * 60);
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// The tasks that are starting or stopping.
 #[derive(Debug, Default)]
@@ -49,17 +49,17 @@ impl Phase {
 }
 
 impl Watched {
-    fn patience(&self) -> Duration {
+    fn timeout(&self) -> Duration {
         let info = self.view.info.as_deref();
         match self.phase {
             Phase::Starting => {
                 let has_downloads = info.is_none_or(|info| info.container.is_some() || !info.command.uris.is_empty());
-                if has_downloads || !self.view.executor.is_built_in() { DOWNLOAD_PATIENCE } else { PATIENCE }
+                if has_downloads || !self.view.executor.is_built_in() { DOWNLOAD_TIMEOUT } else { TIMEOUT }
             }
             Phase::Stopping => {
                 let policy =
                     self.view.kill.unwrap_or_default().or(info.map(|info| info.kill_policy).unwrap_or_default());
-                [policy.drain, policy.grace].into_iter().flatten().fold(PATIENCE, Duration::saturating_add)
+                [policy.drain, policy.grace].into_iter().flatten().fold(TIMEOUT, Duration::saturating_add)
             }
         }
     }
@@ -78,7 +78,7 @@ impl Tasks {
     pub(super) fn problems(&self, agents: &Agents, schedulers: &Schedulers, now: Now) -> Vec<Problem> {
         let mut groups: BTreeMap<(&FrameworkId, Phase), Vec<(&TaskKey, &Watched)>> = BTreeMap::new();
         for (key, task) in &self.0 {
-            if now.monotonic.since(task.since.monotonic) >= task.patience() && !agents.is_away(&task.view.agent) {
+            if now.monotonic.since(task.since.monotonic) >= task.timeout() && !agents.is_away(&task.view.agent) {
                 groups.entry((&key.framework, task.phase)).or_default().push((key, task));
             }
         }
@@ -101,14 +101,14 @@ fn problem(framework: &str, tasks: &[(&TaskKey, &Watched)]) -> Option<Problem> {
             format!(" The tasks are on {}.", names(hosts.into_iter())),
         ),
     };
-    let (task, host, patience) = (&key.task, &oldest.view.hostname, span(oldest.patience()));
+    let (task, host, timeout) = (&key.task, &oldest.view.hostname, span(oldest.timeout()));
     Some(Problem {
         kind: ProblemKind::TaskStuck,
         severity: Severity::Warning,
         since: oldest.since.wall,
         subjects: tasks.iter().take(SUBJECTS_MAX).map(|(key, _)| Subject::task(key)).collect(),
         title,
-        reason: format!("{task} {state} on {host} for more than {patience}. {advice}{others}"),
+        reason: format!("{task} {state} on {host} for more than {timeout}. {advice}{others}"),
         remedy: format!("proffer why {}", shell_word(&key.to_string())),
     })
 }

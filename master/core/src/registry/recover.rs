@@ -5,12 +5,12 @@ use crate::{
     Config, Master,
     agents::{Agent, Agents, Reserved},
     allocator::{Allocator, RoundReport},
-    effect::{AgentStanding, output::Output},
+    effect::{AgentState, output::Output},
     frameworks::{Framework, Frameworks},
     offers::Offers,
     roles::{Roles, Settings},
     state::{
-        ids::Mint,
+        ids::IdGenerator,
         timers::{Timer, Timers},
     },
     tasks::history::History,
@@ -37,7 +37,7 @@ impl Master {
             cluster,
             epoch,
             now,
-            mint: Mint::new(epoch),
+            ids: IdGenerator::new(epoch),
             agents: Agents::default(),
             frameworks: Frameworks::default(),
             offers: Offers::default(),
@@ -49,10 +49,10 @@ impl Master {
             allocator: Allocator::default(),
             history: History::default(),
             last_marked: None,
-            absence: None,
+            missing_agents: None,
             last_removal: None,
             adoption: None,
-            outranked: None,
+            later_epoch: None,
             access: BTreeMap::new(),
             servers: BTreeMap::new(),
         };
@@ -77,19 +77,19 @@ impl Master {
             Fact::AgentAdmitted { agent: id, info } => match self.agents.change(&id) {
                 Some(agent) => (agent.info, agent.principal) = (info, change.principal),
                 None => {
-                    let agent = Agent::new(info, change.principal, AgentStanding::Recovered, self.now.wall);
+                    let agent = Agent::new(info, change.principal, AgentState::Recovered, self.now.wall);
                     self.agents.insert(id, agent);
                 }
             },
             Fact::AgentMarkedUnreachable { agent: id, since } => {
                 if let Some(agent) = self.agents.change(&id) {
-                    (agent.standing, agent.since) = (AgentStanding::Unreachable, since);
+                    (agent.state, agent.since) = (AgentState::Unreachable, since);
                     agent.marked_by = change.principal;
                 }
             }
             Fact::AgentMarkedReachable { agent: id } => {
                 if let Some(agent) = self.agents.change(&id) {
-                    (agent.standing, agent.since) = (AgentStanding::Recovered, self.now.wall);
+                    (agent.state, agent.since) = (AgentState::Recovered, self.now.wall);
                 }
             }
             Fact::AgentMarkedGone { agent: id, since } => {
@@ -179,7 +179,7 @@ impl Master {
         let recovered: Vec<_> = self
             .agents
             .iter()
-            .filter(|(_, agent)| agent.standing == AgentStanding::Recovered)
+            .filter(|(_, agent)| agent.state == AgentState::Recovered)
             .map(|(id, _)| id.clone())
             .collect();
         for id in recovered {
@@ -192,11 +192,11 @@ impl Master {
         let unreachable: Vec<_> = self
             .agents
             .iter()
-            .filter(|(_, agent)| agent.standing == AgentStanding::Unreachable)
-            .map(|(id, agent)| (id.clone(), self.waits_for(agent.since)))
+            .filter(|(_, agent)| agent.state == AgentState::Unreachable)
+            .map(|(id, agent)| (id.clone(), self.gone_timeout_left(agent.since)))
             .collect();
         for (id, left) in unreachable {
-            self.arm_giving_up(&id, left);
+            self.arm_gone_timeout(&id, left);
         }
         for id in self.agents.draining.clone() {
             self.arm_drain(&id);
@@ -232,12 +232,12 @@ impl Master {
         for (id, agent) in self.agents.iter() {
             push(&agent.principal, Fact::AgentAdmitted { agent: id.clone(), info: Arc::clone(&agent.info) });
             let since = agent.since;
-            match agent.standing {
-                AgentStanding::Unreachable => {
+            match agent.state {
+                AgentState::Unreachable => {
                     push(&agent.marked_by, Fact::AgentMarkedUnreachable { agent: id.clone(), since });
                 }
-                AgentStanding::Gone => push(&agent.marked_by, Fact::AgentMarkedGone { agent: id.clone(), since }),
-                AgentStanding::Connected | AgentStanding::Disconnected | AgentStanding::Recovered => {}
+                AgentState::Gone => push(&agent.marked_by, Fact::AgentMarkedGone { agent: id.clone(), since }),
+                AgentState::Connected | AgentState::Disconnected | AgentState::Recovered => {}
             }
             let by = &agent.duty_by;
             if agent.duty == Duty::Deactivated {
@@ -249,7 +249,7 @@ impl Master {
             if matches!(agent.duty, Duty::Drained(_)) {
                 push(by, Fact::AgentDrained { agent: id.clone() });
             }
-            if agent.standing != AgentStanding::Gone {
+            if agent.state != AgentState::Gone {
                 for reserved in agent.reservations.values() {
                     let reservation = Arc::clone(&reserved.info);
                     push(&reserved.by, Fact::AgentReserved { agent: id.clone(), reservation });

@@ -9,14 +9,14 @@ const STEP_MAX: u64 = 1 << 32;
 
 impl Master {
     /// Whether an agent was served by a later leader than this one; or in this epoch, but not by this master.
-    pub(crate) fn is_outranked(&self, registration: &Registration) -> bool {
+    pub(crate) fn knows_later_leader(&self, registration: &Registration) -> bool {
         if registration.epoch != self.epoch {
             return registration.epoch > self.epoch;
         }
         let Some(id) = &registration.id else { return false };
         match self.agents.get(id) {
             Some(agent) => !agent.known,
-            None => self.mint.has_not_given(id),
+            None => self.ids.has_not_given(id),
         }
     }
 
@@ -28,11 +28,11 @@ impl Master {
     /// Somebody has seen an epoch that this registry doesn't know. Either another master leads; then nothing can be stored
     /// any more, and the term ends with that. Or the registry was restored from a backup; then the next term begins above
     /// that epoch, and takes in the agents and frameworks that the registry has lost.
-    pub(crate) fn on_outranked(&mut self, principal: &Principal, seen: Epoch) {
-        if self.outranked.is_some_and(|known| known >= seen) || self.is_impossible(seen) {
+    pub(crate) fn on_later_epoch(&mut self, principal: &Principal, seen: Epoch) {
+        if self.later_epoch.is_some_and(|known| known >= seen) || self.is_impossible(seen) {
             return;
         }
-        self.outranked = Some(seen);
+        self.later_epoch = Some(seen);
         let written = self.out.append(principal, Fact::ClusterAdopted { above: seen });
         self.out.push(Some(written), Body::EndTerm(seen));
     }

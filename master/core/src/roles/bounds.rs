@@ -1,7 +1,7 @@
 //! What roles may have at most, and what is kept free for them: limits, guarantees, and the reservations that count
 //! towards both.
 
-use super::{Node, Roles, lineage};
+use super::{Node, Roles, ancestors};
 use proto_types::{
     ResourceName, Resources, Role, Scalar,
     resources::{Limits, Quantities},
@@ -37,7 +37,7 @@ impl Roles {
     /// It is back, or given up: what it has is counted like that of others, or no more.
     pub(crate) fn expect_no_more(&mut self, resources: &Resources) {
         self.missing.subtract(resources);
-        self.loosened.all |= self.highest_limit.iter().any(|(name, bound)| self.missing.get(name) < *bound);
+        self.relaxed.all |= self.highest_limit.iter().any(|(name, bound)| self.missing.get(name) < *bound);
     }
 
     /// Whether neither a limit nor a guarantee can restrict the role.
@@ -118,40 +118,40 @@ impl Roles {
 
     /// What is guaranteed to all roles together, if `role` were guaranteed this much.
     pub(crate) fn guaranteed_with(&self, role: &Role, guarantee: &Quantities) -> Quantities {
-        self.promises_with(role, guarantee).pop().unwrap_or_default()
+        self.guarantee_sums_with(role, guarantee).pop().unwrap_or_default()
     }
 
     /// Updates the sums of guarantees before the role's guarantee is set to this.
-    pub(super) fn promise(&mut self, role: &Role, guarantee: &Quantities) {
-        let mut sums = self.promises_with(role, guarantee);
-        self.promised = sums.pop().unwrap_or_default();
-        for (ancestor, sum) in lineage(role).zip(sums) {
-            self.ensure(&ancestor).promised_below = sum;
+    pub(super) fn update_guarantee_sums(&mut self, role: &Role, guarantee: &Quantities) {
+        let mut sums = self.guarantee_sums_with(role, guarantee);
+        self.guaranteed = sums.pop().unwrap_or_default();
+        for (ancestor, sum) in ancestors(role).zip(sums) {
+            self.ensure(&ancestor).guaranteed_below = sum;
         }
     }
 
     /// The sums of guarantees if `role` had this one: below the role, below each role above it, and in the cluster.
-    fn promises_with(&self, role: &Role, guarantee: &Quantities) -> Vec<Quantities> {
+    fn guarantee_sums_with(&self, role: &Role, guarantee: &Quantities) -> Vec<Quantities> {
         let none = Quantities::default();
         let (mut old, mut new) = (none.clone(), none.clone());
         let mut sums = Vec::new();
-        for ancestor in lineage(role) {
+        for ancestor in ancestors(role) {
             let (own, below) =
-                self.get(&ancestor).map_or((&none, &none), |node| (&node.guarantee, &node.promised_below));
+                self.get(&ancestor).map_or((&none, &none), |node| (&node.guarantee, &node.guaranteed_below));
             let sum = replaced(below, &old, &new);
             (old, new) = (larger(own, below), larger(if ancestor == *role { guarantee } else { own }, &sum));
             sums.push(sum);
         }
-        sums.push(replaced(&self.promised, &old, &new));
+        sums.push(replaced(&self.guaranteed, &old, &new));
         sums
     }
 
     /// Brings what must stay free in line with what the role and those above it have now.
     pub(super) fn update_needs(&mut self, role: &Role) {
-        if self.promised.is_empty() && self.need.is_empty() {
+        if self.guaranteed.is_empty() && self.need.is_empty() {
             return;
         }
-        for ancestor in lineage(role) {
+        for ancestor in ancestors(role) {
             let Some(node) = self.nodes.get_mut(&ancestor) else { continue };
             let new = node.needs();
             let old = std::mem::replace(&mut node.need, new.clone());
@@ -175,14 +175,14 @@ impl Roles {
         for (resource, reservation) in reserved {
             let amounts = Resources::from_iter([resource.clone()]).quantities();
             self.ensure(&reservation.role);
-            for ancestor in lineage(&reservation.role) {
+            for ancestor in ancestors(&reservation.role) {
                 if let Some(node) = self.nodes.get_mut(&ancestor) {
                     apply(node, &amounts);
                     self.touched.insert(ancestor);
                 }
             }
             self.update_needs(&reservation.role);
-            self.loosen(&reservation.role);
+            self.relax(&reservation.role);
             self.prune(&reservation.role);
         }
     }

@@ -47,11 +47,11 @@ pub(crate) struct Roles {
     total: Quantities,
     stale: bool,
     touched: Touched<Role>,
-    loosened: Loosened,
+    relaxed: RelaxedLimits,
     /// The highest limit that any role has had in this term, by name.
     highest_limit: Quantities,
     /// The guarantees of all roles together.
-    promised: Quantities,
+    guaranteed: Quantities,
     /// How often the need of a role has changed.
     need_changes: u64,
     /// What must stay free for the guarantees of all roles.
@@ -62,7 +62,7 @@ pub(crate) struct Roles {
 
 /// The roles that may have more room than in the last round.
 #[derive(Debug, Default)]
-pub(crate) struct Loosened {
+pub(crate) struct RelaxedLimits {
     pub(crate) all: bool,
     /// These roles and those below them.
     pub(crate) within: BTreeSet<Role>,
@@ -86,7 +86,7 @@ pub(crate) struct Node {
     need: Quantities,
     need_below: Quantities,
     /// The guarantees of the roles below, together.
-    promised_below: Quantities,
+    guaranteed_below: Quantities,
     /// Of frameworks in this very role.
     own: Quantities,
     /// Its entry in the ranking.
@@ -134,7 +134,7 @@ impl Node {
             need: Quantities::default(),
             need_below: Quantities::default(),
             own: Quantities::default(),
-            promised_below: Quantities::default(),
+            guaranteed_below: Quantities::default(),
             slot,
             own_slot,
             children: 0,
@@ -153,7 +153,7 @@ impl Node {
         self.subscribed.iter()
     }
 
-    fn is_blank(&self) -> bool {
+    fn is_unused(&self) -> bool {
         self.clients.is_empty()
             && self.children == 0
             && self.allocated.is_empty()
@@ -183,7 +183,7 @@ impl Roles {
     pub(crate) fn add_total(&mut self, resources: &Resources) {
         self.total.add(resources);
         // A role at its limit can still use its reservations.
-        self.loosened.all |= resources.iter().any(|resource| resource.kind.reservation.is_some());
+        self.relaxed.all |= resources.iter().any(|resource| resource.kind.reservation.is_some());
         self.stale = true;
         self.count_reserved(resources, |node, amounts| node.reserved.join(amounts));
     }
@@ -197,7 +197,7 @@ impl Roles {
     /// Sets what operators decide about the role.
     pub(crate) fn configure(&mut self, role: &Role, settings: Settings, by: Principal) {
         self.ensure(role);
-        self.promise(role, &settings.guarantee);
+        self.update_guarantee_sums(role, &settings.guarantee);
         for (name, bound) in settings.limit.iter() {
             self.highest_limit.set(name, self.highest_limit.get(name).max(*bound));
         }
@@ -207,7 +207,7 @@ impl Roles {
             self.ranking.set_share(node.slot, share(&node.allocated, &self.total, node.weight_milli));
         }
         self.touched.insert(role.clone());
-        self.loosened.within.insert(role.clone());
+        self.relaxed.within.insert(role.clone());
         self.update_needs(role);
         self.prune(role);
     }
@@ -228,7 +228,7 @@ impl Roles {
             node.subscribed.remove(framework);
         }
         self.touched.insert(role.clone());
-        self.drop_client_if_blank(role, framework);
+        self.drop_client_if_unused(role, framework);
     }
 
     /// Whether the framework is served for the role.
@@ -256,27 +256,27 @@ impl Roles {
         self.count_reserved(resources, |node, amounts| {
             node.reserved_allocated = node.reserved_allocated.minus(amounts);
         });
-        self.loosen(role);
+        self.relax(role);
         if idle {
-            self.drop_client_if_blank(role, framework);
+            self.drop_client_if_unused(role, framework);
         }
     }
 
     /// There may be more room under the limits of the role.
-    fn loosen(&mut self, role: &Role) {
+    fn relax(&mut self, role: &Role) {
         if let Some((highest, _)) = self.upwards(role).filter(|(_, node)| !node.limit.is_empty()).last() {
-            self.loosened.within.insert(highest.clone());
+            self.relaxed.within.insert(highest.clone());
         }
     }
 
     /// Whether there is more room under a limit since this was last asked.
-    pub(crate) fn is_loosened(&self) -> bool {
-        self.loosened.all || !self.loosened.within.is_empty()
+    pub(crate) fn has_relaxed_limits(&self) -> bool {
+        self.relaxed.all || !self.relaxed.within.is_empty()
     }
 
     /// The roles that may have more room since this was last asked.
-    pub(crate) fn take_loosened(&mut self) -> Loosened {
-        std::mem::take(&mut self.loosened)
+    pub(crate) fn take_relaxed(&mut self) -> RelaxedLimits {
+        std::mem::take(&mut self.relaxed)
     }
 
     /// The dominant share of the role in thousandths of the cluster, not divided by its weight.
@@ -304,7 +304,7 @@ impl Roles {
     /// The nodes of the role and of all roles above it, as far as they exist.
     fn upwards(&self, role: &Role) -> impl Iterator<Item = (&Role, &Node)> {
         let known = |role: &Role| self.nodes.get_key_value(role);
-        let first = known(role).or_else(|| lineage(role).find_map(|above| known(&above)));
+        let first = known(role).or_else(|| ancestors(role).find_map(|above| known(&above)));
         std::iter::successors(first, move |(_, node)| known(node.parent.as_ref()?))
     }
 
@@ -382,7 +382,7 @@ impl Roles {
         })
     }
 
-    fn drop_client_if_blank(&mut self, role: &Role, framework: &FrameworkId) {
+    fn drop_client_if_unused(&mut self, role: &Role, framework: &FrameworkId) {
         let Some(node) = self.nodes.get_mut(role).filter(|node| !node.subscribed.contains(framework)) else { return };
         let blank = |client: &&Client| !self.ranking.is_active(client.slot) && client.allocated.is_empty();
         if let Some(client) = node.clients.get(framework).filter(blank) {
@@ -393,7 +393,7 @@ impl Roles {
     }
 
     fn prune(&mut self, role: &Role) {
-        let Some(node) = self.nodes.get(role).filter(|node| node.is_blank()) else { return };
+        let Some(node) = self.nodes.get(role).filter(|node| node.is_unused()) else { return };
         self.ranking.remove(node.own_slot);
         self.ranking.remove(node.slot);
         self.nodes.remove(role);
@@ -414,7 +414,7 @@ fn share(allocated: &Quantities, total: &Quantities, weight_milli: u64) -> Share
 }
 
 /// The role and all above it, upwards.
-pub(crate) fn lineage(role: &Role) -> impl Iterator<Item = Role> {
+pub(crate) fn ancestors(role: &Role) -> impl Iterator<Item = Role> {
     std::iter::successors(Some(role.clone()), Role::parent)
 }
 

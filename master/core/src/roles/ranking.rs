@@ -95,7 +95,7 @@ impl Ranking {
     }
 
     /// The entry and all above it, up to the root.
-    pub(crate) fn lineage(&self, slot: Slot) -> impl Iterator<Item = Slot> {
+    pub(crate) fn ancestors(&self, slot: Slot) -> impl Iterator<Item = Slot> {
         std::iter::successors(Some(slot), |slot| (*slot != ROOT).then(|| self.entry(*slot).parent))
     }
 

@@ -4,8 +4,8 @@ use crate::{Master, agents::volumes::borrowed_by, tasks::Task};
 use proto_types::{AgentId, FrameworkId, Offer, OfferId, Resources, Role, TaskKey, VolumeId, scheduling::Event};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// What tasks of one agent use that are not in the books yet. An agent comes with many tasks and a launch has many: the
-/// books are written once for all of a framework and role.
+/// What tasks of one agent use that are not in the accounts yet. An agent comes with many tasks and a launch has many: the
+/// accounts are written once for all of a framework and role.
 #[derive(Debug, Default)]
 pub(crate) struct Charges(BTreeMap<(FrameworkId, Role), Charge>);
 
@@ -56,7 +56,7 @@ impl Master {
         self.agents.account(agent);
     }
 
-    /// Writes what tasks of the agent use into the books.
+    /// Writes what tasks of the agent use into the accounts.
     pub(crate) fn charge_tasks(&mut self, agent: &AgentId, charges: Charges) {
         for ((framework, role), Charge { resources, borrowed, tasks }) in charges.0 {
             if let Some(framework) = self.frameworks.change(&framework) {
@@ -102,7 +102,7 @@ impl Master {
     }
 
     /// The offer is no more, and what it held is free.
-    pub(crate) fn let_go(&mut self, id: &OfferId) -> Option<Arc<Offer>> {
+    pub(crate) fn release_offer(&mut self, id: &OfferId) -> Option<Arc<Offer>> {
         let offer = self.offers.remove(id)?;
         self.agents.account_after(&offer.agent, |agent| {
             agent.offered = agent.offered.minus(&offer.resources);
@@ -125,12 +125,12 @@ impl Master {
     pub(crate) fn rescind(&mut self, ids: impl IntoIterator<Item = OfferId>) {
         let mut by_framework: BTreeMap<FrameworkId, Vec<OfferId>> = BTreeMap::new();
         for id in ids {
-            if let Some(offer) = self.let_go(&id) {
+            if let Some(offer) = self.release_offer(&id) {
                 by_framework.entry(offer.framework.clone()).or_default().push(id);
             }
         }
         for (framework, offers) in by_framework {
-            self.tell(&framework, None, Event::Rescinded(offers));
+            self.send_event(&framework, None, Event::Rescinded(offers));
         }
     }
 }

@@ -3,7 +3,7 @@
 use proto_types::{AgentId, Epoch, FrameworkId, OfferId, SessionId};
 
 #[derive(Debug)]
-pub(crate) struct Mint {
+pub(crate) struct IdGenerator {
     epoch: Epoch,
     agents: Counter,
     frameworks: Counter,
@@ -39,7 +39,7 @@ impl Counter {
     }
 }
 
-macro_rules! mint {
+macro_rules! generator {
     ($name:ident, $counter:ident, $kind:ident) => {
         pub(crate) fn $name(&mut self) -> $kind {
             $kind::new(self.$counter.next()).unwrap_or_else(|_| unreachable!("letters, digits and a dash make an id"))
@@ -47,19 +47,19 @@ macro_rules! mint {
     };
 }
 
-impl Mint {
+impl IdGenerator {
     pub(crate) fn new(epoch: Epoch) -> Self {
         let [agents, frameworks, sessions, offers] = ['A', 'F', 'S', 'O'].map(|letter| Counter::new(letter, epoch));
         Self { epoch, agents, frameworks, sessions, offers }
     }
 
-    mint!(agent, agents, AgentId);
-    mint!(framework, frameworks, FrameworkId);
-    mint!(session, sessions, SessionId);
-    mint!(offer, offers, OfferId);
+    generator!(agent, agents, AgentId);
+    generator!(framework, frameworks, FrameworkId);
+    generator!(session, sessions, SessionId);
+    generator!(offer, offers, OfferId);
 }
 
-impl Mint {
+impl IdGenerator {
     /// Whether an agent's id is of this epoch, and yet was never given: another master of the same epoch gave it.
     pub(crate) fn has_not_given(&self, id: &AgentId) -> bool {
         let number = id.as_str().rsplit_once('-').and_then(|(_, number)| number.parse::<u64>().ok());
@@ -85,7 +85,7 @@ mod tests {
 
     #[test]
     fn ids_count_up_from_one() {
-        let mut mint = Mint::new(Epoch(19));
-        (1..=1100).for_each(|number| assert_eq!(mint.offer().as_str(), format!("O19-{number}")));
+        let mut ids = IdGenerator::new(Epoch(19));
+        (1..=1100).for_each(|number| assert_eq!(ids.offer().as_str(), format!("O19-{number}")));
     }
 }

@@ -6,7 +6,7 @@ use crate::{
         Agent,
         volumes::{Borrowed, borrowed_by},
     },
-    effect::AgentStanding,
+    effect::AgentState,
 };
 use proto_types::{AgentId, Resources, agent::Duty, resources::Quantities, status::MASTER_SEQUENCES};
 use std::collections::BTreeSet;
@@ -35,7 +35,7 @@ const CHECKS: [(&str, Check); 16] = [
     ("only_tasks_that_may_run_use_resources", only_tasks_that_may_run_use_resources),
     ("lost_tasks_are_counted", lost_tasks_are_counted),
     ("updates_wait_in_order", updates_wait_in_order),
-    ("filters_are_in_both_books", filters_are_in_both_books),
+    ("agents_and_frameworks_have_the_same_filters", agents_and_frameworks_have_the_same_filters),
     ("agents_out_of_use_have_nothing_left", agents_out_of_use_have_nothing_left),
     ("reservations_are_made_of_what_agents_have", reservations_are_made_of_what_agents_have),
     ("roles_count_what_is_reserved_for_them", roles_count_what_is_reserved_for_them),
@@ -71,7 +71,7 @@ fn borrowed_volumes_are_counted(master: &Master, details: &mut Vec<String>) {
         let mut borrowed = Borrowed::default();
         let tasks = agent.tasks.iter().filter_map(|key| master.frameworks.task(key)).filter(|task| task.charged);
         tasks.for_each(|task| borrowed.add(&borrowed_by(task.info.as_deref())));
-        agent.strays.values().for_each(|stray| borrowed.add(&stray.borrowed));
+        agent.orphans.values().for_each(|orphan| borrowed.add(&orphan.borrowed));
         if borrowed != agent.borrowed {
             details.push(format!("agent {id}: the book says {:?}, tasks have {borrowed:?}", agent.borrowed));
         }
@@ -88,7 +88,7 @@ fn used_on(master: &Master, agent: &Agent) -> Resources {
     for executor in agent.executors.values() {
         used.add(&executor.info.resources);
     }
-    agent.strays.values().for_each(|stray| used.add(&stray.resources));
+    agent.orphans.values().for_each(|orphan| used.add(&orphan.resources));
     used
 }
 
@@ -125,8 +125,8 @@ fn frameworks_have_what_their_tasks_and_offers_hold(master: &Master, details: &m
         for (_, agent) in master.agents.iter() {
             let own = agent.executors.iter().filter(|((owner, _), _)| owner == id);
             own.for_each(|(_, executor)| used.add(&executor.info.resources));
-            let strays = agent.strays.iter().filter(|(key, _)| key.framework == *id);
-            strays.for_each(|(_, stray)| used.add(&stray.resources));
+            let orphans = agent.orphans.iter().filter(|(key, _)| key.framework == *id);
+            orphans.for_each(|(_, orphan)| used.add(&orphan.resources));
         }
         if used != framework.used {
             details.push(format!("framework {id}: the book says {}, it uses {used}", framework.used));
@@ -152,8 +152,8 @@ fn roles_have_what_their_frameworks_have(master: &Master, details: &mut Vec<Stri
         for (_, agent) in master.agents.iter() {
             let own = agent.executors.values().filter(|held| held.role.is_within(role));
             own.for_each(|executor| allocated.add(&executor.info.resources));
-            let strays = agent.strays.values().filter(|stray| stray.role.is_within(role));
-            strays.for_each(|stray| allocated.add(&stray.resources));
+            let orphans = agent.orphans.values().filter(|orphan| orphan.role.is_within(role));
+            orphans.for_each(|orphan| allocated.add(&orphan.resources));
         }
         for offer in master.offers.iter().filter(|offer| offer.role.is_within(role)) {
             allocated.add(&offer.resources);
@@ -166,7 +166,7 @@ fn roles_have_what_their_frameworks_have(master: &Master, details: &mut Vec<Stri
 
 fn limits_count_agents_that_are_not_back(master: &Master, details: &mut Vec<String>) {
     let mut missing = Quantities::default();
-    let away = master.agents.iter().filter(|(_, agent)| agent.standing == AgentStanding::Recovered);
+    let away = master.agents.iter().filter(|(_, agent)| agent.state == AgentState::Recovered);
     away.for_each(|(_, agent)| missing.add(&agent.total));
     if missing != *master.roles.missing() {
         details.push(format!("the book says {}, agents that are not back have {missing}", master.roles.missing()));
@@ -177,8 +177,8 @@ fn offers_are_of_active_agents_to_connected_frameworks(master: &Master, details:
     for offer in master.offers.iter() {
         let agent = master.agents.get(&offer.agent);
         if !agent.is_some_and(Agent::may_be_offered) {
-            let standing = agent.map(|agent| (agent.standing.name(), agent.duty.name()));
-            details.push(format!("offer {}: agent {} is {standing:?}", offer.id, offer.agent));
+            let state = agent.map(|agent| (agent.state.name(), agent.duty.name()));
+            details.push(format!("offer {}: agent {} is {state:?}", offer.id, offer.agent));
         }
         if !master.frameworks.get(&offer.framework).is_some_and(|f| f.is_connected() && !f.removed) {
             details.push(format!("offer {}: framework {} is not connected", offer.id, offer.framework));
@@ -247,7 +247,7 @@ fn updates_wait_in_order(master: &Master, details: &mut Vec<String>) {
     }
 }
 
-fn filters_are_in_both_books(master: &Master, details: &mut Vec<String>) {
+fn agents_and_frameworks_have_the_same_filters(master: &Master, details: &mut Vec<String>) {
     let by_agent: BTreeSet<_> = master
         .agents
         .iter()
@@ -266,15 +266,11 @@ fn filters_are_in_both_books(master: &Master, details: &mut Vec<String>) {
 /// An agent that is gone has no link and runs nothing; one that is drained and here runs nothing.
 fn agents_out_of_use_have_nothing_left(master: &Master, details: &mut Vec<String>) {
     for (id, agent) in master.agents.iter() {
-        let gone = agent.standing == AgentStanding::Gone;
-        let drained = matches!(agent.duty, Duty::Drained(_)) && agent.standing == AgentStanding::Connected;
+        let gone = agent.state == AgentState::Gone;
+        let drained = matches!(agent.duty, Duty::Drained(_)) && agent.state == AgentState::Connected;
         let left = master.tasks_of_agent(id).len();
         if (gone || drained) && left > 0 {
-            details.push(format!(
-                "agent {id} is {}, {}, and has {left} tasks",
-                agent.standing.name(),
-                agent.duty.name()
-            ));
+            details.push(format!("agent {id} is {}, {}, and has {left} tasks", agent.state.name(), agent.duty.name()));
         }
         if gone && agent.link.is_some() {
             details.push(format!("agent {id} is gone and has a link"));

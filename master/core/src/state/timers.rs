@@ -13,7 +13,7 @@ pub(crate) enum Timer {
     /// An agent without a link is found missing.
     Missing(AgentId),
     /// An agent has been unreachable for so long that it is given up.
-    GivenUp(AgentId),
+    GoneTimeout(AgentId),
     /// What is left on an agent that drains is killed hard.
     DrainDeadline(AgentId),
     /// A framework without a scheduler is removed.
@@ -23,7 +23,7 @@ pub(crate) enum Timer {
     /// A scheduler is told that the connection is alive.
     Heartbeat(FrameworkId),
     /// A scheduler that let offers expire may be offered something again.
-    Neglect(FrameworkId),
+    ExpiryBackoff(FrameworkId),
 }
 
 /// Names a timer that was set, so that it can be cancelled.

@@ -15,13 +15,13 @@ pub(crate) struct History {
     /// Removed frameworks, and how their tasks ended.
     order: VecDeque<FrameworkId>,
     tasks: BTreeMap<FrameworkId, BTreeMap<TaskId, Arc<TaskView>>>,
-    told: Told,
+    reported: Reported,
 }
 
 /// Tasks that were over before this master led, as their agents tell it. No decision may rest on them: another task with
 /// the same id may run by now.
 #[derive(Debug, Default)]
-struct Told {
+struct Reported {
     order: VecDeque<TaskKey>,
     tasks: BTreeMap<TaskId, BTreeMap<FrameworkId, Arc<TaskView>>>,
 }
@@ -44,32 +44,33 @@ impl History {
 
     pub(crate) fn owners(&self, task: &TaskId) -> impl Iterator<Item = &FrameworkId> {
         let removed = self.tasks.iter().filter(|(_, tasks)| tasks.contains_key(task)).map(|(framework, _)| framework);
-        let told = self.told.tasks.get(task).into_iter().flat_map(BTreeMap::keys);
-        removed
-            .chain(told.filter(|framework| !self.tasks.get(*framework).is_some_and(|tasks| tasks.contains_key(task))))
+        let reported = self.reported.tasks.get(task).into_iter().flat_map(BTreeMap::keys);
+        removed.chain(
+            reported.filter(|framework| !self.tasks.get(*framework).is_some_and(|tasks| tasks.contains_key(task))),
+        )
     }
 
     /// How a task ended.
     fn task(&self, key: &TaskKey) -> Option<&Arc<TaskView>> {
         let removed = self.tasks.get(&key.framework).and_then(|tasks| tasks.get(&key.task));
-        removed.or_else(|| self.told.tasks.get(&key.task)?.get(&key.framework))
+        removed.or_else(|| self.reported.tasks.get(&key.task)?.get(&key.framework))
     }
 
-    fn tell(&mut self, key: TaskKey, view: Arc<TaskView>) {
-        self.told.tasks.entry(key.task.clone()).or_default().insert(key.framework.clone(), view);
-        self.told.order.push_back(key);
+    fn add_reported(&mut self, key: TaskKey, view: Arc<TaskView>) {
+        self.reported.tasks.entry(key.task.clone()).or_default().insert(key.framework.clone(), view);
+        self.reported.order.push_back(key);
     }
 
     /// Forgets the first that agents told of if there are more than `max`.
-    fn trim_told(&mut self, max: usize) -> Option<TaskKey> {
-        if self.told.order.len() <= max {
+    fn trim_reported(&mut self, max: usize) -> Option<TaskKey> {
+        if self.reported.order.len() <= max {
             return None;
         }
-        let oldest = self.told.order.pop_front()?;
-        let owners = self.told.tasks.get_mut(&oldest.task)?;
+        let oldest = self.reported.order.pop_front()?;
+        let owners = self.reported.tasks.get_mut(&oldest.task)?;
         owners.remove(&oldest.framework);
         if owners.is_empty() {
-            self.told.tasks.remove(&oldest.task);
+            self.reported.tasks.remove(&oldest.task);
         }
         Some(oldest)
     }
@@ -86,7 +87,7 @@ impl Master {
     /// How many tasks that are over each agent should tell of: together not many more than are kept.
     pub(crate) fn past_tasks_wanted(&self) -> u32 {
         let agents = self.agents.iter().len().max(1);
-        u32::try_from(self.config.told_tasks_max / agents).unwrap_or(u32::MAX).max(1)
+        u32::try_from(self.config.reported_tasks_max / agents).unwrap_or(u32::MAX).max(1)
     }
 
     /// An agent tells of tasks that are over and whose sandboxes it still has.
@@ -101,8 +102,8 @@ impl Master {
             }
             let view = Arc::new(view(past, agent, &hostname, principal));
             self.out.push(None, Body::Changed(Change::Task(key.clone(), Arc::clone(&view))));
-            self.history.tell(key, view);
-            if let Some(oldest) = self.history.trim_told(self.config.told_tasks_max)
+            self.history.add_reported(key, view);
+            if let Some(oldest) = self.history.trim_reported(self.config.reported_tasks_max)
                 && !self.frameworks.get(&oldest.framework).is_some_and(|framework| framework.had_task(&oldest.task))
             {
                 self.out.push(None, Body::Changed(Change::TaskForgotten(oldest)));

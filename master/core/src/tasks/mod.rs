@@ -22,7 +22,7 @@ const TERM_BITS: u32 = 20;
 
 /// Earlier versions numbered by the milliseconds since 1970, which stay below this until 2039. Schedulers know such numbers
 /// and take lower ones for old.
-const FORMER: u64 = 1 << 41;
+const LEGACY_SEQUENCE_MAX: u64 = 1 << 41;
 
 #[derive(Debug)]
 pub(crate) struct Task {
@@ -39,7 +39,7 @@ pub(crate) struct Task {
     pub(crate) acknowledged: u64,
     pub(crate) received: u64,
     /// The highest number given by this master.
-    pub(crate) mastered: u64,
+    pub(crate) master_sequence: u64,
     /// Whether its resources are accounted to it.
     pub(crate) charged: bool,
     /// Whether it is counted among those on agents that do not answer.
@@ -75,10 +75,11 @@ impl Task {
     }
 
     /// The number for an update that the master makes now.
-    pub(crate) fn next_mastered(&mut self, epoch: Epoch) -> u64 {
+    pub(crate) fn next_master_sequence(&mut self, epoch: Epoch) -> u64 {
         // The epoch keeps the numbers rising over terms without storing them, whatever the clocks of their masters say.
-        self.mastered = (self.mastered + 1).max(MASTER_SEQUENCES | (FORMER + (epoch.0 << TERM_BITS)));
-        self.mastered
+        self.master_sequence =
+            (self.master_sequence + 1).max(MASTER_SEQUENCES | (LEGACY_SEQUENCE_MAX + (epoch.0 << TERM_BITS)));
+        self.master_sequence
     }
 
     /// Takes an update in. Terminal states are final: what comes after is kept for acknowledgement but changes nothing.

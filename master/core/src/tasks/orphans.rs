@@ -9,7 +9,7 @@ use proto_types::{
 
 /// What a task uses that runs for nobody.
 #[derive(Debug)]
-pub(crate) struct Stray {
+pub(crate) struct Orphan {
     pub(crate) role: Role,
     pub(crate) resources: Resources,
     pub(crate) borrowed: Vec<VolumeId>,
@@ -18,10 +18,10 @@ pub(crate) struct Stray {
 impl Master {
     /// The agent holds a task that nobody waits for: it was over and acknowledged, and the agent has not heard of that
     /// yet; or an older task has the id of one that is elsewhere. If it still runs, it runs for nobody.
-    pub(crate) fn end_stray(&mut self, id: &AgentId, held: &HeldTask) {
+    pub(crate) fn kill_orphan(&mut self, id: &AgentId, held: &HeldTask) {
         let HeldTask { key, latest, .. } = held;
         self.acknowledge_to_agent(id, vec![(key.clone(), latest.sequence)]);
-        self.keep_stray(id, held);
+        self.charge_orphan(id, held);
         let Some(link) = self.agents.get(id).and_then(|agent| agent.link).filter(|_| !latest.state.is_terminal())
         else {
             return;
@@ -32,8 +32,8 @@ impl Master {
     }
 
     /// Accounts what the task uses to it, if it still runs.
-    pub(crate) fn keep_stray(&mut self, id: &AgentId, held: &HeldTask) {
-        let Some(agent) = self.agents.change(id).filter(|agent| !agent.strays.contains_key(&held.key)) else { return };
+    pub(crate) fn charge_orphan(&mut self, id: &AgentId, held: &HeldTask) {
+        let Some(agent) = self.agents.change(id).filter(|agent| !agent.orphans.contains_key(&held.key)) else { return };
         if held.latest.state.is_terminal() {
             return;
         }
@@ -41,30 +41,30 @@ impl Master {
         let borrowed = borrowed_by(held.info.as_deref());
         agent.borrowed.add(&borrowed);
         agent
-            .strays
-            .insert(held.key.clone(), Stray { role: held.role.clone(), resources: resources.clone(), borrowed });
+            .orphans
+            .insert(held.key.clone(), Orphan { role: held.role.clone(), resources: resources.clone(), borrowed });
         self.charge(id, &held.key.framework, &held.role, &resources);
     }
 
     /// The task is over, if it was one that ran for nobody.
-    pub(crate) fn release_stray(&mut self, id: &AgentId, key: &TaskKey) {
-        if let Some(stray) = self.agents.change(id).and_then(|agent| agent.strays.remove(key)) {
-            self.discharge_stray(id, &key.framework, &stray);
+    pub(crate) fn release_orphan(&mut self, id: &AgentId, key: &TaskKey) {
+        if let Some(orphan) = self.agents.change(id).and_then(|agent| agent.orphans.remove(key)) {
+            self.discharge_orphan(id, &key.framework, &orphan);
         }
     }
 
-    fn discharge_stray(&mut self, id: &AgentId, framework: &FrameworkId, stray: &Stray) {
+    fn discharge_orphan(&mut self, id: &AgentId, framework: &FrameworkId, orphan: &Orphan) {
         if let Some(agent) = self.agents.change(id) {
-            agent.borrowed.remove(&stray.borrowed);
+            agent.borrowed.remove(&orphan.borrowed);
         }
-        self.discharge(id, framework, &stray.role, &stray.resources);
+        self.discharge(id, framework, &orphan.role, &orphan.resources);
     }
 
     /// Nobody knows any more what runs for nobody on the agent.
-    pub(crate) fn release_strays(&mut self, id: &AgentId) {
-        let strays = self.agents.change(id).map(|agent| std::mem::take(&mut agent.strays));
-        for (key, stray) in strays.into_iter().flatten() {
-            self.discharge_stray(id, &key.framework, &stray);
+    pub(crate) fn release_orphans(&mut self, id: &AgentId) {
+        let orphans = self.agents.change(id).map(|agent| std::mem::take(&mut agent.orphans));
+        for (key, orphan) in orphans.into_iter().flatten() {
+            self.discharge_orphan(id, &key.framework, &orphan);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Answers reconciliation requests. It follows Mesos's table for explicit reconciliation, but always answers.
 
-use crate::{Master, effect::AgentStanding};
+use crate::{Master, effect::AgentState};
 use proto_types::{
     AgentId, FrameworkId, TaskId, TaskKey, TaskState, TaskStatus,
     reconcile::{Answer, Query},
@@ -41,12 +41,12 @@ impl Master {
         }
         let agent = query.agent.as_ref().and_then(|id| self.agents.get(id));
         let state = match agent {
-            Some(agent) => match agent.standing {
-                AgentStanding::Recovered => return self.recovering(&query.task),
-                AgentStanding::Connected | AgentStanding::Disconnected => TaskState::Gone,
-                AgentStanding::Unreachable if agent.known => TaskState::Gone,
-                AgentStanding::Unreachable => TaskState::Unreachable,
-                AgentStanding::Gone => TaskState::GoneByOperator,
+            Some(agent) => match agent.state {
+                AgentState::Recovered => return self.recovering(&query.task),
+                AgentState::Connected | AgentState::Disconnected => TaskState::Gone,
+                AgentState::Unreachable if agent.known => TaskState::Gone,
+                AgentState::Unreachable => TaskState::Unreachable,
+                AgentState::Gone => TaskState::GoneByOperator,
             },
             None if self.expects_lost_agents() || self.agents.may_hold_unknown_tasks() => {
                 return self.recovering(&query.task);
@@ -54,7 +54,7 @@ impl Master {
             None => TaskState::Unknown,
         };
         let since = agent.filter(|_| state == TaskState::Unreachable).map(|agent| agent.since);
-        let mut status = self.made_up(&query.task, state, query.agent.as_ref());
+        let mut status = self.synthetic_status(&query.task, state, query.agent.as_ref());
         status.unreachable_since = since;
         Answer::Status(status)
     }
@@ -63,7 +63,7 @@ impl Master {
         Answer::Recovering { task: task.clone(), retry_after: RETRY_AFTER }
     }
 
-    fn made_up(&self, task: &TaskId, state: TaskState, agent: Option<&AgentId>) -> TaskStatus {
+    fn synthetic_status(&self, task: &TaskId, state: TaskState, agent: Option<&AgentId>) -> TaskStatus {
         let message = match state {
             TaskState::Gone => "its agent is connected but does not have the task",
             TaskState::Unreachable => "its agent does not answer",

@@ -9,9 +9,9 @@ use std::{collections::BTreeMap, sync::Arc};
 
 /// The accepted tasks of one launch that may have successors.
 #[derive(Debug, Default)]
-pub(crate) struct Firsts(Option<BTreeMap<TaskId, Arc<TaskInfo>>>);
+pub(crate) struct ChainHeads(Option<BTreeMap<TaskId, Arc<TaskInfo>>>);
 
-impl Firsts {
+impl ChainHeads {
     /// Keeps track only if the launch has successors and may have them.
     pub(crate) fn of(launch: &Launch) -> Self {
         let may_have = !launch.group && launch.executor.is_none();
@@ -21,19 +21,19 @@ impl Firsts {
 
     /// Notes an accepted task.
     pub(crate) fn add(&mut self, task: &Arc<TaskInfo>) {
-        if let Some(firsts) = self.0.as_mut().filter(|_| task.successor_of().is_none()) {
-            firsts.insert(task.id.clone(), Arc::clone(task));
+        if let Some(heads) = self.0.as_mut().filter(|_| task.successor_of().is_none()) {
+            heads.insert(task.id.clone(), Arc::clone(task));
         }
     }
 
     /// Checks that a successor can take over the resources of the task `first`.
     pub(crate) fn check(&self, at: &str, successor: &TaskInfo, first: &str) -> Result<(), Rejection> {
         let label = || format!("{at}.labels[{SUCCESSOR_OF}]");
-        let Some(firsts) = &self.0 else {
+        let Some(heads) = &self.0 else {
             let message = "task groups and custom executors cannot have successors".to_owned();
             return Err(reject(RejectionKind::Invalid, label(), message));
         };
-        let Some(first) = firsts.get(first) else {
+        let Some(first) = heads.get(first) else {
             let message = "must name an accepted task that comes earlier in this launch and is not a successor itself";
             return Err(reject(RejectionKind::GangAborted, label(), message.to_owned()));
         };
@@ -46,8 +46,8 @@ impl Firsts {
 }
 
 impl Master {
-    /// Puts a successor at the end of its line. The first task was launched just before it.
-    pub(crate) fn line_up(&mut self, framework: &FrameworkId, successor: &TaskInfo) {
+    /// Puts a successor at the end of its chain. The first task was launched just before it.
+    pub(crate) fn append_to_chain(&mut self, framework: &FrameworkId, successor: &TaskInfo) {
         let Some(first) = successor.successor_of().and_then(|first| TaskId::new(first).ok()) else { return };
         if let Some(first) = self.frameworks.change_task(&TaskKey { framework: framework.clone(), task: first }) {
             first.successors.push_back(successor.id.clone());

@@ -18,7 +18,7 @@ impl Master {
         for (framework, status) in updates {
             let key = TaskKey { framework, task: status.task.clone() };
             if status.state.is_terminal() {
-                self.release_stray(agent, &key);
+                self.release_orphan(agent, &key);
             }
             let Some(task) = self.frameworks.task(&key) else {
                 // Nobody waits for it: its framework is dead, or it was over and acknowledged before.
@@ -39,11 +39,11 @@ impl Master {
             }
             frameworks.insert(key.framework.clone());
             self.take_update(&key, status);
-            self.settle(&key);
+            self.sync_accounts(&key);
         }
         self.acknowledge_to_agent(agent, known);
         for framework in frameworks {
-            self.pump(&framework);
+            self.send_updates(&framework);
         }
     }
 
@@ -73,22 +73,22 @@ impl Master {
     pub(crate) fn make_update(&mut self, key: &TaskKey, mut status: TaskStatus) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         status.source = Source::Master;
-        status.sequence = task.next_mastered(self.epoch);
+        status.sequence = task.next_master_sequence(self.epoch);
         status.executor = Some(task.executor.clone());
         task.push(status);
         if let Some(framework) = self.frameworks.change(&key.framework) {
             framework.backlog.insert(key.task.clone());
         }
-        self.settle(key);
+        self.sync_accounts(key);
     }
 
-    /// Brings the books in line with the task's state, and lets a dead framework's updates go.
-    pub(crate) fn settle(&mut self, key: &TaskKey) {
+    /// Brings the accounts in line with the task's state, and lets a dead framework's updates go.
+    pub(crate) fn sync_accounts(&mut self, key: &TaskKey) {
         let passes_on = |task: &Task| !task.successors.is_empty() && task.state().is_terminal();
         if self.frameworks.task(key).is_some_and(passes_on)
             && let Some(successor) = self.hand_over(key)
         {
-            self.settle(&successor);
+            self.sync_accounts(&successor);
         }
         let Some(task) = self.frameworks.task(key) else { return };
         let (active, terminal) = (task.is_active(), task.state().is_terminal());
@@ -97,7 +97,7 @@ impl Master {
         self.count_lost(key, lost);
         self.track_launch(key, false);
         if active != charged || terminal {
-            self.settle_account(key, &agent, active);
+            self.update_charge(key, &agent, active);
             if terminal && let Some(agent) = self.agents.change(&agent) {
                 agent.kills.remove(key);
             }
@@ -127,7 +127,7 @@ impl Master {
         }
     }
 
-    fn settle_account(&mut self, key: &TaskKey, agent: &AgentId, active: bool) {
+    fn update_charge(&mut self, key: &TaskKey, agent: &AgentId, active: bool) {
         if !active {
             self.discharge_task(key);
         } else if let Some(task) = self.frameworks.change_task(key) {
@@ -138,7 +138,7 @@ impl Master {
     }
 
     /// Sends the framework what it has credit for.
-    pub(crate) fn pump(&mut self, id: &FrameworkId) {
+    pub(crate) fn send_updates(&mut self, id: &FrameworkId) {
         loop {
             let Some(framework) = self.frameworks.change(id) else { return };
             if !framework.is_connected() {
@@ -150,7 +150,7 @@ impl Master {
                 return;
             }
             let after = agents.iter().filter_map(|agent| self.agents.get(agent)?.written).max();
-            self.tell(id, after, Event::Updates(batch));
+            self.send_event(id, after, Event::Updates(batch));
         }
     }
 
@@ -176,7 +176,7 @@ impl Master {
         for (link, acknowledgements) in by_link {
             self.out.send_agent(None, link, ToAgent::Acknowledge(acknowledgements));
         }
-        self.pump(id);
+        self.send_updates(id);
     }
 
     pub(crate) fn acknowledge_to_agent(&mut self, agent: &AgentId, acknowledgements: Vec<(TaskKey, u64)>) {
@@ -235,7 +235,7 @@ impl Master {
             self.out.push(None, Body::Changed(Change::TaskForgotten(key)));
         }
         if empty_and_dead {
-            self.bury(&key.framework.clone());
+            self.archive_framework(&key.framework.clone());
         }
     }
 }

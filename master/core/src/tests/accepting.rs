@@ -250,7 +250,7 @@ fn a_kill_reaches_an_agent_that_comes_back() {
 }
 
 #[test]
-fn a_stale_session_is_told_so() {
+fn a_stale_session_is_refused() {
     let mut world = World::new();
     let mut scheduler = world.scheduler("f", &["*"]);
     scheduler.session = proto_types::SessionId::new("S1-99").unwrap();

@@ -4,7 +4,7 @@ use super::{
     harness::{AgentHandle, Scheduler, World, framework, principal},
     operating::{is_refused_as_gone, running, try_register},
 };
-use crate::effect::AgentStanding;
+use crate::effect::AgentState;
 use proto_types::{
     AgentId, Epoch, FrameworkId, FrameworkInfo, TaskKey, TaskState,
     link::ToAgent,
@@ -40,7 +40,7 @@ fn is_shut_down(world: &World, agent: &AgentHandle) -> bool {
 fn an_agent_comes_back_with_its_id_and_its_tasks_run_on_for_a_scheduler_that_comes_later() {
     let (mut world, scheduler, agent, key) = lost();
     let agent = back(&mut world, &agent, &key);
-    assert_eq!(world.master.agents.get(&agent.id).unwrap().standing, AgentStanding::Connected);
+    assert_eq!(world.master.agents.get(&agent.id).unwrap().state, AgentState::Connected);
     assert!(!is_shut_down(&world, &agent));
     world.advance_alive(Duration::from_secs(2 * 3600), &[&agent]);
     assert!(!is_shut_down(&world, &agent), "who repairs a cluster may need hours");
@@ -51,7 +51,7 @@ fn an_agent_comes_back_with_its_id_and_its_tasks_run_on_for_a_scheduler_that_com
 }
 
 #[test]
-fn a_scheduler_that_comes_before_its_agents_is_told_to_wait() {
+fn a_scheduler_that_comes_before_its_agents_must_wait() {
     let (mut world, scheduler, agent, key) = lost();
     let scheduler = world.subscribe(info(&scheduler.id), 1, Default::default(), None);
     assert!(matches!(world.reconcile(&scheduler, "t", None), Answer::Recovering { .. }));

@@ -1,5 +1,5 @@
 use super::harness::{AgentHandle, World, task_id};
-use crate::{Input, LinkId, effect::AgentStanding};
+use crate::{Input, LinkId, effect::AgentState};
 use proto_types::{
     AgentId, AgentInfo, Epoch, KillPolicy, TaskState,
     link::{FromAgent, Registration, ToAgent},
@@ -8,8 +8,8 @@ use proto_types::{
 };
 use std::time::Duration;
 
-fn standing(world: &World, id: &AgentId) -> AgentStanding {
-    world.master.agents.get(id).unwrap().standing
+fn agent_state(world: &World, id: &AgentId) -> AgentState {
+    world.master.agents.get(id).unwrap().state
 }
 
 #[test]
@@ -21,7 +21,7 @@ fn a_silent_agent_becomes_unreachable_and_its_tasks_come_back_with_it() {
     world.update(&agent, &key, TaskState::Running, 1);
     world.acknowledge(&scheduler, "t", 1);
     world.advance(Duration::from_secs(40));
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Unreachable);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Unreachable);
     let (state, sequence) = *world.updates(&scheduler).last().unwrap();
     assert_eq!(state, TaskState::Unreachable);
     assert!(sequence >= MASTER_SEQUENCES);
@@ -29,7 +29,7 @@ fn a_silent_agent_becomes_unreachable_and_its_tasks_come_back_with_it() {
     let held = world.held(&key, "cpus:1", TaskState::Running, &[]);
     world.register(Some(&agent.id), "cpus:4", vec![held]);
     assert_eq!(world.updates(&scheduler).last().unwrap().0, TaskState::Running);
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Connected);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Connected);
 }
 
 #[test]
@@ -37,7 +37,7 @@ fn an_answering_agent_stays() {
     let mut world = World::new();
     let agent = world.agent("cpus:4");
     world.advance_alive(Duration::from_secs(120), &[&agent]);
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Connected);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Connected);
 }
 
 #[test]
@@ -46,13 +46,13 @@ fn late_answers_keep_an_agent_but_repeated_ones_do_not() {
     let agent = world.agent("cpus:4");
     world.advance(Duration::from_secs(11));
     for (numbers, expected) in
-        [(Vec::from_iter(1..=10), AgentStanding::Connected), (vec![10; 10], AgentStanding::Unreachable)]
+        [(Vec::from_iter(1..=10), AgentState::Connected), (vec![10; 10], AgentState::Unreachable)]
     {
         for number in numbers {
             world.advance(Duration::from_secs(5));
             world.say(&agent, FromAgent::Pong { number, disk_full: false });
         }
-        assert_eq!(standing(&world, &agent.id), expected);
+        assert_eq!(agent_state(&world, &agent.id), expected);
     }
 }
 
@@ -99,7 +99,7 @@ fn a_master_that_stalled_removes_nobody() {
     world.give(Input::Tick);
     world.advance(Duration::from_secs(10));
     for agent in &agents {
-        assert_eq!(standing(&world, &agent.id), AgentStanding::Connected);
+        assert_eq!(agent_state(&world, &agent.id), AgentState::Connected);
     }
 }
 
@@ -108,7 +108,7 @@ fn many_missing_agents_are_marked_one_by_one() {
     let mut world = World::new();
     let agents: Vec<_> = (0..10).map(|_| world.agent("cpus:4")).collect();
     world.advance(Duration::from_secs(42));
-    let marked = agents.iter().filter(|agent| standing(&world, &agent.id) == AgentStanding::Unreachable).count();
+    let marked = agents.iter().filter(|agent| agent_state(&world, &agent.id) == AgentState::Unreachable).count();
     assert!((1..=4).contains(&marked), "{marked} of 10 marked");
 }
 
@@ -118,12 +118,12 @@ fn who_answers_at_last_is_not_marked() {
     let agents: Vec<_> = (0..10).map(|_| world.agent("cpus:4")).collect();
     world.advance(Duration::from_secs(37));
     let unreachable = |world: &World| {
-        let standings = agents.iter().map(|agent| standing(world, &agent.id));
-        standings.filter(|standing| *standing == AgentStanding::Unreachable).count()
+        let states = agents.iter().map(|agent| agent_state(world, &agent.id));
+        states.filter(|agent_state| *agent_state == AgentState::Unreachable).count()
     };
     let marked = unreachable(&world);
     assert!(marked < 5, "{marked} were marked at once");
-    let rest: Vec<_> = agents.iter().filter(|a| standing(&world, &a.id) == AgentStanding::Connected).collect();
+    let rest: Vec<_> = agents.iter().filter(|a| agent_state(&world, &a.id) == AgentState::Connected).collect();
     world.advance_alive(Duration::from_secs(60), &rest);
     assert_eq!(unreachable(&world), marked, "the others answered");
 }
@@ -135,7 +135,7 @@ fn an_agent_whose_link_breaks_after_silence_is_not_given_the_whole_time_again() 
     world.advance(Duration::from_secs(24));
     world.give(Input::AgentLinkClosed { link: agent.link });
     world.advance(Duration::from_secs(12));
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Unreachable);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Unreachable);
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn a_kill_waits_for_an_agent_that_is_unreachable() {
         world.call(&scheduler, Call::Kill { tasks: vec![key.task.clone()], policy }).unwrap();
     }
     world.advance(Duration::from_secs(40));
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Unreachable);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Unreachable);
     let held = world.held(&key, "cpus:1", TaskState::Running, &[]);
     let again = world.register(Some(&agent.id), "cpus:4", vec![held]);
     let (framework, tasks) = (scheduler.id.clone(), vec![key.task.clone()]);

@@ -55,7 +55,7 @@ fn notices(world: &World, scheduler: &Scheduler) -> Vec<(bool, Vec<bool>)> {
 }
 
 #[test]
-fn the_policy_decides_who_is_told_and_which_tasks_stay() {
+fn the_policy_decides_who_is_notified_and_which_tasks_stay() {
     use DrainPolicy::{FinishJobs, MoveTasks, StopTasks};
     for (policy, lets_finish, stays) in
         [(StopTasks, true, false), (MoveTasks, false, true), (FinishJobs, false, false), (FinishJobs, true, true)]

@@ -1,6 +1,6 @@
 use super::harness::{AgentHandle, Scheduler, World, framework, launch, role, task, task_id};
 use crate::{
-    Body, Change, Config, ConnectionId, Effect, Input, OperatorCall, OperatorReply, RoleChange, effect::AgentStanding,
+    Body, Change, Config, ConnectionId, Effect, Input, OperatorCall, OperatorReply, RoleChange, effect::AgentState,
 };
 use proto_types::{
     ExecutorId, FrameworkId, FrameworkInfo, Principal, RejectionKind, ResourceName, Scalar, TaskKey, TaskState,
@@ -88,7 +88,7 @@ fn people_still_find_tasks_that_were_over_before_this_master_led() {
     // The agent tells of them whenever it registers.
     world.say(&agent, told);
     assert_eq!(shown(&world), 2);
-    // Another task with the id of an old one is no stray.
+    // Another task with the id of an old one is no orphan.
     let info = FrameworkInfo { id: Some(scheduler.id), ..framework("f", &["*"]) };
     let again = world.subscribe(info, 1, Wants::default(), None);
     let key = world.run(&again, "t", "cpus:1");
@@ -98,7 +98,7 @@ fn people_still_find_tasks_that_were_over_before_this_master_led() {
 
 #[test]
 fn no_more_past_tasks_are_kept_than_the_configuration_says() {
-    let mut world = World::with(Config { told_tasks_max: 2, ..Config::default() });
+    let mut world = World::with(Config { reported_tasks_max: 2, ..Config::default() });
     let agent = world.agent("cpus:4");
     let framework: FrameworkId = "removed".parse().unwrap();
     for id in ["a", "b", "c"] {
@@ -189,7 +189,7 @@ fn what_was_offered_beyond_a_limit_is_not_launched() {
     let scheduler = world.scheduler("f", &["a"]);
     let (key, first, second) = with_a_full_agent(&mut world, &scheduler);
     world.advance_alive(Duration::from_secs(40), &[&second]);
-    assert_eq!(world.master.agents.get(&first.id).unwrap().standing, AgentStanding::Unreachable);
+    assert_eq!(world.master.agents.get(&first.id).unwrap().state, AgentState::Unreachable);
     // The agent with the task was given up, so the role seems to have nothing.
     world.allocate();
     let offers = world.offers(&scheduler);
@@ -226,7 +226,7 @@ fn a_leader_that_is_none_any_more_calls_no_framework_removed() {
 }
 
 #[test]
-fn nobody_hears_of_a_removal_before_it_is_stored() {
+fn nobody_learns_of_a_removal_before_it_is_stored() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");
@@ -262,9 +262,9 @@ fn agents_that_do_not_come_back_become_unreachable() {
     let agent = world.agent("cpus:4");
     world.fail_over();
     world.advance(Duration::from_secs(599));
-    assert_eq!(world.master.agents.get(&agent.id).unwrap().standing, AgentStanding::Recovered);
+    assert_eq!(world.master.agents.get(&agent.id).unwrap().state, AgentState::Recovered);
     world.advance(Duration::from_secs(2));
-    assert_eq!(world.master.agents.get(&agent.id).unwrap().standing, AgentStanding::Unreachable);
+    assert_eq!(world.master.agents.get(&agent.id).unwrap().state, AgentState::Unreachable);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! What operators do to agents.
 
 use super::harness::{AgentHandle, Scheduler, World, framework, task_id};
-use crate::{Body, Change, Config, Input, LogIndex, OperatorCall, OperatorReply, effect::AgentStanding};
+use crate::{Body, Change, Config, Input, LogIndex, OperatorCall, OperatorReply, effect::AgentState};
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, FrameworkInfo, TaskKey, TaskState,
     agent::{Duty, Unavailability},
@@ -27,8 +27,8 @@ fn duty(world: &World, id: &AgentId) -> &'static str {
     world.master.agents.get(id).unwrap().duty.name()
 }
 
-fn standing(world: &World, id: &AgentId) -> AgentStanding {
-    world.master.agents.get(id).unwrap().standing
+fn agent_state(world: &World, id: &AgentId) -> AgentState {
+    world.master.agents.get(id).unwrap().state
 }
 
 /// The graces with which the agent was told to kill a task, in order: the longest, else the one named.
@@ -88,7 +88,7 @@ pub(super) fn try_register(world: &mut World, id: &AgentId) -> AgentHandle {
 }
 
 #[test]
-fn an_agent_that_is_gone_is_told_and_so_are_its_frameworks_once_it_is_stored() {
+fn an_agent_that_is_gone_is_notified_and_so_are_its_frameworks_once_it_is_stored() {
     let (mut world, scheduler, agent, _) = running();
     world.allocate();
     assert_eq!(world.offers(&scheduler).len(), 1);
@@ -113,7 +113,7 @@ fn an_agent_that_is_gone_is_told_and_so_are_its_frameworks_once_it_is_stored() {
     assert_eq!(world.offers(&scheduler).len(), 0);
     let last = *reasons(&world, &scheduler).last().unwrap();
     assert_eq!(last, (TaskState::GoneByOperator, Some(Reason::AgentRemovedByOperator)));
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Gone);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Gone);
 }
 
 #[test]
@@ -138,11 +138,11 @@ fn an_agent_that_is_gone_never_comes_back() {
 fn an_agent_that_does_not_answer_can_be_gone() {
     let (mut world, scheduler, agent, _) = running();
     world.advance(Duration::from_secs(40));
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Unreachable);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Unreachable);
     world.operate(OperatorCall::MarkAgentGone(agent.id.clone())).unwrap();
     assert_eq!(reasons(&world, &scheduler).last().unwrap().0, TaskState::GoneByOperator);
     world.advance(Duration::from_secs(40));
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Gone);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Gone);
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn agents_that_are_gone_are_forgotten_by_number_and_age_and_stay_dead() {
 }
 
 #[test]
-fn who_waits_to_be_told_keeps_an_agent_that_is_gone() {
+fn who_waits_to_be_notified_keeps_an_agent_that_is_gone() {
     let age = Duration::from_secs(1);
     let mut world = World::with(Config { gone_agents_age: age, ..Config::default() });
     let scheduler = world.scheduler("f", &["*"]);
@@ -260,7 +260,7 @@ fn an_agent_that_does_not_answer_is_drained_when_it_comes_back() {
     let (mut world, scheduler, agent, key) = running();
     world.advance(Duration::from_secs(40));
     world.operate(drain(&agent.id)).unwrap();
-    assert_eq!((standing(&world, &agent.id), duty(&world, &agent.id)), (AgentStanding::Unreachable, "draining"));
+    assert_eq!((agent_state(&world, &agent.id), duty(&world, &agent.id)), (AgentState::Unreachable, "draining"));
     let held = world.held(&key, "cpus:1", TaskState::Running, &[]);
     let agent = world.register(Some(&agent.id), "cpus:4", vec![held]);
     assert_eq!(kills(&world, &agent, "t"), [None]);
@@ -321,7 +321,7 @@ fn a_drained_agent_is_gone_if_that_was_asked_for_once_its_frameworks_know() {
     world.update(&agent, &key, TaskState::Killed, 2);
     assert_eq!(duty(&world, &agent.id), "draining", "the agent keeps the end for the framework");
     world.acknowledge(&scheduler, "t", 2);
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Gone);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Gone);
     assert!(is_refused_as_gone(&world, &agent));
 }
 
@@ -331,7 +331,7 @@ fn schedule(agent: &AgentId, start: u64, end: Option<u64>) -> OperatorCall {
 }
 
 #[test]
-fn maintenance_is_told_with_offers_drains_when_it_begins_and_gives_back_when_it_ends() {
+fn maintenance_is_sent_with_offers_drains_when_it_begins_and_gives_back_when_it_ends() {
     let (mut world, scheduler, agent, key) = running();
     world.allocate();
     assert_eq!(world.offers(&scheduler)[0].unavailability, None);
@@ -468,15 +468,15 @@ fn an_agent_that_stays_away_for_too_long_is_gone_across_a_failover() {
     let agent = world.agent("cpus:4");
     world.run(&scheduler, "t", "cpus:1");
     world.advance(Duration::from_secs(40));
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Unreachable);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Unreachable);
     world.advance(gone_after / 2);
     world.fail_over();
     let scheduler = again(&mut world, &scheduler);
     world.advance(gone_after / 2 - Duration::from_secs(60));
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Unreachable);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Unreachable);
     assert!(matches!(world.reconcile(&scheduler, "u", None), Answer::Recovering { .. }), "it might hold anything");
     world.advance(Duration::from_secs(120));
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Gone);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Gone);
     let Answer::Status(status) = world.reconcile(&scheduler, "u", None) else { panic!("nobody may hold it any more") };
     assert_eq!(status.state, TaskState::Unknown);
     let back = try_register(&mut world, &agent.id);
@@ -491,11 +491,11 @@ fn a_wall_clock_that_jumps_ahead_gives_up_no_agent() {
     world.advance(Duration::from_secs(40));
     world.now.wall.0 += 365 * 24 * 3600 * 1000;
     world.advance(Duration::from_secs(1));
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Unreachable);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Unreachable);
     world.fail_over();
     world.advance(Duration::from_secs(50));
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Unreachable);
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Unreachable);
     world.register(Some(&agent.id), "cpus:4", Vec::new());
     world.advance(gone_after);
-    assert_eq!(standing(&world, &agent.id), AgentStanding::Unreachable, "it is silent since it came back");
+    assert_eq!(agent_state(&world, &agent.id), AgentState::Unreachable, "it is silent since it came back");
 }

@@ -81,7 +81,7 @@ fn what_a_dead_frameworks_executor_uses_is_nobody_elses_before_it_ends() {
 }
 
 #[test]
-fn a_frameworks_end_is_told_where_it_has_something() {
+fn a_frameworks_end_is_sent_where_it_has_something() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let (with_task, idle) = (world.agent("cpus:4"), world.agent("mem:64"));

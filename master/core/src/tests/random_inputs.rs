@@ -4,7 +4,7 @@ use super::{
     harness::{AgentHandle, Scheduler, World, framework, launch, role as role_of, task},
     reference::Reference,
 };
-use crate::{Body, Change, Config, Input, OperatorCall, RoleChange, effect::AgentStanding, state::ids::number_of};
+use crate::{Body, Change, Config, Input, OperatorCall, RoleChange, effect::AgentState, state::ids::number_of};
 use proptest::{prelude::*, test_runner::RngSeed};
 use proto_types::{
     Filters, FrameworkInfo, KillPolicy, Offer, RequestId, ReservationInfo, ResourceName, Resources, Scalar, TaskInfo,
@@ -354,7 +354,7 @@ impl Actors {
                 HeldTask { info: Some(with_resources(key.task.as_str(), resources)), ..held }
             })
             .collect();
-        if self.world.master.agents.get(&id).is_none_or(|agent| agent.standing == AgentStanding::Gone) {
+        if self.world.master.agents.get(&id).is_none_or(|agent| agent.state == AgentState::Gone) {
             return;
         }
         let agent = self.world.register(Some(&id), &format!("cpus:{cpus};mem:4096;disk:15"), held);

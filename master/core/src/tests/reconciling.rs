@@ -36,7 +36,7 @@ fn each_row_of_the_table() {
 }
 
 #[test]
-fn asking_about_nothing_tells_everything() {
+fn asking_about_nothing_returns_everything() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4");
@@ -48,7 +48,7 @@ fn asking_about_nothing_tells_everything() {
 }
 
 #[test]
-fn more_than_a_message_is_told_in_pieces() {
+fn more_than_a_message_is_sent_in_pieces() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");
@@ -74,7 +74,7 @@ fn more_than_a_message_is_told_in_pieces() {
 
 /// A leader that was deposed without knowing it cannot write that an agent is gone, and must not say so either.
 #[test]
-fn what_became_of_a_lost_agent_is_told_once_it_is_stored() {
+fn what_became_of_a_lost_agent_is_sent_once_it_is_stored() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");
@@ -90,7 +90,7 @@ fn what_became_of_a_lost_agent_is_told_once_it_is_stored() {
 }
 
 #[test]
-fn after_asking_about_everything_a_scheduler_hears_of_tasks_on_late_agents() {
+fn after_asking_about_everything_a_scheduler_learns_of_tasks_on_late_agents() {
     for has_asked in [true, false] {
         let mut world = World::new();
         let scheduler = world.scheduler("f", &["*"]);

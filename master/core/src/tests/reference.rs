@@ -2,7 +2,7 @@
 
 use crate::{
     Master,
-    roles::{Node, Settings, lineage},
+    roles::{Node, Settings, ancestors},
 };
 use proto_types::{
     AgentId, FrameworkId, Offer, ResourceName, Resources, Role, Scalar,
@@ -32,7 +32,7 @@ impl Reference {
         for (_, agent) in master.agents.iter().filter(|(_, agent)| agent.counts()) {
             total.add(&agent.total);
             agent.executors.values().for_each(|held| hold(&held.role, &held.framework, &held.info.resources));
-            agent.strays.iter().for_each(|(key, stray)| hold(&stray.role, &key.framework, &stray.resources));
+            agent.orphans.iter().for_each(|(key, orphan)| hold(&orphan.role, &key.framework, &orphan.resources));
         }
         for (id, framework) in master.frameworks.iter() {
             framework
@@ -83,7 +83,7 @@ impl Reference {
         }
         // A scheduler that let offers expire may skip an agent, so that it sees each of them in turn.
         possible.retain(|(role, id, _)| {
-            let silent = master.frameworks.get(id).is_some_and(|framework| framework.neglect.silences() > 0);
+            let silent = master.frameworks.get(id).is_some_and(|framework| framework.expiry.unanswered() > 0);
             !silent || made.is_none_or(|made| made.framework == *id && made.role == *role)
         });
         possible.into_iter().min_by_key(|(role, id, _)| self.rank(role, id))
@@ -96,8 +96,8 @@ impl Reference {
         let worthwhile = !constraints.minimum.is_empty()
             || resources.scalar(&ResourceName::Cpus).milli() >= 10
             || resources.scalar(&ResourceName::Mem).milli() >= 32_000;
-        let credit = framework.neglect.credit(framework.wants.credit.offers) as usize;
-        let wanted = framework.neglect.until().is_none()
+        let credit = framework.expiry.credit(framework.wants.credit.offers) as usize;
+        let wanted = framework.expiry.until().is_none()
             && self.offers.iter().filter(|holder| *holder == id).count() < credit
             && constraints.admits_agent(&agent.info)
             && constraints.admits_amounts(&resources)
@@ -111,7 +111,7 @@ impl Reference {
             (self.share(|held| held.0 == *role && held.1 == *id), id.to_string()),
             (self.share(|held| held.0 == *role), String::new()),
         ];
-        for above in lineage(role) {
+        for above in ancestors(role) {
             let weight = u128::from(self.roles[&above].weight_milli);
             rank.push((self.share(|held| held.0.is_within(&above)) * 1000 / weight, above.to_string()));
         }
@@ -133,7 +133,7 @@ impl Reference {
 
     fn room(&self, master: &Master, role: &Role) -> Limits {
         let mut room = Limits::default();
-        for above in lineage(role) {
+        for above in ancestors(role) {
             for (name, limit) in self.roles[&above].limit.iter() {
                 room.tighten(
                     name,
@@ -141,7 +141,7 @@ impl Reference {
                 );
             }
         }
-        let line: BTreeSet<Role> = lineage(role).collect();
+        let line: BTreeSet<Role> = ancestors(role).collect();
         let beside = |other: &Role| !line.contains(other) && other.parent().is_none_or(|parent| line.contains(&parent));
         for (name, needed) in self.need(&beside).iter() {
             let free: Scalar = self.free.values().map(|free| free.unreserved().scalar(name)).sum();

@@ -4,7 +4,7 @@ use super::{
     harness::{AgentHandle, World, framework},
     operating::is_refused_as_gone,
 };
-use crate::{Body, LinkId, effect::AgentStanding};
+use crate::{Body, LinkId, effect::AgentState};
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, FrameworkId, FrameworkInfo, TaskState,
     link::{FromAgent, HeldTask, RefusedReason, Registration, ToAgent},
@@ -61,7 +61,7 @@ fn an_agent_that_has_seen_a_later_epoch_ends_the_term_and_keeps_its_tasks_in_the
     world.fail_over_to(10);
     let agent = come_back(&mut world, agent.id.as_str(), 9, vec![held]);
     assert_eq!(refusals(&world, &agent), []);
-    assert_eq!(world.master.agents.get(&agent.id).unwrap().standing, AgentStanding::Connected);
+    assert_eq!(world.master.agents.get(&agent.id).unwrap().state, AgentState::Connected);
     let info = FrameworkInfo { id: Some(scheduler.id), ..framework("f", &["*"]) };
     let scheduler = world.subscribe(info, 2, Default::default(), None);
     assert!(matches!(world.reconcile(&scheduler, "t", None), proto_types::reconcile::Answer::Status(_)));

@@ -1,9 +1,9 @@
 //! Missing servers stay problems, also under the next leader.
 
-use super::problems::Surveyed;
+use super::problems::Monitored;
 use crate::{
     Input, OperatorCall,
-    problems::{ServerKey, ServerReport, Survey, TooManyServers},
+    problems::{ProblemDetector, ServerKey, ServerReport, TooManyServers},
 };
 use proto_types::{FrameworkId, problem::Severity, server::ServerState, time::Wall};
 
@@ -15,7 +15,7 @@ struct Process {
     started: Wall,
 }
 
-impl Surveyed {
+impl Monitored {
     /// Starts a server in a directory that has this id.
     fn start(&mut self, role: &str, address: &str, id: &str) -> Process {
         let [role, address, principal, machine] = [role, address, "service:s", "10.0.0.1"].map(str::to_owned);
@@ -29,7 +29,7 @@ impl Surveyed {
     fn hear(&mut self, process: &Process) -> Result<(), TooManyServers> {
         let report =
             ServerReport { state: process.state.clone(), clock: self.world.now.wall, started: Some(process.started) };
-        self.survey.note_server(process.key.clone(), report, self.world.now)
+        self.detector.note_server(process.key.clone(), report, self.world.now)
     }
 
     /// Time passes, and only these servers report.
@@ -42,13 +42,13 @@ impl Surveyed {
 
     /// The next leader starts from a snapshot of the registry.
     fn change_leader(&mut self) {
-        let changes = self.survey.unstored_servers();
+        let changes = self.detector.unstored_servers();
         self.world.operate(OperatorCall::StoreServers(changes.clone())).unwrap();
-        self.survey.note_stored(changes);
-        assert_eq!(self.survey.unstored_servers(), []);
+        self.detector.note_stored(changes);
+        assert_eq!(self.detector.unstored_servers(), []);
         self.world.registry = self.world.master.snapshot();
         self.world.fail_over();
-        self.survey = Survey::new(self.world.master.servers().clone(), self.world.now);
+        self.detector = ProblemDetector::new(self.world.master.servers().clone(), self.world.now);
     }
 }
 
@@ -64,139 +64,139 @@ impl Process {
 
 #[test]
 fn a_dead_load_balancer_is_critical_until_it_is_removed() {
-    let mut surveyed = Surveyed::new();
-    let dead = surveyed.start("haproxy-gen", "a:1", "a");
-    surveyed.run(9, &[]);
-    assert_eq!(surveyed.problems(), []);
-    surveyed.run(1, &[]);
-    let problem = surveyed.only();
+    let mut monitored = Monitored::new();
+    let dead = monitored.start("haproxy-gen", "a:1", "a");
+    monitored.run(9, &[]);
+    assert_eq!(monitored.problems(), []);
+    monitored.run(1, &[]);
+    let problem = monitored.only();
     assert_eq!((problem.severity, &*problem.remedy), (Severity::Critical, "proffer server remove a:1"));
-    let other = surveyed.start("haproxy-gen", "b:1", "b");
-    surveyed.run(3600, &[&other]);
-    assert_eq!(surveyed.only(), problem, "neither time nor a new server hides it");
-    surveyed.change_leader();
-    surveyed.run(1, &[&other]);
-    assert_eq!(surveyed.only(), problem);
-    surveyed.survey.remove_server(&dead.key);
-    surveyed.change_leader();
-    surveyed.run(60, &[&other]);
-    assert_eq!(surveyed.problems(), []);
+    let other = monitored.start("haproxy-gen", "b:1", "b");
+    monitored.run(3600, &[&other]);
+    assert_eq!(monitored.only(), problem, "neither time nor a new server hides it");
+    monitored.change_leader();
+    monitored.run(1, &[&other]);
+    assert_eq!(monitored.only(), problem);
+    monitored.detector.remove_server(&dead.key);
+    monitored.change_leader();
+    monitored.run(60, &[&other]);
+    assert_eq!(monitored.problems(), []);
 }
 
 #[test]
 fn servers_that_die_with_the_leader_are_missed_and_the_load_balancer_first() {
-    let mut surveyed = Surveyed::new();
+    let mut monitored = Monitored::new();
     for role in ["haproxy-gen", "dns", "master"] {
-        surveyed.start(role, &format!("{role}:1"), role);
+        monitored.start(role, &format!("{role}:1"), role);
     }
-    surveyed.change_leader();
-    surveyed.run(3, &[]);
+    monitored.change_leader();
+    monitored.run(3, &[]);
     let dns = "The dns server at dns:1 has not reported to the new leader yet";
-    assert_eq!(surveyed.titles(), ["The haproxy-gen server at haproxy-gen:1 is down", dns]);
-    surveyed.run(7, &[]);
-    let severities: Vec<_> = surveyed.problems().iter().map(|problem| problem.severity).collect();
+    assert_eq!(monitored.titles(), ["The haproxy-gen server at haproxy-gen:1 is down", dns]);
+    monitored.run(7, &[]);
+    let severities: Vec<_> = monitored.problems().iter().map(|problem| problem.severity).collect();
     assert_eq!(severities, [Severity::Critical, Severity::Critical, Severity::Warning]);
 }
 
 #[test]
 fn a_new_leader_does_not_vouch_for_traffic_before_it_has_a_report() {
     for role in ["haproxy-gen", "dns"] {
-        let mut surveyed = Surveyed::new();
-        let server = surveyed.start(role, "a:1", "a");
-        surveyed.change_leader();
+        let mut monitored = Monitored::new();
+        let server = monitored.start(role, "a:1", "a");
+        monitored.change_leader();
         let title = format!("The {role} server at a:1 has not reported to the new leader yet");
-        assert_eq!(surveyed.only().title, title);
-        surveyed.run(1, &[&server]);
-        assert_eq!(surveyed.problems(), []);
+        assert_eq!(monitored.only().title, title);
+        monitored.run(1, &[&server]);
+        assert_eq!(monitored.problems(), []);
     }
 }
 
 #[test]
 fn a_server_that_returns_is_listed_once() {
     for (address, id, has_new_leader) in [("b:2", "a", false), ("b:2", "a", true), ("a:1", "reinstalled", false)] {
-        let mut surveyed = Surveyed::new();
-        surveyed.start("dns", "a:1", "a");
-        surveyed.run(1, &[]);
+        let mut monitored = Monitored::new();
+        monitored.start("dns", "a:1", "a");
+        monitored.run(1, &[]);
         if has_new_leader {
-            surveyed.change_leader();
+            monitored.change_leader();
         }
-        let mut returned = surveyed.start("dns", address, id);
-        surveyed.run(20, &[&returned]);
+        let mut returned = monitored.start("dns", address, id);
+        monitored.run(20, &[&returned]);
         returned.key.principal = "service:joined".to_owned();
-        surveyed.run(20, &[&returned]);
-        assert_eq!((surveyed.problems(), surveyed.survey.servers().count()), (Vec::new(), 1), "{address} {id}");
+        monitored.run(20, &[&returned]);
+        assert_eq!((monitored.problems(), monitored.detector.servers().count()), (Vec::new(), 1), "{address} {id}");
     }
 }
 
 #[test]
 fn a_server_with_another_credential_cannot_take_the_place_of_a_dead_one() {
-    let mut surveyed = Surveyed::new();
-    let mut other = surveyed.start("haproxy-gen", "a:1", "a");
-    surveyed.run(10, &[]);
+    let mut monitored = Monitored::new();
+    let mut other = monitored.start("haproxy-gen", "a:1", "a");
+    monitored.run(10, &[]);
     (other.key.address, other.key.principal) = ("b:1".to_owned(), "service:other".to_owned());
-    other.started = surveyed.world.now.wall;
-    surveyed.run(1, &[&other]);
-    assert_eq!(surveyed.titles(), ["The haproxy-gen server at a:1 is down"]);
+    other.started = monitored.world.now.wall;
+    monitored.run(1, &[&other]);
+    assert_eq!(monitored.titles(), ["The haproxy-gen server at a:1 is down"]);
 }
 
 #[test]
 fn a_cloned_machine_does_not_hide_its_original() {
-    let mut surveyed = Surveyed::new();
-    let original = surveyed.start("haproxy-gen", "127.0.0.1:9", "a");
-    surveyed.run(5, &[&original]);
+    let mut monitored = Monitored::new();
+    let original = monitored.start("haproxy-gen", "127.0.0.1:9", "a");
+    monitored.run(5, &[&original]);
     let key = ServerKey { machine: "10.0.0.2".to_owned(), ..original.key.clone() };
-    let clone = Process { key, started: surveyed.world.now.wall, ..original.clone() };
-    surveyed.run(5, &[&clone, &original]);
-    surveyed.run(10, &[&clone]);
-    assert_eq!(surveyed.only().remedy, "proffer server remove 127.0.0.1:9 --machine 10.0.0.1");
+    let clone = Process { key, started: monitored.world.now.wall, ..original.clone() };
+    monitored.run(5, &[&clone, &original]);
+    monitored.run(10, &[&clone]);
+    assert_eq!(monitored.only().remedy, "proffer server remove 127.0.0.1:9 --machine 10.0.0.1");
 }
 
 #[test]
 fn a_leading_instance_is_critical_until_a_standby_takes_over() {
     for is_frozen in [false, true] {
-        let mut surveyed = Surveyed::new();
-        surveyed.world.agent("cpus:1;mem:64");
-        let scheduler = surveyed.world.scheduler("f", &["*"]);
-        let first = surveyed.start("marathon", "a:1", "a").leading(&scheduler.id);
-        let second = surveyed.start("marathon", "b:1", "b");
-        surveyed.run(20, &[&first, &second.standing_by()]);
-        assert_eq!(surveyed.problems(), []);
+        let mut monitored = Monitored::new();
+        monitored.world.agent("cpus:1;mem:64");
+        let scheduler = monitored.world.scheduler("f", &["*"]);
+        let first = monitored.start("marathon", "a:1", "a").leading(&scheduler.id);
+        let second = monitored.start("marathon", "b:1", "b");
+        monitored.run(20, &[&first, &second.standing_by()]);
+        assert_eq!(monitored.problems(), []);
         match is_frozen {
-            true => surveyed.run(10, &[&second.standing_by()]),
+            true => monitored.run(10, &[&second.standing_by()]),
             false => {
-                surveyed.world.give(Input::SchedulerClosed { connection: scheduler.connection, too_slow: false });
-                assert_eq!(surveyed.problems(), [], "it may subscribe again at once");
-                surveyed.run(2, &[&second.standing_by()]);
+                monitored.world.give(Input::SchedulerClosed { connection: scheduler.connection, too_slow: false });
+                assert_eq!(monitored.problems(), [], "it may subscribe again at once");
+                monitored.run(2, &[&second.standing_by()]);
             }
         }
-        let down = surveyed.only();
+        let down = monitored.only();
         assert_eq!((&*down.title, down.severity), ("The marathon server at a:1 is down", Severity::Critical));
-        surveyed.run(1, &[&second.leading(&scheduler.id)]);
-        assert_eq!(surveyed.only().severity, Severity::Warning);
+        monitored.run(1, &[&second.leading(&scheduler.id)]);
+        assert_eq!(monitored.only().severity, Severity::Warning);
     }
 }
 
 #[test]
 fn instances_without_a_leader_are_one_critical_problem() {
-    let mut surveyed = Surveyed::new();
-    surveyed.world.agent("cpus:1;mem:64");
-    let scheduler = surveyed.world.scheduler("f", &["*"]);
-    surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
-    let [first, second] = ["a:1", "b:1"].map(|address| surveyed.start("batch", address, address));
-    surveyed.run(20, &[&first.leading(&scheduler.id), &second.standing_by()]);
-    surveyed.world.give(Input::SchedulerClosed { connection: scheduler.connection, too_slow: false });
-    surveyed.run(12, &[&first.standing_by(), &second.standing_by()]);
-    let problem = surveyed.only();
+    let mut monitored = Monitored::new();
+    monitored.world.agent("cpus:1;mem:64");
+    let scheduler = monitored.world.scheduler("f", &["*"]);
+    monitored.world.run(&scheduler, "t", "cpus:1;mem:64");
+    let [first, second] = ["a:1", "b:1"].map(|address| monitored.start("batch", address, address));
+    monitored.run(20, &[&first.leading(&scheduler.id), &second.standing_by()]);
+    monitored.world.give(Input::SchedulerClosed { connection: scheduler.connection, too_slow: false });
+    monitored.run(12, &[&first.standing_by(), &second.standing_by()]);
+    let problem = monitored.only();
     assert_eq!((&*problem.title, problem.subjects.len()), ("The batch framework has no leader", 2));
 }
 
 #[test]
 fn one_sender_cannot_fill_the_list_and_dead_servers_make_room() {
-    let mut surveyed = Surveyed::new();
-    let all: Vec<_> = (0..32).map(|port| surveyed.start("dns", &format!("a:{port}"), "")).collect();
+    let mut monitored = Monitored::new();
+    let all: Vec<_> = (0..32).map(|port| monitored.start("dns", &format!("a:{port}"), "")).collect();
     let mut new = all[0].clone();
     new.key.address = "a:99".to_owned();
-    assert_eq!([surveyed.hear(&new), surveyed.hear(&all[0])], [Err(TooManyServers), Ok(())]);
-    surveyed.run(11, &[&all[0]]);
-    assert_eq!((surveyed.hear(&new), surveyed.problems().len()), (Ok(()), 30));
+    assert_eq!([monitored.hear(&new), monitored.hear(&all[0])], [Err(TooManyServers), Ok(())]);
+    monitored.run(11, &[&all[0]]);
+    assert_eq!((monitored.hear(&new), monitored.problems().len()), (Ok(()), 30));
 }

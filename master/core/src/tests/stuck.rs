@@ -2,7 +2,7 @@
 
 use super::{
     harness::{AgentHandle, Scheduler, launch, task},
-    problems::Surveyed,
+    problems::Monitored,
 };
 use crate::{Input, OperatorCall};
 use proto_types::{
@@ -10,48 +10,48 @@ use proto_types::{
 };
 use std::{sync::Arc, time::Duration};
 
-fn with_task() -> (Surveyed, AgentHandle, Scheduler, TaskKey) {
-    let mut surveyed = Surveyed::new();
-    let (agent, scheduler) = (surveyed.world.agent("cpus:1;mem:64"), surveyed.world.scheduler("f", &["*"]));
-    let key = surveyed.world.run(&scheduler, "t", "cpus:1;mem:64");
-    (surveyed, agent, scheduler, key)
+fn with_task() -> (Monitored, AgentHandle, Scheduler, TaskKey) {
+    let mut monitored = Monitored::new();
+    let (agent, scheduler) = (monitored.world.agent("cpus:1;mem:64"), monitored.world.scheduler("f", &["*"]));
+    let key = monitored.world.run(&scheduler, "t", "cpus:1;mem:64");
+    (monitored, agent, scheduler, key)
 }
 
 #[test]
 fn a_task_that_does_not_start_is_a_problem_unless_its_agent_is_away() {
-    let (mut surveyed, agent, scheduler, key) = with_task();
-    surveyed.skip(30);
-    surveyed.world.update(&agent, &key, TaskState::Starting, 1);
-    surveyed.world.acknowledge(&scheduler, "t", 1);
-    surveyed.skip(29);
-    assert_eq!(surveyed.problems(), []);
-    surveyed.skip(1);
-    let problem = surveyed.only();
+    let (mut monitored, agent, scheduler, key) = with_task();
+    monitored.skip(30);
+    monitored.world.update(&agent, &key, TaskState::Starting, 1);
+    monitored.world.acknowledge(&scheduler, "t", 1);
+    monitored.skip(29);
+    assert_eq!(monitored.problems(), []);
+    monitored.skip(1);
+    let problem = monitored.only();
     assert_eq!((&*problem.title, problem.remedy), ("Task t of f does not start", format!("proffer why {key}")));
-    surveyed.world.give(Input::AgentLinkClosed { link: agent.link });
-    surveyed.skip(10);
-    assert_eq!(surveyed.only().kind, ProblemKind::AgentUnreachable);
+    monitored.world.give(Input::AgentLinkClosed { link: agent.link });
+    monitored.skip(10);
+    assert_eq!(monitored.only().kind, ProblemKind::AgentUnreachable);
 }
 
 #[test]
 fn a_successor_may_wait_for_its_turn() {
-    let mut surveyed = Surveyed::new();
-    let (agent, scheduler) = (surveyed.world.agent("cpus:1;mem:64"), surveyed.world.scheduler("f", &["*"]));
-    surveyed.world.allocate();
+    let mut monitored = Monitored::new();
+    let (agent, scheduler) = (monitored.world.agent("cpus:1;mem:64"), monitored.world.scheduler("f", &["*"]));
+    monitored.world.allocate();
     let labels = [(SUCCESSOR_OF.to_owned(), "t".to_owned())].into();
     let tasks =
         [task("t", "cpus:1;mem:64"), Arc::new(TaskInfo { labels, ..TaskInfo::clone(&task("next", "cpus:1;mem:64")) })];
-    let offers = surveyed.world.offers(&scheduler);
-    surveyed.world.accept(&scheduler, &offers, vec![launch(&tasks)]);
+    let offers = monitored.world.offers(&scheduler);
+    monitored.world.accept(&scheduler, &offers, vec![launch(&tasks)]);
     let key = TaskKey { framework: scheduler.id.clone(), task: tasks[0].id.clone() };
     for (sequence, state, titles) in
         [(1, TaskState::Running, &[][..]), (2, TaskState::Finished, &["Task next of f does not start"])]
     {
-        surveyed.world.update(&agent, &key, state, sequence);
-        surveyed.world.acknowledge(&scheduler, "t", sequence);
-        assert_eq!(surveyed.problems(), []);
-        surveyed.skip(600);
-        assert_eq!(surveyed.titles(), titles);
+        monitored.world.update(&agent, &key, state, sequence);
+        monitored.world.acknowledge(&scheduler, "t", sequence);
+        assert_eq!(monitored.problems(), []);
+        monitored.skip(600);
+        assert_eq!(monitored.titles(), titles);
     }
 }
 
@@ -59,45 +59,48 @@ fn a_successor_may_wait_for_its_turn() {
 fn a_killed_task_is_a_problem_a_minute_after_its_time_is_up() {
     // An executor that hangs does not even report the kill.
     for reported in [TaskState::Running, TaskState::Killing] {
-        let (mut surveyed, agent, scheduler, key) = with_task();
-        surveyed.world.update(&agent, &key, reported, 1);
-        surveyed.world.acknowledge(&scheduler, "t", 1);
+        let (mut monitored, agent, scheduler, key) = with_task();
+        monitored.world.update(&agent, &key, reported, 1);
+        monitored.world.acknowledge(&scheduler, "t", 1);
         let policy = KillPolicy { drain: Some(Duration::from_secs(100)), grace: Some(Duration::from_secs(20)) };
         for seconds in [100, 79] {
-            surveyed.world.operate(OperatorCall::KillTask { framework: None, task: key.task.clone(), policy }).unwrap();
-            surveyed.skip(seconds);
-            assert_eq!(surveyed.problems(), []);
+            monitored
+                .world
+                .operate(OperatorCall::KillTask { framework: None, task: key.task.clone(), policy })
+                .unwrap();
+            monitored.skip(seconds);
+            assert_eq!(monitored.problems(), []);
         }
-        surveyed.skip(1);
-        assert_eq!(surveyed.titles(), ["Task t of f does not stop"]);
-        surveyed.world.update(&agent, &key, TaskState::Killed, 2);
-        assert_eq!(surveyed.problems(), []);
+        monitored.skip(1);
+        assert_eq!(monitored.titles(), ["Task t of f does not stop"]);
+        monitored.world.update(&agent, &key, TaskState::Killed, 2);
+        assert_eq!(monitored.problems(), []);
     }
 }
 
 #[test]
 fn a_connected_scheduler_that_does_not_acknowledge_is_a_problem() {
-    let (mut surveyed, agent, scheduler, key) = with_task();
-    surveyed.world.update(&agent, &key, TaskState::Running, 1);
-    surveyed.skip(14);
-    surveyed.world.update(&agent, &key, TaskState::Failed, 2);
-    assert_eq!(surveyed.problems(), []);
-    surveyed.skip(1);
-    assert_eq!(surveyed.titles(), ["The scheduler of f does not answer"]);
-    surveyed.world.acknowledge(&scheduler, "t", 2);
-    surveyed.skip(60);
-    assert_eq!(surveyed.problems(), []);
+    let (mut monitored, agent, scheduler, key) = with_task();
+    monitored.world.update(&agent, &key, TaskState::Running, 1);
+    monitored.skip(14);
+    monitored.world.update(&agent, &key, TaskState::Failed, 2);
+    assert_eq!(monitored.problems(), []);
+    monitored.skip(1);
+    assert_eq!(monitored.titles(), ["The scheduler of f does not answer"]);
+    monitored.world.acknowledge(&scheduler, "t", 2);
+    monitored.skip(60);
+    assert_eq!(monitored.problems(), []);
 }
 
 #[test]
 fn a_scheduler_that_keeps_ignoring_offers_is_a_problem_until_it_answers() {
-    let mut surveyed = Surveyed::new();
-    let (agent, scheduler) = (surveyed.world.agent("cpus:1;mem:64"), surveyed.world.scheduler("f", &["*"]));
+    let mut monitored = Monitored::new();
+    let (agent, scheduler) = (monitored.world.agent("cpus:1;mem:64"), monitored.world.scheduler("f", &["*"]));
     for problems in [0, 1] {
-        surveyed.world.allocate();
-        surveyed.world.advance_alive(Duration::from_secs(40), &[&agent]);
-        assert_eq!(surveyed.problems().len(), problems);
+        monitored.world.allocate();
+        monitored.world.advance_alive(Duration::from_secs(40), &[&agent]);
+        assert_eq!(monitored.problems().len(), problems);
     }
-    surveyed.world.call(&scheduler, Call::Suppress(Vec::new())).unwrap();
-    assert_eq!(surveyed.problems(), []);
+    monitored.world.call(&scheduler, Call::Suppress(Vec::new())).unwrap();
+    assert_eq!(monitored.problems(), []);
 }

@@ -38,7 +38,7 @@ fn next(world: &mut World, request: Subscribe) -> Scheduler {
 }
 
 #[test]
-fn the_later_scheduler_takes_over_and_the_earlier_one_is_told() {
+fn the_later_scheduler_takes_over_and_the_earlier_one_is_notified() {
     let mut world = World::new();
     let earlier = first(&mut world);
     let later = next(&mut world, again(&earlier, false));
@@ -52,7 +52,7 @@ fn the_later_scheduler_takes_over_and_the_earlier_one_is_told() {
 }
 
 #[test]
-fn a_scheduler_that_was_cut_off_meanwhile_is_told_when_it_comes_back() {
+fn a_scheduler_that_was_cut_off_meanwhile_is_notified_when_it_comes_back() {
     let mut world = World::new();
     let earlier = first(&mut world);
     world.give(Input::SchedulerClosed { connection: earlier.connection, too_slow: false });

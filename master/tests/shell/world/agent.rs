@@ -42,7 +42,7 @@ impl Agent {
             v1::AgentInfo { hostname: hostname.to_owned(), resources: resources.into(), ..v1::AgentInfo::default() };
         let register = v1::Register { agent_id: id.to_owned(), agent: Some(info), ..v1::Register::default() };
         let mut agent = Self::link(channel, register).await;
-        match agent.hear().await.unwrap() {
+        match agent.receive().await.unwrap() {
             Some(ToAgent::Registered(registered)) => agent.id = registered.agent_id,
             other => panic!("not registered: {other:?}"),
         }
@@ -54,7 +54,7 @@ impl Agent {
     }
 
     /// What the master says next, besides pings; nothing: it ended the link.
-    pub(crate) async fn hear(&mut self) -> Result<Option<ToAgent>, Status> {
+    pub(crate) async fn receive(&mut self) -> Result<Option<ToAgent>, Status> {
         while let Some(message) = self.messages.message().await? {
             match message.message.unwrap() {
                 ToAgent::Ping(ping) => {
@@ -67,7 +67,7 @@ impl Agent {
     }
 
     pub(crate) async fn launched(&mut self) -> v1::AgentLaunch {
-        match self.hear().await.unwrap() {
+        match self.receive().await.unwrap() {
             Some(ToAgent::Launch(launch)) => launch,
             other => panic!("no launch: {other:?}"),
         }
@@ -83,9 +83,9 @@ impl Agent {
     }
 
     /// Waits until the master has handled all earlier messages. It acknowledges the end of an unknown task at once.
-    pub(crate) async fn until_heard(&mut self) {
+    pub(crate) async fn until_received(&mut self) {
         self.finish("unknown", "unknown").await;
-        assert!(matches!(self.hear().await, Ok(Some(ToAgent::Acknowledge(_)))));
+        assert!(matches!(self.receive().await, Ok(Some(ToAgent::Acknowledge(_)))));
     }
 
     /// Opens a data stream that says this and stays open until its sender is dropped; what is left of it.

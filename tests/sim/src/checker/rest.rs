@@ -7,7 +7,7 @@ use crate::{
     violation::{Invariant, Violation},
     world::World,
 };
-use master_core::effect::AgentStanding;
+use master_core::effect::AgentState;
 use proto_types::{FrameworkId, TaskKey, TaskState};
 use std::time::Duration;
 
@@ -51,8 +51,8 @@ fn somebody_leads(world: &World) -> Option<String> {
 
 fn every_living_agent_is_connected(world: &World) -> Option<String> {
     agents(world).filter(|(_, agent)| !agent.lost).find_map(|(index, agent)| {
-        let standing = agent.id.as_ref().and_then(|id| world.model.agents.get(id)).map(|view| view.standing);
-        let here = agent.is_up() && agent.registered && standing == Some(AgentStanding::Connected);
+        let standing = agent.id.as_ref().and_then(|id| world.model.agents.get(id)).map(|view| view.state);
+        let here = agent.is_up() && agent.registered && standing == Some(AgentState::Connected);
         (!here).then(|| format!("{index} is {standing:?}, up: {}, registered: {}", agent.is_up(), agent.registered))
     })
 }
@@ -135,12 +135,12 @@ fn every_accepted_task_ends_or_runs(world: &World) -> Option<String> {
 
 /// Whether the master waits for an agent that forgot who it was before it had written it down.
 fn ghosts(world: &World) -> bool {
-    let waiting = |standing| matches!(standing, AgentStanding::Unreachable | AgentStanding::Recovered);
+    let waiting = |standing| matches!(standing, AgentState::Unreachable | AgentState::Recovered);
     world
         .model
         .agents
         .iter()
-        .any(|(id, view)| waiting(view.standing) && !world.agents.iter().any(|agent| agent.id.as_ref() == Some(id)))
+        .any(|(id, view)| waiting(view.state) && !world.agents.iter().any(|agent| agent.id.as_ref() == Some(id)))
 }
 
 fn every_update_is_acknowledged(world: &World) -> Option<String> {

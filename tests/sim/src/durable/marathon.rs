@@ -12,7 +12,7 @@ use marathon_lite_core::{
     launch,
     scheduler::{self, Body, Command, Config, Input, Marathon, RequestId},
 };
-use master_core::dry_run::{Cluster, Imagined};
+use master_core::dry_run::{Cluster, SimulatedCluster};
 use proto_types::{AgentId, Filters, Resources, Role};
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -90,7 +90,7 @@ impl World {
             tasks: &model.tasks.clone().into(),
             roles: &model.roles.clone().into(),
         };
-        let imagined = Imagined::new(cluster, &BTreeSet::new());
+        let imagined = SimulatedCluster::new(cluster, &BTreeSet::new());
         let vacancy = |(id, free): (&AgentId, &Resources)| {
             let agent = &model.agents[id];
             let info = Arc::clone(&agent.info);

@@ -7,7 +7,7 @@ use crate::{
 };
 use batch_core::{Evidence, Input, RestoreCheck, SeenTask};
 use durable_core::RESTORED_KEY;
-use master_core::effect::AgentStanding;
+use master_core::effect::AgentState;
 use proto_types::TaskStatus;
 use std::time::Duration;
 
@@ -50,7 +50,7 @@ impl World {
             return;
         };
         let waited = now - *term.checks_since.get_or_insert(now);
-        let is_complete = self.model.agents.values().all(|agent| agent.standing != AgentStanding::Recovered);
+        let is_complete = self.model.agents.values().all(|agent| agent.state != AgentState::Recovered);
         if self.leading().is_none() || (!is_complete && waited < PATIENCE) {
             return;
         }

@@ -31,7 +31,7 @@ async fn work_goes_round() {
     };
     assert_eq!(status.state(), v1::TaskState::TaskFinished);
     scheduler.acknowledge(&status).await;
-    match agent.hear().await.unwrap() {
+    match agent.receive().await.unwrap() {
         Some(ToAgent::Acknowledge(known)) => assert_eq!(known.acknowledgements.len(), 1),
         other => panic!("{other:?}"),
     }
@@ -48,7 +48,7 @@ async fn an_old_link_of_an_agent_ends_when_it_opens_another() {
     let master = Running::start(directory.path()).await;
     let mut old = Agent::register(&master.channel, "", "one", 2).await;
     let _new = Agent::register(&master.channel, &old.id, "one", 2).await;
-    assert!(matches!(old.hear().await, Ok(None)), "the master ends the link although the agent holds on to it");
+    assert!(matches!(old.receive().await, Ok(None)), "the master ends the link although the agent holds on to it");
     master.stop().await;
 }
 
@@ -58,14 +58,14 @@ async fn what_cannot_be_understood_is_refused_and_hurts_nobody_else() {
     let master = Running::start(directory.path()).await;
     let good = Agent::register(&master.channel, "", "one", 2).await;
     let mut bad = Agent::link(&master.channel, v1::Register::default()).await;
-    match bad.hear().await.unwrap() {
+    match bad.receive().await.unwrap() {
         Some(ToAgent::Refused(refused)) => {
             assert_eq!(refused.reason(), v1::RefusedReason::Invalid);
             assert!(refused.message.contains("agent"), "{}", refused.message);
         }
         other => panic!("{other:?}"),
     }
-    assert!(matches!(bad.hear().await, Ok(None)));
+    assert!(matches!(bad.receive().await, Ok(None)));
     let request = v1::SubscribeRequest::default();
     let refused = Scheduler::subscribe(&master.channel, request).await.err().unwrap();
     assert_eq!(refused.code(), Code::InvalidArgument);
@@ -81,7 +81,7 @@ async fn what_cannot_be_understood_is_refused_and_hurts_nobody_else() {
 }
 
 #[tokio::test]
-async fn a_scheduler_that_does_not_read_is_cut_off_and_told() {
+async fn a_scheduler_that_does_not_read_is_cut_off_and_notified() {
     let directory = tempfile::tempdir().unwrap();
     let master = Running::start(directory.path()).await;
     let mut agent = Agent::register(&master.channel, "", "one", 2).await;
@@ -93,7 +93,7 @@ async fn a_scheduler_that_does_not_read_is_cut_off_and_told() {
     for _ in 0..800 {
         agent.say(FromAgent::ExecutorMessage(message.clone())).await;
     }
-    agent.until_heard().await;
+    agent.until_received().await;
     let mut received = 0;
     let end = loop {
         match slow.event().await {
@@ -169,7 +169,7 @@ async fn files_go_from_an_agent_to_whoever_asks_until_they_go_away() {
         let request = request.clone();
         async move { operator.read_files(request).await }
     });
-    let Some(ToAgent::OpenData(open)) = agent.hear().await.unwrap() else { panic!("no request") };
+    let Some(ToAgent::OpenData(open)) = agent.receive().await.unwrap() else { panic!("no request") };
     assert_eq!(open.request.unwrap().framework_id, scheduler.id, "the master found out whose task it is");
     let header = Data::Header(v1::DataHeader { token: open.token.clone(), session: false });
     let chunk = Data::Chunk(v1::FileChunk { bytes: "hello".into(), offset: 5, ..v1::FileChunk::default() });
@@ -200,13 +200,13 @@ async fn an_agent_that_knows_no_sessions_is_called_too_old() {
     status.set_source(v1::Source::Executor);
     let update = v1::AgentUpdate { framework_id: scheduler.id.clone(), status: Some(status) };
     agent.say(FromAgent::Updates(v1::AgentUpdates { updates: vec![update] })).await;
-    agent.until_heard().await;
+    agent.until_received().await;
     let action = Some(v1::exec_start::Action::CopyOut("stdout".to_owned()));
     let start = v1::ExecStart { framework_id: String::new(), task_id: "t".to_owned(), action };
     let inputs = tokio_stream::once(v1::ExecInput { input: Some(v1::exec_input::Input::Start(start)) });
     let mut client = v1::terminal_service_client::TerminalServiceClient::new(master.channel.clone());
     let asking = tokio::spawn(async move { client.copy(inputs).await });
-    let Some(ToAgent::OpenData(open)) = agent.hear().await.unwrap() else { panic!("no request") };
+    let Some(ToAgent::OpenData(open)) = agent.receive().await.unwrap() else { panic!("no request") };
     assert!(open.session);
     let as_read_before = v1::OpenData { session: false, ..open };
     let token = proto_types::files::OpenData::try_from(as_read_before).unwrap().token;
@@ -255,10 +255,10 @@ async fn operators_take_agents_out_of_use_and_errors_name_what_is_wrong() {
     operator.reactivate_agent(v1::ReactivateAgentRequest { agent_id: agent_id.clone() }).await.unwrap();
     operator.deactivate_agent(v1::DeactivateAgentRequest { agent_id: agent_id.clone() }).await.unwrap();
     operator.mark_agent_gone(v1::MarkAgentGoneRequest { agent_id }).await.unwrap();
-    match agent.hear().await.unwrap() {
+    match agent.receive().await.unwrap() {
         Some(ToAgent::Refused(refused)) => assert_eq!(refused.reason(), v1::RefusedReason::Gone),
         other => panic!("{other:?}"),
     }
-    assert!(matches!(agent.hear().await, Ok(None)), "its link ends");
+    assert!(matches!(agent.receive().await, Ok(None)), "its link ends");
     master.stop().await;
 }
