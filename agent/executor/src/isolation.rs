@@ -34,10 +34,8 @@ pub enum Isolation {
 /// Why what was asked for cannot be had.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The word is none.
     #[error("{0:?} is not an isolation mode; use auto, posix or cgroups")]
     Choice(String),
-    /// No cgroups may be made.
     #[error("cgroups cannot be used: {}; run the agent as root, or use --isolation posix", chain(.0))]
     Cgroups(cgroup::Error),
 }
@@ -67,9 +65,6 @@ impl fmt::Display for Choice {
 
 impl Isolation {
     /// What the choice comes to on this machine.
-    ///
-    /// # Errors
-    /// If cgroups were asked for and cannot be used.
     pub fn detect(choice: Choice) -> Result<Self, Error> {
         let root = Path::new(CGROUPS);
         match (choice, choice == Choice::Posix) {

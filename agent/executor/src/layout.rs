@@ -56,7 +56,6 @@ impl Layout {
         self.secured().exists()
     }
 
-    /// The directory itself.
     #[must_use]
     pub fn root(&self) -> &Path {
         &self.root
@@ -86,7 +85,6 @@ impl Layout {
         self.root.join("gpus")
     }
 
-    /// The agent's journal.
     #[must_use]
     pub fn journal(&self) -> PathBuf {
         self.root.join("journal")

@@ -26,7 +26,6 @@ pub const SECCOMP_CONFIG_DIR: &str = "PROFFER_SECCOMP_CONFIG_DIR";
 /// What an executor is told.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// Who it is.
     pub identity: Identity,
     /// Where the agent listens.
     pub socket: PathBuf,
@@ -48,26 +47,19 @@ pub enum Error {
     /// It was not started by an agent.
     #[error("{0} is not in the environment; only agents can start executors")]
     Missing(&'static str),
-    /// An id is none.
     #[error("{name}")]
     Id {
-        /// Which variable.
         name: &'static str,
         /// What is wrong with it.
         source: InvalidId,
     },
-    /// The isolation is none.
     #[error(transparent)]
     Isolation(#[from] isolation::Error),
-    /// The amount of output to keep is none.
     #[error(transparent)]
     KeepOutput(#[from] InvalidSize),
-    /// Its directory cannot be used.
     #[error("cannot use the directory {}", path.display())]
     Directory {
-        /// Which.
         path: PathBuf,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
@@ -75,9 +67,6 @@ pub enum Error {
 
 impl Options {
     /// What the environment says.
-    ///
-    /// # Errors
-    /// What is missing or wrong.
     pub fn from_environment() -> Result<Self, Error> {
         let text = |name| std::env::var(name).map_err(|_| Error::Missing(name));
         let framework = text("PROFFER_FRAMEWORK_ID")?;

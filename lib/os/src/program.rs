@@ -6,9 +6,6 @@ use std::{
 };
 
 /// The program that runs in this process, also after an upgrade took its file away: then the kernel still has it.
-///
-/// # Errors
-/// The machine does not say what runs here.
 pub fn own() -> io::Result<PathBuf> {
     Ok(there(std::env::current_exe()?))
 }

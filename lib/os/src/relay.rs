@@ -53,9 +53,6 @@ pub struct Background {
 
 impl Relay {
     /// Replaces each regular file with a pipe that leads to it. Handles of one file share a pipe, which keeps the order.
-    ///
-    /// # Errors
-    /// No pipe can be created.
     pub fn insert<'a>(files: impl IntoIterator<Item = &'a mut File>) -> io::Result<Self> {
         let mut relay = Self::default();
         let mut writers: Vec<((u64, u64), &File)> = Vec::new();
@@ -83,9 +80,6 @@ impl Relay {
     }
 
     /// Waits for output or for one of `others`, and copies the output. Returns which of `others` are readable.
-    ///
-    /// # Errors
-    /// The kernel cannot wait.
     pub fn copy(&mut self, others: &[BorrowedFd<'_>]) -> io::Result<Vec<bool>> {
         let pipes = self.streams.iter().filter_map(|stream| Some(stream.pipe.as_ref()?.as_fd()));
         let mut watched: Vec<_> = others.iter().map(|fd| PollFd::new(*fd, PollFlags::POLLIN)).collect();
@@ -124,9 +118,6 @@ impl Relay {
     }
 
     /// Goes on copying on a new thread.
-    ///
-    /// # Errors
-    /// No thread can be started.
     pub fn spawn(mut self) -> io::Result<Background> {
         let ((stopped, stop), (report, done)) = (io::pipe()?, oneshot::channel());
         if !self.is_open() {

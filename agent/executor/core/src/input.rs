@@ -11,7 +11,6 @@ use std::{sync::Arc, time::Duration};
 /// Everything that an executor reacts to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
-    /// The agent said something.
     FromAgent(ToExecutor),
     /// The connection to the agent stands: the executor says who it is.
     Connected,
@@ -21,56 +20,43 @@ pub enum Input {
     Tick,
     /// The agent launches a task that cannot be read.
     Unreadable {
-        /// Which.
         task: TaskId,
-        /// Why not, for people.
         message: String,
     },
     /// A task's sandbox is ready, or why not.
     Prepared {
-        /// Which.
         task: TaskId,
         /// What could not be fetched, for people.
         result: Result<(), String>,
     },
     /// A start takes time: how far it is.
     Progress {
-        /// Which.
         task: TaskId,
-        /// For people.
         message: String,
     },
     /// A task is being started, but not entirely as it was asked for.
     Warned {
-        /// Which.
         task: TaskId,
-        /// For people.
         message: String,
     },
     /// A task's first process runs.
     Started {
-        /// Which.
         task: TaskId,
-        /// Where.
         container: ContainerStatus,
     },
     /// A task could not be started.
     StartFailed {
-        /// Which.
         task: TaskId,
-        /// Why, for people.
         message: String,
     },
     /// A task's usage is known. Its end follows.
     Measured {
-        /// Which.
         task: TaskId,
         /// Its CPU time and peak memory.
         usage: Usage,
     },
     /// The kernel killed processes of a task for lack of memory, and the task still runs.
     OomKilled {
-        /// Which.
         task: TaskId,
         /// How many it has killed since the task started.
         count: u64,
@@ -79,23 +65,18 @@ pub enum Input {
     },
     /// A task's first process is over.
     Exited {
-        /// Which.
         task: TaskId,
-        /// How.
         exit: Exit,
     },
     /// A probe has an answer.
     Probed {
-        /// Of which task.
         task: TaskId,
         /// Healthy, or why not.
         result: Result<(), String>,
     },
     /// What became of a task of an earlier start of this executor.
     Adopted {
-        /// Which.
         task: TaskId,
-        /// What.
         adoption: Adoption,
     },
 }
@@ -106,12 +87,7 @@ pub enum Exit {
     /// By itself, with this code.
     Code(i32),
     /// By itself, with a code other than 0 that is not the whole story.
-    Explained {
-        /// The code.
-        code: i32,
-        /// The cause, for people.
-        why: String,
-    },
+    Explained { code: i32, why: String },
     /// By this signal.
     Signal(i32),
     /// The kernel killed it for lack of memory; why, for people.
@@ -132,14 +108,11 @@ pub enum Exit {
 /// What became of a task of an earlier start of this executor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Adoption {
-    /// It runs.
     Running {
-        /// Where.
         container: ContainerStatus,
         /// For how long already.
         ran: Duration,
     },
-    /// It is over.
     Exited(Exit),
     /// There is no trace of it; for people.
     Lost(String),
@@ -152,7 +125,6 @@ pub enum Effect {
     ToAgent(FromExecutor),
     /// Fetch what the task needs.
     Prepare(Arc<TaskLaunch>),
-    /// Start the task.
     Start(Arc<TaskLaunch>),
     /// Look for the task of an earlier start.
     Adopt(Arc<TaskLaunch>),
@@ -161,7 +133,6 @@ pub enum Effect {
     Abandon(TaskId),
     /// End the task's processes, politely or not.
     Signal {
-        /// Which.
         task: TaskId,
         /// SIGKILL instead of SIGTERM.
         hard: bool,

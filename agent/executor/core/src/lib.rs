@@ -46,17 +46,13 @@ const KILL_GRACE: Duration = Duration::from_secs(5);
 /// Who an executor is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
-    /// Whose.
     pub framework: FrameworkId,
-    /// Which.
     pub executor: ExecutorId,
     /// Which start of it.
     pub token: String,
-    /// Its process id.
     pub pid: u32,
 }
 
-/// The executor.
 #[derive(Debug)]
 pub struct Executor {
     identity: Identity,

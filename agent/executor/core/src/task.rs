@@ -39,8 +39,10 @@ pub(crate) enum Phase {
     Starting,
     /// An earlier start of this executor had it; what became of it is being found out.
     Adopting,
-    /// It runs.
-    Running { container: ContainerStatus, health: Option<Health> },
+    Running {
+        container: ContainerStatus,
+        health: Option<Health>,
+    },
     /// It is over; its last update may still have to be acknowledged.
     Ended,
 }

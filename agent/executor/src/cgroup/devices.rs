@@ -19,9 +19,6 @@ impl Hierarchy {
     }
 
     /// Denies reading and writing these character devices in the new cgroup `name`. Returns the directory to enter.
-    ///
-    /// # Errors
-    /// The kernel lacks the feature, or this process may not use it.
     pub fn deny_devices(&self, name: &Path, denied: &[DeviceNumber]) -> io::Result<PathBuf> {
         let directory = self.device_cgroup(name);
         match self {
@@ -32,9 +29,6 @@ impl Hierarchy {
     }
 
     /// Undoes [`Self::deny_devices`].
-    ///
-    /// # Errors
-    /// As there, or the cgroup does not exist.
     pub fn allow_devices(&self, name: &Path) -> io::Result<()> {
         match self {
             Self::V1 { .. } => fs::write(self.device_cgroup(name).join("devices.allow"), "a"),

@@ -76,9 +76,6 @@ pub enum Hierarchy {
 
 impl Hierarchy {
     /// Finds the mounted trees below `root`, and tries whether cgroups may be made there.
-    ///
-    /// # Errors
-    /// Why not, for people.
     pub fn find(root: &Path) -> Result<Self, Error> {
         if root.join("cgroup.controllers").exists() {
             let tree = Tree::all().iter().find(|tree| tree.is_unified() && tree.mount() == root);

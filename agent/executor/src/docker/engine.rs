@@ -80,9 +80,6 @@ impl Engine {
 
     /// The client for calls that are not here. Before the first call through this type it names no version of the interface,
     /// afterwards the newest one that both know.
-    ///
-    /// # Errors
-    /// If there is no socket.
     pub fn docker(&self) -> Result<Docker, Error> {
         if let Some((docker, _)) = self.shared.docker.get() {
             return Ok(docker.clone());
@@ -111,9 +108,6 @@ impl Engine {
     }
 
     /// Sends a signal such as `SIGKILL` to a container. One that has ended gets none.
-    ///
-    /// # Errors
-    /// If the engine does not answer or knows neither container nor signal.
     pub async fn signal(&self, id: &str, signal: &str) -> Result<(), Error> {
         let docker = self.ready().await?;
         let options = KillContainerOptionsBuilder::default().signal(signal).build();

@@ -13,7 +13,6 @@ pub enum Error {
     /// The image is neither here nor anywhere.
     #[error("image {image:?} does not exist here and cannot be pulled: {reason}")]
     MissingImage {
-        /// Which.
         image: String,
         /// The engine's words.
         reason: String,
@@ -21,7 +20,6 @@ pub enum Error {
     /// The image was to be pulled anew.
     #[error("image {image:?} cannot be pulled: {reason}")]
     Pull {
-        /// Which.
         image: String,
         /// The engine's words.
         reason: String,
@@ -31,48 +29,26 @@ pub enum Error {
     PortTaken(String),
     /// The container has no such program.
     #[error("command {command:?} cannot be executed in the container: {reason}")]
-    NotExecutable {
-        /// What was to run.
-        command: String,
-        /// Why not.
-        reason: String,
-    },
-    /// The engine has no init process to put into the container.
+    NotExecutable { command: String, reason: String },
     #[error("the Docker engine has no init process for containers: {0}")]
     LacksInit(String),
-    /// The engine answers no.
     #[error("the Docker engine cannot {what}: {reason}")]
     Refused {
         /// What it should have done.
         what: &'static str,
-        /// Its words.
         reason: String,
     },
     /// It was given up while its image was waited for.
     #[error("the container is no longer needed")]
     Cancelled,
-    /// The user cannot be looked up.
     #[error(transparent)]
     User(crate::host::users::Error),
-    /// There is no such container.
     #[error("container {0} is gone")]
     Gone(String),
-    /// A volume cannot be mounted.
     #[error("volume {volume:?} cannot be mounted: {reason}")]
-    Volume {
-        /// Its source.
-        volume: String,
-        /// Why not.
-        reason: String,
-    },
-    /// The files for the output cannot be written.
+    Volume { volume: String, reason: String },
     #[error("cannot write the output to {}", .path.display())]
-    Output {
-        /// The sandbox.
-        path: PathBuf,
-        /// Why not.
-        source: io::Error,
-    },
+    Output { path: PathBuf, source: io::Error },
 }
 
 impl Error {

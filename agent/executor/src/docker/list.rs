@@ -20,9 +20,7 @@ use std::{
 /// A container that was started earlier.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
-    /// Its id.
     pub id: String,
-    /// Whether it runs.
     pub running: bool,
     /// For how long, if it does.
     pub ran: Duration,
@@ -35,17 +33,12 @@ pub struct Found {
 /// A container, known by its sandbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedContainer {
-    /// Its id.
     pub id: String,
-    /// Its sandbox.
     pub sandbox: PathBuf,
 }
 
 impl Engine {
     /// Looks for a container with all these labels, and takes up following its output.
-    ///
-    /// # Errors
-    /// If the engine does not answer.
     pub async fn find(&self, labels: &[(String, String)]) -> Result<Option<Found>, Error> {
         let docker = self.ready().await?;
         let mut listed = self.list(labels.iter().map(|(name, value)| format!("{name}={value}")).collect()).await?;
@@ -67,9 +60,6 @@ impl Engine {
     }
 
     /// The containers whose sandboxes lie in a directory, ended ones too.
-    ///
-    /// # Errors
-    /// If the engine does not answer.
     pub async fn in_directory(&self, directory: &Path) -> Result<Vec<ListedContainer>, Error> {
         let listed = self.list(vec![SANDBOX_LABEL.to_owned()]).await?;
         let contained = listed.into_iter().filter_map(|found| {
@@ -80,9 +70,6 @@ impl Engine {
     }
 
     /// Removes all of these that it can.
-    ///
-    /// # Errors
-    /// Why one of them is left.
     pub async fn remove_all(&self, containers: impl IntoIterator<Item = ListedContainer>) -> Result<(), Error> {
         let mut result = Ok(());
         for container in containers {

@@ -49,7 +49,6 @@ pub struct Spec {
 /// A container that was started.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Started {
-    /// Its id.
     pub id: String,
     /// Its main process; 0: not asked for.
     pub pid: u32,
@@ -63,7 +62,6 @@ pub struct Started {
 enum Failure {
     /// Its image is not here.
     LacksImage(String),
-    /// Anything else.
     Other(Error),
 }
 

@@ -31,7 +31,6 @@ pub struct Exit {
 /// What the engine says of a container.
 #[derive(Debug)]
 pub(crate) struct State {
-    /// Whether it runs.
     pub(crate) running: bool,
     /// Whether it was never started.
     pub(crate) created: bool,

@@ -52,9 +52,6 @@ struct Shutdown {
 
 impl Engine {
     /// Asks a container to end, with the signal that its task or image names for this. One that has ended is not asked.
-    ///
-    /// # Errors
-    /// If the engine does not answer or does not know the container.
     pub async fn stop(&self, id: &str) -> Result<(), Error> {
         let found = state::inspect(&self.ready().await?, id).await?;
         let own = found.config.as_ref().and_then(|config| config.stop_signal.clone());

@@ -15,9 +15,6 @@ const NANOSECONDS_PER_MILLISECOND: u64 = 1_000_000;
 
 impl Engine {
     /// One sample of a container's counters. None if the engine has none. It waits as long as the engine takes.
-    ///
-    /// # Errors
-    /// The engine cannot be reached, or does not know the container.
     pub async fn counters(&self, id: &str) -> Result<Option<Box<ContainerStatsResponse>>, Error> {
         let options = StatsOptionsBuilder::default().stream(false).one_shot(true).build();
         let sample = Box::pin(self.ready().await?.stats(id, Some(options))).next().await.transpose();

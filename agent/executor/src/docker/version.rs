@@ -23,9 +23,6 @@ impl EngineKind {
 
 /// Agrees with an engine on a version of the interface. The client names this version in the path of every request, because
 /// engines will stop to answer requests without one.
-///
-/// # Errors
-/// The engine does not answer.
 pub async fn negotiate(docker: Docker) -> Result<Docker, Api> {
     let docker = docker.negotiate_version().await?;
     let version = docker.client_version();

@@ -43,9 +43,6 @@ struct Driver {
 }
 
 /// Runs the built-in executor until its agent shuts it down or the agent's directory is removed.
-///
-/// # Errors
-/// If its environment or directory cannot be used.
 pub async fn run(options: Options) -> Result<(), Error> {
     crate::host::umask::set_usual();
     let failed = |source| Error::Directory { path: options.directory.clone(), source };

@@ -43,9 +43,6 @@ pub(super) struct Container {
 }
 
 /// Begins an exec session to the container with this sandbox.
-///
-/// # Errors
-/// Why the container cannot be entered, for people.
 pub async fn start_in_container(engine: &Engine, sandbox: &Path, start: ExecStart) -> Result<ExecSession, Error> {
     let listed = engine.list(vec![format!("{SANDBOX_LABEL}={}", sandbox.display())]).await;
     let mut listed = listed?.into_iter();

@@ -15,9 +15,6 @@ use proto_types::{ExecutorId, TaskInfo, TaskKey};
 use std::{os::unix::fs::MetadataExt, path::Path, sync::Arc};
 
 /// Begins an exec session to a process task of this executor. With `only_user`, the task must run as that user.
-///
-/// # Errors
-/// Why the task cannot be entered, for people.
 pub async fn start_in_process(
     layout: &Layout,
     (key, executor, task): (&TaskKey, &ExecutorId, Arc<TaskInfo>),

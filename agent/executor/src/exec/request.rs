@@ -21,7 +21,6 @@ pub(super) struct Request {
     /// The user of a process task. None: the agent's.
     #[prost(message, optional, tag = "5")]
     pub(super) user: Option<ProcessUser>,
-    /// The working directory.
     #[prost(string, tag = "6")]
     pub(super) directory: String,
     /// Variables for the case that the process has overwritten its own, as servers do to show their state in `ps`.

@@ -29,7 +29,6 @@ const PIECE: usize = 64 * 1024;
 
 /// Where something comes from.
 pub(super) enum Source {
-    /// By HTTP.
     Web(String),
     /// On this machine.
     Local(PathBuf),

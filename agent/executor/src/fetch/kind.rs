@@ -14,7 +14,6 @@ const ENDING_MAX: usize = 10;
 /// The kind that a file's names suggest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// It is an archive.
     Archive,
     /// It is one compressed file.
     Gzip,

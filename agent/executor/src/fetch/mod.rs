@@ -33,9 +33,7 @@ const PARALLEL: usize = 8;
 #[derive(Debug, thiserror::Error)]
 #[error("cannot fetch {:?}: {fault}", proffer_client::passwords::hide_in_address(.uri))]
 pub struct Error {
-    /// What.
     pub uri: String,
-    /// Why.
     pub fault: Fault,
 }
 
@@ -65,25 +63,14 @@ pub enum Fault {
     Read(io::Error),
     #[error("cannot execute /bin/cat: {}", io_message(.0))]
     Reader(io::Error),
-    /// It cannot be written to the sandbox.
     #[error("cannot write {name:?}: {}", io_message(.cause))]
-    Write {
-        /// Its name in the sandbox.
-        name: String,
-        cause: io::Error,
-    },
+    Write { name: String, cause: io::Error },
     /// It is not what was asked for.
     #[error("its SHA-256 is {found}, not {wanted}")]
-    Checksum {
-        /// What came.
-        found: String,
-        /// What was asked for.
-        wanted: String,
-    },
+    Checksum { found: String, wanted: String },
     /// It cannot be unpacked, or must not be.
     #[error("cannot unpack it: {}", io_message(.0))]
     Unpack(io::Error),
-    /// It cannot be handed over.
     #[error("cannot change its owner to the task's user: {}", io_message(.0))]
     Own(io::Error),
     /// The process is ending.

@@ -76,9 +76,6 @@ pub(crate) enum Commands {
 }
 
 /// Asks once. The caller ends it by dropping it; nothing of it is left running then.
-///
-/// # Errors
-/// Why the task is not healthy, in words.
 pub(crate) async fn probe(probe: &Probe, target: &Target) -> Result<(), Error> {
     match probe {
         Probe::Http { scheme, port, path } => http(scheme, SocketAddr::new(target.address, *port), path).await,

@@ -12,9 +12,6 @@ use std::{
 };
 
 /// Tells the executors of this work directory, also those that already run.
-///
-/// # Errors
-/// The file cannot be written.
 pub fn publish(layout: &Layout, inventory: &GpuInventory) -> io::Result<()> {
     if *inventory == read(layout) {
         return Ok(());

@@ -7,11 +7,8 @@ use std::io;
 /// A limit of the processes of a task or executor.
 #[derive(Debug, Clone, Copy)]
 pub struct Limit {
-    /// What is limited.
     pub resource: Resource,
-    /// The soft limit.
     pub soft: u64,
-    /// The hard limit.
     pub hard: u64,
 }
 
@@ -37,9 +34,6 @@ impl Limit {
 pub struct UnknownLimit(String);
 
 /// The limit that is meant.
-///
-/// # Errors
-/// That there is no limit of this name.
 pub fn resolve(limit: &Rlimit) -> Result<Limit, UnknownLimit> {
     let resource = match limit.name.strip_prefix("RLIMIT_").unwrap_or(&limit.name) {
         "AS" => Resource::RLIMIT_AS,

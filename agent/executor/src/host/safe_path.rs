@@ -44,26 +44,16 @@ impl Found {
         Ok(Self(fd.into()))
     }
 
-    /// What it is.
-    ///
-    /// # Errors
-    /// Nobody can tell.
     pub fn metadata(&self) -> io::Result<fs::Metadata> {
         self.0.metadata()
     }
 
     /// Opens it for reading. It must be a regular file: opening anything else may wait.
-    ///
-    /// # Errors
-    /// It may not be read.
     pub fn open(&self) -> io::Result<File> {
         File::open(self.handle())
     }
 
     /// Reads the directory that it is.
-    ///
-    /// # Errors
-    /// It is none, or may not be read.
     pub fn entries(&self) -> io::Result<fs::ReadDir> {
         fs::read_dir(self.handle())
     }
@@ -81,9 +71,6 @@ pub fn leads_out(error: &io::Error) -> bool {
 }
 
 /// Opens a directory, to begin paths at.
-///
-/// # Errors
-/// There is none, or it may not be opened.
 pub fn root(path: &Path) -> io::Result<File> {
     let flags = NAME | OFlag::O_DIRECTORY | OFlag::O_NOFOLLOW;
     Ok(nix::fcntl::open(path, flags, Mode::empty())?.into())

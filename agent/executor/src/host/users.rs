@@ -35,7 +35,6 @@ pub struct Owner {
 /// A user with all groups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
-    /// The user.
     pub user: Uid,
     /// The user's own group.
     pub group: Gid,
@@ -86,9 +85,6 @@ fn substitute_of(user: Uid, group: Gid, name: &str) -> Option<Account> {
 }
 
 /// The user of this name or number. For a process that is not root, `nobody` is its own user.
-///
-/// # Errors
-/// That there is none, or why the lookup has failed.
 pub fn find(name: &str) -> Result<Account, Error> {
     if let Some(own) = substitute(name) {
         return Ok(own);
@@ -152,9 +148,6 @@ pub fn variables(user: Option<&Account>) -> BTreeMap<String, String> {
 }
 
 /// The same, if it is another than that of this process.
-///
-/// # Errors
-/// As for [`find`].
 pub fn find_other(name: &str) -> Result<Option<Account>, Error> {
     Ok(Some(find(name)?).filter(|account| account.user.as_raw() != own()))
 }

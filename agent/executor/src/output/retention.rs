@@ -47,9 +47,6 @@ impl Rotation {
     }
 
     /// Reads the value of [`KEEP_OUTPUT`].
-    ///
-    /// # Errors
-    /// It is no number, or 0.
     pub fn parse(text: &str) -> Result<Self, InvalidSize> {
         match text.trim().parse() {
             Ok(mebibytes) if mebibytes > 0 => Ok(Self::keeping(mebibytes)),

@@ -70,9 +70,6 @@ pub struct Piece {
 /// Reads at most `most` bytes of an output, from this position on. `path` is the file that the task writes to.
 ///
 /// None: segments are being moved. Try again in a moment.
-///
-/// # Errors
-/// There is no such output, or it cannot be read.
 pub fn read(path: &Path, position: u64, most: usize) -> io::Result<Option<Piece>> {
     let Index::At(current) = read_index(path)? else { return Ok(None) };
     let piece = if position >= current.begin() {
@@ -85,9 +82,6 @@ pub fn read(path: &Path, position: u64, most: usize) -> io::Result<Option<Piece>
 }
 
 /// Where the output that is kept begins and ends. None: segments are being moved.
-///
-/// # Errors
-/// There is no such output, or it cannot be read.
 pub fn extent(path: &Path) -> io::Result<Option<(u64, u64)>> {
     let Index::At(current) = read_index(path)? else { return Ok(None) };
     let end = current.before + open(path)?.metadata()?.len();

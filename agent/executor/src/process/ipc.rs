@@ -42,9 +42,6 @@ struct Namespace {
 
 impl Namespaces {
     /// Finds or creates the namespaces that a task asks for, and keeps them until [`Self::release`].
-    ///
-    /// # Errors
-    /// The request is malformed, or the agent may not create namespaces.
     pub(crate) fn open(&mut self, task: &TaskInfo) -> Result<Option<NamespacePaths>, Error> {
         if task.container.is_some() {
             return Ok(None);

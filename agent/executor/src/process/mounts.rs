@@ -45,9 +45,6 @@ const HELD: &str = "PROFFER_HELD_";
 const UNPRIVILEGED: &str = "PROFFER_MOUNTED_UNPRIVILEGED";
 
 /// Gives the process its directories at absolute paths and its private IPC namespace, if it has any.
-///
-/// # Errors
-/// Why that is not possible on this machine.
 pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<NamespacePaths>) -> Result<(), Error> {
     let absolute = absolute_mounts(launch);
     let has_mounts = !absolute.is_empty();

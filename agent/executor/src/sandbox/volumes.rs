@@ -51,9 +51,6 @@ pub(crate) fn source(sandbox: &Path, directory: &Directory) -> PathBuf {
 }
 
 /// Removes a persistent volume with its data. One that is not there is removed.
-///
-/// # Errors
-/// If something is left.
 pub fn wipe_volume(layout: &Layout, id: &VolumeId) -> io::Result<()> {
     let volume = layout.volumes().join(id.as_str());
     let gone = |removed: io::Result<()>| match removed {
@@ -69,9 +66,6 @@ pub fn wipe_volume(layout: &Layout, id: &VolumeId) -> io::Result<()> {
 }
 
 /// Takes all persistent volumes out of use, with their data; says where they are now, if there were any.
-///
-/// # Errors
-/// If they cannot be moved.
 pub fn set_volumes_aside(layout: &Layout) -> io::Result<Option<PathBuf>> {
     let aside = layout.former_volumes().join(Uuid::new_v4().to_string());
     if !layout.volumes().try_exists()? {
@@ -89,9 +83,6 @@ pub fn set_volumes_aside(layout: &Layout) -> io::Result<Option<PathBuf>> {
 
 /// Where the files are that a place leads to, among all of their kind. Only their name counts of what is noted there:
 /// the work directory may have been elsewhere then.
-///
-/// # Errors
-/// It leads nowhere.
 pub fn leads_to(place: &Path, all: &Path) -> io::Result<PathBuf> {
     let noted = fs::read_link(place.join(FILES))?;
     let nameless = || io::Error::other(format!("{} is a link without a valid target", place.join(FILES).display()));

@@ -164,7 +164,6 @@ impl World {
         i32::try_from(self.executor.id()).unwrap()
     }
 
-    /// The executor's launcher.
     pub(crate) fn launcher_pid(&self) -> i32 {
         let mut children = children(self.executor_pid()).into_iter();
         children.find(|pid| command_line(*pid).contains("launcher")).expect("a launcher runs")

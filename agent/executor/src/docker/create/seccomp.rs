@@ -23,9 +23,6 @@ enum ReadError {
 
 impl Engine {
     /// Replaces the names of seccomp profiles in these options with the profiles.
-    ///
-    /// # Errors
-    /// The agent has no such profile, or the file is not a JSON object.
     pub(crate) async fn load_profiles(&self, options: &mut [EngineOption]) -> Result<(), Error> {
         for option in options {
             let Some(name) = option.seccomp_profile() else { continue };

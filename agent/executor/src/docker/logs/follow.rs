@@ -68,9 +68,7 @@ struct Resume {
 
 /// Why a pass ended early.
 enum Interrupted {
-    /// By the engine.
     Engine(bollard::errors::Error),
-    /// By the files.
     Files(io::Error),
 }
 

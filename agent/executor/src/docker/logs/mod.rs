@@ -74,9 +74,6 @@ impl RotatingFile {
     }
 
     /// Appends all of it or, with an error, nothing. What would make the file too large goes to the next one.
-    ///
-    /// # Errors
-    /// If the file cannot be written or put aside.
     pub fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         if self.is_full_for(bytes) {
             self.rotate()?;

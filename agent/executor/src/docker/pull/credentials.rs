@@ -80,9 +80,6 @@ pub(crate) async fn search(
 }
 
 /// Credentials for a container's image: the task's, else those in its sandbox, else the agent's.
-///
-/// # Errors
-/// Why there are none, in words.
 fn find(spec: &Spec, of_agent: Option<&Path>) -> Result<DockerCredentials, Error> {
     let server = server(&spec.docker.image);
     own(spec, server)

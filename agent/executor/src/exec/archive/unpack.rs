@@ -64,9 +64,6 @@ pub fn unpack(
 }
 
 /// Writes the content of an archive of one file.
-///
-/// # Errors
-/// The archive is incomplete or has a directory, or the content cannot be written.
 pub fn unpack_file(from: impl Read, to: &mut dyn Write) -> io::Result<()> {
     let allowed = Cell::new(HEADER_BYTES_MAX);
     let mut archive = Archive::new(Limited { from, allowed: &allowed });

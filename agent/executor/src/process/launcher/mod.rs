@@ -39,16 +39,12 @@ pub(crate) const RECORDS: &str = "processes";
 /// Why a launcher cannot work.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Its directory cannot be entered.
     #[error("cannot use the directory {}", path.display())]
     Directory {
-        /// Which.
         path: PathBuf,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
-    /// Its socket cannot be made.
     #[error("cannot listen on {SOCKET}")]
     Socket(#[source] std::io::Error),
     /// Its file cannot be written. Nothing is started that could not be found again.
@@ -57,7 +53,6 @@ pub enum Error {
     /// The kernel refuses what it needs.
     #[error("cannot wait for processes")]
     Wait(#[source] std::io::Error),
-    /// The isolation that it was told to use cannot be had.
     #[error(transparent)]
     Isolation(#[from] isolation::Error),
 }
@@ -92,9 +87,6 @@ pub(crate) enum StartError {
 }
 
 /// Runs a launcher in an executor's run directory until it is told to end, or nobody needs it any more.
-///
-/// # Errors
-/// If it cannot work there.
 pub fn launcher(directory: &Path, choice: Choice) -> Result<(), Error> {
     // The executor started it by a path that says nothing to people who list processes.
     let _ = nix::sys::prctl::set_name(c"proffer");
