@@ -4,14 +4,15 @@
 
 use nix::{
     errno::Errno,
-    fcntl::{FcntlArg, OFlag, fcntl},
+    fcntl::{FcntlArg, OFlag, fcntl, open},
     poll::{PollFd, PollFlags, PollTimeout, poll},
+    sys::stat::Mode,
 };
 use std::{
     fs::{File, Permissions},
     io::{self, ErrorKind, PipeReader, PipeWriter, Read, Write},
     os::{
-        fd::{AsFd, BorrowedFd, OwnedFd},
+        fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd},
         unix::fs::{MetadataExt, PermissionsExt},
     },
 };
@@ -37,6 +38,8 @@ pub struct Relay {
 struct Stream {
     /// None: all writers have closed it, or the backlog grew too large.
     pipe: Option<PipeReader>,
+    /// The pipe while the backlog is too large. This handle is not a reader, so writes fail, but it can open one again.
+    paused: Option<OwnedFd>,
     file: File,
     backlog: Vec<u8>,
     /// Why output is missing in the file.
@@ -64,8 +67,14 @@ impl Relay {
             } else if metadata.is_file() {
                 let (pipe, writer) = pipe()?;
                 let target = std::mem::replace(file, writer);
-                let stream =
-                    Stream { pipe: Some(pipe), file: target, backlog: Vec::new(), error: None, has_overflowed: false };
+                let stream = Stream {
+                    pipe: Some(pipe),
+                    paused: None,
+                    file: target,
+                    backlog: Vec::new(),
+                    error: None,
+                    has_overflowed: false,
+                };
                 relay.streams.push(stream);
                 writers.push((identity, &*file));
             }
@@ -77,6 +86,7 @@ impl Relay {
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.streams.iter().any(|stream| stream.pipe.is_some())
+            || self.streams.iter().filter_map(|stream| stream.paused.as_ref()).any(has_writers)
     }
 
     /// Waits for output or for one of `others`, and copies the output. Returns which of `others` are readable.
@@ -159,7 +169,8 @@ impl Stream {
         0
     }
 
-    /// Writes the backlog. If that keeps failing, the pipe is closed, so that the program's writes fail too.
+    /// Writes the backlog. If that keeps failing, the pipe is closed until it works again, so that the program's
+    /// writes fail too.
     fn write(&mut self) {
         while !self.backlog.is_empty() {
             match self.file.write(&self.backlog) {
@@ -167,16 +178,39 @@ impl Stream {
                 failed => {
                     self.error = Some(failed.err().unwrap_or_else(|| ErrorKind::WriteZero.into()));
                     if self.backlog.len() > BACKLOG_MAX {
-                        (self.pipe, self.has_overflowed) = (None, true);
+                        self.pause();
                     }
                     return;
                 }
             }
         }
+        if let Some(paused) = self.paused.take() {
+            self.pipe = reopen(&paused, OFlag::O_RDONLY).map(PipeReader::from);
+        }
         if !self.has_overflowed {
             self.error = None;
         }
     }
+
+    fn pause(&mut self) {
+        self.has_overflowed = true;
+        if let Some(pipe) = self.pipe.take() {
+            self.paused = reopen(&pipe, OFlag::O_PATH);
+        }
+    }
+}
+
+/// Opens a pipe again. Linux allows that even after its last reader has closed it.
+fn reopen(pipe: &impl AsRawFd, access: OFlag) -> Option<OwnedFd> {
+    let path = format!("/proc/self/fd/{}", pipe.as_raw_fd());
+    open(path.as_str(), access | OFlag::O_NONBLOCK | OFlag::O_CLOEXEC, Mode::empty()).ok()
+}
+
+/// Only a reader can tell, so this opens one for a moment. What is written meanwhile stays in the pipe.
+fn has_writers(paused: &OwnedFd) -> bool {
+    // Without requested events, only the end of the last writer is reported.
+    reopen(paused, OFlag::O_RDONLY)
+        .is_some_and(|reader| poll(&mut [PollFd::new(reader.as_fd(), PollFlags::empty())], PollTimeout::ZERO) != Ok(1))
 }
 
 fn pipe() -> io::Result<(PipeReader, File)> {
@@ -191,7 +225,7 @@ fn pipe() -> io::Result<(PipeReader, File)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::{fs, process::Command};
+    use std::{fs, path::Path, process::Command};
 
     #[tokio::test]
     async fn output_is_complete_and_in_order_however_it_is_opened() {
@@ -223,5 +257,36 @@ mod tests {
         }
         relay.streams[0].file = writable;
         assert!(relay.flush().is_err(), "what came after the overflow is missing");
+    }
+
+    /// A relay whose file has failed until the program's writes failed too, and the program's end of the pipe.
+    fn overflowed(path: &Path) -> (Relay, File) {
+        let mut output = File::open(path).unwrap();
+        let mut relay = Relay::insert([&mut output]).unwrap();
+        while output.write_all(&[0; 4096]).is_ok() {
+            relay.flush().unwrap_err();
+        }
+        (relay, output)
+    }
+
+    #[test]
+    fn output_resumes_after_an_overflow_and_still_counts_as_lost() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        let (mut relay, mut output) = overflowed(&path);
+        assert!(relay.is_open(), "the program still has its end");
+        relay.streams[0].file = File::create(&path).unwrap();
+        relay.copy(&[]).unwrap();
+        output.write_all(b"later").unwrap();
+        assert!(relay.flush().is_err(), "what came during the overflow is missing");
+        assert!(fs::read(&path).unwrap().ends_with(b"\0later"));
+    }
+
+    #[tokio::test]
+    async fn an_overflowed_relay_ends_with_its_writers() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        let (relay, output) = overflowed(&path);
+        let relay = relay.spawn().unwrap();
+        drop(output);
+        relay.finish(true).await.unwrap_err();
     }
 }
