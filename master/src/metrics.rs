@@ -14,7 +14,7 @@ use prometheus_client::{
     metrics::MetricType,
     registry::Registry,
 };
-use proto_types::{TaskState, agent::Duty, resources::Quantities};
+use proto_types::{TaskState, agent::AdminState, resources::Quantities};
 use std::{fmt, sync::Arc};
 
 /// All metrics of a master.
@@ -62,7 +62,7 @@ impl Collector for State {
 fn show(encoder: &mut DescriptorEncoder<'_>, counts: &Counts) -> fmt::Result {
     let agents = AgentState::ALL.map(|state| (state.name(), counts.agents.get(&state)));
     family(encoder, "agents", "Agents by state", agents)?;
-    let duties = Duty::NAMES.map(|name| (name, counts.duties.get(name)));
+    let duties = AdminState::NAMES.map(|name| (name, counts.duties.get(name)));
     family(encoder, "agent_duties", "Agents by the state that operators have set, excluding gone agents", duties)?;
     gauge(encoder, "agents_disk_full", "Connected agents whose disk is full", counts.full_disks)?;
     let tasks = TaskState::ALL.map(|state| (state.name(), counts.tasks.get(&state)));

@@ -11,7 +11,7 @@ use proffer_proto::{
 };
 use proto_types::{
     Epoch, ReservationInfo, Scalar, SessionId, TaskState,
-    executing::{FromExecutor, ToExecutor},
+    executor_messages::{FromExecutor, ToExecutor},
     files::FileRequest,
     link::FromAgent,
     registry::RegistryChange,

@@ -14,7 +14,7 @@ use proptest::prelude::*;
 use prost::Message;
 use proto_types::{
     Epoch, ExecutorId, SessionId, TaskInfo,
-    executing::{FromExecutor, ToExecutor},
+    executor_messages::{FromExecutor, ToExecutor},
     files::OpenData,
     link::FromAgent,
     registry::{Fact, RegistryChange},

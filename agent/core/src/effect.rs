@@ -7,7 +7,7 @@ use crate::{
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, Resources, Role, TaskInfo, TaskKey, TaskStatus,
     VolumeId,
-    executing::ToExecutor,
+    executor_messages::ToExecutor,
     link::{FromAgent, PastTask, RefusedReason},
 };
 use std::sync::Arc;

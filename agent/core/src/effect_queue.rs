@@ -4,7 +4,7 @@ use crate::{
     Agent, AgentView, Body, Change, ConnectionId, Effect, LinkId, LogIndex, journal::fact::Fact,
     link::RegistrationState, sabotage::Switch,
 };
-use proto_types::{executing::ToExecutor, link::FromAgent};
+use proto_types::{executor_messages::ToExecutor, link::FromAgent};
 use std::sync::Arc;
 
 #[derive(Debug, Default)]

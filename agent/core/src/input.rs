@@ -1,6 +1,6 @@
 //! Everything that an agent reacts to.
 
-use proto_types::{Epoch, ExecutorId, FrameworkId, VolumeId, executing::FromExecutor, link::ToAgent};
+use proto_types::{Epoch, ExecutorId, FrameworkId, VolumeId, executor_messages::FromExecutor, link::ToAgent};
 
 /// A link to a master: one control stream, numbered by the shell, never used twice, later ones higher.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -9,7 +9,7 @@ use crate::{
 };
 use proto_types::{
     AgentId, ClusterId, Epoch, TASK_FORMAT, TaskKey,
-    link::{FromAgent, HeldExecutor, HeldTask, REGISTRATION_PING, RefusedReason, Registration, ToAgent},
+    link::{AgentExecutor, AgentTask, FromAgent, REGISTRATION_PING, RefusedReason, Registration, ToAgent},
     task::ExecutorInfo,
 };
 use std::time::Duration;
@@ -226,7 +226,7 @@ impl Agent {
                 } else {
                     task.unacknowledged.iter().cloned().collect()
                 };
-                tasks.push(HeldTask {
+                tasks.push(AgentTask {
                     key: TaskKey { framework: id.clone(), task: task_id.clone() },
                     executor: task.executor.clone(),
                     role: task.role.clone(),
@@ -237,7 +237,7 @@ impl Agent {
             }
             for executor in framework.executors.values() {
                 let info: ExecutorInfo = executor.info.clone();
-                executors.push(HeldExecutor { framework: id.clone(), info, role: executor.role.clone() });
+                executors.push(AgentExecutor { framework: id.clone(), info, role: executor.role.clone() });
             }
         }
         let registration = Registration {

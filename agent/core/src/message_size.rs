@@ -2,7 +2,7 @@
 
 use proto_types::{
     FrameworkId, TaskStatus,
-    executing::TaskLaunch,
+    executor_messages::TaskLaunch,
     weight::{BASE, Weigh},
 };
 

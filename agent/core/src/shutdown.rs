@@ -1,7 +1,7 @@
 //! Ends: of a framework, or of everything.
 
 use crate::{Agent, executors::Phase, frameworks::FrameworkState, journal::fact::Fact};
-use proto_types::{ExecutorId, FrameworkId, KillPolicy, TaskKey, executing::ToExecutor, status::Reason};
+use proto_types::{ExecutorId, FrameworkId, KillPolicy, TaskKey, executor_messages::ToExecutor, status::Reason};
 use std::time::Duration;
 
 impl Agent {

@@ -1,6 +1,6 @@
 //! The environment of tasks.
 
-use proto_types::{AgentId, FrameworkId, ResourceName, executing::TaskLaunch};
+use proto_types::{AgentId, FrameworkId, ResourceName, executor_messages::TaskLaunch};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},

@@ -2,7 +2,7 @@
 
 use executor_core::Input;
 use proffer_proto::v1::ExecutorCall;
-use proto_types::executing::ToExecutor;
+use proto_types::executor_messages::ToExecutor;
 use tokio::sync::mpsc;
 
 #[derive(Debug)]

@@ -19,7 +19,7 @@ use agent_executor::{layout::Layout, sandbox::volumes::set_volumes_aside};
 use outbox::Outbox;
 use proto_types::{
     FrameworkId, Now,
-    executing::{FromExecutor, ToExecutor},
+    executor_messages::{FromExecutor, ToExecutor},
     link::FromAgent,
     time::{Monotonic, Wall},
 };

@@ -6,7 +6,7 @@ use agent_core::{
 };
 use proto_types::{
     TaskId,
-    executing::{TaskLaunch, ToExecutor},
+    executor_messages::{TaskLaunch, ToExecutor},
     link::FromAgent,
     weight::BATCH_MAX,
 };

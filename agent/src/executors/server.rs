@@ -12,7 +12,7 @@ use proffer_proto::v1::{
     executor_service_server::{ExecutorService, ExecutorServiceServer},
 };
 use proffer_server::serve::PeerUser;
-use proto_types::executing::FromExecutor;
+use proto_types::executor_messages::FromExecutor;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

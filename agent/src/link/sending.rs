@@ -64,7 +64,7 @@ mod tests {
     use super::*;
     use proffer_proto::{convert::registration::Parts, v1::agent_message::Message as Wire};
     use proto_types::{
-        AgentInfo, Epoch, ExecutorId, Role, TaskKey, TaskState, TaskStatus, link::HeldTask, status::Source, time::Wall,
+        AgentInfo, Epoch, ExecutorId, Role, TaskKey, TaskState, TaskStatus, link::AgentTask, status::Source, time::Wall,
     };
 
     /// A registration whose tasks each have two unacknowledged updates of 100 kB.
@@ -74,7 +74,7 @@ mod tests {
             let bare = TaskStatus::new(key.task.clone(), TaskState::Running, Source::Executor, Wall(1));
             let status = |sequence| TaskStatus { sequence, data: vec![7; 100_000], ..bare.clone() };
             let (latest, unacknowledged) = (status(2), vec![status(1), status(2)]);
-            HeldTask { key, executor: ExecutorId::built_in(), role: Role::any(), info: None, latest, unacknowledged }
+            AgentTask { key, executor: ExecutorId::built_in(), role: Role::any(), info: None, latest, unacknowledged }
         };
         FromAgent::Register(Box::new(Registration {
             id: None,

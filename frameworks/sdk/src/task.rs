@@ -6,7 +6,7 @@ use proto_types::{
     health::{HealthCheck, Probe},
     ids::InvalidId,
     resources::{Kind, Ranges, Resource, Value},
-    succession::SUCCESSOR_OF,
+    successors::SUCCESSOR_OF,
     task::{Command, Discovery, Uri},
 };
 use std::{collections::BTreeMap, time::Duration};

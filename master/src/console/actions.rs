@@ -7,7 +7,7 @@ use master_core::effect::{AgentState, AgentView, FrameworkView, TaskView};
 use proffer_proto::v1::{self, operator_service_server::OperatorService};
 use proto_types::{
     AgentId, FrameworkId, TaskKey,
-    agent::Duty,
+    agent::AdminState,
     subject::SubjectKind,
     wording::{count, shell_word},
 };
@@ -30,14 +30,14 @@ pub(super) fn of_agent(context: &PageContext, id: &AgentId, agent: &AgentView) -
     let button = |label, path, verb, explanation: String| {
         Action::post(label, path, explanation).hidden("agent", id).command(command(context, verb, id, name))
     };
-    if agent.duty == Duty::Active {
+    if agent.duty == AdminState::Active {
         let explanation = format!("No new tasks start on {name}. Its tasks keep running.");
         actions.push(button("Deactivate", DEACTIVATE, "deactivate", explanation).confirm(format!("Deactivate {name}")));
     }
     if agent.duty.drain().is_none() {
         actions.push(Action::link("Drain…", format!("{}/drain", agent_page(id.as_str()))));
     }
-    if agent.duty != Duty::Active {
+    if agent.duty != AdminState::Active {
         let explanation = format!("New tasks start on {name} again. Tasks that are already stopping will still stop.");
         actions.push(button("Reactivate", REACTIVATE, "reactivate", explanation).confirm(format!("Reactivate {name}")));
     }

@@ -11,7 +11,7 @@ use crate::{lists, read_model::Snapshot};
 use axum::{extract::Path, response::Response};
 use master_core::effect::{AgentState, AgentView};
 use proffer_proto::v1::explain_subject_request::Subject as Question;
-use proto_types::{AgentId, agent::Duty, subject::Subject, wording};
+use proto_types::{AgentId, agent::AdminState, subject::Subject, wording};
 use std::{ops::Bound, sync::Arc};
 use web_console::{Area, Body, Cell, Failure, Figure, Filter, List, Page, Section, Tone, clock};
 
@@ -58,10 +58,10 @@ pub(super) fn state(agent: &AgentView) -> (Tone, &'static str) {
         (AgentState::Gone, _) => (Tone::Off, "gone"),
         _ if agent.is_silent() => (Tone::Warn, "does not answer"),
         (AgentState::Connected, _) if agent.disk_full => (Tone::Bad, "disk full"),
-        (AgentState::Connected, Duty::Active) => (Tone::Good, "active"),
-        (AgentState::Connected, Duty::Draining(_)) => (Tone::Busy, "draining"),
+        (AgentState::Connected, AdminState::Active) => (Tone::Good, "active"),
+        (AgentState::Connected, AdminState::Draining(_)) => (Tone::Busy, "draining"),
         (AgentState::Connected, duty) => (Tone::Off, duty.name()),
-        (_, Duty::Drained(_)) => (Tone::Off, "drained, away"),
+        (_, AdminState::Drained(_)) => (Tone::Off, "drained, away"),
         (AgentState::Unreachable, _) => (Tone::Bad, "unreachable"),
         (AgentState::Disconnected, _) => (Tone::Warn, "disconnected"),
         (AgentState::Recovered, _) => (Tone::Warn, "not back yet"),

@@ -5,7 +5,7 @@ use master_core::effect::{AgentState, AgentView, FrameworkView};
 use proffer_proto::v1;
 use proto_types::{
     AgentId, FrameworkId,
-    agent::Duty,
+    agent::AdminState,
     subject::{Subject, SubjectKind},
     wording::count,
 };
@@ -57,10 +57,10 @@ fn state(old: &AgentView, new: &AgentView) -> Step {
 fn duty(old: &AgentView, new: &AgentView) -> Step {
     let words = match new.duty {
         _ if old.duty.name() == new.duty.name() || new.state == AgentState::Gone => return None,
-        Duty::Active => "is back in service".to_owned(),
-        Duty::Deactivated => "is deactivated".to_owned(),
-        Duty::Draining(_) => format!("is draining {}", count(new.tasks.into(), "task")),
-        Duty::Drained(_) => "is drained".to_owned(),
+        AdminState::Active => "is back in service".to_owned(),
+        AdminState::Deactivated => "is deactivated".to_owned(),
+        AdminState::Draining(_) => format!("is draining {}", count(new.tasks.into(), "task")),
+        AdminState::Drained(_) => "is drained".to_owned(),
     };
     Some((new.duty.name(), words, false))
 }
@@ -127,7 +127,7 @@ pub(super) mod tests {
             state,
             since: Wall(1),
             reservations: Vec::new(),
-            duty: Duty::Active,
+            duty: AdminState::Active,
             disk_full: false,
             silent_since: None,
             unavailability: None,

@@ -1,11 +1,11 @@
 //! Logs the changes of agents and frameworks, because the core does not log.
 
 use master_core::effect::{AgentState, AgentView, FrameworkView};
-use proto_types::{AgentId, FrameworkId, agent::Duty};
+use proto_types::{AgentId, FrameworkId, agent::AdminState};
 
 /// An agent is new or changed.
 pub(crate) fn agent(id: &AgentId, old: Option<&AgentView>, new: &AgentView) {
-    if old.map(|old| old.duty.name()).unwrap_or(Duty::Active.name()) != new.duty.name() {
+    if old.map(|old| old.duty.name()).unwrap_or(AdminState::Active.name()) != new.duty.name() {
         let (hostname, duty) = (&new.info.hostname, new.duty.name());
         tracing::info!(agent = %id, %hostname, tasks = new.tasks, "an agent is {duty}");
     }

@@ -5,7 +5,7 @@ use proffer_proto::{
     convert::{limits_to_wire, quantities_to_wire, resources_to_wire},
     v1,
 };
-use proto_types::{AgentId, FrameworkId, Role, TaskInfo, TaskKey, agent::Duty};
+use proto_types::{AgentId, FrameworkId, Role, TaskInfo, TaskKey, agent::AdminState};
 
 pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
     v1::AgentRecord {
@@ -25,12 +25,12 @@ pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
     }
 }
 
-fn agent_duty(duty: Duty) -> v1::AgentDuty {
+fn agent_duty(duty: AdminState) -> v1::AgentDuty {
     match duty {
-        Duty::Active => v1::AgentDuty::Active,
-        Duty::Deactivated => v1::AgentDuty::Deactivated,
-        Duty::Draining(_) => v1::AgentDuty::Draining,
-        Duty::Drained(_) => v1::AgentDuty::Drained,
+        AdminState::Active => v1::AgentDuty::Active,
+        AdminState::Deactivated => v1::AgentDuty::Deactivated,
+        AdminState::Draining(_) => v1::AgentDuty::Draining,
+        AdminState::Drained(_) => v1::AgentDuty::Drained,
     }
 }
 

@@ -7,7 +7,7 @@ use master_core::{
     effect::{AgentState, AgentView, TaskView},
 };
 use proto_types::{
-    ClusterId, Epoch, ExecutorId, Principal, Role, TaskInfo, TaskKey, TaskState, TaskStatus, agent::Duty,
+    ClusterId, Epoch, ExecutorId, Principal, Role, TaskInfo, TaskKey, TaskState, TaskStatus, agent::AdminState,
     status::Source, subject::SubjectKind, task::PATH_LABEL,
 };
 
@@ -32,7 +32,7 @@ impl World {
                 state: AgentState::Connected,
                 since: Wall(0),
                 reservations: Vec::new(),
-                duty: Duty::Active,
+                duty: AdminState::Active,
                 disk_full: false,
                 silent_since: None,
                 unavailability: None,

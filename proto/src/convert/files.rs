@@ -2,7 +2,7 @@
 
 use super::{
     Invalid,
-    at::{At, required},
+    field_path::{FieldPath, required},
     readable,
     text::{filled, sandbox_path, task_key},
 };
@@ -14,7 +14,7 @@ readable! {
     v1::OpenData => OpenData: open_data;
 }
 
-pub(crate) fn open_data(wire: v1::OpenData, at: &At<'_>) -> Result<OpenData, Invalid> {
+pub(crate) fn open_data(wire: v1::OpenData, at: &FieldPath<'_>) -> Result<OpenData, Invalid> {
     let request = required(wire.request, &at.field("request"))?;
     Ok(OpenData {
         token: filled(wire.token, &at.field("token"))?,
@@ -22,7 +22,7 @@ pub(crate) fn open_data(wire: v1::OpenData, at: &At<'_>) -> Result<OpenData, Inv
     })
 }
 
-fn file_request(wire: v1::FileRequest, at: &At<'_>) -> Result<FileRequest, Invalid> {
+fn file_request(wire: v1::FileRequest, at: &FieldPath<'_>) -> Result<FileRequest, Invalid> {
     let action = match v1::FileAction::try_from(wire.action) {
         Ok(v1::FileAction::List) => FileAction::List,
         Ok(v1::FileAction::Read) => FileAction::Read,

@@ -2,7 +2,7 @@
 
 use super::{
     DESCRIPTION_BYTES_MAX, Invalid,
-    at::At,
+    field_path::FieldPath,
     readable,
     text::{self, filled, millis, or_empty, to_millis},
 };
@@ -12,12 +12,12 @@ use proto_types::{FrameworkInfo, Role, framework::FAILOVER_TIMEOUT_DEFAULT};
 readable! { v1::FrameworkInfo => FrameworkInfo: framework_info; }
 
 /// A description that comes from a scheduler, which must not outgrow an entry of a log.
-pub(crate) fn own_framework_info(wire: v1::FrameworkInfo, at: &At<'_>) -> Result<FrameworkInfo, Invalid> {
+pub(crate) fn own_framework_info(wire: v1::FrameworkInfo, at: &FieldPath<'_>) -> Result<FrameworkInfo, Invalid> {
     text::check_size(&wire, DESCRIPTION_BYTES_MAX, at)?;
     framework_info(wire, at)
 }
 
-pub(crate) fn framework_info(wire: v1::FrameworkInfo, at: &At<'_>) -> Result<FrameworkInfo, Invalid> {
+pub(crate) fn framework_info(wire: v1::FrameworkInfo, at: &FieldPath<'_>) -> Result<FrameworkInfo, Invalid> {
     let roles = text::roles(wire.roles, &at.field("roles"))?;
     Ok(FrameworkInfo {
         id: text::optional_id(&wire.id, &at.field("id"))?,

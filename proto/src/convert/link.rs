@@ -1,14 +1,16 @@
-//! The conversation between a master and an agent.
+//! Converts the messages between a master and an agent.
 
 use super::{
     Invalid,
     agent::own_agent_info,
-    at::{At, list, required},
+    field_path::{FieldPath, list, required},
     files::open_data,
     readable,
     resources::{bag, resources_to_wire},
-    task::{known_executor, launch, required_task},
-    task_status::{from_agent, required_status},
+    task::{
+        known_executor, launch, required_task,
+        status::{from_agent, required_status},
+    },
     text::{
         self, executor_id, framework_id, id, ids, kill_policy, message_data, millis, optional_id, or_empty, role,
         task_key, texts, to_millis,
@@ -19,7 +21,8 @@ use proto_types::{
     Epoch, FrameworkId, TaskKey, TaskStatus,
     files::OpenData,
     link::{
-        AgentLaunch, ExecutorMessage, FromAgent, HeldExecutor, HeldTask, PastTask, RefusedReason, Registration, ToAgent,
+        AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, PastTask, RefusedReason, Registration,
+        ToAgent,
     },
     status::Source,
 };
@@ -38,12 +41,12 @@ pub enum FromMaster {
 readable! {
     v1::AgentMessage => FromAgent: from_agent_message;
     v1::MasterMessage => (Epoch, FromMaster): from_master_message;
-    v1::AgentTask => HeldTask: held_task;
-    v1::AgentExecutor => HeldExecutor: held_executor;
+    v1::AgentTask => AgentTask: agent_task;
+    v1::AgentExecutor => AgentExecutor: agent_executor;
     v1::PastTask => PastTask: past_task;
 }
 
-fn from_agent_message(wire: v1::AgentMessage, at: &At<'_>) -> Result<FromAgent, Invalid> {
+fn from_agent_message(wire: v1::AgentMessage, at: &FieldPath<'_>) -> Result<FromAgent, Invalid> {
     Ok(match required(wire.message, &at.field("message"))? {
         WireFromAgent::Register(wire) => FromAgent::Register(Box::new(registration(wire, &at.field("register"))?)),
         WireFromAgent::RegisterPart(_) => {
@@ -74,7 +77,7 @@ fn from_agent_message(wire: v1::AgentMessage, at: &At<'_>) -> Result<FromAgent, 
     })
 }
 
-fn past_task(wire: v1::PastTask, at: &At<'_>) -> Result<PastTask, Invalid> {
+fn past_task(wire: v1::PastTask, at: &FieldPath<'_>) -> Result<PastTask, Invalid> {
     let latest = required_status(wire.latest, Source::Agent, &at.field("latest"))?;
     Ok(PastTask {
         key: TaskKey { framework: framework_id(&wire.framework_id, at)?, task: latest.task.clone() },
@@ -87,7 +90,7 @@ fn past_task(wire: v1::PastTask, at: &At<'_>) -> Result<PastTask, Invalid> {
     })
 }
 
-fn registration(wire: v1::Register, at: &At<'_>) -> Result<Registration, Invalid> {
+fn registration(wire: v1::Register, at: &FieldPath<'_>) -> Result<Registration, Invalid> {
     let mut info = own_agent_info(required(wire.agent, &at.field("agent"))?, &at.field("agent"))?;
     if info.version.is_empty() {
         info.version = wire.version;
@@ -97,13 +100,13 @@ fn registration(wire: v1::Register, at: &At<'_>) -> Result<Registration, Invalid
         cluster: optional_id(&wire.cluster_id, &at.field("cluster_id"))?,
         info,
         epoch: Epoch(wire.epoch),
-        tasks: list(wire.tasks, &at.field("tasks"), held_task)?,
-        executors: list(wire.executors, &at.field("executors"), held_executor)?,
+        tasks: list(wire.tasks, &at.field("tasks"), agent_task)?,
+        executors: list(wire.executors, &at.field("executors"), agent_executor)?,
         task_format: wire.task_format,
     })
 }
 
-fn held_task(wire: v1::AgentTask, at: &At<'_>) -> Result<HeldTask, Invalid> {
+fn agent_task(wire: v1::AgentTask, at: &FieldPath<'_>) -> Result<AgentTask, Invalid> {
     let key = task_key(&wire.framework_id, &wire.task_id, at)?;
     let info = match wire.task {
         Some(task) => Some(required_task(Some(task), &at.field("task"))?),
@@ -116,7 +119,7 @@ fn held_task(wire: v1::AgentTask, at: &At<'_>) -> Result<HeldTask, Invalid> {
     if latest.task != key.task {
         return Err(at.field("latest").field("task_id").invalid(format_args!("differs from task_id, {}", key.task)));
     }
-    Ok(HeldTask {
+    Ok(AgentTask {
         executor: executor_id(&wire.executor_id, at)?,
         role: role(&wire.role, &at.field("role"))?,
         info,
@@ -133,20 +136,20 @@ fn held_task(wire: v1::AgentTask, at: &At<'_>) -> Result<HeldTask, Invalid> {
     })
 }
 
-fn held_executor(wire: v1::AgentExecutor, at: &At<'_>) -> Result<HeldExecutor, Invalid> {
-    Ok(HeldExecutor {
+fn agent_executor(wire: v1::AgentExecutor, at: &FieldPath<'_>) -> Result<AgentExecutor, Invalid> {
+    Ok(AgentExecutor {
         framework: framework_id(&wire.framework_id, at)?,
         info: known_executor(required(wire.executor, &at.field("executor"))?, &at.field("executor"))?,
         role: role(&wire.role, &at.field("role"))?,
     })
 }
 
-fn update(wire: v1::AgentUpdate, at: &At<'_>) -> Result<(FrameworkId, TaskStatus), Invalid> {
+fn update(wire: v1::AgentUpdate, at: &FieldPath<'_>) -> Result<(FrameworkId, TaskStatus), Invalid> {
     let status = required_status(wire.status, Source::Agent, &at.field("status"))?;
     Ok((framework_id(&wire.framework_id, at)?, status))
 }
 
-fn executor_message(wire: v1::AgentExecutorMessage, at: &At<'_>) -> Result<ExecutorMessage, Invalid> {
+fn executor_message(wire: v1::AgentExecutorMessage, at: &FieldPath<'_>) -> Result<ExecutorMessage, Invalid> {
     Ok(ExecutorMessage {
         framework: framework_id(&wire.framework_id, at)?,
         executor: executor_id(&wire.executor_id, at)?,
@@ -154,7 +157,7 @@ fn executor_message(wire: v1::AgentExecutorMessage, at: &At<'_>) -> Result<Execu
     })
 }
 
-fn from_master_message(wire: v1::MasterMessage, at: &At<'_>) -> Result<(Epoch, FromMaster), Invalid> {
+fn from_master_message(wire: v1::MasterMessage, at: &FieldPath<'_>) -> Result<(Epoch, FromMaster), Invalid> {
     let epoch = Epoch(wire.epoch);
     let control = match required(wire.message, &at.field("message"))? {
         WireFromMaster::Registered(wire) => {
@@ -205,7 +208,7 @@ fn from_master_message(wire: v1::MasterMessage, at: &At<'_>) -> Result<(Epoch, F
     Ok((epoch, FromMaster::Control(control)))
 }
 
-fn agent_launch(wire: v1::AgentLaunch, at: &At<'_>) -> Result<AgentLaunch, Invalid> {
+fn agent_launch(wire: v1::AgentLaunch, at: &FieldPath<'_>) -> Result<AgentLaunch, Invalid> {
     let work = required(wire.launch, &at.field("launch"))?;
     Ok(AgentLaunch {
         framework: framework_id(&wire.framework_id, at)?,
@@ -271,8 +274,8 @@ impl From<Registration> for v1::Register {
     }
 }
 
-impl From<HeldTask> for v1::AgentTask {
-    fn from(held: HeldTask) -> Self {
+impl From<AgentTask> for v1::AgentTask {
+    fn from(held: AgentTask) -> Self {
         Self {
             framework_id: held.key.framework.to_string(),
             executor_id: held.executor.to_string(),
@@ -299,8 +302,8 @@ impl From<PastTask> for v1::PastTask {
     }
 }
 
-impl From<HeldExecutor> for v1::AgentExecutor {
-    fn from(held: HeldExecutor) -> Self {
+impl From<AgentExecutor> for v1::AgentExecutor {
+    fn from(held: AgentExecutor) -> Self {
         Self {
             framework_id: held.framework.to_string(),
             executor: Some((&held.info).into()),

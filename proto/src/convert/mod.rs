@@ -5,43 +5,32 @@
 //! moved; what the domain shares behind an `Arc` is written from a reference.
 
 mod agent;
-mod at;
-mod command;
-mod constraints;
-mod container;
-mod duty;
-pub mod executing;
-mod explanation;
+pub mod executor_messages;
+mod field_path;
 pub mod files;
 mod framework;
-mod health;
 pub mod link;
 mod offer;
 mod problem;
-mod reconcile;
 pub mod registration;
-mod reservation;
 mod resources;
 pub mod scheduling;
 pub mod status;
 pub mod storage;
 mod task;
-mod task_status;
 mod text;
 pub mod usage;
-mod verdict;
 
 /// Checks that a request stays so small that what it changes can be stored whole.
 ///
 /// # Errors
 /// It has more than [`DESCRIPTION_BYTES_MAX`] bytes.
 pub fn check_request(request: &impl prost::Message, field: &'static str) -> Result<(), Invalid> {
-    text::check_size(request, DESCRIPTION_BYTES_MAX, &at::At::root().field(field))
+    text::check_size(request, DESCRIPTION_BYTES_MAX, &field_path::FieldPath::root().field(field))
 }
 
-pub use at::Invalid;
-pub use duty::unavailability_from_wire;
-pub use reservation::reservation_from_wire;
+pub use agent::{drain::unavailability_from_wire, reservation::reservation_from_wire};
+pub use field_path::Invalid;
 pub use resources::{
     limits_from_wire, limits_to_wire, quantities_from_wire, quantities_to_wire, resources_from_wire, resources_to_wire,
 };
@@ -60,7 +49,7 @@ macro_rules! readable {
             type Error = $crate::convert::Invalid;
 
             fn try_from(wire: $wire) -> Result<Self, $crate::convert::Invalid> {
-                $read(wire, &$crate::convert::at::At::root())
+                $read(wire, &$crate::convert::field_path::FieldPath::root())
             }
         })*
     };

@@ -1,6 +1,6 @@
 //! Large registrations travel as several `RegisterPart` messages and a final `Register`. The cores see only the whole.
 
-use super::{Invalid, at::At};
+use super::{Invalid, field_path::FieldPath};
 use crate::v1::{self, agent_message::Message as Wire};
 use prost::Message as _;
 use proto_types::{
@@ -62,7 +62,7 @@ impl Parts {
             let limit = PARTS_BYTES_MAX >> 30;
             let message =
                 format!("the agent's task descriptions and updates exceed {limit} GiB; stop some of its tasks");
-            return Err(At::root().field("register_part").invalid(message));
+            return Err(FieldPath::root().field("register_part").invalid(message));
         }
         self.joined.tasks.append(&mut part.tasks);
         self.joined.executors.append(&mut part.executors);

@@ -2,7 +2,7 @@
 
 use super::{
     Invalid,
-    at::{At, required},
+    field_path::{FieldPath, required},
     text,
 };
 use crate::v1::{self, resource::Value as WireValue};
@@ -18,7 +18,7 @@ use proto_types::{
 /// # Errors
 /// The field that is wrong.
 pub fn resources_from_wire(wire: Vec<v1::Resource>, field: &'static str) -> Result<Resources, Invalid> {
-    bag(wire, &At::root().field(field))
+    bag(wire, &FieldPath::root().field(field))
 }
 
 /// Writes a bag of resources.
@@ -32,7 +32,7 @@ pub fn resources_to_wire(resources: &Resources) -> Vec<v1::Resource> {
 /// # Errors
 /// The field that is wrong.
 pub fn limits_from_wire(wire: Vec<v1::Resource>, field: &'static str) -> Result<Limits, Invalid> {
-    bounds(wire, &At::root().field(field))
+    bounds(wire, &FieldPath::root().field(field))
 }
 
 /// Reads sums; `field` is what to call them in an error.
@@ -40,7 +40,7 @@ pub fn limits_from_wire(wire: Vec<v1::Resource>, field: &'static str) -> Result<
 /// # Errors
 /// The field that is wrong.
 pub fn quantities_from_wire(wire: Vec<v1::Resource>, field: &'static str) -> Result<Quantities, Invalid> {
-    quantities(wire, &At::root().field(field))
+    quantities(wire, &FieldPath::root().field(field))
 }
 
 /// Writes upper bounds.
@@ -49,7 +49,7 @@ pub fn limits_to_wire(limits: &Limits) -> Vec<v1::Resource> {
     limits.iter().map(|(name, amount)| amount_to_wire(name, *amount)).collect()
 }
 
-pub(crate) fn bag(wire: Vec<v1::Resource>, at: &At<'_>) -> Result<Resources, Invalid> {
+pub(crate) fn bag(wire: Vec<v1::Resource>, at: &FieldPath<'_>) -> Result<Resources, Invalid> {
     let mut bag = Resources::default();
     for (index, item) in wire.into_iter().enumerate() {
         bag.add_resource(resource(item, &at.index(index))?);
@@ -61,7 +61,7 @@ pub(crate) fn bag(wire: Vec<v1::Resource>, at: &At<'_>) -> Result<Resources, Inv
     Ok(bag)
 }
 
-pub(crate) fn bounds(wire: Vec<v1::Resource>, at: &At<'_>) -> Result<Limits, Invalid> {
+pub(crate) fn bounds(wire: Vec<v1::Resource>, at: &FieldPath<'_>) -> Result<Limits, Invalid> {
     let mut limits = Limits::default();
     for (index, item) in wire.into_iter().enumerate() {
         let at = at.index(index);
@@ -74,7 +74,7 @@ pub(crate) fn bounds(wire: Vec<v1::Resource>, at: &At<'_>) -> Result<Limits, Inv
     Ok(limits)
 }
 
-pub(crate) fn quantities(wire: Vec<v1::Resource>, at: &At<'_>) -> Result<Quantities, Invalid> {
+pub(crate) fn quantities(wire: Vec<v1::Resource>, at: &FieldPath<'_>) -> Result<Quantities, Invalid> {
     wire.into_iter().enumerate().map(|(index, item)| amount(item, &at.index(index))).collect()
 }
 
@@ -84,7 +84,7 @@ pub fn quantities_to_wire(quantities: &Quantities) -> Vec<v1::Resource> {
     quantities.iter().map(|(name, amount)| amount_to_wire(name, *amount)).collect()
 }
 
-fn resource(wire: v1::Resource, at: &At<'_>) -> Result<Resource, Invalid> {
+fn resource(wire: v1::Resource, at: &FieldPath<'_>) -> Result<Resource, Invalid> {
     let name = name(&wire.name, &at.field("name"))?;
     let value = value(required(wire.value, &at.field("value"))?, at)?;
     match (&name, &value) {
@@ -102,7 +102,7 @@ fn resource(wire: v1::Resource, at: &At<'_>) -> Result<Resource, Invalid> {
     Ok(Resource { kind, value })
 }
 
-fn check_ports(ports: &Ranges, at: &At<'_>) -> Result<(), Invalid> {
+fn check_ports(ports: &Ranges, at: &FieldPath<'_>) -> Result<(), Invalid> {
     match ports.beyond_ports() {
         Some((begin, end)) => {
             Err(at.invalid(format_args!("{begin}-{end} is not a valid port range; ports are 1 to {}", u16::MAX)))
@@ -111,12 +111,12 @@ fn check_ports(ports: &Ranges, at: &At<'_>) -> Result<(), Invalid> {
     }
 }
 
-fn name(text: &str, at: &At<'_>) -> Result<ResourceName, Invalid> {
+fn name(text: &str, at: &FieldPath<'_>) -> Result<ResourceName, Invalid> {
     validate_name(text).map_err(|error| at.invalid(error))?;
     Ok(ResourceName::new(text))
 }
 
-fn value(wire: WireValue, at: &At<'_>) -> Result<Value, Invalid> {
+fn value(wire: WireValue, at: &FieldPath<'_>) -> Result<Value, Invalid> {
     Ok(match wire {
         WireValue::ScalarMilli(milli) => Value::Scalar(scalar(milli, &at.field("scalar_milli"))?),
         WireValue::Ranges(wire) => Value::Ranges(ranges(wire, &at.field("ranges"))?),
@@ -134,7 +134,7 @@ fn value(wire: WireValue, at: &At<'_>) -> Result<Value, Invalid> {
     })
 }
 
-pub(crate) fn scalar(milli: u64, at: &At<'_>) -> Result<Scalar, Invalid> {
+pub(crate) fn scalar(milli: u64, at: &FieldPath<'_>) -> Result<Scalar, Invalid> {
     if milli > Scalar::MAX.milli() {
         return Err(
             at.invalid(format_args!("{milli} thousandths are too many; the maximum is {}", Scalar::MAX.milli()))
@@ -143,7 +143,7 @@ pub(crate) fn scalar(milli: u64, at: &At<'_>) -> Result<Scalar, Invalid> {
     Ok(Scalar::from_milli(milli))
 }
 
-pub(crate) fn ranges(wire: v1::Ranges, at: &At<'_>) -> Result<Ranges, Invalid> {
+pub(crate) fn ranges(wire: v1::Ranges, at: &FieldPath<'_>) -> Result<Ranges, Invalid> {
     let at = at.field("ranges");
     if let Some(index) = wire.ranges.iter().position(|range| range.begin > range.end) {
         let range = wire.ranges[index];
@@ -153,7 +153,7 @@ pub(crate) fn ranges(wire: v1::Ranges, at: &At<'_>) -> Result<Ranges, Invalid> {
     Ranges::new(wire.ranges.iter().map(|range| (range.begin, range.end))).map_err(|error| at.invalid(error))
 }
 
-fn reservation(wire: v1::Reservation, at: &At<'_>) -> Result<Reservation, Invalid> {
+fn reservation(wire: v1::Reservation, at: &FieldPath<'_>) -> Result<Reservation, Invalid> {
     let role = text::role(&wire.role, &at.field("role"))?;
     if role.is_any() {
         return Err(at.field("role").invalid("\"*\" means unreserved; leave the reservation out"));
@@ -162,7 +162,7 @@ fn reservation(wire: v1::Reservation, at: &At<'_>) -> Result<Reservation, Invali
     Ok(Reservation { role, id: id.map(|id| text::id(&id, &at.field("id"))).transpose()? })
 }
 
-fn volume(id: &str, name: &ResourceName, at: &At<'_>) -> Result<VolumeId, Invalid> {
+fn volume(id: &str, name: &ResourceName, at: &FieldPath<'_>) -> Result<VolumeId, Invalid> {
     if *name != ResourceName::Disk {
         return Err(at.invalid(format_args!("only disk can be a volume, not {name}")));
     }
@@ -170,7 +170,7 @@ fn volume(id: &str, name: &ResourceName, at: &At<'_>) -> Result<VolumeId, Invali
 }
 
 /// A scalar that stands for its name alone, whatever it is reserved for.
-fn amount(wire: v1::Resource, at: &At<'_>) -> Result<(ResourceName, Scalar), Invalid> {
+fn amount(wire: v1::Resource, at: &FieldPath<'_>) -> Result<(ResourceName, Scalar), Invalid> {
     let resource = resource(wire, at)?;
     match (resource.value, &resource.kind) {
         (Value::Scalar(amount), kind) if *kind == Kind::plain(kind.name.clone()) => Ok((resource.kind.name, amount)),

@@ -2,12 +2,10 @@
 
 use super::{
     Invalid,
-    agent::agent_info,
-    at::{At, required},
-    duty,
+    agent::{agent_info, drain, reservation::reservation_info},
+    field_path::{FieldPath, required},
     framework::framework_info,
     readable,
-    reservation::reservation_info,
     resources::{bounds, limits_to_wire, quantities, quantities_to_wire},
     text::{self, framework_id, id, ids, millis, optional_id, or_empty, role, texts, to_millis},
 };
@@ -22,7 +20,7 @@ use std::sync::Arc;
 
 readable! { v1::RegistryChange => RegistryChange: registry_change; }
 
-pub(crate) fn registry_change(wire: v1::RegistryChange, at: &At<'_>) -> Result<RegistryChange, Invalid> {
+pub(crate) fn registry_change(wire: v1::RegistryChange, at: &FieldPath<'_>) -> Result<RegistryChange, Invalid> {
     let at = &at.stored();
     let principal = text::principal(&wire.principal, &at.field("principal"))?;
     let fact = match wire.server_changed {
@@ -32,7 +30,7 @@ pub(crate) fn registry_change(wire: v1::RegistryChange, at: &At<'_>) -> Result<R
     Ok(RegistryChange { principal, fact })
 }
 
-fn server_change(wire: v1::ServerChanged, at: &At<'_>) -> Result<ServerChange, Invalid> {
+fn server_change(wire: v1::ServerChanged, at: &FieldPath<'_>) -> Result<ServerChange, Invalid> {
     let v1::ServerChanged { role, address, principal, machine, state } = wire;
     let read = |state: v1::ServerState| {
         let v1::ServerState { id, url, version, framework_id, is_standby, silent_since_ms } = state;
@@ -62,7 +60,7 @@ fn server_change_to_wire((key, state): ServerChange) -> v1::ServerChanged {
     v1::ServerChanged { role, address, principal, machine, state }
 }
 
-fn fact(wire: Change, at: &At<'_>) -> Result<Fact, Invalid> {
+fn fact(wire: Change, at: &FieldPath<'_>) -> Result<Fact, Invalid> {
     Ok(match wire {
         Change::ClusterAdopted(wire) => Fact::ClusterAdopted { above: Epoch(wire.above) },
         Change::AgentAdmitted(wire) => {
@@ -92,7 +90,7 @@ fn fact(wire: Change, at: &At<'_>) -> Result<Fact, Invalid> {
         }
         Change::AgentDrainBegun(wire) => {
             let at = at.field("agent_drain_begun");
-            let drain = duty::drain(required(wire.drain, &at.field("drain"))?);
+            let drain = drain::drain(required(wire.drain, &at.field("drain"))?);
             Fact::AgentDrainBegun { agent: agent_id(&wire.agent_id, &at)?, drain }
         }
         Change::AgentDrained(wire) => {
@@ -101,7 +99,7 @@ fn fact(wire: Change, at: &At<'_>) -> Result<Fact, Invalid> {
         Change::AgentMaintenanceScheduled(wire) => {
             let at = at.field("agent_maintenance_scheduled");
             let field = at.field("unavailability");
-            let unavailability = duty::unavailability(required(wire.unavailability, &field)?, &field)?;
+            let unavailability = drain::unavailability(required(wire.unavailability, &field)?, &field)?;
             Fact::AgentMaintenanceScheduled { agent: agent_id(&wire.agent_id, &at)?, unavailability }
         }
         Change::AgentMaintenanceEnded(wire) => {
@@ -152,16 +150,16 @@ fn fact(wire: Change, at: &At<'_>) -> Result<Fact, Invalid> {
 }
 
 /// The field `agent_id` of `at`.
-fn agent_id(text: &str, at: &At<'_>) -> Result<AgentId, Invalid> {
+fn agent_id(text: &str, at: &FieldPath<'_>) -> Result<AgentId, Invalid> {
     id(text, &at.field("agent_id"))
 }
 
-fn framework_registered(wire: v1::FrameworkRegistered, at: &At<'_>) -> Result<Fact, Invalid> {
+fn framework_registered(wire: v1::FrameworkRegistered, at: &FieldPath<'_>) -> Result<Fact, Invalid> {
     let info = framework_info(required(wire.info, &at.field("info"))?, &at.field("info"))?;
     if info.id.is_none() {
         return Err(at.field("info").field("id").missing());
     }
-    let (registered, drain_policy) = (Wall(wire.registered_ms), duty::drain_policy(wire.drain_policy));
+    let (registered, drain_policy) = (Wall(wire.registered_ms), drain::drain_policy(wire.drain_policy));
     Ok(Fact::FrameworkRegistered { info: Arc::new(info), incarnation: wire.incarnation, registered, drain_policy })
 }
 

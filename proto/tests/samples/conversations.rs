@@ -9,10 +9,11 @@ use proto_types::{
     Epoch, ExecutorId, FrameworkId, GpuDevice, Rejection, RejectionKind, SessionId, TaskId, TaskInfo, TaskKey,
     agent::Drain,
     drain::{AgentNotice, AgentNotices, DrainPolicy},
-    executing::{FromExecutor, NumberedStatus, Subscription, TaskLaunch, ToExecutor},
+    executor_messages::{FromExecutor, NumberedStatus, Subscription, TaskLaunch, ToExecutor},
     files::{FileAction, FileRequest, OpenData},
     link::{
-        AgentLaunch, ExecutorMessage, FromAgent, HeldExecutor, HeldTask, PastTask, RefusedReason, Registration, ToAgent,
+        AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, PastTask, RefusedReason, Registration,
+        ToAgent,
     },
     reconcile::{Answer, Query},
     registry::{Fact, RegistryChange},
@@ -209,14 +210,14 @@ fn key() -> impl Strategy<Value = TaskKey> {
     (id(), id()).prop_map(|(framework, task)| TaskKey { framework, task })
 }
 
-fn held_task() -> impl Strategy<Value = HeldTask> {
+fn held_task() -> impl Strategy<Value = AgentTask> {
     let described = option::of(task_info());
     (id(), id::<ExecutorId>(), id::<TaskId>(), role(), described).prop_flat_map(
         |(framework, executor, task, role, info)| {
             let of = || task_status_of(Just(task.clone()));
             let key = TaskKey { framework, task: task.clone() };
             let info = info.map(|info| Arc::new(TaskInfo { id: task.clone(), ..info }));
-            (of(), vec(of(), 0..3)).prop_map(move |(latest, unacknowledged)| HeldTask {
+            (of(), vec(of(), 0..3)).prop_map(move |(latest, unacknowledged)| AgentTask {
                 key: key.clone(),
                 executor: executor.clone(),
                 role: role.clone(),
@@ -229,7 +230,7 @@ fn held_task() -> impl Strategy<Value = HeldTask> {
 }
 
 fn registration() -> impl Strategy<Value = Registration> {
-    let executor = (id::<FrameworkId>(), executor_info(), role()).prop_map(|(framework, info, role)| HeldExecutor {
+    let executor = (id::<FrameworkId>(), executor_info(), role()).prop_map(|(framework, info, role)| AgentExecutor {
         framework,
         info,
         role,

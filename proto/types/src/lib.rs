@@ -5,60 +5,48 @@
 
 #![warn(missing_docs)]
 
-pub mod agent;
-pub mod attributes;
-pub mod constraints;
-pub mod container;
-pub mod drain;
-pub mod executing;
-pub mod files;
+mod agents;
+mod cluster;
 pub mod framework;
-mod gpu;
-pub mod health;
 pub mod ids;
-pub mod ipc;
-mod kill;
-pub mod link;
-pub mod metering;
-pub mod offer;
-pub mod problem;
-pub mod reconcile;
-pub mod registry;
-pub mod release;
-mod reservation;
+mod offers;
+mod protocol;
 pub mod resources;
 pub mod retry;
-pub mod scheduling;
-mod secret_file;
-pub mod server;
 mod short_text;
-pub mod status;
-pub mod subject;
-pub mod succession;
-pub mod task;
-mod task_format;
+mod tasks;
 pub mod time;
-pub mod verdict;
-pub mod weight;
 pub mod wording;
 
+// The folders only group the files. Programs import each module from the root.
+pub use agents::{agent, attributes, drain};
+pub use cluster::{problem, registry, release, server, subject};
+pub use offers::{constraints, offer, verdict};
+pub use protocol::{executor_messages, files, link, reconcile, scheduling, weight};
+pub use tasks::{container, health, ipc, metering, status, successors, task};
+
 pub use agent::AgentInfo;
+pub use agents::{
+    gpu::{GpuDevice, InvalidGpuDevice},
+    reservation::ReservationInfo,
+};
 pub use attributes::{Attribute, Attributes};
 pub use framework::FrameworkInfo;
-pub use gpu::{GpuDevice, InvalidGpuDevice};
 pub use ids::{
     AgentId, ClusterId, DirectoryId, Epoch, ExecutorId, FrameworkId, OfferId, Principal, RequestId, ReservationId,
     Role, SchedulerId, SessionId, TaskId, VolumeId,
 };
-pub use kill::KillPolicy;
 pub use offer::{Filters, Offer};
-pub use reservation::ReservationInfo;
 pub use resources::{Resource, ResourceName, Resources, Scalar};
 pub use status::{TaskStatus, UpdateId};
 pub use task::{TaskInfo, TaskKey, TaskState};
-pub use task_format::TASK_FORMAT;
+pub use tasks::{kill::KillPolicy, task_format::TASK_FORMAT};
 pub use time::Now;
 pub use verdict::{Rejection, RejectionKind};
+
+// The names in 0.2.
+#[doc(hidden)]
+pub use {executor_messages as executing, successors as succession};
 
 /// Free-form names and values that travel with a thing and mean nothing to the cluster.
 pub type Labels = std::collections::BTreeMap<String, String>;

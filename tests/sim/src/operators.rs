@@ -4,7 +4,7 @@ use crate::{chance::Chance, hosts::AgentIndex, world::World};
 use master_core::OperatorCall;
 use proto_types::{
     AgentId, ReservationId, ReservationInfo, Resource, ResourceName, Resources, Role, Scalar,
-    agent::{Duty, Unavailability},
+    agent::{AdminState, Unavailability},
     time::Wall,
 };
 use std::time::Duration;
@@ -58,7 +58,7 @@ impl World {
     pub(crate) fn give_agents_back(&mut self) {
         for index in (0..self.agents.len() as u32).map(AgentIndex) {
             let view = self.agent(index).id.as_ref().and_then(|id| self.model.agents.get(id));
-            if view.is_some_and(|view| view.duty != Duty::Active || view.unavailability.is_some()) {
+            if view.is_some_and(|view| view.duty != AdminState::Active || view.unavailability.is_some()) {
                 self.give_agent_back(index);
             }
         }

@@ -6,7 +6,7 @@ use crate::{
     masters::{MasterState, TermLog},
     world::World,
 };
-use proto_types::{AgentId, FrameworkId, TaskKey, agent::Duty};
+use proto_types::{AgentId, FrameworkId, TaskKey, agent::AdminState};
 use std::{collections::BTreeSet, fmt::Write as _};
 
 /// Everything, in short.
@@ -50,7 +50,7 @@ pub fn agents(world: &World) -> String {
         let index = AgentIndex(index as u32);
         let view = agent.id.as_ref().and_then(|id| world.model.agents.get(id));
         let shown = view.map_or("unknown".to_owned(), |view| {
-            let duty = if view.duty == Duty::Active { String::new() } else { format!(" {}", view.duty.name()) };
+            let duty = if view.duty == AdminState::Active { String::new() } else { format!(" {}", view.duty.name()) };
             format!("{}{duty}, used {}, offered {}", view.state.name(), view.used, view.offered)
         });
         let id = agent.id.as_ref().map_or("-", |id| id.as_str());

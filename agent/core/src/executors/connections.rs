@@ -6,7 +6,7 @@ use crate::{
 };
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, KillPolicy, TaskId, TaskKey,
-    executing::{FromExecutor, Subscription, ToExecutor},
+    executor_messages::{FromExecutor, Subscription, ToExecutor},
     link::{ExecutorMessage, FromAgent},
 };
 use std::collections::BTreeSet;

@@ -9,7 +9,7 @@ use crate::{
     timers::Timer,
 };
 use proto_types::{
-    ExecutorId, FrameworkId, Role, TaskKey, TaskState, executing::ToExecutor, link::FromAgent, status::Reason,
+    ExecutorId, FrameworkId, Role, TaskKey, TaskState, executor_messages::ToExecutor, link::FromAgent, status::Reason,
     task::ExecutorInfo,
 };
 use sha2::{Digest, Sha256};

@@ -8,7 +8,8 @@ use crate::{
     timers::Timer,
 };
 use proto_types::{
-    FrameworkId, KillPolicy, TaskId, TaskKey, TaskState, executing::ToExecutor, link::ExecutorMessage, status::Reason,
+    FrameworkId, KillPolicy, TaskId, TaskKey, TaskState, executor_messages::ToExecutor, link::ExecutorMessage,
+    status::Reason,
 };
 use std::{collections::BTreeMap, time::Duration};
 

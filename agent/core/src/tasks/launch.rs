@@ -11,7 +11,7 @@ use crate::{
 };
 use proto_types::{
     ExecutorId, FrameworkId, Resources, Role, TaskId, TaskInfo, TaskKey, TaskState, TaskStatus,
-    executing::{TaskLaunch, ToExecutor},
+    executor_messages::{TaskLaunch, ToExecutor},
     link::{AgentLaunch, FromAgent},
     status::{Reason, Source},
     task::ExecutorInfo,

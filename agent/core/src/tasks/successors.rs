@@ -9,7 +9,7 @@ use crate::{
 };
 use proto_types::{
     ExecutorId, FrameworkId, Role, TaskId, TaskInfo, TaskKey, TaskState, TaskStatus, link::AgentLaunch, status::Reason,
-    succession::WAIT_MAX, task::Launch,
+    successors::WAIT_MAX, task::Launch,
 };
 use std::{
     collections::{BTreeMap, VecDeque},

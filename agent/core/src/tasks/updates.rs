@@ -11,7 +11,7 @@ use crate::{
 };
 use proto_types::{
     ExecutorId, FrameworkId, Role, TaskId, TaskKey, TaskState, TaskStatus,
-    executing::{NumberedStatus, ToExecutor},
+    executor_messages::{NumberedStatus, ToExecutor},
     link::{FromAgent, PastTask},
     status::{MASTER_SEQUENCES, Reason, Source},
     time::Wall,

@@ -2,7 +2,7 @@ use super::world::{World, custom, framework, status, task};
 use crate::Input;
 use proto_types::{
     TaskState::{Finished, Killed, Running},
-    executing::NumberedStatus,
+    executor_messages::NumberedStatus,
     link::ToAgent,
 };
 use std::time::Duration;

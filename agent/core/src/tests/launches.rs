@@ -2,7 +2,7 @@ use super::world::{World, custom, framework, status, task};
 use crate::Input;
 use proto_types::{
     KillPolicy, TaskInfo, TaskState,
-    executing::{FromExecutor, NumberedStatus},
+    executor_messages::{FromExecutor, NumberedStatus},
     link::ToAgent,
     weight::BATCH_MAX,
 };

@@ -5,7 +5,7 @@ use crate::{ConnectionId, Input};
 use proptest::prelude::*;
 use proto_types::{
     TaskState,
-    executing::NumberedStatus,
+    executor_messages::NumberedStatus,
     link::{RefusedReason, ToAgent},
 };
 use std::time::Duration;

@@ -2,7 +2,7 @@ use super::world::{World, custom, status, task};
 use crate::Fact;
 use proto_types::{
     TaskState::{Finished, Running},
-    executing::NumberedStatus,
+    executor_messages::NumberedStatus,
     link::ToAgent,
     weight::BATCH_MAX,
 };

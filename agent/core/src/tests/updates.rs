@@ -3,7 +3,7 @@ use crate::{Body, Input};
 use proto_types::{
     TaskState::{Failed, Finished, Running, Staging, Starting},
     TaskStatus,
-    executing::{FromExecutor, NumberedStatus},
+    executor_messages::{FromExecutor, NumberedStatus},
     link::FromAgent,
     weight::Weigh,
 };

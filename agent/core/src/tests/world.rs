@@ -8,7 +8,7 @@ use crate::{
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, KillPolicy, Labels, Now, Resources, Role, TaskId,
     TaskInfo, TaskKey, TaskState, TaskStatus,
-    executing::{FromExecutor, NumberedStatus, Subscription, ToExecutor},
+    executor_messages::{FromExecutor, NumberedStatus, Subscription, ToExecutor},
     link::{AgentLaunch, FromAgent, ToAgent},
     status::{Reason, Source},
     task::{Command, ExecutorInfo, Launch},

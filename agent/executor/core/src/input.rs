@@ -2,7 +2,7 @@
 
 use proto_types::{
     TaskId,
-    executing::{FromExecutor, TaskLaunch, ToExecutor},
+    executor_messages::{FromExecutor, TaskLaunch, ToExecutor},
     metering::Usage,
     status::ContainerStatus,
 };

@@ -8,7 +8,7 @@ use crate::{
 };
 use proto_types::{
     KillPolicy, Labels, Resources, TaskId, TaskInfo, TaskState,
-    executing::{TaskLaunch, ToExecutor},
+    executor_messages::{TaskLaunch, ToExecutor},
     ipc::PRIVATE_IPC,
     status::{ContainerStatus, Reason},
     task::Command,

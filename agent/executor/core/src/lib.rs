@@ -24,7 +24,9 @@ mod termination;
 pub use input::{Adoption, Effect, Exit, Input};
 pub use memory::oom_cause;
 
-use proto_types::{AgentId, ExecutorId, FrameworkId, Now, TaskId, TaskInfo, executing::TaskLaunch, time::Monotonic};
+use proto_types::{
+    AgentId, ExecutorId, FrameworkId, Now, TaskId, TaskInfo, executor_messages::TaskLaunch, time::Monotonic,
+};
 use std::{
     collections::{BTreeSet, VecDeque},
     sync::Arc,
@@ -71,7 +73,7 @@ pub struct Executor {
     now: Now,
     effects: Vec<Effect>,
     /// Updates made by this input, sent as one message.
-    fresh: Vec<proto_types::executing::NumberedStatus>,
+    fresh: Vec<proto_types::executor_messages::NumberedStatus>,
 }
 
 impl Executor {

@@ -6,7 +6,7 @@ use crate::{
 };
 use proto_types::{
     TaskId, TaskState, TaskStatus,
-    executing::{FromExecutor, NumberedStatus, Subscription},
+    executor_messages::{FromExecutor, NumberedStatus, Subscription},
     status::Source,
     time::Wall,
     weight::shortened,

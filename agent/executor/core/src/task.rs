@@ -3,7 +3,7 @@
 use crate::health::Health;
 use proto_types::{
     KillPolicy,
-    executing::{NumberedStatus, TaskLaunch},
+    executor_messages::{NumberedStatus, TaskLaunch},
     metering::Usage,
     status::ContainerStatus,
     time::Monotonic,

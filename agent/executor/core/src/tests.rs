@@ -1,7 +1,7 @@
 use crate::{Adoption, Effect, Executor, Exit, Identity, Input};
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, KillPolicy, Now, TaskId, TaskInfo, TaskState, TaskStatus,
-    executing::{FromExecutor, TaskLaunch, ToExecutor},
+    executor_messages::{FromExecutor, TaskLaunch, ToExecutor},
     health::{HealthCheck, Probe},
     status::{ContainerStatus, Reason},
     task::{Command, Directory, DirectorySource, Uri},

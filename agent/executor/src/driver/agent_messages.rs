@@ -8,7 +8,7 @@ use proffer_proto::{
 };
 use proto_types::{
     TaskId,
-    executing::{TaskLaunch, ToExecutor},
+    executor_messages::{TaskLaunch, ToExecutor},
 };
 
 /// What is to be done about what the agent said.

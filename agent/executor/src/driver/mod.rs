@@ -14,7 +14,7 @@ use oom_watch::OomWatch;
 use proffer_proto::v1::ExecutorCall;
 use proto_types::{
     Now,
-    executing::{FromExecutor, ToExecutor},
+    executor_messages::{FromExecutor, ToExecutor},
     time::{Monotonic, Wall},
 };
 use runtimes::Runtimes;

@@ -13,7 +13,7 @@ use crate::{
 use executor_core::Input;
 use nix::sys::signal::Signal;
 use proffer_client::exit::chain;
-use proto_types::{AgentId, TaskId, executing::TaskLaunch, status::ContainerStatus};
+use proto_types::{AgentId, TaskId, executor_messages::TaskLaunch, status::ContainerStatus};
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},

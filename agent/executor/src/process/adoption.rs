@@ -6,7 +6,7 @@ use super::{
 };
 use crate::host::procfs::{boot_ticks, kill_all_with};
 use executor_core::Adoption;
-use proto_types::{executing::TaskLaunch, metering::Usage};
+use proto_types::{executor_messages::TaskLaunch, metering::Usage};
 use std::{
     fs,
     os::unix::fs::MetadataExt,

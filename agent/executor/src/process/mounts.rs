@@ -19,7 +19,7 @@ use nix::{
     unistd::{Gid, Uid, execvpe, fchdir, setfsgid, setfsuid, setgroups},
 };
 use proffer_proto::storage::v1::{ProcessSpec, ProcessUser};
-use proto_types::{executing::TaskLaunch, ipc::PRIVATE_IPC};
+use proto_types::{executor_messages::TaskLaunch, ipc::PRIVATE_IPC};
 use std::{
     ffi::{CString, NulError, OsString},
     io,

@@ -13,7 +13,7 @@ use crate::{
 use proffer_proto::storage::v1::{ProcessRlimit, ProcessSpec, ProcessUser};
 use proto_types::{
     ResourceName,
-    executing::TaskLaunch,
+    executor_messages::TaskLaunch,
     metering::{self, REPORT_USAGE},
     task::Rlimit,
 };

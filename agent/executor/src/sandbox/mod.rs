@@ -9,7 +9,7 @@ use crate::{
     host::users::{self, Owner},
     layout::Layout,
 };
-use proto_types::executing::TaskLaunch;
+use proto_types::executor_messages::TaskLaunch;
 use std::{
     fs::{self, DirBuilder, Permissions},
     io::{self, ErrorKind},

@@ -5,7 +5,7 @@ use crate::{
     fetch,
     sandbox::{self, Access},
 };
-use proto_types::executing::TaskLaunch;
+use proto_types::executor_messages::TaskLaunch;
 use std::{io, path::Path, sync::Arc};
 
 /// Fetches what a task needs into its sandbox. Until all is there nobody else gets at it; where something cannot be

@@ -6,7 +6,7 @@ use crate::{
     layout::Layout,
     sandbox::{Access, make_traversable},
 };
-use proto_types::executing::TaskLaunch;
+use proto_types::executor_messages::TaskLaunch;
 use std::{
     fs::{self, OpenOptions, Permissions},
     io::{self, Write},

@@ -16,7 +16,7 @@ use nix::{
 };
 use proto_types::{
     DirectoryId, VolumeId,
-    executing::TaskLaunch,
+    executor_messages::TaskLaunch,
     task::{Directory, DirectorySource},
 };
 use std::{

@@ -13,7 +13,7 @@ use proffer_proto::v1::{
 use proffer_server::origin_check::OriginCheck;
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, KillPolicy, TaskId, TaskInfo, TaskState, TaskStatus,
-    executing::{FromExecutor, NumberedStatus, TaskLaunch, ToExecutor},
+    executor_messages::{FromExecutor, NumberedStatus, TaskLaunch, ToExecutor},
     task::Command,
 };
 use std::{

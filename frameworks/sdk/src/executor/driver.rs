@@ -7,7 +7,7 @@ use proffer_proto::{
     convert::MESSAGE_BYTES_MAX,
     v1::{self, executor_service_client::ExecutorServiceClient},
 };
-use proto_types::executing::{FromExecutor, Subscription, ToExecutor};
+use proto_types::executor_messages::{FromExecutor, Subscription, ToExecutor};
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};

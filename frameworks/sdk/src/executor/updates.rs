@@ -1,7 +1,7 @@
 //! Reports on an executor's tasks, kept until the agent has them on disk.
 
-use proffer_proto::convert::executing::check_update_size;
-use proto_types::{TaskId, TaskState, TaskStatus, executing::NumberedStatus};
+use proffer_proto::convert::executor_messages::check_update_size;
+use proto_types::{TaskId, TaskState, TaskStatus, executor_messages::NumberedStatus};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Reports on an executor's tasks, kept until the agent has them on disk.

@@ -3,7 +3,7 @@
 use crate::{LogIndex, Master, agents::Agent, effect::AgentState, state::timers::Timer};
 use proto_types::{
     AgentId, FrameworkId, KillPolicy, Principal, TaskId, TaskKey, TaskState, TaskStatus,
-    agent::{Drain, Duty},
+    agent::{AdminState, Drain},
     drain::DrainPolicy,
     link::ToAgent,
     registry::Fact,
@@ -23,11 +23,11 @@ impl Master {
             drain.maintenance = false;
             return Some(self.begin_drain(id, principal, drain));
         }
-        if agent.duty != Duty::Active {
+        if agent.duty != AdminState::Active {
             return agent.written;
         }
         let written = self.out.append(principal, Fact::AgentDeactivated { agent: id.clone() });
-        self.agents.set_duty(id, Duty::Deactivated, principal);
+        self.agents.set_duty(id, AdminState::Deactivated, principal);
         self.rescind_agent_offers(id, written);
         Some(written)
     }
@@ -40,11 +40,11 @@ impl Master {
             written = self.end_maintenance(id, principal);
         }
         let agent = self.agents.get(id)?;
-        if agent.duty == Duty::Active {
+        if agent.duty == AdminState::Active {
             return written;
         }
         let written = self.out.append(principal, Fact::AgentReactivated { agent: id.clone() });
-        self.agents.set_duty(id, Duty::Active, principal);
+        self.agents.set_duty(id, AdminState::Active, principal);
         self.resume_offers(id, written);
         Some(written)
     }
@@ -60,7 +60,7 @@ impl Master {
 
     fn begin_drain(&mut self, id: &AgentId, principal: &Principal, drain: Drain) -> LogIndex {
         let written = self.out.append(principal, Fact::AgentDrainBegun { agent: id.clone(), drain });
-        self.agents.set_duty(id, Duty::Draining(drain), principal);
+        self.agents.set_duty(id, AdminState::Draining(drain), principal);
         self.rescind_agent_offers(id, written);
         self.arm_drain(id);
         self.kill_for_drain(id);
@@ -71,7 +71,7 @@ impl Master {
     pub(crate) fn drain_again(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         match agent.duty {
-            Duty::Drained(drain) if !agent.is_idle() => {
+            AdminState::Drained(drain) if !agent.is_idle() => {
                 let principal = agent.duty_by.clone();
                 self.begin_drain(id, &principal, drain);
             }
@@ -101,7 +101,7 @@ impl Master {
         let Some(agent) = self.agents.change(id) else { return };
         self.timers.cancel(agent.drain_timer.take());
         let deadline = agent.duty.drain().and_then(|drain| drain.deadline);
-        if let Some(deadline) = deadline.filter(|_| matches!(agent.duty, Duty::Draining(_))) {
+        if let Some(deadline) = deadline.filter(|_| matches!(agent.duty, AdminState::Draining(_))) {
             let left = Duration::from_millis(deadline.0.saturating_sub(self.now.wall.0));
             agent.drain_timer = Some(self.timers.set(self.now.monotonic + left, Timer::DrainDeadline(id.clone())));
         }
@@ -137,7 +137,7 @@ impl Master {
     /// again whenever it comes back, until none is left.
     pub(crate) fn kill_for_drain(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
-        let (Duty::Draining(drain), Some(link), after) = (agent.duty, agent.link, agent.written) else { return };
+        let (AdminState::Draining(drain), Some(link), after) = (agent.duty, agent.link, agent.written) else { return };
         // At the deadline the grace is not only short: no executor may hold what is left any longer.
         let (policy, max_grace) = if is_overdue(agent, drain) {
             (KillPolicy::HARD, Some(Duration::ZERO))
@@ -162,10 +162,10 @@ impl Master {
         let idle: BTreeSet<AgentId> = touched.filter(|id| self.is_drained(id)).cloned().collect();
         for id in idle {
             let Some(agent) = self.agents.get(&id) else { continue };
-            let Duty::Draining(drain) = agent.duty else { continue };
+            let AdminState::Draining(drain) = agent.duty else { continue };
             let principal = agent.duty_by.clone();
             let written = self.out.append(&principal, Fact::AgentDrained { agent: id.clone() });
-            self.agents.set_duty(&id, Duty::Drained(drain), &principal);
+            self.agents.set_duty(&id, AdminState::Drained(drain), &principal);
             if let Some(agent) = self.agents.change(&id) {
                 agent.written = Some(written);
                 self.timers.cancel(agent.drain_timer.take());

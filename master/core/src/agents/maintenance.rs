@@ -4,7 +4,7 @@
 use crate::{LogIndex, Master};
 use proto_types::{
     AgentId, Principal,
-    agent::{Drain, Duty, Unavailability},
+    agent::{AdminState, Drain, Unavailability},
     registry::Fact,
 };
 
@@ -60,9 +60,9 @@ impl Master {
         } else if duty.drain().is_none() {
             let mut drain = Drain::default();
             // An agent that an operator deactivated is not offered again by the end of its maintenance.
-            drain.maintenance = duty == Duty::Active;
+            drain.maintenance = duty == AdminState::Active;
             self.drain(id, &principal, drain);
-        } else if let Duty::Draining(mut drain) = duty {
+        } else if let AdminState::Draining(mut drain) = duty {
             // Jobs had their time until the maintenance.
             drain.let_jobs_finish = false;
             self.drain(id, &principal, drain);
@@ -72,7 +72,7 @@ impl Master {
     pub(crate) fn end_maintenance(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
         let written = self.out.append(principal, Fact::AgentMaintenanceEnded { agent: id.clone() });
         self.agents.end_maintenance(id, principal);
-        if self.agents.get(id)?.duty == Duty::Active {
+        if self.agents.get(id)?.duty == AdminState::Active {
             self.rescind_agent_offers(id, written);
             self.resume_offers(id, written);
         } else if let Some(agent) = self.agents.change(id) {

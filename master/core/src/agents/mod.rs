@@ -22,8 +22,8 @@ use crate::{
 use proto_types::{
     AgentId, AgentInfo, ExecutorId, FrameworkId, KillPolicy, OfferId, Principal, ReservationId, ReservationInfo,
     Resource, ResourceName, Resources, Role, TaskId, TaskKey, VolumeId,
-    agent::{Duty, Unavailability},
-    link::HeldExecutor,
+    agent::{AdminState, Unavailability},
+    link::AgentExecutor,
     resources::{Quantities, Value},
     time::Wall,
 };
@@ -73,7 +73,7 @@ pub(crate) struct Agent {
     pub(crate) since: Wall,
     /// Who caused the state that the registry holds.
     pub(crate) marked_by: Principal,
-    pub(crate) duty: Duty,
+    pub(crate) duty: AdminState,
     /// Who wants it so.
     pub(crate) duty_by: Principal,
     pub(crate) unavailability: Option<Unavailability>,
@@ -97,7 +97,7 @@ pub(crate) struct Agent {
     pub(crate) lost_tasks: u32,
     /// Tasks that it holds for nobody, and was told to end.
     pub(crate) orphans: BTreeMap<TaskKey, Orphan>,
-    pub(crate) executors: BTreeMap<(FrameworkId, ExecutorId), HeldExecutor>,
+    pub(crate) executors: BTreeMap<(FrameworkId, ExecutorId), AgentExecutor>,
     /// Tasks of frameworks' own executors on which it has not reported yet.
     pub(crate) under_way: BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>,
     /// The result of [`Agent::unused`] at the last [`Agents::account`]. Offers come and go without changing it.
@@ -154,7 +154,7 @@ impl Agent {
             state,
             since,
             marked_by: Principal::anonymous(),
-            duty: Duty::Active,
+            duty: AdminState::Active,
             duty_by: Principal::anonymous(),
             unavailability: None,
             unavailability_by: Principal::anonymous(),
@@ -239,7 +239,7 @@ impl Agent {
 
     /// Whether its resources may be offered and used: it is there, and no operator wants it otherwise.
     pub(crate) fn may_be_offered(&self) -> bool {
-        self.state == AgentState::Connected && self.duty == Duty::Active
+        self.state == AgentState::Connected && self.duty == AdminState::Active
     }
 
     /// Whether its resources count as the cluster's.
@@ -316,12 +316,12 @@ impl Agents {
     }
 
     /// Has the agent do what operators want now.
-    pub(crate) fn set_duty(&mut self, id: &AgentId, duty: Duty, by: &Principal) {
+    pub(crate) fn set_duty(&mut self, id: &AgentId, duty: AdminState, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
         let is_news = agent.duty.drain() != duty.drain();
         (agent.duty, agent.duty_by) = (duty, by.clone());
         self.notices_due.extend(is_news.then(|| id.clone()));
-        if matches!(duty, Duty::Draining(_)) {
+        if matches!(duty, AdminState::Draining(_)) {
             self.draining.insert(id.clone());
         } else {
             self.draining.remove(id);
@@ -349,7 +349,7 @@ impl Agents {
         self.set_unavailability(id, None, by);
         let began = |agent: &Agent| agent.duty.drain().is_some_and(|drain| drain.maintenance);
         if self.get(id).is_some_and(began) {
-            self.set_duty(id, Duty::Active, by);
+            self.set_duty(id, AdminState::Active, by);
         }
     }
 
@@ -361,7 +361,7 @@ impl Agents {
         agent.discarded.clear();
         self.unregistered.remove(id);
         self.gone.insert((since, id.clone()));
-        self.set_duty(id, Duty::Active, by);
+        self.set_duty(id, AdminState::Active, by);
         self.set_unavailability(id, None, by);
     }
 

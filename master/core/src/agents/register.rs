@@ -9,7 +9,7 @@ use crate::{
 };
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, KillPolicy, Principal, TaskKey, TaskState, TaskStatus,
-    link::{ExecutorMessage, HeldExecutor, HeldTask, RefusedReason, Registration, ToAgent},
+    link::{AgentExecutor, AgentTask, ExecutorMessage, RefusedReason, Registration, ToAgent},
     registry::Fact,
     release,
     scheduling::Event,
@@ -205,7 +205,7 @@ impl Master {
     }
 
     /// Notes where frameworks have something. What a dead one has has to end.
-    fn note_frameworks(&mut self, id: &AgentId, link: LinkId, executors: &[HeldExecutor], tasks: &[HeldTask]) {
+    fn note_frameworks(&mut self, id: &AgentId, link: LinkId, executors: &[AgentExecutor], tasks: &[AgentTask]) {
         let of_tasks = tasks.iter().map(|task| &task.key.framework);
         let of_executors = executors.iter().map(|executor| &executor.framework);
         let met: BTreeSet<&FrameworkId> = of_tasks.chain(of_executors).collect();
@@ -220,7 +220,7 @@ impl Master {
     }
 
     /// Those of dead frameworks too use what they have until they end.
-    fn take_executors(&mut self, id: &AgentId, held: Vec<HeldExecutor>) {
+    fn take_executors(&mut self, id: &AgentId, held: Vec<AgentExecutor>) {
         let custom = held.into_iter().filter(|executor| !executor.info.id.is_built_in());
         let executors: BTreeMap<_, _> =
             custom.map(|executor| ((executor.framework.clone(), executor.info.id.clone()), executor)).collect();
@@ -240,7 +240,7 @@ impl Master {
     }
 
     /// Compares the agent's tasks with ours. What it has is so; what it does not have is no more.
-    fn take_tasks(&mut self, id: &AgentId, held: Vec<HeldTask>, was_unreachable: bool) {
+    fn take_tasks(&mut self, id: &AgentId, held: Vec<AgentTask>, was_unreachable: bool) {
         let mut missing = self.agents.get(id).map(|agent| agent.tasks.clone()).unwrap_or_default();
         let mut done = Vec::new();
         let mut taken = RegisteredTasks::default();
@@ -268,14 +268,14 @@ impl Master {
         }
     }
 
-    fn take_task(&mut self, id: &AgentId, held: HeldTask, was_unreachable: bool, taken: &mut RegisteredTasks) {
+    fn take_task(&mut self, id: &AgentId, held: AgentTask, was_unreachable: bool, taken: &mut RegisteredTasks) {
         let Some(framework) = self.frameworks.change(&held.key.framework) else { return };
         let completed = framework.completed_on.contains_key(&held.key.task);
         if framework.tasks.get(&held.key.task).map_or(completed, |known| known.agent != *id) {
             self.kill_orphan(id, &held);
             return;
         }
-        let HeldTask { key, executor, role, info, latest, unacknowledged } = held;
+        let AgentTask { key, executor, role, info, latest, unacknowledged } = held;
         let was_left_out = framework.has_reconciled_all && !framework.tasks.contains_key(&key.task);
         let task = framework.tasks.entry(key.task.clone()).or_insert_with(|| {
             taken.new.insert(key.clone());

@@ -8,7 +8,7 @@ use crate::{
 };
 use proto_types::{
     AgentId, Principal, ReservationInfo, Resource, Resources, Role, TaskKey,
-    agent::Duty,
+    agent::AdminState,
     resources::{Limits, Quantities},
 };
 use std::{
@@ -31,7 +31,7 @@ impl SimulatedCluster {
     #[must_use]
     pub fn new(cluster: Cluster<'_>, without: &BTreeSet<AgentId>) -> Self {
         let takes_tasks = |(id, agent): &(&AgentId, &Arc<AgentView>)| {
-            agent.state == AgentState::Connected && agent.duty == Duty::Active && !without.contains(*id)
+            agent.state == AgentState::Connected && agent.duty == AdminState::Active && !without.contains(*id)
         };
         let free: BTreeMap<AgentId, Resources> =
             cluster.agents.iter().filter(takes_tasks).map(|(id, agent)| (id.clone(), free_of(agent))).collect();

@@ -4,7 +4,7 @@ use super::*;
 use crate::effect::AgentState;
 use proto_types::{
     AgentInfo, Principal, ReservationInfo, Scalar, TaskInfo, TaskStatus,
-    agent::Duty,
+    agent::AdminState,
     resources::{Limits, Quantities},
     status::Source,
     time::Wall,
@@ -43,7 +43,7 @@ impl World {
             state: AgentState::Connected,
             since: Wall(0),
             reservations: Vec::new(),
-            duty: Duty::Active,
+            duty: AdminState::Active,
             disk_full: false,
             silent_since: None,
             unavailability: None,
@@ -138,7 +138,7 @@ fn only_active_agents_and_usable_resources_count() {
     let all = "cpus:1;disk:1";
     let mut world = World::new(&[("old", all), ("a", all), ("b", all)]);
     world.run("t", "old", "web/shop", resources(all));
-    world.agent("a").duty = Duty::Deactivated;
+    world.agent("a").duty = AdminState::Deactivated;
     world.agent("b").state = AgentState::Unreachable;
     assert_eq!(world.moves(Vec::new()), ["t: no other agent is active"]);
     world.add_agent("c", all);

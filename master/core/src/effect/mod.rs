@@ -7,7 +7,7 @@ use imbl::OrdSet;
 use proto_types::{
     AgentId, AgentInfo, Epoch, ExecutorId, FrameworkId, FrameworkInfo, KillPolicy, Offer, OfferId, Principal,
     ReservationInfo, Resources, Role, TaskInfo, TaskKey, TaskStatus,
-    agent::{Duty, Unavailability},
+    agent::{AdminState, Unavailability},
     drain::DrainPolicy,
     link::ToAgent,
     registry::RegistryChange,
@@ -158,7 +158,7 @@ pub struct AgentView {
     /// What is reserved on it at run time.
     pub reservations: Vec<Arc<ReservationInfo>>,
     /// What operators want of it.
-    pub duty: Duty,
+    pub duty: AdminState,
     /// Whether its disk is full.
     pub disk_full: bool,
     /// Since when it is known not to answer a ping, although it is connected.

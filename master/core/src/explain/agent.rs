@@ -4,7 +4,7 @@ use super::{count_of_tasks, explanation, line, seconds};
 use crate::{Master, agents::Agent, effect::AgentState};
 use proto_types::{
     AgentId, FrameworkId, Resources,
-    agent::Duty,
+    agent::AdminState,
     scheduling::{Explanation, ReasonLine, Refusal},
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -26,8 +26,8 @@ impl Master {
         let mut reasons =
             vec![line("state", format!("agent {id} ({name}) has been {state} for {} s", seconds(since)), 1)];
         match agent.duty {
-            Duty::Active => {}
-            Duty::Deactivated => reasons.push(line(
+            AdminState::Active => {}
+            AdminState::Deactivated => reasons.push(line(
                 "duty",
                 "an operator deactivated it, so its tasks keep running but nothing is offered; undo this with \
                  `proffer agent reactivate`"

@@ -7,7 +7,7 @@ use crate::{
 };
 use proto_types::{
     TaskKey, TaskState,
-    agent::Duty,
+    agent::AdminState,
     scheduling::{Explanation, Refusal},
     wording::count,
 };
@@ -36,12 +36,12 @@ impl Master {
                 1,
             ));
         }
-        if let Some(agent) = agent.filter(|agent| agent.duty != Duty::Active) {
+        if let Some(agent) = agent.filter(|agent| agent.duty != AdminState::Active) {
             let message = match agent.duty {
-                Duty::Draining(_) if self.is_kept(agent, key) => {
+                AdminState::Draining(_) if self.is_kept(agent, key) => {
                     format!("agent {} is draining, and waits for the task to move or finish", task.agent)
                 }
-                Duty::Draining(_) => format!("agent {} is draining, so the task was asked to stop", task.agent),
+                AdminState::Draining(_) => format!("agent {} is draining, so the task was asked to stop", task.agent),
                 duty => format!("agent {} is {}", task.agent, duty.name()),
             };
             reasons.push(line("duty", message, 1));

@@ -12,10 +12,10 @@ use crate::{
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkId, OfferId, Principal, Rejection, RejectionKind, Resource, Resources, Role,
     Scalar, TaskInfo, TaskKey, TaskState, TaskStatus,
-    link::{AgentLaunch, HeldExecutor, ToAgent},
+    link::{AgentExecutor, AgentLaunch, ToAgent},
     offer::REFUSE_DEFAULT,
     resources::Quantities,
-    scheduling::{Accept, Acceptance, Reply, TaskPlace},
+    scheduling::{Accept, Acceptance, Reply, TaskPosition},
     status::Source,
     task::{ExecutorInfo, Launch},
     verdict::TaskVerdict,
@@ -68,9 +68,15 @@ impl Master {
         };
         let first = plan.verdicts.len();
         for (position, launch) in acceptance.launches.into_iter().enumerate() {
-            self.plan_launch(plan, id, TaskPlace { acceptance: index, launch: position, task: 0 }, &mut step, launch);
+            self.plan_launch(
+                plan,
+                id,
+                TaskPosition { acceptance: index, launch: position, task: 0 },
+                &mut step,
+                launch,
+            );
         }
-        let malformed = plan.malformed.range(TaskPlace { acceptance: index, launch: 0, task: 0 }..).next();
+        let malformed = plan.malformed.range(TaskPosition { acceptance: index, launch: 0, task: 0 }..).next();
         let malformed = malformed.is_some_and(|place| place.acceptance == index);
         step.rejected = malformed || plan.verdicts[first..].iter().any(|verdict| verdict.result.is_err());
         plan.steps.push(step);
@@ -139,7 +145,7 @@ impl Master {
     }
 
     /// Plans the tasks of one launch: each for itself, or as a group all or none.
-    fn plan_launch(&self, plan: &mut Plan, id: &FrameworkId, place: TaskPlace, step: &mut Step, launch: Launch) {
+    fn plan_launch(&self, plan: &mut Plan, id: &FrameworkId, place: TaskPosition, step: &mut Step, launch: Launch) {
         let kind = if launch.group { "launch_group" } else { "launch" };
         let at = &format!("accepts[{}].operations[{}].{kind}", place.acceptance, place.launch);
         let first = plan.verdicts.len();
@@ -297,7 +303,7 @@ impl Master {
         let repeated = self.repeats_mistakes(id, step.rejected && step.launches.is_empty());
         for executor in step.new_executors {
             self.charge(&step.agent, id, &step.role, &executor.resources);
-            let held = HeldExecutor { framework: id.clone(), info: executor, role: step.role.clone() };
+            let held = AgentExecutor { framework: id.clone(), info: executor, role: step.role.clone() };
             if let Some(agent) = self.agents.change(&step.agent) {
                 agent.executors.insert((id.clone(), held.info.id.clone()), held);
             }

@@ -4,7 +4,7 @@ use crate::roles::ancestors;
 use proto_types::{
     AgentId, ExecutorId, Filters, OfferId, Resources, Role, TaskId,
     resources::Quantities,
-    scheduling::TaskPlace,
+    scheduling::TaskPosition,
     task::{ExecutorInfo, Launch},
     verdict::TaskVerdict,
 };
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct Plan {
     pub(crate) steps: Vec<Step>,
     /// Tasks that were left out as malformed: they count as refused.
-    pub(crate) malformed: BTreeSet<TaskPlace>,
+    pub(crate) malformed: BTreeSet<TaskPosition>,
     pub(crate) verdicts: Vec<TaskVerdict>,
     pub(crate) task_ids: BTreeSet<TaskId>,
     pub(crate) offers: BTreeSet<OfferId>,
@@ -47,8 +47,8 @@ pub(crate) struct Step {
 
 impl Plan {
     /// The numbers that the tasks of a launch had before some were left out.
-    pub(crate) fn numbers(&self, launch: TaskPlace) -> impl Iterator<Item = usize> {
-        (0..).filter(move |task| !self.malformed.contains(&TaskPlace { task: *task, ..launch }))
+    pub(crate) fn numbers(&self, launch: TaskPosition) -> impl Iterator<Item = usize> {
+        (0..).filter(move |task| !self.malformed.contains(&TaskPosition { task: *task, ..launch }))
     }
 }
 

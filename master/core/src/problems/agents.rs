@@ -4,7 +4,7 @@ use super::{SINGLE_MAX, SUBJECTS_MAX, after, names};
 use crate::effect::{AgentState, AgentView};
 use proto_types::{
     AgentId,
-    agent::Duty,
+    agent::AdminState,
     problem::{Problem, ProblemKind, Severity},
     subject::Subject,
     time::Wall,
@@ -59,10 +59,10 @@ impl Agents {
         let Some(view) = new else { return };
         let (before, is_connected) = (before.as_ref(), view.state == AgentState::Connected);
         // A drained agent is expected to be switched off.
-        let is_away = !is_connected && !matches!(view.duty, Duty::Drained(_));
+        let is_away = !is_connected && !matches!(view.duty, AdminState::Drained(_));
         let away_since = is_away.then(|| before.and_then(|old| old.away_since).unwrap_or(view.since));
         let full_since = (is_connected && view.disk_full).then(|| before.and_then(|old| old.full_since).unwrap_or(now));
-        let is_draining = matches!(view.duty, Duty::Draining(_));
+        let is_draining = matches!(view.duty, AdminState::Draining(_));
         let draining_since = is_draining.then(|| before.and_then(|old| old.draining_since).unwrap_or(now));
         if away_since.or(full_since).or(draining_since).or(view.silent_since).is_some() {
             self.watched.insert(id.clone(), Watched { view: Arc::clone(view), away_since, full_since, draining_since });

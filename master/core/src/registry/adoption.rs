@@ -4,7 +4,7 @@
 use crate::{Master, effect::LogIndex, frameworks::Framework, state::ids::epoch_of};
 use proto_types::{
     AgentId, Epoch, FrameworkId, FrameworkInfo, Labels, Principal, Role,
-    link::{HeldExecutor, HeldTask},
+    link::{AgentExecutor, AgentTask},
     registry::Fact,
     time::Monotonic,
 };
@@ -93,8 +93,8 @@ impl Master {
     pub(crate) fn take_lost_frameworks(
         &mut self,
         principal: &Principal,
-        executors: &[HeldExecutor],
-        tasks: &[HeldTask],
+        executors: &[AgentExecutor],
+        tasks: &[AgentTask],
     ) {
         if self.adoption.is_none() {
             return;

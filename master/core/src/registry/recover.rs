@@ -17,7 +17,7 @@ use crate::{
 };
 use proto_types::{
     ClusterId, Epoch, FrameworkId, Now, Principal,
-    agent::Duty,
+    agent::AdminState,
     registry::{Fact, RegistryChange},
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -100,15 +100,15 @@ impl Master {
                 self.remember_forgotten_agent(&id);
             }
             Fact::AgentDeactivated { agent: id } => {
-                self.agents.set_duty(&id, Duty::Deactivated, &change.principal);
+                self.agents.set_duty(&id, AdminState::Deactivated, &change.principal);
             }
-            Fact::AgentReactivated { agent: id } => self.agents.set_duty(&id, Duty::Active, &change.principal),
+            Fact::AgentReactivated { agent: id } => self.agents.set_duty(&id, AdminState::Active, &change.principal),
             Fact::AgentDrainBegun { agent: id, drain } => {
-                self.agents.set_duty(&id, Duty::Draining(drain), &change.principal);
+                self.agents.set_duty(&id, AdminState::Draining(drain), &change.principal);
             }
             Fact::AgentDrained { agent: id } => {
                 let drain = self.agents.get(&id).and_then(|agent| agent.duty.drain()).unwrap_or_default();
-                self.agents.set_duty(&id, Duty::Drained(drain), &change.principal);
+                self.agents.set_duty(&id, AdminState::Drained(drain), &change.principal);
             }
             Fact::AgentMaintenanceScheduled { agent: id, unavailability } => {
                 self.agents.set_unavailability(&id, Some(unavailability), &change.principal);
@@ -240,13 +240,13 @@ impl Master {
                 AgentState::Connected | AgentState::Disconnected | AgentState::Recovered => {}
             }
             let by = &agent.duty_by;
-            if agent.duty == Duty::Deactivated {
+            if agent.duty == AdminState::Deactivated {
                 push(by, Fact::AgentDeactivated { agent: id.clone() });
             }
             if let Some(drain) = agent.duty.drain() {
                 push(by, Fact::AgentDrainBegun { agent: id.clone(), drain });
             }
-            if matches!(agent.duty, Duty::Drained(_)) {
+            if matches!(agent.duty, AdminState::Drained(_)) {
                 push(by, Fact::AgentDrained { agent: id.clone() });
             }
             if agent.state != AgentState::Gone {

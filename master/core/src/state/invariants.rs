@@ -8,7 +8,7 @@ use crate::{
     },
     effect::AgentState,
 };
-use proto_types::{AgentId, Resources, agent::Duty, resources::Quantities, status::MASTER_SEQUENCES};
+use proto_types::{AgentId, Resources, agent::AdminState, resources::Quantities, status::MASTER_SEQUENCES};
 use std::collections::BTreeSet;
 
 /// An invariant that does not hold.
@@ -267,7 +267,7 @@ fn agents_and_frameworks_have_the_same_filters(master: &Master, details: &mut Ve
 fn agents_out_of_use_have_nothing_left(master: &Master, details: &mut Vec<String>) {
     for (id, agent) in master.agents.iter() {
         let gone = agent.state == AgentState::Gone;
-        let drained = matches!(agent.duty, Duty::Drained(_)) && agent.state == AgentState::Connected;
+        let drained = matches!(agent.duty, AdminState::Drained(_)) && agent.state == AgentState::Connected;
         let left = master.tasks_of_agent(id).len();
         if (gone || drained) && left > 0 {
             details.push(format!("agent {id} is {}, {}, and has {left} tasks", agent.state.name(), agent.duty.name()));

@@ -4,7 +4,7 @@
 use crate::{Master, agents::volumes::borrowed_by};
 use proto_types::{
     AgentId, FrameworkId, KillPolicy, Resources, Role, TaskKey, VolumeId,
-    link::{HeldTask, ToAgent},
+    link::{AgentTask, ToAgent},
 };
 
 /// What a task uses that runs for nobody.
@@ -18,8 +18,8 @@ pub(crate) struct Orphan {
 impl Master {
     /// The agent holds a task that nobody waits for: it was over and acknowledged, and the agent has not heard of that
     /// yet; or an older task has the id of one that is elsewhere. If it still runs, it runs for nobody.
-    pub(crate) fn kill_orphan(&mut self, id: &AgentId, held: &HeldTask) {
-        let HeldTask { key, latest, .. } = held;
+    pub(crate) fn kill_orphan(&mut self, id: &AgentId, held: &AgentTask) {
+        let AgentTask { key, latest, .. } = held;
         self.acknowledge_to_agent(id, vec![(key.clone(), latest.sequence)]);
         self.charge_orphan(id, held);
         let Some(link) = self.agents.get(id).and_then(|agent| agent.link).filter(|_| !latest.state.is_terminal())
@@ -32,7 +32,7 @@ impl Master {
     }
 
     /// Accounts what the task uses to it, if it still runs.
-    pub(crate) fn charge_orphan(&mut self, id: &AgentId, held: &HeldTask) {
+    pub(crate) fn charge_orphan(&mut self, id: &AgentId, held: &AgentTask) {
         let Some(agent) = self.agents.change(id).filter(|agent| !agent.orphans.contains_key(&held.key)) else { return };
         if held.latest.state.is_terminal() {
             return;

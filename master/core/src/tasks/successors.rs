@@ -3,7 +3,7 @@
 
 use crate::{Master, offers::accept::reject, tasks::Task};
 use proto_types::{
-    FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, succession::SUCCESSOR_OF, task::Launch,
+    FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, successors::SUCCESSOR_OF, task::Launch,
 };
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -4,7 +4,7 @@ use proto_types::{
     AgentId, AgentInfo, Epoch, ExecutorId, Filters, KillPolicy, RejectionKind, RequestId, TaskState,
     container::{Container, Docker, EngineOption},
     link::{FromAgent, Registration, ToAgent},
-    scheduling::{Accept, Acceptance, Call, Refusal, TaskPlace},
+    scheduling::{Accept, Acceptance, Call, Refusal, TaskPosition},
     task::{Command, Directory, DirectorySource, ExecutorInfo, Launch},
     verdict::TaskVerdict,
 };
@@ -298,7 +298,7 @@ fn malformed_tasks_count_as_refused_and_the_others_keep_their_places() {
         let tasks = [task(&format!("{name}-1"), "cpus:1"), task(&format!("{name}-2"), "cpus:9")];
         let acceptance =
             Acceptance { offers, launches: vec![Launch { group, ..launch(&tasks) }], filters: Filters::default() };
-        let malformed = [TaskPlace { acceptance: 0, launch: 0, task: 1 }].into();
+        let malformed = [TaskPosition { acceptance: 0, launch: 0, task: 1 }].into();
         let request = RequestId::new(name).unwrap();
         world.accept_all(&scheduler, Accept { request, acceptances: vec![acceptance], all_or_nothing, malformed })
     };

@@ -5,7 +5,7 @@ use crate::{
 use proto_types::{
     ExecutorId, FrameworkId, FrameworkInfo, Principal, RejectionKind, ResourceName, Scalar, TaskKey, TaskState,
     TaskStatus,
-    link::{FromAgent, HeldTask, PastTask, ToAgent},
+    link::{AgentTask, FromAgent, PastTask, ToAgent},
     reconcile::Answer,
     resources::Limits,
     scheduling::{Call, CloseReason, Event, Refusal, Subject, Subscribe, Wants},
@@ -130,8 +130,8 @@ fn with_a_full_agent(world: &mut World, scheduler: &Scheduler) -> (TaskKey, Agen
     (key, first, second)
 }
 
-fn held_for_a(world: &World, key: &TaskKey) -> HeldTask {
-    HeldTask { role: role("a"), ..world.held(key, "cpus:4", TaskState::Running, &[]) }
+fn held_for_a(world: &World, key: &TaskKey) -> AgentTask {
+    AgentTask { role: role("a"), ..world.held(key, "cpus:4", TaskState::Running, &[]) }
 }
 
 #[test]

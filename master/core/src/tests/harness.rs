@@ -4,7 +4,7 @@ use crate::{Body, CallId, Config, ConnectionId, Effect, Input, LinkId, LogIndex,
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, Filters, FrameworkId, FrameworkInfo, KillPolicy, Now, Offer,
     OfferId, Principal, RequestId, Role, SessionId, TASK_FORMAT, TaskId, TaskInfo, TaskKey, TaskState, TaskStatus,
-    link::{FromAgent, HeldExecutor, HeldTask, Registration, ToAgent},
+    link::{AgentExecutor, AgentTask, FromAgent, Registration, ToAgent},
     reconcile::{Answer, Query},
     registry::RegistryChange,
     scheduling::{Accept, Acceptance, Call, Event, Refusal, Reply, Resume, Subject, Subscribe, Wants},
@@ -196,7 +196,7 @@ impl World {
         self.register(None, resources, Vec::new())
     }
 
-    pub(super) fn register(&mut self, id: Option<&AgentId>, resources: &str, tasks: Vec<HeldTask>) -> AgentHandle {
+    pub(super) fn register(&mut self, id: Option<&AgentId>, resources: &str, tasks: Vec<AgentTask>) -> AgentHandle {
         self.register_with(id, resources, tasks, Vec::new())
     }
 
@@ -204,8 +204,8 @@ impl World {
         &mut self,
         id: Option<&AgentId>,
         resources: &str,
-        tasks: Vec<HeldTask>,
-        executors: Vec<HeldExecutor>,
+        tasks: Vec<AgentTask>,
+        executors: Vec<AgentExecutor>,
     ) -> AgentHandle {
         let link = LinkId(self.number());
         let info = AgentInfo {
@@ -389,9 +389,9 @@ impl World {
         }
     }
 
-    pub(super) fn held(&self, key: &TaskKey, resources: &str, state: TaskState, unacknowledged: &[u64]) -> HeldTask {
+    pub(super) fn held(&self, key: &TaskKey, resources: &str, state: TaskState, unacknowledged: &[u64]) -> AgentTask {
         let number = unacknowledged.last().copied().unwrap_or(1);
-        HeldTask {
+        AgentTask {
             key: key.clone(),
             executor: ExecutorId::built_in(),
             role: role("*"),

@@ -4,7 +4,7 @@ use super::harness::{AgentHandle, Scheduler, World, framework, task_id};
 use crate::{Body, Change, Config, Input, LogIndex, OperatorCall, OperatorReply, effect::AgentState};
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, FrameworkInfo, TaskKey, TaskState,
-    agent::{Duty, Unavailability},
+    agent::{AdminState, Unavailability},
     link::{FromAgent, RefusedReason, Registration, ToAgent},
     reconcile::Answer,
     scheduling::{Call, Event, Refusal, Subject, Wants},
@@ -457,7 +457,7 @@ fn a_snapshot_holds_what_operators_want() {
     world.fail_over();
     assert_eq!(world.master.snapshot(), snapshot);
     let found = world.master.agents.get(&agents[3].id).unwrap();
-    assert!(matches!(found.duty, Duty::Draining(drain) if drain.mark_gone && drain.max_grace == max_grace));
+    assert!(matches!(found.duty, AdminState::Draining(drain) if drain.mark_gone && drain.max_grace == max_grace));
 }
 
 #[test]

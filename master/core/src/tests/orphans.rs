@@ -3,12 +3,12 @@
 use super::harness::{AgentHandle, Scheduler, World, role};
 use proto_types::{
     ExecutorId, FrameworkId, TaskKey, TaskState,
-    link::{FromAgent, HeldExecutor, ToAgent},
+    link::{AgentExecutor, FromAgent, ToAgent},
     scheduling::Call,
     task::{Command, ExecutorInfo},
 };
 
-fn executor(framework: &FrameworkId, id: &str, resources: &str) -> HeldExecutor {
+fn executor(framework: &FrameworkId, id: &str, resources: &str) -> AgentExecutor {
     let info = ExecutorInfo {
         id: ExecutorId::new(id).unwrap(),
         name: id.to_owned(),
@@ -16,7 +16,7 @@ fn executor(framework: &FrameworkId, id: &str, resources: &str) -> HeldExecutor 
         resources: resources.parse().unwrap(),
         data: Vec::new(),
     };
-    HeldExecutor { framework: framework.clone(), info, role: role("*") }
+    AgentExecutor { framework: framework.clone(), info, role: role("*") }
 }
 
 /// A world where a task runs on an agent with 4 cpus, and its framework is dead.

@@ -11,7 +11,7 @@ use proto_types::{
     TaskKey, TaskState,
     agent::Unavailability,
     constraints::{Constraint, OfferConstraints, Predicate, Selector},
-    link::{FromAgent, HeldTask},
+    link::{AgentTask, FromAgent},
     scheduling::{Accept, Acceptance, Call, Wants},
     time::Wall,
 };
@@ -346,12 +346,12 @@ impl Actors {
         let Some(index) = pick(&self.agents, index) else { return };
         let id = self.agents[index].0.id.clone();
         let own = self.tasks.iter().filter(|(_, agent, ..)| *agent == index);
-        let held: Vec<HeldTask> = own
+        let held: Vec<AgentTask> = own
             .filter(|(.., state)| !state.is_terminal())
             .map(|(key, _, resources, sequence, state)| {
                 let unacknowledged: &[u64] = if *sequence == 0 { &[] } else { std::slice::from_ref(sequence) };
                 let held = self.world.held(key, "cpus:1", *state, unacknowledged);
-                HeldTask { info: Some(with_resources(key.task.as_str(), resources)), ..held }
+                AgentTask { info: Some(with_resources(key.task.as_str(), resources)), ..held }
             })
             .collect();
         if self.world.master.agents.get(&id).is_none_or(|agent| agent.state == AgentState::Gone) {

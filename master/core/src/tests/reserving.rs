@@ -2,7 +2,7 @@ use super::harness::{AgentHandle, Scheduler, World, launch, role, task};
 use crate::{OperatorCall, OperatorReply, RoleChange};
 use proto_types::{
     ReservationInfo, Resource, ResourceName, Resources, Scalar, TaskInfo, TaskKey, TaskState,
-    link::{FromAgent, HeldTask, ToAgent},
+    link::{AgentTask, FromAgent, ToAgent},
     resources::{Limits, Value},
     scheduling::{Call, Refusal, Reply, Subject},
     task::{Command, Directory, DirectorySource, Launch},
@@ -266,7 +266,7 @@ fn tasks_on_forgotten_reservations_use_what_is_for_everybody() {
     let key = proto_types::TaskKey { framework: scheduler.id.clone(), task: info.id.clone() };
     world.registry.retain(|change| !matches!(change.fact, proto_types::registry::Fact::AgentReserved { .. }));
     world.fail_over();
-    let held = proto_types::link::HeldTask { info: Some(info), ..world.held(&key, "cpus:3", TaskState::Running, &[]) };
+    let held = proto_types::link::AgentTask { info: Some(info), ..world.held(&key, "cpus:3", TaskState::Running, &[]) };
     world.register(Some(&agent.id), "cpus:4", vec![held]);
     let other = world.scheduler("g", &["b"]);
     world.allocate();
@@ -324,7 +324,7 @@ fn a_volume_of_a_group_stays_in_use_after_a_failover() {
         }
         world.fail_over();
         let info = Some(with_volume("borrower", "cpus:1", "v"));
-        let held = HeldTask { info, ..world.held(&borrower, "cpus:1", TaskState::Running, &[]) };
+        let held = AgentTask { info, ..world.held(&borrower, "cpus:1", TaskState::Running, &[]) };
         let agent = world.register(Some(&agent.id), "cpus:4;disk:1000", vec![held]);
         let other = world.scheduler("g", &["a"]);
         assert_in_use_until_the_end(&mut world, &other, &agent, &borrower);

@@ -7,13 +7,13 @@ use super::{
 use crate::{Body, LinkId, effect::AgentState};
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, FrameworkId, FrameworkInfo, TaskState,
-    link::{FromAgent, HeldTask, RefusedReason, Registration, ToAgent},
+    link::{AgentTask, FromAgent, RefusedReason, Registration, ToAgent},
     registry::Fact,
     scheduling::Subscribe,
 };
 
 /// An agent of this cluster comes back that has seen this epoch.
-fn come_back(world: &mut World, id: &str, epoch: u64, tasks: Vec<HeldTask>) -> AgentHandle {
+fn come_back(world: &mut World, id: &str, epoch: u64, tasks: Vec<AgentTask>) -> AgentHandle {
     let agent = AgentHandle { id: AgentId::new(id).unwrap(), link: LinkId(world.number()) };
     let registration = Registration {
         id: Some(agent.id.clone()),

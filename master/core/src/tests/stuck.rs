@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{Input, OperatorCall};
 use proto_types::{
-    KillPolicy, TaskInfo, TaskKey, TaskState, problem::ProblemKind, scheduling::Call, succession::SUCCESSOR_OF,
+    KillPolicy, TaskInfo, TaskKey, TaskState, problem::ProblemKind, scheduling::Call, successors::SUCCESSOR_OF,
 };
 use std::{sync::Arc, time::Duration};
 

@@ -1,13 +1,13 @@
 //! Launches that a scheduler asks for. Each task is read for itself: a malformed one is left out, with a verdict.
 
-use super::{left_out::LeftOut, startable};
+use super::{argument_limits, malformed::LeftOut};
 use crate::{
-    convert::{Invalid, at::At, offer::filters, text::id},
+    convert::{Invalid, field_path::FieldPath, offer::filters, text::id},
     v1::{self, operation::Operation},
 };
 use proto_types::{
     OfferId, RequestId, TaskId, TaskInfo,
-    scheduling::{ACCEPT_TASKS_MAX, Accept, Acceptance, TaskPlace},
+    scheduling::{ACCEPT_TASKS_MAX, Accept, Acceptance, TaskPosition},
     task::Launch,
 };
 use std::{
@@ -18,14 +18,14 @@ use std::{
 /// The parts of an Accept that were read so far.
 struct Reader<'a> {
     left_out: &'a mut LeftOut,
-    malformed: BTreeSet<TaskPlace>,
+    malformed: BTreeSet<TaskPosition>,
     offers: HashSet<OfferId>,
     tasks: HashSet<TaskId>,
     /// Tasks seen.
     seen: usize,
 }
 
-pub(super) fn accept(wire: v1::AcceptRequest, at: &At<'_>, left_out: &mut LeftOut) -> Result<Accept, Invalid> {
+pub(super) fn accept(wire: v1::AcceptRequest, at: &FieldPath<'_>, left_out: &mut LeftOut) -> Result<Accept, Invalid> {
     let request: RequestId = id(&wire.request_id, &at.field("request_id"))?;
     let at = at.field("accepts");
     if wire.accepts.is_empty() {
@@ -59,15 +59,15 @@ pub(super) fn accept(wire: v1::AcceptRequest, at: &At<'_>, left_out: &mut LeftOu
 /// The tasks of a launch that [`crate::v1::AcceptRequest`] would have refused, by their numbers, with what is wrong.
 #[must_use]
 pub fn check_launch(launch: &Launch) -> Vec<(usize, Invalid)> {
-    let root = At::root();
+    let root = FieldPath::root();
     if let Some(executor) = &launch.executor
-        && let Err(wrong) = startable::executor(executor.into(), &root.field("executor"))
+        && let Err(wrong) = argument_limits::executor(executor.into(), &root.field("executor"))
     {
         return (0..launch.tasks.len()).map(|task| (task, wrong.clone())).collect();
     }
     let at = root.field("tasks");
     let wrong = |(number, task): (usize, &Arc<TaskInfo>)| {
-        let read = startable::task((&**task).into(), launch.executor.is_some(), &at.index(number));
+        let read = argument_limits::task((&**task).into(), launch.executor.is_some(), &at.index(number));
         Some((number, read.err()?))
     };
     launch.tasks.iter().enumerate().filter_map(wrong).collect()
@@ -81,8 +81,8 @@ fn tasks(operation: &v1::Operation) -> &[v1::TaskInfo] {
 }
 
 impl Reader<'_> {
-    fn acceptance(&mut self, wire: v1::OfferAcceptance, number: usize, at: &At<'_>) -> Acceptance {
-        let place = |launch| TaskPlace { acceptance: number, launch, task: 0 };
+    fn acceptance(&mut self, wire: v1::OfferAcceptance, number: usize, at: &FieldPath<'_>) -> Acceptance {
+        let place = |launch| TaskPosition { acceptance: number, launch, task: 0 };
         let filters = filters(wire.filters);
         let operations = wire.operations.into_iter().enumerate();
         match self.offers(wire.offer_ids, &at.field("offer_ids")) {
@@ -105,7 +105,7 @@ impl Reader<'_> {
         }
     }
 
-    fn offers(&mut self, wire: Vec<String>, at: &At<'_>) -> Result<Vec<OfferId>, Invalid> {
+    fn offers(&mut self, wire: Vec<String>, at: &FieldPath<'_>) -> Result<Vec<OfferId>, Invalid> {
         if wire.is_empty() {
             return Err(at.invalid("must name at least one offer"));
         }
@@ -123,7 +123,7 @@ impl Reader<'_> {
         Ok(offers)
     }
 
-    fn operation(&mut self, wire: v1::Operation, place: TaskPlace, at: &At<'_>) -> Launch {
+    fn operation(&mut self, wire: v1::Operation, place: TaskPosition, at: &FieldPath<'_>) -> Launch {
         let (wire, group, at) = match wire.operation {
             Some(Operation::Launch(wire)) => (wire, false, at.field("launch")),
             Some(Operation::LaunchGroup(wire)) => (wire, true, at.field("launch_group")),
@@ -135,26 +135,27 @@ impl Reader<'_> {
         if wire.tasks.is_empty() {
             self.left_out.item(at.field("tasks").invalid("must name at least one task"));
         }
-        let executor = match wire.executor.map(|wire| startable::executor(wire, &at.field("executor"))).transpose() {
-            Ok(executor) => executor,
-            Err(wrong) => {
-                let tasks = wire.tasks.into_iter().map(|task| task.id).collect();
-                self.leave_out(tasks, place, &wrong);
-                return Launch { executor: None, tasks: Vec::new(), group };
-            }
-        };
+        let executor =
+            match wire.executor.map(|wire| argument_limits::executor(wire, &at.field("executor"))).transpose() {
+                Ok(executor) => executor,
+                Err(wrong) => {
+                    let tasks = wire.tasks.into_iter().map(|task| task.id).collect();
+                    self.leave_out(tasks, place, &wrong);
+                    return Launch { executor: None, tasks: Vec::new(), group };
+                }
+            };
         let at = at.field("tasks");
         let mut tasks = Vec::with_capacity(wire.tasks.len());
         for (index, wire) in wire.tasks.into_iter().enumerate() {
             let (name, at) = (wire.id.clone(), at.index(index));
-            let read = startable::task(wire, executor.is_some(), &at).and_then(|task| {
+            let read = argument_limits::task(wire, executor.is_some(), &at).and_then(|task| {
                 let twice = || at.field("id").invalid(format_args!("task {} appears twice", task.id));
                 if self.tasks.insert(task.id.clone()) { Ok(task) } else { Err(twice()) }
             });
             match read {
                 Ok(task) => tasks.push(task),
                 Err(wrong) => {
-                    self.malformed.insert(TaskPlace { task: index, ..place });
+                    self.malformed.insert(TaskPosition { task: index, ..place });
                     self.left_out.task(self.seen, name, wrong);
                 }
             }
@@ -164,9 +165,9 @@ impl Reader<'_> {
     }
 
     /// Leaves out all tasks of a launch.
-    fn leave_out(&mut self, tasks: Vec<String>, place: TaskPlace, wrong: &Invalid) {
+    fn leave_out(&mut self, tasks: Vec<String>, place: TaskPosition, wrong: &Invalid) {
         for (index, name) in tasks.into_iter().enumerate() {
-            self.malformed.insert(TaskPlace { task: index, ..place });
+            self.malformed.insert(TaskPosition { task: index, ..place });
             self.left_out.task(self.seen, name, wrong.clone());
             self.seen += 1;
         }

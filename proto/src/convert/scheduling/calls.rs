@@ -2,17 +2,17 @@
 
 use super::{
     accept::accept,
-    left_out::LeftOut,
+    malformed::LeftOut,
+    reconcile::query,
     subscribe::{constraints_to_wire, wants},
 };
 use crate::{
     convert::{
         Invalid,
-        at::{At, required},
+        agent::reservation::reservation_info,
+        field_path::{FieldPath, required},
         framework::own_framework_info,
         offer::filters,
-        reconcile::query,
-        reservation::reservation_info,
         resources::{bag, resources_to_wire},
         text::{self, executor_id, id, kill_policy, message_data, optional_id, or_empty, texts, to_millis},
     },
@@ -58,7 +58,7 @@ macro_rules! calls {
         $(impl CallRequest for $wire {
             fn read(mut self) -> Result<(SessionId, Call, LeftOut), Invalid> {
                 let mut malformed = LeftOut::default();
-                let ($at, $left_out) = (&At::root(), &mut malformed);
+                let ($at, $left_out) = (&FieldPath::root(), &mut malformed);
                 let session = id(&std::mem::take(&mut self.session_id), &$at.field("session_id"))?;
                 let $request = self;
                 let call = $call;
@@ -115,20 +115,20 @@ calls! {
     v1::ExplainRequest, |wire, at, _left_out| Call::Explain(subject(wire.subject, at)?);
 }
 
-fn acknowledgement(wire: v1::Acknowledgement, at: &At<'_>) -> Result<(TaskId, u64), Invalid> {
+fn acknowledgement(wire: v1::Acknowledgement, at: &FieldPath<'_>) -> Result<(TaskId, u64), Invalid> {
     if wire.sequence == 0 {
         return Err(at.field("sequence").invalid("only updates with a number can be acknowledged"));
     }
     Ok((id(&wire.task_id, &at.field("task_id"))?, wire.sequence))
 }
 
-fn update_framework(wire: v1::UpdateFrameworkRequest, at: &At<'_>) -> Result<Call, Invalid> {
+fn update_framework(wire: v1::UpdateFrameworkRequest, at: &FieldPath<'_>) -> Result<Call, Invalid> {
     let framework = own_framework_info(required(wire.framework, &at.field("framework"))?, &at.field("framework"))?;
     let wants = wants(wire.suppressed_roles, wire.offer_constraints, wire.credit, &framework.roles, at)?;
     Ok(Call::UpdateFramework { framework: Box::new(framework), wants })
 }
 
-fn subject(wire: Option<WireSubject>, at: &At<'_>) -> Result<Subject, Invalid> {
+fn subject(wire: Option<WireSubject>, at: &FieldPath<'_>) -> Result<Subject, Invalid> {
     Ok(match wire {
         None => Subject::Framework,
         Some(WireSubject::TaskId(task)) => Subject::Task(id(&task, &at.field("task_id"))?),

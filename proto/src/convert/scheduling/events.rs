@@ -3,11 +3,11 @@
 use crate::{
     convert::{
         Invalid,
-        at::{At, list, required},
-        duty::agent_notice,
+        agent::drain::agent_notice,
+        field_path::{FieldPath, list, required},
         offer::offer,
         readable,
-        task_status::from_master,
+        task::status::from_master,
         text::{executor_id, framework_id, id, ids, message_data, millis, optional_id, or_empty, texts, to_millis},
     },
     v1::{self, event::Event as WireEvent},
@@ -20,12 +20,12 @@ use proto_types::{
 
 readable! { v1::Event => NumberedEvent: numbered_event; }
 
-fn numbered_event(wire: v1::Event, at: &At<'_>) -> Result<NumberedEvent, Invalid> {
+fn numbered_event(wire: v1::Event, at: &FieldPath<'_>) -> Result<NumberedEvent, Invalid> {
     let event = event(required(wire.event, &at.field("event"))?, at)?;
     Ok(NumberedEvent { number: wire.number, epoch: Epoch(wire.epoch), event })
 }
 
-fn event(wire: WireEvent, at: &At<'_>) -> Result<Event, Invalid> {
+fn event(wire: WireEvent, at: &FieldPath<'_>) -> Result<Event, Invalid> {
     Ok(match wire {
         WireEvent::Subscribed(wire) => subscribed(wire, &at.field("subscribed"))?,
         WireEvent::Offers(wire) => Event::Offers(list(wire.offers, &at.field("offers").field("offers"), offer)?),
@@ -58,7 +58,7 @@ fn event(wire: WireEvent, at: &At<'_>) -> Result<Event, Invalid> {
     })
 }
 
-fn subscribed(wire: v1::Subscribed, at: &At<'_>) -> Result<Event, Invalid> {
+fn subscribed(wire: v1::Subscribed, at: &FieldPath<'_>) -> Result<Event, Invalid> {
     Ok(Event::Subscribed {
         framework: framework_id(&wire.framework_id, at)?,
         session: id(&wire.session_id, &at.field("session_id"))?,

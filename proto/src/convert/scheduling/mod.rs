@@ -1,14 +1,16 @@
-//! The conversation between a master and a scheduler.
+//! Converts the messages between a master and a scheduler.
 
 mod accept;
+mod argument_limits;
 mod calls;
 mod events;
-mod left_out;
+pub(crate) mod explanation;
+mod malformed;
+pub(crate) mod reconcile;
 mod replies;
-mod startable;
 mod subscribe;
 
 pub use accept::check_launch;
 pub use calls::{CallRequest, Request};
-pub use left_out::{CallResponse, LeftOut};
+pub use malformed::{CallResponse, LeftOut};
 pub use replies::Unexpected;

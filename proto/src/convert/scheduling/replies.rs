@@ -1,11 +1,11 @@
 //! What came of a scheduler's calls.
 
+use super::reconcile::answer;
 use crate::{
     convert::{
         Invalid,
-        at::{At, list},
-        reconcile::answer,
-        verdict::verdict,
+        field_path::{FieldPath, list},
+        offer::verdict::verdict,
     },
     v1,
 };
@@ -35,7 +35,7 @@ macro_rules! replies {
                 type Error = Invalid;
 
                 fn try_from($response: $wire) -> Result<Self, Invalid> {
-                    let $at = &At::root();
+                    let $at = &FieldPath::root();
                     Ok($read)
                 }
             }

@@ -3,10 +3,10 @@
 use crate::{
     convert::{
         Invalid,
-        at::{At, required},
-        constraints::by_role,
-        duty::drain_policy,
+        agent::drain::drain_policy,
+        field_path::{FieldPath, required},
         framework::own_framework_info,
+        offer::constraints::by_role,
         readable,
         text::{self, id, optional_id, or_empty},
     },
@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 
 readable! { v1::SubscribeRequest => Subscribe: subscribe; }
 
-fn subscribe(wire: v1::SubscribeRequest, at: &At<'_>) -> Result<Subscribe, Invalid> {
+fn subscribe(wire: v1::SubscribeRequest, at: &FieldPath<'_>) -> Result<Subscribe, Invalid> {
     let framework = own_framework_info(required(wire.framework, &at.field("framework"))?, &at.field("framework"))?;
     let resume = wire.resume.map(|wire| resume(&wire, &at.field("resume"))).transpose()?;
     Ok(Subscribe {
@@ -35,7 +35,7 @@ fn subscribe(wire: v1::SubscribeRequest, at: &At<'_>) -> Result<Subscribe, Inval
     })
 }
 
-fn resume(wire: &v1::Resume, at: &At<'_>) -> Result<Resume, Invalid> {
+fn resume(wire: &v1::Resume, at: &FieldPath<'_>) -> Result<Resume, Invalid> {
     Ok(Resume { session: id(&wire.session_id, &at.field("session_id"))?, after_event: wire.after_event })
 }
 
@@ -45,7 +45,7 @@ pub(super) fn wants(
     constraints: BTreeMap<String, v1::OfferConstraints>,
     credit: Option<v1::Credit>,
     roles: &[Role],
-    at: &At<'_>,
+    at: &FieldPath<'_>,
 ) -> Result<Wants, Invalid> {
     let suppressed = text::roles(suppressed, &at.field("suppressed_roles"))?;
     if let Some(index) = suppressed.iter().position(|role| !roles.contains(role)) {

@@ -8,7 +8,7 @@ use agent_core::{Agent, Body, Config, ConnectionId, Effect, Input, LinkId, Recov
 use anyhow::{Context, Result, ensure};
 use proto_types::{
     AgentInfo, Epoch, ExecutorId, FrameworkId, KillPolicy, Labels, Now, Role, TaskInfo, TaskKey, TaskState, TaskStatus,
-    executing::{FromExecutor, NumberedStatus, Subscription},
+    executor_messages::{FromExecutor, NumberedStatus, Subscription},
     link::{AgentLaunch, FromAgent, ToAgent},
     status::Source,
     task::{Command, Launch},

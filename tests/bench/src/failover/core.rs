@@ -6,7 +6,7 @@ use master_core::{Body, Change, Config, ConnectionId, Effect, Input, LinkId, Mas
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, FrameworkInfo, KillPolicy, Now, Principal, Role,
     TaskId, TaskInfo, TaskKey, TaskState, TaskStatus,
-    link::{FromAgent, HeldTask, Registration},
+    link::{AgentTask, FromAgent, Registration},
     registry::{Fact, RegistryChange},
     scheduling::{Subscribe, Wants},
     status::Source,
@@ -142,12 +142,12 @@ fn agent(index: usize) -> Result<AgentInfo> {
     Ok(AgentInfo { hostname: format!("host{index}"), resources, ..AgentInfo::default() })
 }
 
-fn held(agent: usize, number: usize) -> Result<HeldTask> {
+fn held(agent: usize, number: usize) -> Result<AgentTask> {
     let framework = (agent + number) % FRAMEWORKS;
     let task = TaskId::new(format!("task-{agent}-{number}")).context("id of a task")?;
     let mut latest = TaskStatus::new(task.clone(), TaskState::Running, Source::Executor, Wall(1));
     latest.sequence = 2;
-    Ok(HeldTask {
+    Ok(AgentTask {
         key: TaskKey { framework: framework_id(framework)?, task: task.clone() },
         executor: ExecutorId::built_in(),
         role: role(framework)?,

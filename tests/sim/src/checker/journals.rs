@@ -1,7 +1,7 @@
 //! What agents' journals hold: nothing that depends on a record may happen before it is there.
 
 use agent_core::{Body, Effect, Fact};
-use proto_types::{FrameworkId, TaskId, TaskKey, TaskStatus, executing::ToExecutor, link::FromAgent};
+use proto_types::{FrameworkId, TaskId, TaskKey, TaskStatus, executor_messages::ToExecutor, link::FromAgent};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What an agent's journal holds.

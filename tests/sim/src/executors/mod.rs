@@ -7,7 +7,7 @@ use crate::{hosts::AgentIndex, kernel::Event, time::Time, world::World};
 use agent_core::{ConnectionId, ExecutorCloseReason, Input, journal::fact::ExecutorStart};
 use proto_types::{
     ExecutorId, FrameworkId, KillPolicy, TaskId, TaskInfo, TaskKey,
-    executing::{FromExecutor, NumberedStatus, Subscription, ToExecutor},
+    executor_messages::{FromExecutor, NumberedStatus, Subscription, ToExecutor},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},

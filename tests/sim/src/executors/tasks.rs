@@ -4,7 +4,7 @@ use super::{End, ExecutorEvent, Held, Process, ProcessId, Run, plan_of};
 use crate::{hosts::AgentIndex, kernel::Event, violation::Invariant, world::World};
 use proto_types::{
     KillPolicy, TaskId, TaskKey, TaskState, TaskStatus,
-    executing::{FromExecutor, NumberedStatus, TaskLaunch},
+    executor_messages::{FromExecutor, NumberedStatus, TaskLaunch},
     status::{Reason, Source},
 };
 

@@ -14,7 +14,7 @@ use coordination_core::Request;
 use master_core::{Body, Config, Effect, Input, OperatorCall};
 use proto_types::{
     Epoch, Labels, Resource, ResourceName, Resources, Scalar,
-    executing::ToExecutor,
+    executor_messages::ToExecutor,
     link::{FromAgent, ToAgent},
     registry::{self, RegistryChange},
     scheduling::{Call, Event, NumberedEvent},

@@ -12,7 +12,7 @@ use futures::TryStreamExt;
 use proto_types::{
     FrameworkId, KillPolicy, TaskId, TaskInfo,
     container::{Container, Docker, Network},
-    executing::TaskLaunch,
+    executor_messages::TaskLaunch,
     task::Command,
 };
 use requirements::require;

@@ -18,7 +18,7 @@ use proffer_server::shutdown::CancellationToken;
 use proto_types::{
     FrameworkId, ResourceName, TaskId,
     container::{Container, Docker, Network, OF_TASK},
-    executing::TaskLaunch,
+    executor_messages::TaskLaunch,
     metering::{self, REPORT_USAGE},
     status::ContainerStatus,
 };

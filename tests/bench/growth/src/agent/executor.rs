@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use executor_core::{Effect, Executor, Exit, Identity, Input};
 use proto_types::{
     ExecutorId, Now, TaskInfo,
-    executing::{TaskLaunch, ToExecutor},
+    executor_messages::{TaskLaunch, ToExecutor},
     status::ContainerStatus,
 };
 use std::{path::PathBuf, sync::Arc};

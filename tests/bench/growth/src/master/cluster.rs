@@ -8,7 +8,7 @@ use master_core::{
 use proto_types::{
     AgentId, AgentInfo, Epoch, ExecutorId, Filters, FrameworkId, FrameworkInfo, KillPolicy, Labels, Now, OfferId,
     Principal, Role, SessionId, TASK_FORMAT, TaskInfo, TaskKey, TaskState, TaskStatus,
-    link::{FromAgent, HeldTask, Registration, ToAgent},
+    link::{AgentTask, FromAgent, Registration, ToAgent},
     offer::REFUSE_MAX,
     registry::Fact,
     scheduling::{Call, Event, Reply, Subscribe, Wants},
@@ -110,7 +110,7 @@ impl Cluster {
     }
 
     /// Registers the next agent. It has an id if it returns.
-    pub(super) fn register(&mut self, id: Option<AgentId>, resources: &str, tasks: Vec<HeldTask>) -> Result<()> {
+    pub(super) fn register(&mut self, id: Option<AgentId>, resources: &str, tasks: Vec<AgentTask>) -> Result<()> {
         let index = self.agents.len();
         let info =
             AgentInfo { hostname: format!("host{index}"), resources: resources.parse()?, ..AgentInfo::default() };
@@ -158,10 +158,10 @@ impl Cluster {
     }
 
     /// A running task of a scheduler, as an agent reports it when it registers.
-    pub(super) fn running(&self, scheduler: usize, role: &Role, info: Arc<TaskInfo>) -> HeldTask {
+    pub(super) fn running(&self, scheduler: usize, role: &Role, info: Arc<TaskInfo>) -> AgentTask {
         let key = TaskKey { framework: self.schedulers[scheduler].0.clone(), task: info.id.clone() };
         let latest = status(&key, TaskState::Running, 1);
-        HeldTask {
+        AgentTask {
             key,
             executor: ExecutorId::built_in(),
             role: role.clone(),

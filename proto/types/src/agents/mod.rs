@@ -1,0 +1,7 @@
+//! Agents: their descriptions, attributes, GPUs, reservations and drains.
+
+pub mod agent;
+pub mod attributes;
+pub mod drain;
+pub(crate) mod gpu;
+pub(crate) mod reservation;

@@ -1,0 +1,137 @@
+//! Something that needs an operator's attention now. The cores compute problems. `proffer status`, the console and the
+//! alerts show them.
+
+use crate::{subject::Subject, time::Wall};
+
+/// The kind of a [`Problem`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum ProblemKind {
+    /// An agent does not answer.
+    AgentUnreachable,
+    /// An agent's disk is full.
+    DiskFull,
+    /// An agent's machine lacks something that tasks need, such as a cgroup controller.
+    AgentSetup,
+    /// A drain takes longer than it should.
+    DrainOverdue,
+    /// The leader changes often.
+    LeaderChanges,
+    /// A machine's clock differs from the leader's.
+    ClockDifference,
+    /// A certificate expires soon.
+    CertificateExpiring,
+    /// A setting leaves the cluster open.
+    Security,
+    /// The registry or the history cannot be written or reached.
+    Storage,
+    /// A backup was restored, and an operator has to look at the result.
+    Restored,
+    /// A server or a framework's scheduler is away.
+    ServerDown,
+    /// Tasks take too long to start or to stop.
+    TaskStuck,
+    /// A connected scheduler does not acknowledge updates or answer offers.
+    SchedulerStuck,
+    /// The state of a job's tasks is unknown, or the queue does not move.
+    JobStuck,
+    /// The instances of an app keep failing.
+    CrashLoop,
+    /// A deployment makes no progress.
+    DeploymentStuck,
+    /// An app cannot start all its instances, or they are unhealthy.
+    AppWaiting,
+    /// A job can never start.
+    JobCannotStart,
+    /// HAProxy's configuration or the DNS records are wrong or outdated.
+    Traffic,
+}
+
+/// How urgent a [`Problem`] is. The worse one sorts first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Severity {
+    /// Work is failing now.
+    Critical,
+    /// Somebody should act soon.
+    Warning,
+}
+
+/// Something that needs attention now.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Problem {
+    /// What sort of problem it is.
+    pub kind: ProblemKind,
+    /// How urgent it is.
+    pub severity: Severity,
+    /// When it began.
+    pub since: Wall,
+    /// The affected objects, the main one first.
+    pub subjects: Vec<Subject>,
+    /// One short line without a full stop, such as `/shop/web keeps failing`. It contains the main object's name.
+    pub title: String,
+    /// The reason with numbers, in whole sentences.
+    pub reason: String,
+    /// The command that fixes it or, if none can, the command that shows more.
+    pub remedy: String,
+}
+
+impl ProblemKind {
+    /// Every kind.
+    pub const ALL: [Self; 19] = [
+        Self::AgentUnreachable,
+        Self::DiskFull,
+        Self::AgentSetup,
+        Self::DrainOverdue,
+        Self::LeaderChanges,
+        Self::ClockDifference,
+        Self::CertificateExpiring,
+        Self::Security,
+        Self::Storage,
+        Self::Restored,
+        Self::ServerDown,
+        Self::TaskStuck,
+        Self::SchedulerStuck,
+        Self::JobStuck,
+        Self::CrashLoop,
+        Self::DeploymentStuck,
+        Self::AppWaiting,
+        Self::JobCannotStart,
+        Self::Traffic,
+    ];
+
+    /// Its word in the API and in metrics.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::AgentUnreachable => "agent_unreachable",
+            Self::DiskFull => "disk_full",
+            Self::AgentSetup => "agent_setup",
+            Self::DrainOverdue => "drain_overdue",
+            Self::LeaderChanges => "leader_changes",
+            Self::ClockDifference => "clock_difference",
+            Self::CertificateExpiring => "certificate_expiring",
+            Self::Security => "security",
+            Self::Storage => "storage",
+            Self::Restored => "restored",
+            Self::ServerDown => "server_down",
+            Self::TaskStuck => "task_stuck",
+            Self::SchedulerStuck => "scheduler_stuck",
+            Self::JobStuck => "job_stuck",
+            Self::CrashLoop => "crash_loop",
+            Self::DeploymentStuck => "deployment_stuck",
+            Self::AppWaiting => "app_waiting",
+            Self::JobCannotStart => "job_cannot_start",
+            Self::Traffic => "traffic",
+        }
+    }
+}
+
+impl Severity {
+    /// Its word in the API and in metrics.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Critical => "critical",
+            Self::Warning => "warning",
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! Offers, the constraints on them, and the verdicts on accepting them.
+
+pub mod constraints;
+pub mod offer;
+pub mod verdict;

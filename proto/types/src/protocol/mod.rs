@@ -1,0 +1,8 @@
+//! The messages between masters, agents, executors and schedulers, as validated values.
+
+pub mod executor_messages;
+pub mod files;
+pub mod link;
+pub mod reconcile;
+pub mod scheduling;
+pub mod weight;

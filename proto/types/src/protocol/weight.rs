@@ -1,0 +1,286 @@
+//! Estimates the encoded size of messages in bytes, without encoding them twice. The estimates bound batches and queues.
+
+use crate::{
+    AgentInfo, Attributes, Labels, Offer, Resources, TaskInfo, TaskStatus,
+    attributes::AttributeValue,
+    container::{Container, Network},
+    drain::AgentNotice,
+    executor_messages::NumberedStatus,
+    health::{HealthCheck, Probe},
+    link::{AgentExecutor, AgentLaunch, AgentTask, Registration},
+    reconcile::Answer,
+    resources::{Ranges, Resource, Value},
+    scheduling::{Event, NumberedEvent},
+    task::{Command, DirectorySource, Discovery, ExecutorInfo},
+};
+
+/// Of anything, for what is not looked at: ids, numbers, tags.
+pub const BASE: usize = 64;
+
+/// What is put together in one message weighs so much at most; a single thing may weigh more. Messages stay below
+/// 1 MiB on the wire, weights being estimates.
+pub const BATCH_MAX: usize = 512 * 1024;
+
+/// Of a range: two numbers.
+const RANGE: usize = 24;
+
+/// Something that goes over the wire.
+pub trait Weigh {
+    /// Its bytes, about.
+    fn weight(&self) -> usize;
+}
+
+impl Weigh for TaskStatus {
+    fn weight(&self) -> usize {
+        let container = self
+            .container
+            .as_ref()
+            .map_or(0, |container| BASE + container.container_id.len() + texts(&container.ip_address));
+        4 * BASE + self.message.len() + self.data.len() + self.labels.weight() + container
+    }
+}
+
+impl Weigh for Answer {
+    fn weight(&self) -> usize {
+        match self {
+            Self::Status(status) => status.weight(),
+            Self::Recovering { .. } => 2 * BASE,
+        }
+    }
+}
+
+impl Weigh for NumberedEvent {
+    fn weight(&self) -> usize {
+        BASE + match &self.event {
+            Event::Offers(offers) => offers.iter().map(Weigh::weight).sum(),
+            Event::Rescinded(offers) => offers.len() * BASE,
+            Event::Updates(statuses) => statuses.iter().map(Weigh::weight).sum(),
+            Event::Message { data, .. } => data.len(),
+            Event::AgentNotices(all) => all.notices.iter().map(Weigh::weight).sum(),
+            Event::Subscribed { .. } | Event::Failure { .. } | Event::Heartbeat | Event::Closed { .. } => BASE,
+        }
+    }
+}
+
+impl Weigh for Offer {
+    fn weight(&self) -> usize {
+        // Of the resources of the whole agent, an offer has only two numbers.
+        4 * BASE + self.agent_info.weight() + self.resources.weight()
+    }
+}
+
+impl Weigh for AgentNotice {
+    fn weight(&self) -> usize {
+        2 * BASE + self.agent_info.weight() + self.agent_info.resources.weight()
+    }
+}
+
+impl Weigh for AgentInfo {
+    fn weight(&self) -> usize {
+        BASE + self.hostname.len() + self.isolation.len() + self.attributes.weight()
+    }
+}
+
+impl Weigh for Attributes {
+    fn weight(&self) -> usize {
+        let value = |value: &AttributeValue| match value {
+            AttributeValue::Scalar(_) => 0,
+            AttributeValue::Ranges(ranges) => ranges.weight(),
+            AttributeValue::Text(text) => text.len(),
+        };
+        self.0.iter().map(|attribute| BASE + attribute.name.len() + value(&attribute.value)).sum()
+    }
+}
+
+impl Weigh for Resources {
+    fn weight(&self) -> usize {
+        self.iter().map(Weigh::weight).sum()
+    }
+}
+
+impl Weigh for Resource {
+    fn weight(&self) -> usize {
+        2 * BASE
+            + match &self.value {
+                Value::Scalar(_) => 0,
+                Value::Ranges(ranges) => ranges.weight(),
+                Value::Set(items) => items.iter().map(|item| item.len() + 4).sum(),
+            }
+    }
+}
+
+impl Weigh for Ranges {
+    fn weight(&self) -> usize {
+        RANGE * self.iter().count()
+    }
+}
+
+impl Weigh for AgentLaunch {
+    fn weight(&self) -> usize {
+        let executor = self.launch.executor.as_ref().map_or(0, Weigh::weight);
+        executor + self.launch.tasks.iter().map(|task| task.weight()).sum::<usize>()
+    }
+}
+
+impl Weigh for ExecutorInfo {
+    fn weight(&self) -> usize {
+        BASE + self.name.len() + self.command.weight() + self.data.len()
+    }
+}
+
+impl Weigh for TaskInfo {
+    fn weight(&self) -> usize {
+        let described = self.name.len() + self.labels.weight() + self.data.len();
+        let more = self.container.as_ref().map_or(0, Weigh::weight)
+            + self.discovery.as_ref().map_or(0, Weigh::weight)
+            + self.health_check.as_ref().map_or(0, Weigh::weight);
+        4 * BASE + more + described + self.resources.weight() + self.command.weight()
+    }
+}
+
+impl Weigh for Command {
+    fn weight(&self) -> usize {
+        let uris = self.uris.iter().map(|uri| BASE + uri.value.len() + texts(&uri.output_file));
+        let directories = self.directories.iter().map(|directory| match &directory.source {
+            DirectorySource::Host(source) => texts([source, &directory.path]),
+            DirectorySource::Shared(_) | DirectorySource::Volume(_) => BASE + directory.path.len(),
+        });
+        let others = texts(self.arguments.iter().chain(&self.user).chain(&self.working_directory));
+        self.value.len() + others + uris.chain(directories).sum::<usize>() + self.environment.weight()
+    }
+}
+
+impl Weigh for Container {
+    fn weight(&self) -> usize {
+        let Self::Docker(docker) = self;
+        let network = if let Network::Named(name) = &docker.network { name.len() } else { 0 };
+        BASE + docker.image.len()
+            + network
+            + docker.labels.weight()
+            + RANGE * docker.port_mappings.len()
+            + texts(docker.entrypoint.iter().flatten())
+            + texts(docker.required_sources.iter().chain(&docker.hostname).chain(&docker.credentials))
+            + texts(docker.volumes.iter().flat_map(|mount| [&mount.source, &mount.container_path]))
+            + texts(docker.options.iter().flat_map(|option| [&option.name, &option.value]))
+    }
+}
+
+impl Weigh for Discovery {
+    fn weight(&self) -> usize {
+        let ports = texts(self.ports.iter().flat_map(|port| [&port.name, &port.protocol]));
+        BASE + self.name.len() + ports + self.labels.weight()
+    }
+}
+
+impl Weigh for HealthCheck {
+    fn weight(&self) -> usize {
+        BASE + match &self.probe {
+            Probe::Http { path: text, .. } | Probe::Grpc { service: text, .. } => text.len(),
+            Probe::Tcp { .. } => 0,
+            Probe::Command { command, environment, .. } => texts(command) + environment.weight(),
+        }
+    }
+}
+
+impl Weigh for NumberedStatus {
+    fn weight(&self) -> usize {
+        self.status.weight()
+    }
+}
+
+impl Weigh for AgentTask {
+    fn weight(&self) -> usize {
+        let updates: usize = self.unacknowledged.iter().map(Weigh::weight).sum();
+        2 * BASE + self.info.as_ref().map_or(0, Weigh::weight) + self.latest.weight() + updates
+    }
+}
+
+impl Weigh for AgentExecutor {
+    fn weight(&self) -> usize {
+        2 * BASE + self.info.weight()
+    }
+}
+
+impl Weigh for Registration {
+    fn weight(&self) -> usize {
+        let held = self.tasks.iter().map(Weigh::weight).chain(self.executors.iter().map(Weigh::weight));
+        self.info.weight() + held.sum::<usize>()
+    }
+}
+
+/// The weight of texts, each with its tag and length.
+fn texts<'a>(texts: impl IntoIterator<Item = &'a String>) -> usize {
+    texts.into_iter().map(|text| text.len() + 2).sum()
+}
+
+/// Limits a message for people to about `max` bytes. Such messages quote input of any size, so the middle is cut out.
+#[must_use]
+pub fn shortened(text: String, max: usize) -> String {
+    if text.len() <= max {
+        return text;
+    }
+    let (head, tail) = (text.floor_char_boundary(max / 2), text.ceil_char_boundary(text.len() - max / 2));
+    format!("{}[{} bytes left out]{}", &text[..head], tail - head, &text[tail..])
+}
+
+impl Weigh for Labels {
+    fn weight(&self) -> usize {
+        self.iter().map(|(name, value)| name.len() + value.len() + 4).sum()
+    }
+}
+
+/// Cuts a list into pieces that weigh `max` at most; a thing that weighs more is a piece of its own.
+pub fn batches<T: Weigh>(things: impl IntoIterator<Item = T>, max: usize) -> Vec<Vec<T>> {
+    batches_by(things, max, Weigh::weight)
+}
+
+/// Like [`batches`], with another measure of weight.
+pub fn batches_by<T>(things: impl IntoIterator<Item = T>, max: usize, weigh: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
+    let mut pieces: Vec<Vec<T>> = Vec::new();
+    let mut weight = 0;
+    for thing in things {
+        let more = weigh(&thing);
+        match pieces.last_mut().filter(|_| weight + more <= max) {
+            Some(piece) => {
+                weight += more;
+                piece.push(thing);
+            }
+            None => {
+                weight = more;
+                pieces.push(vec![thing]);
+            }
+        }
+    }
+    pieces
+}
+
+impl<T: Weigh + ?Sized> Weigh for std::sync::Arc<T> {
+    fn weight(&self) -> usize {
+        (**self).weight()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Thing(usize);
+
+    impl Weigh for Thing {
+        fn weight(&self) -> usize {
+            self.0
+        }
+    }
+
+    fn cut(weights: &[usize]) -> Vec<Vec<usize>> {
+        let pieces = batches(weights.iter().map(|weight| Thing(*weight)), 10);
+        pieces.into_iter().map(|piece| piece.into_iter().map(|thing| thing.0).collect()).collect()
+    }
+
+    #[test]
+    fn a_batch_holds_what_fits() {
+        assert_eq!(cut(&[]), [[0; 0]; 0]);
+        assert_eq!(cut(&[4, 6, 1]), [vec![4, 6], vec![1]]);
+        assert_eq!(cut(&[3, 50, 3]), [vec![3], vec![50], vec![3]]);
+    }
+}

@@ -1,0 +1,12 @@
+//! Tasks: their descriptions, containers, health checks, kill policies and status updates.
+
+pub mod container;
+pub mod health;
+pub mod ipc;
+pub(crate) mod kill;
+pub mod metering;
+mod secret_file;
+pub mod status;
+pub mod successors;
+pub mod task;
+pub(crate) mod task_format;

@@ -1,0 +1,26 @@
+//! Successors: tasks that wait on the agent and take over the resources of the task before them, without a new offer.
+//!
+//! A task and its successors form a *chain*. One task of a chain runs at a time, in the order of the launch.
+
+use crate::{TaskId, TaskInfo};
+use std::time::Duration;
+
+/// Label of a successor. Its value is the id of the first task of its chain.
+pub const SUCCESSOR_OF: &str = "proffer.successor_of";
+
+/// How long a successor waits on its agent before it is dropped. A chain cannot keep resources from other frameworks for
+/// longer than this and the run of one task.
+pub const WAIT_MAX: Duration = Duration::from_secs(1);
+
+impl TaskInfo {
+    /// The id of the first task of its chain, as the label gives it. None: it is not a successor.
+    #[must_use]
+    pub fn successor_of(&self) -> Option<&str> {
+        self.labels.get(SUCCESSOR_OF).map(String::as_str)
+    }
+
+    /// Makes it a successor in the chain that begins with this task.
+    pub fn follow(&mut self, first: &TaskId) {
+        self.labels.insert(SUCCESSOR_OF.to_owned(), first.to_string());
+    }
+}

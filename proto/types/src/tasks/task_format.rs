@@ -1,0 +1,68 @@
+//! Versions of task descriptions. An agent of an earlier version ignores a launch that uses newer features.
+
+use crate::{
+    TaskInfo,
+    container::{Container, EngineOption},
+    ipc::PRIVATE_IPC,
+};
+
+/// Version of the task descriptions that this release's agents can read. Agents of the first release don't report it,
+/// which means 0.
+pub const TASK_FORMAT: u32 = 4;
+
+/// Options of containers that came with format 1.
+const NEW_OPTIONS: [&str; 14] = [
+    "blkio-weight",
+    "cgroup-parent",
+    "cgroupns",
+    "cpu-period",
+    "cpu-quota",
+    "cpuset-mems",
+    "device-cgroup-rule",
+    "domainname",
+    "link",
+    "memory-reservation",
+    "oom-kill-disable",
+    "storage-opt",
+    "volume-driver",
+    "volumes-from",
+];
+
+impl TaskInfo {
+    /// The part of this task that an agent with this format cannot read, for people. `own_executor`: whether the
+    /// framework brings the executor.
+    #[must_use]
+    pub fn unreadable(&self, format: u32, own_executor: bool) -> Option<String> {
+        let of_first = (format < 1).then(|| self.new_in_format_1(own_executor)).flatten();
+        let of_second = || (format < 2).then(|| self.new_in_format_2(own_executor)).flatten();
+        let of_third = || (format < 3 && self.successor_of().is_some()).then(|| "successors".to_owned());
+        let has_secret_files = || self.command.secret_files().next().is_some();
+        let of_fourth = || (format < 4 && has_secret_files()).then(|| "secret files".to_owned());
+        of_first.or_else(of_second).or_else(of_third).or_else(of_fourth)
+    }
+
+    fn new_in_format_2(&self, own_executor: bool) -> Option<String> {
+        match &self.container {
+            Some(Container::Docker(docker)) => {
+                let name = docker.options.iter().find_map(EngineOption::seccomp_profile)?;
+                Some(format!("named seccomp profiles such as {name}"))
+            }
+            None if own_executor => None,
+            None => self.command.environment.contains_key(PRIVATE_IPC).then(|| "private IPC for processes".to_owned()),
+        }
+    }
+
+    fn new_in_format_1(&self, own_executor: bool) -> Option<String> {
+        match &self.container {
+            Some(Container::Docker(docker)) => {
+                let new = docker.options.iter().find(|option| NEW_OPTIONS.contains(&option.name.as_str()))?;
+                Some(format!("the option {} of containers", new.name))
+            }
+            None if own_executor => None,
+            None => {
+                let new = self.command.directories.iter().find(|directory| directory.path.starts_with('/'))?;
+                Some(format!("the directory {} outside the sandbox", new.path))
+            }
+        }
+    }
+}
