@@ -68,18 +68,18 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let secrets =
         secrets::store(options.secrets_dir.as_deref(), options.secrets_env.as_deref()).map_err(Error::Secrets)?;
     let Some((instance, listener)) = Instance::start(&options.instance, stop).await? else { return Ok(()) };
-    let (metrics, registry) = Metrics::new(&instance.seat);
+    let (metrics, registry) = Metrics::new(&instance.leadership);
     instance.announce(|term: &Term, now| term.problems(Timestamp::from_millis(now.wall.0)));
     let api = Api {
-        seat: Arc::clone(&instance.seat),
-        shown: Arc::new(options.shown(instance.bound, instance.seat.address())),
+        leadership: Arc::clone(&instance.leadership),
+        shown: Arc::new(options.shown(instance.bound, instance.leadership.address())),
         metrics: registry,
         counts: Arc::clone(&metrics),
         proxy: instance.proxy(),
         rehearsals: api::Rehearsals::new(&options, secrets.clone()),
     };
     let cluster = Cluster::new(instance.member.clone());
-    let console = Console { seat: Arc::clone(&api.seat), proxy: Arc::clone(&api.proxy), cluster };
+    let console = Console { leadership: Arc::clone(&api.leadership), proxy: Arc::clone(&api.proxy), cluster };
     let guard = instance.guard(&options.instance, routes()).with_origins(&options.access_control_allow_origin);
     let guard = guard.with_error_pages(web_console::error_pages);
     let router = console::around(api::router(api), console).merge(instance.backup_router(&options.instance));

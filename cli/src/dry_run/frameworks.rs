@@ -2,7 +2,7 @@
 
 use crate::lookup::trust::is_trusted;
 use anyhow::{Context, Result, bail, ensure};
-use framework_durable::rehearsal::{Answer, Decision, PATH, Question};
+use framework_durable::dry_run::{Decision, DryRunRequest, DryRunResponse, PATH};
 use proffer_client::{api_address::ApiAddress, framework_api::Servers};
 use proffer_framework::operator::v1;
 use proffer_proto::convert::resources_to_wire;
@@ -55,7 +55,7 @@ pub(super) async fn ask(
             }
             v1::DrainPolicy::FinishJobs | v1::DrainPolicy::Unspecified => {}
         }
-        let question = Question {
+        let question = DryRunRequest {
             without: without.to_vec(),
             taken: taken.iter().map(|(agent, resources)| (agent.clone(), resources.to_string())).collect(),
             let_jobs_finish,
@@ -95,7 +95,7 @@ pub(super) async fn ask(
 async fn decisions(
     framework: &v1::FrameworkRecord,
     url: &str,
-    question: &Question,
+    question: &DryRunRequest,
 ) -> Result<Vec<(Decision, Resources)>> {
     const NO_DRY_RUNS: &str = "the framework does not support dry runs, or runs an earlier release";
     ensure!(framework.connected, "the framework is not connected");
@@ -117,7 +117,7 @@ async fn decisions(
         StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => bail!(NO_DRY_RUNS),
         status => bail!("the framework answers {status}: {}", answer.json()["message"].as_str().unwrap_or("no reason")),
     }
-    let Answer { tasks } = serde_json::from_slice(&answer.body).ok().context(NO_DRY_RUNS)?;
+    let DryRunResponse { tasks } = serde_json::from_slice(&answer.body).ok().context(NO_DRY_RUNS)?;
     let with_resources = |decision: Decision| {
         let resources = decision.resources.parse().context("the framework's answer is invalid")?;
         Ok((decision, resources))
@@ -137,7 +137,7 @@ mod tests {
         let url = format!("http://{}", listener.local_addr().unwrap());
         let framework =
             v1::FrameworkRecord { connected: true, principal: "user:ann".to_owned(), ..v1::FrameworkRecord::default() };
-        let error = decisions(&framework, &url, &Question::default()).await.unwrap_err();
+        let error = decisions(&framework, &url, &DryRunRequest::default()).await.unwrap_err();
         assert_eq!(error.to_string(), "it runs as user:ann, and dry runs only ask frameworks that run as a service");
         assert_eq!(listener.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
         assert_eq!(["service:batch", "anonymous", "task:f:t"].map(is_trusted), [true, true, false]);

@@ -11,7 +11,7 @@ use crate::{
     master_option::MasterOption,
 };
 use anyhow::Result;
-use framework_durable::rehearsal::{client, explain_age};
+use framework_durable::dry_run::{client, explain_old_master};
 use proffer_framework::{
     Refusal,
     operator::{Operator, OperatorError, v1},
@@ -80,7 +80,8 @@ async fn report(operator: &mut Operator, agents: Vec<v1::AgentRecord>, let_jobs_
 }
 
 async fn rehearse(operator: &mut Operator, request: &v1::RehearseWithoutRequest) -> Result<Vec<v1::Move>> {
-    let call = |channel| async move { client(channel).rehearse_without(request.clone()).await.map_err(explain_age) };
+    let call =
+        |channel| async move { client(channel).rehearse_without(request.clone()).await.map_err(explain_old_master) };
     Ok(operator.call(call).await?.moves)
 }
 

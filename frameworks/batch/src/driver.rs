@@ -5,7 +5,7 @@ use batch_core::{
     Answer, Batch, Body, Command, Event, Input, Refused, RequestId,
     slurm::{BRIEFING, SCRIPT_JOB},
 };
-use framework_durable::{Keeper, Report, Requests, Shell};
+use framework_durable::{DurableCore, Report, Requests, Shell};
 use membership::Member;
 use proffer_framework::{Acceptance, Context};
 use proffer_proto::v1;
@@ -72,8 +72,8 @@ impl Shell for BatchShell {
         })
     }
 
-    fn on_message(&mut self, keeper: &mut Keeper<Batch>, message: Message) {
-        keeper.handle(match message {
+    fn on_message(&mut self, durable: &mut DurableCore<Batch>, message: Message) {
+        durable.handle(match message {
             Message::Command { command, answer } => {
                 Input::Command { request: RequestId(self.requests.add(answer)), command }
             }
@@ -81,11 +81,11 @@ impl Shell for BatchShell {
         });
     }
 
-    fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, mut deed: Body) {
-        if let Body::Accept { acceptances, .. } = &mut deed {
+    fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, mut action: Body) {
+        if let Body::Accept { acceptances, .. } = &mut action {
             self.add_addresses(member, acceptances);
         }
-        match deed {
+        match action {
             Body::Accept { acceptances, all_or_nothing: true } => context.accept_all_or_nothing(acceptances),
             Body::Accept { acceptances, all_or_nothing: false } => {
                 acceptances.into_iter().for_each(|acceptance| context.accept(acceptance));

@@ -3,7 +3,7 @@
 use crate::{Options, agents::Agents, driver::BatchShell, metrics::Metrics, term::Term};
 use batch_core::{Batch, Input, RestoreCheck};
 use coordination::Objects;
-use framework_durable::{Error, Instance, Keeper, Office, Taken};
+use framework_durable::{DurableCore, Error, Instance, LeaderFactory, NewTerm};
 use proffer_framework::{Framework, MasterAddress, operator::Operator};
 use proto_types::Role;
 use std::{sync::Arc, time::Duration};
@@ -19,10 +19,14 @@ pub(crate) struct BatchOffice {
     pub(crate) metrics: Arc<Metrics>,
 }
 
-impl Office for BatchOffice {
+impl LeaderFactory for BatchOffice {
     type Shell = BatchShell;
 
-    fn take(&self, instance: &Instance<Term>, objects: Objects) -> Result<(Taken<BatchShell>, Framework), Error> {
+    fn begin_term(
+        &self,
+        instance: &Instance<Term>,
+        objects: Objects,
+    ) -> Result<(NewTerm<BatchShell>, Framework), Error> {
         self.metrics.terms.inc();
         let options = &self.options;
         let builder = instance.framework(&options.instance, objects.epoch().0).roles([&options.role]);
@@ -30,19 +34,19 @@ impl Office for BatchOffice {
             builder.drain_policy(proffer_framework::DrainPolicy::FinishJobs).build().map_err(Error::Framework)?;
         let stored: Vec<(String, Vec<u8>)> =
             objects.list("").map(|(key, object)| (key.to_owned(), object.value.to_vec())).collect();
-        let config = options.core(instance.seat.address(), &instance.member);
+        let config = options.core(instance.leadership.address(), &instance.member);
         let derive_key = Arc::clone(&config.derive_key);
         let core = Batch::recover(config, stored, framework_durable::now())
             .map_err(|error| Error::Stored(error.to_string()))?;
         let masters = MasterAddress::list(&options.instance.master).map_err(Error::Framework)?;
-        let mut keeper = Keeper::new(core, objects, framework.handle());
-        let view = Arc::unwrap_or_clone(keeper.handle(Input::RestoreCheck(RestoreCheck::Begin)));
+        let mut durable = DurableCore::new(core, objects, framework.handle());
+        let view = Arc::unwrap_or_clone(durable.handle(Input::RestoreCheck(RestoreCheck::Begin)));
         let (common, messages) = framework_durable::Term::new(view, framework.handle(), PATIENCE);
         let operator = Operator::of(masters);
         let role = Role::new(&options.role).map_err(|error| Error::Framework(proffer_framework::Error::Role(error)))?;
         let term = Arc::new(Term { common, agents: Agents::new(operator.clone()), operator, role, derive_key });
         let shell = BatchShell::new(options.instance.framework_name.clone());
         crate::restore::check(&term);
-        Ok((Taken { shell, keeper, term, messages }, framework))
+        Ok((NewTerm { shell, durable, term, messages }, framework))
     }
 }

@@ -39,14 +39,14 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let socket = proffer_server::listen::beside(instance.bound).inspect_err(|error| {
         tracing::warn!(%error, "cannot listen on the Unix socket, so local users cannot be identified");
     });
-    let (metrics, registry) = Metrics::new(&instance.seat);
-    let mut survey = Survey::new(Arc::clone(&instance.seat));
+    let (metrics, registry) = Metrics::new(&instance.leadership);
+    let mut survey = Survey::new(Arc::clone(&instance.leadership));
     let console = Console {
         cluster: web_console::Cluster::new(instance.member.clone()),
         descriptions: survey.descriptions(),
         problems: instance.announce(move |term, now| survey.problems(term, now)),
     };
-    let api = Api { seat: Arc::clone(&instance.seat), proxy: instance.proxy(), metrics: registry, console };
+    let api = Api { leadership: Arc::clone(&instance.leadership), proxy: instance.proxy(), metrics: registry, console };
     let service = Service {
         listeners: socket.into_iter().chain([listener]).collect(),
         guard: instance.guard(&options.instance, routes()).with_error_pages(web_console::error_pages),

@@ -2,7 +2,7 @@
 
 use crate::term::Term;
 use batch_core::{Job, View};
-use framework_durable::Seat;
+use framework_durable::Leadership;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric},
@@ -39,19 +39,19 @@ struct OfJobInState {
 
 impl Metrics {
     /// What is counted, and where it is shown.
-    pub(crate) fn new(seat: &Arc<Seat<Term>>) -> (Arc<Self>, Arc<Registry>) {
+    pub(crate) fn new(leadership: &Arc<Leadership<Term>>) -> (Arc<Self>, Arc<Registry>) {
         let metrics = Self::default();
         let mut registry = Registry::default();
         let batch = registry.sub_registry_with_prefix("batch");
         batch.register("terms", "Leadership terms started by this process", metrics.terms.clone());
-        batch.register_collector(Box::new(Jobs(Arc::clone(seat))));
-        registry.register_collector(Box::new(EachJob(Arc::clone(seat))));
+        batch.register_collector(Box::new(Jobs(Arc::clone(leadership))));
+        registry.register_collector(Box::new(EachJob(Arc::clone(leadership))));
         (Arc::new(metrics), Arc::new(registry))
     }
 }
 
 /// How many jobs there are in the present term.
-struct Jobs(Arc<Seat<Term>>);
+struct Jobs(Arc<Leadership<Term>>);
 
 impl fmt::Debug for Jobs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -96,7 +96,7 @@ const fn by_state(job: &Job) -> [(&'static str, u32); 5] {
 }
 
 /// The jobs that have not ended, one by one.
-struct EachJob(Arc<Seat<Term>>);
+struct EachJob(Arc<Leadership<Term>>);
 
 impl fmt::Debug for EachJob {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

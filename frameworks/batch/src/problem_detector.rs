@@ -2,7 +2,7 @@
 
 use crate::term::Term;
 use batch_core::{Cluster, Examiner};
-use framework_durable::{Seat, now};
+use framework_durable::{Leadership, now};
 use proffer_framework::operator::{Operator, OperatorError};
 use proffer_proto::{convert::limits_from_wire, v1};
 use proto_types::{Now, Role, problem::Problem, time::Wall};
@@ -35,7 +35,7 @@ pub(crate) struct Description {
 
 /// Finds problems. It outlasts terms.
 pub(crate) struct Survey {
-    seat: Arc<Seat<Term>>,
+    leadership: Arc<Leadership<Term>>,
     examiner: Examiner,
     latest: watch::Sender<Description>,
     /// The latest question to the master, and when it was or will be asked.
@@ -50,8 +50,8 @@ impl Description {
 }
 
 impl Survey {
-    pub(crate) fn new(seat: Arc<Seat<Term>>) -> Self {
-        Self { seat, examiner: Examiner::default(), latest: watch::Sender::default(), asking: None }
+    pub(crate) fn new(leadership: Arc<Leadership<Term>>) -> Self {
+        Self { leadership, examiner: Examiner::default(), latest: watch::Sender::default(), asking: None }
     }
 
     /// Follows the descriptions that it gets.
@@ -77,14 +77,14 @@ impl Survey {
         let earliest = self.asking.as_ref().map(|(asked, _)| *asked + PAUSE_IN_DOUBT);
         let start = earliest.unwrap_or_else(Instant::now).max(Instant::now());
         let (operator, role) = (term.operator.clone(), term.role.clone());
-        let (latest, seat) = (self.latest.clone(), Arc::clone(&self.seat));
+        let (latest, leadership) = (self.latest.clone(), Arc::clone(&self.leadership));
         let asking = tokio::spawn(async move {
             sleep_until(start).await;
             let at = now().wall;
             // The master's absence is reported elsewhere.
             if let Ok(Ok(cluster)) = timeout(PATIENCE, Box::pin(describe(operator, &role))).await {
                 latest.send_replace(Description { cluster: Arc::new(cluster), at });
-                seat.touch();
+                leadership.touch();
             }
         });
         self.asking = Some((start, asking));

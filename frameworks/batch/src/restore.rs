@@ -2,7 +2,7 @@
 
 use crate::{driver::Message, term::Term};
 use batch_core::{Answer, Command, Evidence, Input, JobId, RestoreCheck, SeenTask};
-use framework_durable::{backup::Release, proxy::Unanswered};
+use framework_durable::{backup::Release, proxy::RequestError};
 use proffer_framework::operator::{Operator, OperatorError, TaskFilter};
 use proffer_proto::v1::{self, AgentState, history_service_client::HistoryServiceClient};
 use proto_types::{FrameworkId, problem::Problem, time::Wall};
@@ -156,7 +156,7 @@ fn count(records: &[v1::AgentRecord]) -> Agents {
 }
 
 impl Release for Term {
-    async fn release(&self) -> Result<Option<Problem>, Unanswered> {
+    async fn release(&self) -> Result<Option<Problem>, RequestError> {
         let problem = self.view().restore_problem();
         let answer = self.request(|answer| Message::Command { command: Command::ReleaseQueue, answer }).await?;
         Ok(problem.filter(|_| answer != Ok(Answer::Done(0))))

@@ -1,6 +1,6 @@
 //! Keeps the leading master informed about this instance and its problems.
 
-use crate::{Instance, Seat, Term};
+use crate::{Instance, Leadership, Term};
 use proffer_proto::v1;
 use proto_types::{Now, problem::Problem};
 use std::{
@@ -30,28 +30,32 @@ pub type Problems = watch::Receiver<Arc<[Problem]>>;
 
 impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Send + Sync + 'static> Instance<T> {
     /// Announces this instance to the master until the process stops. While it leads, `find` computes its problems: soon
-    /// after each new view, and every few seconds. A change of the problems also shows in [`Seat::changes`].
+    /// after each new view, and every few seconds. A change of the problems also shows in [`Leadership::changes`].
     pub fn announce(&self, find: impl FnMut(&T, Now) -> Vec<Problem> + Send + 'static) -> Problems {
         let (announcements, announced) = watch::channel(v1::Announcement {
             role: self.role.to_owned(),
-            address: self.seat.address().to_owned(),
+            address: self.leadership.address().to_owned(),
             url: self.url(),
             framework_name: self.name.clone(),
             zookeeper_path: self.zookeeper_path.clone(),
-            is_standby: self.seat.is_elected(),
+            is_standby: self.leadership.is_elected(),
             ..v1::Announcement::default()
         });
         let (problems, found) = watch::channel(Arc::default());
         self.member.announce(announced, &self.stop);
-        let announcer =
-            Announcer { seat: Arc::clone(&self.seat), member: self.member.clone(), announcements, problems };
+        let announcer = Announcer {
+            leadership: Arc::clone(&self.leadership),
+            member: self.member.clone(),
+            announcements,
+            problems,
+        };
         tokio::spawn(self.stop.clone().run_until_cancelled_owned(announcer.run(find)));
         found
     }
 }
 
 struct Announcer<T> {
-    seat: Arc<Seat<T>>,
+    leadership: Arc<Leadership<T>>,
     member: membership::Member,
     announcements: watch::Sender<v1::Announcement>,
     problems: watch::Sender<Arc<[Problem]>>,
@@ -59,7 +63,7 @@ struct Announcer<T> {
 
 impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>>> Announcer<T> {
     async fn run(self, mut find: impl FnMut(&T, Now) -> Vec<Problem>) {
-        let mut changes = self.seat.changes();
+        let mut changes = self.leadership.changes();
         loop {
             changes.mark_unchanged();
             let begun = Instant::now();
@@ -71,13 +75,13 @@ impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>>> Announcer<T> {
     }
 
     fn refresh(&self, find: &mut impl FnMut(&T, Now) -> Vec<Problem>) {
-        let term = self.seat.term();
+        let term = self.leadership.term();
         let mut problems = term.as_deref().map(|term| find(term, crate::now())).unwrap_or_default();
         problems.sort_by_key(|problem| problem.severity);
         let announcement = v1::Announcement {
             // The scheme changes when the cluster is secured.
-            url: format!("{}://{}", self.member.scheme(), self.seat.address()),
-            is_standby: term.is_none() && self.seat.is_elected(),
+            url: format!("{}://{}", self.member.scheme(), self.leadership.address()),
+            is_standby: term.is_none() && self.leadership.is_elected(),
             framework_id: term
                 .as_ref()
                 .and_then(|term| term.framework_id())
@@ -91,7 +95,7 @@ impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>>> Announcer<T> {
         }
         replace_if_new(&self.announcements, announcement);
         if replace_if_new(&self.problems, problems.into()) {
-            self.seat.touch();
+            self.leadership.touch();
         }
     }
 }

@@ -1,6 +1,6 @@
 //! One process of a framework: it joins the cluster, listens, and leads when it is its turn.
 
-use crate::{Defaults, Error, Office, Options, Seat, Shell, proxy::Proxy, terms};
+use crate::{Defaults, Error, LeaderFactory, Leadership, Options, Shell, leadership::lifecycle, proxy::Proxy};
 use axum::{
     Router,
     extract::Request,
@@ -22,7 +22,7 @@ pub struct Instance<T> {
     /// Its membership in the cluster.
     pub member: Member,
     /// Who leads.
-    pub seat: Arc<Seat<T>>,
+    pub leadership: Arc<Leadership<T>>,
     /// Where it listens.
     pub bound: SocketAddr,
     /// Its role, such as `batch`.
@@ -73,16 +73,19 @@ impl<T> Instance<T> {
         let (listener, bound) = proffer_server::listen::tcp(options.listen, member.may_be_public()).await?;
         let electors = options.zk.as_ref().map(Address::servers).unwrap_or_default();
         let address = proffer_server::advertise::address(bound, options.advertise.as_deref(), electors).await?;
-        let seat = Arc::new(Seat::new(address, store.leader()));
+        let leadership = Arc::new(Leadership::new(address, store.leader()));
         let name = options.framework_name.clone();
         let zookeeper_path = options.zk.as_ref().map(Address::path).unwrap_or_default().to_owned();
-        Ok(Some((Self { member, seat, bound, role: D::NAME, name, zookeeper_path, store, id_file, stop }, listener)))
+        Ok(Some((
+            Self { member, leadership, bound, role: D::NAME, name, zookeeper_path, store, id_file, stop },
+            listener,
+        )))
     }
 
     /// The address of its pages.
     #[must_use]
     pub fn url(&self) -> String {
-        format!("{}://{}", self.member.scheme(), self.seat.address())
+        format!("{}://{}", self.member.scheme(), self.leadership.address())
     }
 
     /// Passes requests on to the leader, with this instance's credential.
@@ -94,7 +97,7 @@ impl<T> Instance<T> {
     /// Checks requests against this table of routes.
     #[must_use]
     pub fn guard<D: Defaults>(&self, options: &Options<D>, routes: Table) -> OriginCheck {
-        let address = self.seat.address();
+        let address = self.leadership.address();
         let gate = self.member.gate(routes, format!("{} {address}", self.role));
         OriginCheck::new(&options.guard).known_as(address).with_gate(gate)
     }
@@ -119,11 +122,12 @@ impl<T> Instance<T> {
     where
         T: Send + Sync + 'static,
     {
-        let (seat, masters) = (Arc::clone(&self.seat), self.member.clone());
+        let (leadership, masters) = (Arc::clone(&self.leadership), self.member.clone());
         let own = Description { role: self.role.to_owned(), name: self.name.clone(), ..Description::default() };
         router.layer(middleware::from_fn(move |request: Request, next: Next| {
             let description = (request.uri().path() == "/health").then(|| {
-                Description { cluster: masters.cluster(), is_leader: seat.term().is_some(), ..own.clone() }.encode()
+                Description { cluster: masters.cluster(), is_leader: leadership.term().is_some(), ..own.clone() }
+                    .encode()
             });
             async move {
                 let mut response = next.run(request).await;
@@ -135,14 +139,14 @@ impl<T> Instance<T> {
         }))
     }
 
-    /// Serves, and leads whenever it is its turn, until it is asked to stop. `ready` hears the address once it leads, or at
+    /// Serves, and leads whenever it is its turn, until it is asked to stop. `ready` gets the address once it leads, or at
     /// once if others may lead.
     ///
     /// # Errors
     /// Its store cannot be used, or the framework cannot run.
-    pub async fn run<O: Office<Shell: Shell<Term = T>>>(
+    pub async fn run<O: LeaderFactory<Shell: Shell<Term = T>>>(
         self,
-        office: &O,
+        factory: &O,
         Service { listeners, guard, router }: Service,
         ready: impl FnOnce(SocketAddr),
     ) -> Result<(), Error>
@@ -157,13 +161,13 @@ impl<T> Instance<T> {
         };
         let servers: Vec<_> = listeners.into_iter().map(serve).collect();
         let bound = self.bound;
-        let held = terms::hold(office, &self, || ready(bound)).await;
+        let led = lifecycle::lead_terms(factory, &self, || ready(bound)).await;
         drop(ends_serving);
-        for server in servers.into_iter().filter(|_| held.is_ok()) {
+        for server in servers.into_iter().filter(|_| led.is_ok()) {
             let _ = server.await;
         }
         self.member.flush().await;
-        held
+        led
     }
 }
 

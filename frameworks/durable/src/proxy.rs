@@ -1,6 +1,6 @@
 //! A standby passes requests on to the leader, and sends those who want a stream there.
 
-use crate::Seat;
+use crate::Leadership;
 use axum::{
     body::Body,
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header, request::Parts},
@@ -63,7 +63,7 @@ impl Proxy {
 
 /// Why a request is not answered.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Unanswered {
+pub struct RequestError {
     /// The status to answer with.
     pub status: StatusCode,
     /// Why.
@@ -72,7 +72,7 @@ pub struct Unanswered {
     pub is_unsent: bool,
 }
 
-impl Unanswered {
+impl RequestError {
     fn new(status: StatusCode, message: impl Into<String>) -> Self {
         Self { status, message: message.into(), is_unsent: false }
     }
@@ -99,25 +99,25 @@ pub enum Leader<T> {
 ///
 /// # Errors
 /// The 502 if nobody does; the 503 if nobody else could.
-pub async fn who<T>(seat: &Seat<T>) -> Result<Leader<T>, Unanswered> {
+pub async fn find_leader<T>(leadership: &Leadership<T>) -> Result<Leader<T>, RequestError> {
     for attempt in 0..TRIES_MAX {
-        if let Some(term) = seat.term() {
+        if let Some(term) = leadership.term() {
             return Ok(Leader::Here(term));
         }
-        if let Some(address) = seat.other_leader() {
+        if let Some(address) = leadership.other_leader() {
             return Ok(Leader::At(address));
         }
         if attempt + 1 < TRIES_MAX {
             tokio::time::sleep(PAUSE).await;
         }
     }
-    if !seat.is_elected() {
-        return Err(Unanswered::unsent(
+    if !leadership.is_elected() {
+        return Err(RequestError::unsent(
             StatusCode::SERVICE_UNAVAILABLE,
             "the framework's store is unavailable; try again in a moment",
         ));
     }
-    Err(Unanswered::unsent(StatusCode::BAD_GATEWAY, "Could not determine the current leader"))
+    Err(RequestError::unsent(StatusCode::BAD_GATEWAY, "Could not determine the current leader"))
 }
 
 impl Proxy {
@@ -127,16 +127,16 @@ impl Proxy {
     /// Why it was not answered.
     pub async fn pass_on<T>(
         &self,
-        seat: &Seat<T>,
+        leadership: &Leadership<T>,
         leader: &str,
         is_stream: bool,
         parts: Parts,
         body: Body,
-    ) -> Result<Response, Unanswered> {
-        let own = seat.address();
+    ) -> Result<Response, RequestError> {
+        let own = leadership.address();
         let vias = parts.headers.get_all(header::VIA).iter().filter_map(|value| value.to_str().ok());
         if vias.flat_map(|value| value.split(',')).any(|via| via.split_whitespace().nth(1) == Some(own)) {
-            return Err(Unanswered::unsent(StatusCode::BAD_GATEWAY, "Detected proxying loop."));
+            return Err(RequestError::unsent(StatusCode::BAD_GATEWAY, "Detected proxying loop."));
         }
         let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
         let caller = Caller::of(&parts.extensions);
@@ -152,27 +152,30 @@ impl Proxy {
         {
             headers.append(FORWARDED_FOR, peer);
         }
-        let unsent = |why: String| Unanswered::unsent(StatusCode::BAD_GATEWAY, format!("cannot ask {leader}: {why}"));
+        let unsent = |why: String| RequestError::unsent(StatusCode::BAD_GATEWAY, format!("cannot ask {leader}: {why}"));
         let url = Url::parse(&format!("http://{leader}{path}")).map_err(|error| unsent(error.to_string()))?;
         let request =
             self.sender.request(credential, &parts.method, &url).map_err(|error| unsent(error.to_string()))?;
-        if !parts.method.is_safe() && !is_responsive(seat, leader).await {
-            return Err(Unanswered::unsent(StatusCode::SERVICE_UNAVAILABLE, format!("{leader} has stopped answering")));
+        if !parts.method.is_safe() && !is_responsive(leadership, leader).await {
+            return Err(RequestError::unsent(
+                StatusCode::SERVICE_UNAVAILABLE,
+                format!("{leader} has stopped answering"),
+            ));
         }
         let request = request.headers(headers);
         let answering = request.body(reqwest::Body::wrap_stream(body.into_data_stream())).send();
         let answered = tokio::select! {
             answered = answering => answered,
             // One that stands still, or is cut off, would be waited for in vain.
-            () = seat.replaced(leader) => {
+            () = leadership.replaced(leader) => {
                 let why = format!("{leader} stopped leading; ask the next leader whether the request took effect");
-                return Err(Unanswered::unavailable(why));
+                return Err(RequestError::unavailable(why));
             }
         };
         let answered = answered.map_err(|error| {
             let status = if error.is_timeout() { StatusCode::GATEWAY_TIMEOUT } else { StatusCode::BAD_GATEWAY };
             let message = format!("Error while proxying request to {leader}: {}", proffer_client::exit::chain(&error));
-            Unanswered { status, message, is_unsent: error.is_connect() }
+            RequestError { status, message, is_unsent: error.is_connect() }
         })?;
         let status = answered.status();
         let mut headers = end_to_end(answered.headers());
@@ -185,12 +188,12 @@ impl Proxy {
 
 /// Whether the leader reacts before it is replaced. A change that was sent to a frozen leader could not be repeated,
 /// because nobody would know whether it took effect.
-async fn is_responsive<T>(seat: &Seat<T>, leader: &str) -> bool {
+async fn is_responsive<T>(leadership: &Leadership<T>, leader: &str) -> bool {
     let Ok(address) = leader.parse() else { return true };
     tokio::select! {
         // If it refuses the connection, so it does for the request.
         answer = tokio::time::timeout(READ_TIMEOUT, Description::ask(&address)) => answer.is_ok(),
-        () = seat.replaced(leader) => false,
+        () = leadership.replaced(leader) => false,
     }
 }
 

@@ -8,7 +8,7 @@ use super::{
     },
 };
 use crate::{Options, clock};
-use framework_durable::rehearsal::{self, Turn};
+use framework_durable::dry_run::{self, Permit};
 use marathon_lite_core::{
     deployment::Deployment,
     scheduler::{Config, Placement, Rehearsal, SecretStore},
@@ -41,13 +41,13 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     if call.method != "POST" || call.segments.len() > 2 {
         return Err(Failure::method("POST"));
     }
-    let turn = Turn::wait().await;
-    let scenario = rehearsal::scenario(&mut api.rehearsals.operator(), &call.body).await;
+    let permit = Permit::acquire().await;
+    let scenario = dry_run::scenario(&mut api.rehearsals.operator(), &call.body).await;
     let scenario = scenario.map_err(|why| Failure::new(why.status(), why.to_string()))?;
     let (view, config) = (term.view(), Arc::clone(&api.rehearsals.config));
     api.write(move || {
-        let fates = turn.spend(|| Rehearsal { view: &view, config: &config, now: clock::timestamp() }.drain(scenario));
-        ok(&rehearsal::answer(&fates))
+        let fates = permit.run(|| Rehearsal { view: &view, config: &config, now: clock::timestamp() }.drain(scenario));
+        ok(&dry_run::answer(&fates))
     })
     .await
 }
@@ -55,13 +55,13 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
 /// Answers with `body` and the `placements` of a plan that the caller may deploy. They show no more of agents than the
 /// queue would. If the master cannot be asked, `placementsError` says why.
 pub(super) async fn with_placements(api: &Api, term: &Term, plan: Box<Deployment>, mut body: Value) -> Answered {
-    let turn = Turn::wait().await;
+    let permit = Permit::acquire().await;
     let (view, config, now) = (term.view(), Arc::clone(&api.rehearsals.config), clock::timestamp());
     let roles = Rehearsal { view: &view, config: &config, now }.roles(&plan);
-    let scenario = rehearsal::imagine(&mut api.rehearsals.operator(), BTreeSet::new(), &roles).await;
+    let scenario = dry_run::cluster_without(&mut api.rehearsals.operator(), BTreeSet::new(), &roles).await;
     api.write(move || {
         let rehearsal = Rehearsal { view: &view, config: &config, now };
-        match scenario.map(|scenario| turn.spend(|| rehearsal.deploy(&plan, scenario))) {
+        match scenario.map(|scenario| permit.run(|| rehearsal.deploy(&plan, scenario))) {
             Ok(placements) => body["placements"] = placements.iter().map(render).collect(),
             Err(why) => body["placementsError"] = why.to_string().into(),
         }

@@ -37,8 +37,8 @@ use axum::{
 };
 use bytes::{Bytes, BytesMut};
 use framework_durable::{
-    Seat,
-    proxy::{FORWARDED_FOR, Leader, Proxy, who},
+    Leadership,
+    proxy::{FORWARDED_FOR, Leader, Proxy, find_leader},
 };
 use futures::StreamExt;
 use proffer_server::{gate::Caller, serve::Peer};
@@ -78,7 +78,7 @@ pub(crate) struct Shown {
 #[derive(Clone)]
 pub(crate) struct Api {
     /// Who leads.
-    pub(crate) seat: Arc<Seat<Term>>,
+    pub(crate) leadership: Arc<Leadership<Term>>,
     /// The settings.
     pub(crate) shown: Arc<Shown>,
     /// What is measured.
@@ -139,8 +139,8 @@ fn decorate(api: &Api, scheme: &str, origin: Option<&HeaderValue>, headers: &mut
     for (name, value) in fixed {
         headers.insert(name, HeaderValue::from_static(value));
     }
-    if api.seat.term().is_some()
-        && let Ok(leader) = HeaderValue::from_str(&format!("{scheme}://{}", api.seat.address()))
+    if api.leadership.term().is_some()
+        && let Ok(leader) = HeaderValue::from_str(&format!("{scheme}://{}", api.leadership.address()))
     {
         headers.insert(LEADER, leader);
     }
@@ -168,13 +168,13 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
     if call.segments.first().is_none_or(|first| first != "v2") {
         return Err(Failure::no_such_address());
     }
-    let term = match who(&api.seat).await? {
+    let term = match find_leader(&api.leadership).await? {
         Leader::Here(term) => term,
         Leader::At(address) => {
             // The clients of a reverse proxy may not reach the leader's own address.
             let is_redirected = call.segments.get(1).is_some_and(|name| name == "events")
                 && !proffer_server::origin_check::proxy::is_passed_on(&parts.headers);
-            return Ok(api.proxy.pass_on(&api.seat, &address, is_redirected, parts, body).await?);
+            return Ok(api.proxy.pass_on(&api.leadership, &address, is_redirected, parts, body).await?);
         }
     };
     if crate::balancers::may_be_balancer(&call) {

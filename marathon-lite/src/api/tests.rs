@@ -17,7 +17,7 @@ use axum::{
     body::Body,
     http::{HeaderMap, Method, Request, StatusCode},
 };
-use framework_durable::{Seat, proxy::Proxy};
+use framework_durable::{Leadership, proxy::Proxy};
 use marathon_lite_core::{
     app::{AppDefinition, HealthCheck, HealthProtocol, PathId, PortDefinition, ReadinessCheck, Timestamp, VersionInfo},
     capabilities::Support,
@@ -225,8 +225,8 @@ impl World {
         let events = Arc::new(Events::new(3, LogLimits { events: 100, ..LogLimits::DEFAULT }));
         let callbacks = Callbacks::new(reqwest::Client::new(), Arc::clone(&events), &[]);
         let term = Arc::new(Term::new(common, events, callbacks));
-        let seat = Arc::new(Seat::new("h0:8080".into(), None));
-        seat.take(Arc::clone(&term));
+        let leadership = Arc::new(Leadership::new("h0:8080".into(), None));
+        leadership.begin(Arc::clone(&term));
         let shown = Shown {
             framework_name: "marathon".into(),
             role: "*".into(),
@@ -236,10 +236,10 @@ impl World {
             allowed_origins: vec!["http://ui".into()],
             ..Shown::default()
         };
-        let (counts, metrics) = Metrics::new(&seat);
+        let (counts, metrics) = Metrics::new(&leadership);
         let proxy = Arc::new(Proxy::new(proffer_client::credentials::Credential::of_keyring(Arc::default(), "")));
         Self {
-            api: Api { seat, shown: Arc::new(shown), metrics, counts, proxy, rehearsals: Default::default() },
+            api: Api { leadership, shown: Arc::new(shown), metrics, counts, proxy, rehearsals: Default::default() },
             term,
             asked,
             caller: Caller::unchecked(),

@@ -26,8 +26,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use framework_durable::{
-    Seat,
-    proxy::{Leader, Proxy, Unanswered, who},
+    Leadership,
+    proxy::{Leader, Proxy, RequestError, find_leader},
 };
 use futures::StreamExt;
 use marathon_lite_core::{
@@ -52,7 +52,7 @@ const TABS: [(&str, &str); 2] = [("Apps and pods", "/ui/"), ("Deployments", "/ui
 #[derive(Clone)]
 pub(crate) struct Console {
     /// Who leads.
-    pub(crate) seat: Arc<Seat<Term>>,
+    pub(crate) leadership: Arc<Leadership<Term>>,
     /// Passes requests on to the leader.
     pub(crate) proxy: Arc<Proxy>,
     /// The way to the master.
@@ -90,18 +90,18 @@ async fn intercept(State(console): State<Console>, request: Request, next: Next)
     if !is_page {
         return next.run(Request::from_parts(parts, body)).await;
     }
-    let answered = match who(&console.seat).await {
+    let answered = match find_leader(&console.leadership).await {
         Ok(Leader::Here(term)) => Box::pin(console.answer(&term, &call, &PageRequest::of(&parts), body)).await,
         // Streams are passed on too, because a page may only connect to its own server.
         Ok(Leader::At(leader)) => {
-            console.proxy.pass_on(&console.seat, &leader, false, parts, body).await.map_err(unanswered)
+            console.proxy.pass_on(&console.leadership, &leader, false, parts, body).await.map_err(unanswered)
         }
         Err(why) => Err(unanswered(why)),
     };
     answered.into_response()
 }
 
-fn unanswered(Unanswered { status, message, .. }: Unanswered) -> Failure {
+fn unanswered(RequestError { status, message, .. }: RequestError) -> Failure {
     Failure::new(status, message)
 }
 
@@ -127,7 +127,7 @@ impl Console {
             ("GET", ["deployments"]) => Ok(deployments::page(&scene().await)),
             ("GET", ["deployments", id]) => deployment::page(&scene().await, &term.view(), id).await,
             ("GET", ["changes"]) => {
-                let ticks = web_console::ticks(self.seat.changes()).take_until(term.over().cancelled_owned());
+                let ticks = web_console::ticks(self.leadership.changes()).take_until(term.over().cancelled_owned());
                 Ok(web_console::changes([ticks.boxed()]))
             }
             ("GET", ["output"]) => output::follow(&self.cluster, &call.view(term), visit).await,

@@ -10,7 +10,7 @@ use crate::{
     probes::Probes,
 };
 use access::Identity;
-use framework_durable::{Keeper, Report, Requests, Shell, Ticket};
+use framework_durable::{DurableCore, Report, Requests, Shell, Ticket};
 use marathon_lite_core::{
     app::{AppDefinition, PathId, Timestamp},
     events::{Event, api_post, framework_message},
@@ -197,35 +197,35 @@ impl Shell for MarathonShell {
         }
     }
 
-    fn handle(&mut self, keeper: &mut Keeper<Marathon>, input: Input) {
+    fn handle(&mut self, durable: &mut DurableCore<Marathon>, input: Input) {
         self.metrics.inputs.inc();
         let answered = match &input {
             Input::Readiness { instance, .. } => Some(instance.clone()),
             _ => None,
         };
-        let view = keeper.handle(input);
+        let view = durable.handle(input);
         if let Some(instance) = answered {
             self.end_readiness(&instance, &view);
         }
     }
 
-    fn on_message(&mut self, keeper: &mut Keeper<Marathon>, message: Message) {
+    fn on_message(&mut self, durable: &mut DurableCore<Marathon>, message: Message) {
         match message {
-            Message::Input(input) => self.handle(keeper, input),
+            Message::Input(input) => self.handle(durable, input),
             Message::Command { caller, command, notice, answer } => {
                 let request = RequestId(self.requests.add(Waiting { notice, answer }));
                 let input = match caller.is_unchecked() {
                     true => Input::Command { request, command: *command },
                     false => Input::CommandOf { caller, request, command: *command },
                 };
-                self.handle(keeper, input);
+                self.handle(durable, input);
             }
             Message::ConfirmRestore(done) => {
-                self.handle(keeper, Input::ConfirmRestore);
-                self.kept.push_back((keeper.last_ticket(), done));
+                self.handle(durable, Input::ConfirmRestore);
+                self.kept.push_back((durable.last_ticket(), done));
             }
             Message::Keep { key, value, done } => {
-                let ticket = keeper.store(key.to_owned(), value.to_string().into_bytes());
+                let ticket = durable.store(key.to_owned(), value.to_string().into_bytes());
                 self.kept.push_back((ticket, done));
             }
         }

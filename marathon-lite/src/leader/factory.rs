@@ -14,7 +14,7 @@ use crate::{
 };
 use coordination::Objects;
 use durable_core::Machine;
-use framework_durable::{Error, Instance, Keeper, Office, Taken};
+use framework_durable::{DurableCore, Error, Instance, LeaderFactory, NewTerm};
 use marathon_lite_core::{
     events::LogLimits,
     scheduler::{Marathon, SecretStore},
@@ -32,10 +32,14 @@ pub(crate) struct MarathonOffice {
     pub(crate) metrics: Arc<Metrics>,
 }
 
-impl Office for MarathonOffice {
+impl LeaderFactory for MarathonOffice {
     type Shell = MarathonShell;
 
-    fn take(&self, instance: &Instance<Term>, objects: Objects) -> Result<(Taken<MarathonShell>, Framework), Error> {
+    fn begin_term(
+        &self,
+        instance: &Instance<Term>,
+        objects: Objects,
+    ) -> Result<(NewTerm<MarathonShell>, Framework), Error> {
         self.metrics.terms.inc();
         let epoch = objects.epoch().0;
         let mut urls: Vec<String> = Vec::new();
@@ -75,15 +79,15 @@ impl Office for MarathonOffice {
             proffer_client::framework_api::client(|| reqwest::Client::builder().no_proxy()).map_err(Error::Http)?;
         let callbacks = Callbacks::new(client, Arc::clone(&events), &urls);
         let term = Arc::new(Term::new(common, events, callbacks));
-        let mut keeper = Keeper::new(core, objects, framework.handle());
-        keeper.change(changes);
+        let mut durable = DurableCore::new(core, objects, framework.handle());
+        durable.change(changes);
         // The framework has accepted this address already.
         let masters = proffer_framework::MasterAddress::list(&self.options.instance.master).unwrap_or_default();
         let shell = MarathonShell::new(Arc::clone(&term), probes, Arc::clone(&self.metrics), masters);
-        Ok((Taken { shell, keeper, term, messages }, framework))
+        Ok((NewTerm { shell, durable, term, messages }, framework))
     }
 
-    fn leave(&self, term: &Term) {
+    fn end_term(&self, term: &Term) {
         term.callbacks().stop();
     }
 }

@@ -13,7 +13,7 @@ use crate::{
     },
 };
 use access::Identity;
-use framework_durable::{backup::Release, proxy::Unanswered};
+use framework_durable::{backup::Release, proxy::RequestError};
 use marathon_lite_core::{
     app::Timestamp,
     scheduler::{Answer, Command, Refused, View},
@@ -127,7 +127,7 @@ impl Term {
 }
 
 impl Release for Term {
-    async fn release(&self) -> Result<Option<Problem>, Unanswered> {
+    async fn release(&self) -> Result<Option<Problem>, RequestError> {
         let problem = self.view().restore.problem(framework_durable::now().wall);
         self.request(Message::ConfirmRestore).await?;
         Ok(problem)

@@ -1,7 +1,7 @@
 //! Asks the master for the free resources of all agents.
 
 use crate::leader::driver::Message;
-use framework_durable::{Inbox, rehearsal};
+use framework_durable::{Inbox, dry_run};
 use marathon_lite_core::{app::Timestamp, scheduler::Input};
 use proffer_framework::{MasterAddress, operator::Operator};
 use proto_types::Role;
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 pub(crate) fn list(masters: &[MasterAddress], inbox: &Inbox<Message>, asked: Timestamp, roles: BTreeSet<Role>) {
     let (inbox, mut operator) = (inbox.clone(), Operator::of(masters.to_vec()));
     tokio::spawn(async move {
-        match rehearsal::imagine(&mut operator, BTreeSet::new(), &roles).await {
+        match dry_run::cluster_without(&mut operator, BTreeSet::new(), &roles).await {
             Ok(scenario) => {
                 inbox.put(Input::Vacancies { asked, scenario: Box::new(scenario) }).await;
             }

@@ -1,7 +1,7 @@
 //! Metrics per app and pod. They are read from the view when somebody asks, so removed apps leave nothing behind.
 
 use crate::{clock, leader::term::Term};
-use framework_durable::Seat;
+use framework_durable::Leadership;
 use marathon_lite_core::{instances::Counts, run_spec::RunSpec, scheduler::View};
 use prometheus_client::{
     collector::Collector,
@@ -27,7 +27,7 @@ const GAUGES: [Gauge; 6] = [
 ];
 
 /// The metrics of all apps and pods. Only the leader has any.
-pub(crate) struct AppMetrics(pub(crate) Arc<Seat<Term>>);
+pub(crate) struct AppMetrics(pub(crate) Arc<Leadership<Term>>);
 
 /// The numbers of one app or pod.
 struct Measured {

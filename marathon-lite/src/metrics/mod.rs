@@ -7,7 +7,7 @@ mod apps;
 use crate::leader::term::Term;
 use apps::AppMetrics;
 use axum::http::StatusCode;
-use framework_durable::Seat;
+use framework_durable::Leadership;
 use marathon_lite_core::scheduler::View;
 use prometheus_client::{
     collector::Collector,
@@ -53,7 +53,7 @@ struct Condition {
 
 impl Metrics {
     /// What is counted, and where it is shown.
-    pub(crate) fn new(seat: &Arc<Seat<Term>>) -> (Arc<Self>, Arc<Registry>) {
+    pub(crate) fn new(leadership: &Arc<Leadership<Term>>) -> (Arc<Self>, Arc<Registry>) {
         let metrics = Self {
             started: Instant::now(),
             terms: Counter::default(),
@@ -74,8 +74,8 @@ impl Metrics {
         marathon.register("http_responses", "Responses by status code", metrics.responses.clone());
         marathon.register("effects_held", "Actions that wait until a change is stored", metrics.effects_held.clone());
         marathon.register("requests_waiting", "Requests waiting for a response", metrics.requests_waiting.clone());
-        marathon.register_collector(Box::new(State(Arc::clone(seat))));
-        registry.register_collector(Box::new(AppMetrics(Arc::clone(seat))));
+        marathon.register_collector(Box::new(State(Arc::clone(leadership))));
+        registry.register_collector(Box::new(AppMetrics(Arc::clone(leadership))));
         (Arc::new(metrics), Arc::new(registry))
     }
 
@@ -102,7 +102,7 @@ fn narrow(count: usize) -> i64 {
 }
 
 /// How much there is of what in the present term.
-struct State(Arc<Seat<Term>>);
+struct State(Arc<Leadership<Term>>);
 
 impl fmt::Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

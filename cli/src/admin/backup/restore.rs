@@ -11,7 +11,7 @@ use super::{
 use crate::{output, usage};
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
-use framework_durable::{FrameworkRestore, backup::Place};
+use framework_durable::{FrameworkRestore, backup::StoreLocation};
 use master::MasterRestore;
 use proffer_proto::{
     storage::v1::{FrameworkBackup, backup_record::Content},
@@ -115,7 +115,7 @@ fn read(file: &File) -> Result<Backup> {
 }
 
 /// The frameworks to restore, with their places. Says which parts are left out.
-fn choose(mut all: Vec<FrameworkBackup>, options: &Options) -> Result<Vec<(FrameworkBackup, Place)>> {
+fn choose(mut all: Vec<FrameworkBackup>, options: &Options) -> Result<Vec<(FrameworkBackup, StoreLocation)>> {
     if let Some(name) = options.framework.iter().find(|name| !all.iter().any(|one| one.name == **name)) {
         return Err(usage(format!("--framework: the backup has no framework {name}")));
     }
@@ -149,7 +149,12 @@ fn choose(mut all: Vec<FrameworkBackup>, options: &Options) -> Result<Vec<(Frame
 }
 
 impl Stores {
-    async fn take(&mut self, backup: Backup, frameworks: Vec<(FrameworkBackup, Place)>, places: &Places) -> Result<()> {
+    async fn take(
+        &mut self,
+        backup: Backup,
+        frameworks: Vec<(FrameworkBackup, StoreLocation)>,
+        places: &Places,
+    ) -> Result<()> {
         if let Some((directory, zk)) = places.master() {
             let registry = zk.as_ref().map(|zk| format!("{zk} and ")).unwrap_or_default();
             let part = format!("the master's state in {registry}{}", directory.display());

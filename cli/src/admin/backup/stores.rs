@@ -4,7 +4,7 @@ use crate::usage;
 use anyhow::Result;
 use clap::Args;
 use coordination::Address;
-use framework_durable::backup::Place;
+use framework_durable::backup::StoreLocation;
 use std::path::PathBuf;
 
 /// The flags that say where the servers keep their state.
@@ -64,25 +64,26 @@ impl Places {
     }
 
     /// The place for the framework of this role.
-    pub(super) fn framework(&self, role: &str) -> Option<Place> {
+    pub(super) fn framework(&self, role: &str) -> Option<StoreLocation> {
         let (directory, zk) = match role {
             "marathon" => (&self.marathon_dir, &self.marathon_zk),
             "batch" => (&self.batch_dir, &self.batch_zk),
             _ => return None,
         };
         let of_up = |dir: &PathBuf| match &self.zk {
-            Some(zk) => Some(Place::ZooKeeper(zk.of_framework(role))),
-            None => Some(Place::Directory(dir.join(role))),
+            Some(zk) => Some(StoreLocation::ZooKeeper(zk.of_framework(role))),
+            None => Some(StoreLocation::Directory(dir.join(role))),
         };
-        let named = zk.clone().map(Place::ZooKeeper).or_else(|| directory.clone().map(Place::Directory));
+        let named =
+            zk.clone().map(StoreLocation::ZooKeeper).or_else(|| directory.clone().map(StoreLocation::Directory));
         named.or_else(|| self.dir.as_ref().and_then(of_up))
     }
 }
 
 /// A place for people, without a password.
-pub(super) fn show(place: &Place) -> String {
+pub(super) fn show(place: &StoreLocation) -> String {
     match place {
-        Place::Directory(directory) => directory.display().to_string(),
-        Place::ZooKeeper(address) => address.to_string(),
+        StoreLocation::Directory(directory) => directory.display().to_string(),
+        StoreLocation::ZooKeeper(address) => address.to_string(),
     }
 }

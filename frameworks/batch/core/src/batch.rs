@@ -176,7 +176,7 @@ impl Pace {
 
 impl Machine for Batch {
     type Input = Input;
-    type Deed = Body;
+    type Action = Body;
     type View = View;
 
     fn handle(&mut self, now: Now, input: Input, effects: &mut Vec<Effect<Body>>) {

@@ -1,7 +1,7 @@
 //! What the framework does.
 
 use crate::{Event, JobId, RequestId};
-use durable_core::Deed;
+use durable_core::Action;
 use proto_types::{KillPolicy, OfferId, TaskId, TaskStatus, reconcile::Query, scheduling::Acceptance};
 use std::time::Duration;
 
@@ -64,7 +64,7 @@ pub enum Refused {
     Forbidden(String),
 }
 
-impl Deed for Body {
+impl Action for Body {
     fn waits(&self) -> bool {
         match self {
             Self::Accept { .. }

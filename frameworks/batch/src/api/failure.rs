@@ -7,7 +7,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use batch_core::Refused;
-use framework_durable::proxy::Unanswered;
+use framework_durable::proxy::RequestError;
 use serde_json::json;
 
 /// A status and `{"message": ...}`, with the field that is wrong.
@@ -45,8 +45,8 @@ impl From<Refused> for Failure {
     }
 }
 
-impl From<Unanswered> for Failure {
-    fn from(unanswered: Unanswered) -> Self {
+impl From<RequestError> for Failure {
+    fn from(unanswered: RequestError) -> Self {
         Self { is_unsent: unanswered.is_unsent, ..Self::new(unanswered.status, unanswered.message) }
     }
 }

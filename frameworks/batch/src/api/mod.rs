@@ -29,8 +29,8 @@ use axum::{
     routing::{get, post},
 };
 use framework_durable::{
-    Seat,
-    proxy::{Leader, Proxy, who},
+    Leadership,
+    proxy::{Leader, Proxy, find_leader},
 };
 use prometheus_client::registry::Registry;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ use std::sync::Arc;
 #[derive(Clone)]
 pub(crate) struct Api {
     /// Who leads.
-    pub(crate) seat: Arc<Seat<Term>>,
+    pub(crate) leadership: Arc<Leadership<Term>>,
     /// Passes requests on to the leader.
     pub(crate) proxy: Arc<Proxy>,
     /// What is measured.
@@ -63,7 +63,7 @@ pub(crate) fn router(api: Api) -> Router {
         .route("/v1/jobs/{id}/steps", post(steps::record))
         .route("/v1/jobs/{id}/update", post(jobs::update))
         .route("/v1/nodes", get(listing::nodes))
-        .route(framework_durable::rehearsal::PATH, post(dry_run::answer))
+        .route(framework_durable::dry_run::PATH, post(dry_run::answer))
         .merge(console::router())
         .route_layer(middleware::from_fn_with_state(api.clone(), lead))
         .route_layer(middleware::from_fn(caller::identify))
@@ -80,14 +80,14 @@ pub(crate) fn router(api: Api) -> Router {
 
 /// Has the leader answer.
 async fn lead(State(api): State<Api>, mut request: Request, next: Next) -> Response {
-    match who(&api.seat).await {
+    match find_leader(&api.leadership).await {
         Ok(Leader::Here(term)) => {
             request.extensions_mut().insert(term);
             next.run(request).await
         }
         Ok(Leader::At(address)) => {
             let (parts, body) = request.into_parts();
-            let passed = api.proxy.pass_on(&api.seat, &address, false, parts, body).await;
+            let passed = api.proxy.pass_on(&api.leadership, &address, false, parts, body).await;
             passed.unwrap_or_else(|unanswered| Failure::from(unanswered).into_response())
         }
         Err(unanswered) => Failure::from(unanswered).into_response(),

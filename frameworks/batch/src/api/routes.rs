@@ -1,7 +1,7 @@
 //! Who may call which route, and what the audit log calls it.
 
 use super::console;
-use framework_durable::{backup, rehearsal};
+use framework_durable::{backup, dry_run};
 use proffer_server::gate::{Need, Route, Table};
 
 /// All routes of the batch framework. The core decides which jobs a caller may see and change.
@@ -25,7 +25,7 @@ pub fn routes() -> Table {
         // A report has the job's key, and a job that started before the cluster was secured has nothing else.
         Route::new("POST", "/v1/jobs/{id}/steps", Need::Nothing),
         Route::new("GET", "/v1/nodes", Need::Caller),
-        Route::new("POST", rehearsal::PATH, Need::View),
+        Route::new("POST", dry_run::PATH, Need::View),
     ];
     Table { split, ..Table::new(&[&api[..], &backup::ROUTES, &console::ROUTES, &web_console::ROUTES].concat()) }
 }

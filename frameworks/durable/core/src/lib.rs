@@ -1,9 +1,9 @@
 //! What the core of a framework says to its shell, if it stores everything before it acts.
 //!
-//! One input leads to writes, which are gathered into one commit, and to deeds. Whatever acts on the world names the commit
+//! One input leads to writes, which are gathered into one commit, and to actions. Whatever acts on the world names the commit
 //! that it rests on, so that no leader after this one can be surprised by it.
 
-pub mod rehearsal;
+pub mod dry_run;
 
 use proto_types::Now;
 use std::{collections::BTreeMap, fmt};
@@ -17,13 +17,13 @@ pub trait Machine: Send + 'static {
     /// What happens.
     type Input;
     /// What it has done.
-    type Deed: Deed + Send;
+    type Action: Action + Send;
     /// What readers see.
     type View: Send + Sync;
 
     /// Something happened; what is to be done is added to `effects`. Those of one call belong together: the commit comes
-    /// first, and the deeds name it.
-    fn handle(&mut self, now: Now, input: Self::Input, effects: &mut Vec<Effect<Self::Deed>>);
+    /// first, and the actions name it.
+    fn handle(&mut self, now: Now, input: Self::Input, effects: &mut Vec<Effect<Self::Action>>);
 
     /// What readers see. A copy, which costs nothing.
     fn view(&self) -> Self::View;
@@ -52,32 +52,32 @@ pub enum Effect<D> {
         /// The commit that has to be stored before.
         after: Option<CommitNumber>,
         /// What.
-        deed: D,
+        action: D,
     },
 }
 
 /// What a core has its shell do.
-pub trait Deed {
+pub trait Action {
     /// Whether it may only be done once everything before it is stored.
     fn waits(&self) -> bool;
 }
 
-/// Gathers the writes and deeds of one input.
+/// Gathers the writes and actions of one input.
 #[derive(Debug)]
 pub struct Outbox<D> {
     commits: u64,
     /// By key, so that only the last write of each counts.
     writes: BTreeMap<String, Option<Vec<u8>>>,
-    deeds: Vec<D>,
+    actions: Vec<D>,
 }
 
 impl<D> Default for Outbox<D> {
     fn default() -> Self {
-        Self { commits: 0, writes: BTreeMap::new(), deeds: Vec::new() }
+        Self { commits: 0, writes: BTreeMap::new(), actions: Vec::new() }
     }
 }
 
-impl<D: Deed> Outbox<D> {
+impl<D: Action> Outbox<D> {
     /// Stores an object.
     pub fn put(&mut self, key: &impl fmt::Display, value: Vec<u8>) {
         self.writes.insert(key.to_string(), Some(value));
@@ -94,16 +94,16 @@ impl<D: Deed> Outbox<D> {
     }
 
     /// Does something.
-    pub fn push(&mut self, deed: D) {
-        self.deeds.push(deed);
+    pub fn push(&mut self, action: D) {
+        self.actions.push(action);
     }
 
     /// Does these.
-    pub fn extend(&mut self, deeds: impl IntoIterator<Item = D>) {
-        self.deeds.extend(deeds);
+    pub fn extend(&mut self, actions: impl IntoIterator<Item = D>) {
+        self.actions.extend(actions);
     }
 
-    /// Hands over everything: the commit first, then the deeds in the order in which they were asked for.
+    /// Hands over everything: the commit first, then the actions in the order in which they were asked for.
     pub fn flush(&mut self, effects: &mut Vec<Effect<D>>) {
         if !self.writes.is_empty() {
             self.commits += 1;
@@ -111,7 +111,8 @@ impl<D: Deed> Outbox<D> {
             effects.push(Effect::Commit(CommitNumber(self.commits), writes.collect()));
         }
         let last = (self.commits > 0).then_some(CommitNumber(self.commits));
-        effects.extend(self.deeds.drain(..).map(|deed| Effect::Do { after: last.filter(|_| deed.waits()), deed }));
+        effects
+            .extend(self.actions.drain(..).map(|action| Effect::Do { after: last.filter(|_| action.waits()), action }));
     }
 }
 
@@ -122,7 +123,7 @@ mod tests {
     #[derive(Debug, PartialEq)]
     struct Told(bool);
 
-    impl Deed for Told {
+    impl Action for Told {
         fn waits(&self) -> bool {
             self.0
         }
@@ -141,11 +142,11 @@ mod tests {
         outbox.flush(&mut effects);
         let first = Some(CommitNumber(1));
         let wanted = [
-            Effect::Do { after: None, deed: Told(true) },
+            Effect::Do { after: None, action: Told(true) },
             Effect::Commit(CommitNumber(1), vec![ObjectWrite { key: "a".to_owned(), value: None }]),
-            Effect::Do { after: None, deed: Told(false) },
-            Effect::Do { after: first, deed: Told(true) },
-            Effect::Do { after: first, deed: Told(true) },
+            Effect::Do { after: None, action: Told(false) },
+            Effect::Do { after: first, action: Told(true) },
+            Effect::Do { after: first, action: Told(true) },
         ];
         assert_eq!(effects, wanted);
     }

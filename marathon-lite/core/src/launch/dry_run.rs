@@ -12,7 +12,7 @@ use crate::{
     reservations::{Claim, Homes},
     run_spec::RunSpec,
 };
-use durable_core::rehearsal::Scenario;
+use durable_core::dry_run::Scenario;
 use imbl::OrdMap;
 use proto_types::{AgentId, FrameworkId, Resource, Resources, Role, TaskId};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -100,7 +100,7 @@ impl Stage<'_> {
 
     /// The resources of an instance without data. They are not stored, so they are chosen as for a launch.
     fn held(&self, instance: &Instance, spec: &RunSpec, role: &Role) -> Resources {
-        let chosen = self.scenario.vacancies.get(&instance.agent).and_then(|vacancy| {
+        let chosen = self.scenario.agents.get(&instance.agent).and_then(|vacancy| {
             let mut used = vacancy.info.resources.usable_by(role).minus(&vacancy.free);
             take::take(&mut used, &spec.resources(), &instance.host_ports, Accepted::of(spec, self.settings))
         });
@@ -112,7 +112,7 @@ impl Stage<'_> {
         // All agents are offered at once, so waiting brings no better one.
         let mut queue =
             LaunchQueue::new(Settings { patience: Duration::ZERO, ..self.settings.clone() }, BTreeMap::new());
-        for (agent, vacancy) in &self.scenario.vacancies {
+        for (agent, vacancy) in &self.scenario.agents {
             queue.ports.see(agent, &vacancy.info.resources.ports());
         }
         queue
@@ -162,7 +162,7 @@ impl Stage<'_> {
         let is_of_home = |resource: &&Resource| {
             resource.kind.reservation.as_ref().is_some_and(|reserved| reserved.id.as_ref() == Some(&home.id))
         };
-        let free = self.scenario.vacancies.get(home.agent()).into_iter().flat_map(|vacancy| vacancy.free.iter());
+        let free = self.scenario.agents.get(home.agent()).into_iter().flat_map(|vacancy| vacancy.free.iter());
         let before: Resources = free.filter(is_of_home).cloned().collect();
         let (had, needs) = (before.as_registered(), reservation.needs());
         self.take(role, home.agent(), &needs.minus(&had))?;
@@ -198,7 +198,7 @@ impl Stage<'_> {
 
     fn reason(&self, item: &QueueItem) -> String {
         let lacking = || explain::agents(item).join("; ");
-        match (&item.blocked, self.scenario.vacancies.len()) {
+        match (&item.blocked, self.scenario.agents.len()) {
             (Some(why), _) => why.clone(),
             (None, 0) if self.scenario.without.is_empty() => "no agent is active".to_owned(),
             (None, 0) => "no other agent is active".to_owned(),

@@ -8,7 +8,7 @@ use crate::{
     launch::{Outcome, Secrets, Stage},
     run_spec::RunSpec,
 };
-use durable_core::rehearsal::{Fate, Fates, Scenario};
+use durable_core::dry_run::{Scenario, TaskOutcome, TaskOutcomes};
 use proto_types::{AgentId, Role};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -46,12 +46,12 @@ impl Rehearsal<'_> {
     /// What would become of the tasks on the agents that the scenario takes away. As in a real drain, replacements first
     /// look for room beside the old instances.
     #[must_use]
-    pub fn drain(&self, scenario: Scenario) -> Fates {
+    pub fn drain(&self, scenario: Scenario) -> TaskOutcomes {
         let all = self.view.instances.values().flat_map(|all| all.values());
         let leaving: Vec<&Arc<Instance>> = all.filter(|one| scenario.without.contains(&one.agent)).collect();
         let secrets = |source: &str| self.config.secrets.get(source);
         let mut stage = self.stage(scenario, &secrets);
-        let mut fates = Fates::new();
+        let mut fates = TaskOutcomes::new();
         let mut replaced: BTreeMap<&PathId, (RunSpec, Vec<&Instance>)> = BTreeMap::new();
         for instance in leaving {
             // One that a drain is ending already still needs a place.
@@ -64,7 +64,7 @@ impl Rehearsal<'_> {
                 }
                 None => {
                     stage.remove(instance);
-                    fates.extend(instance.tasks().map(|task| (task.clone(), Fate::Unneeded)));
+                    fates.extend(instance.tasks().map(|task| (task.clone(), TaskOutcome::Unneeded)));
                 }
             }
         }
@@ -162,12 +162,14 @@ fn launch(stage: &mut Stage<'_>, wanted: &[(RunSpec, u32)]) -> BTreeMap<PathId, 
 }
 
 /// The fate of one task of the instance that takes the place with this index.
-fn fate(instance: &Instance, outcome: &Outcome, (index, container): (usize, usize), is_stopped: bool) -> Fate {
-    let moves = if is_stopped { Fate::Restarts } else { Fate::Moves };
+fn fate(instance: &Instance, outcome: &Outcome, (index, container): (usize, usize), is_stopped: bool) -> TaskOutcome {
+    let moves = if is_stopped { TaskOutcome::Restarts } else { TaskOutcome::Moves };
     match outcome.placed.get(index) {
         Some((agent, tasks)) => moves(agent.clone(), tasks.get(container).cloned().unwrap_or_default()),
-        None if instance.home.is_some() => Fate::Stranded(format!("its persistent volume is on {}", instance.host)),
-        None => Fate::Stranded(outcome.reason.clone()),
+        None if instance.home.is_some() => {
+            TaskOutcome::Unplaceable(format!("its persistent volume is on {}", instance.host))
+        }
+        None => TaskOutcome::Unplaceable(outcome.reason.clone()),
     }
 }
 
@@ -180,7 +182,7 @@ fn placement(id: PathId, missing: u32, Outcome { placed, mut reason }: Outcome, 
     }
     let mut agents: BTreeMap<AgentId, (String, u32)> = BTreeMap::new();
     for (agent, _) in placed {
-        let host = scenario.vacancies.get(&agent).map_or("", |vacancy| &vacancy.info.hostname);
+        let host = scenario.agents.get(&agent).map_or("", |vacancy| &vacancy.info.hostname);
         agents.entry(agent).or_insert_with(|| (host.to_owned(), 0)).1 += 1;
     }
     Placement { id, agents, unplaced, reason }

@@ -10,7 +10,7 @@ use crate::{
     json::Refusal,
 };
 use access::Forbidden;
-use durable_core::Deed;
+use durable_core::Action;
 use proto_types::{
     AgentId, KillPolicy, OfferId, ReservationId, ReservationInfo, Role, TaskId, TaskStatus, reconcile::Query,
     scheduling::Acceptance,
@@ -106,7 +106,7 @@ impl From<Forbidden> for Refused {
     }
 }
 
-impl Deed for Body {
+impl Action for Body {
     fn waits(&self) -> bool {
         match self {
             Self::Accept(_)

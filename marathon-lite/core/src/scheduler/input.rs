@@ -7,7 +7,7 @@ use crate::{
     reservations::Word,
 };
 use access::Identity;
-use durable_core::rehearsal::Scenario;
+use durable_core::dry_run::Scenario;
 use proto_types::{
     AgentId, FrameworkId, Offer, OfferId, Rejection, ReservationId, TaskId, TaskStatus, drain::AgentNotices,
 };

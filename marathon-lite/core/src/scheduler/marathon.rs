@@ -69,7 +69,7 @@ pub struct Marathon {
 
 impl Machine for Marathon {
     type Input = Input;
-    type Deed = Body;
+    type Action = Body;
     type View = View;
 
     fn handle(&mut self, now: Now, input: Input, effects: &mut Vec<Effect<Body>>) {

@@ -55,7 +55,7 @@ fn health_checks_go_to_the_new_address() {
     let mut effects = Vec::new();
     world.marathon.handle(world.now, described("10.0.0.6", ""), &mut effects);
     let target = effects.iter().find_map(|effect| match effect {
-        Effect::Do { deed: Body::StartHealthProbe(_, 0, probe), .. } => Some(format!("{:?}", probe.target)),
+        Effect::Do { action: Body::StartHealthProbe(_, 0, probe), .. } => Some(format!("{:?}", probe.target)),
         _ => None,
     });
     assert!(target.as_ref().is_some_and(|target| target.contains("10.0.0.6")), "{target:?}");

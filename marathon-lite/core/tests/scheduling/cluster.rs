@@ -1,6 +1,6 @@
 //! A master with agents that do at once what they are told, and evidence of everything that ever ran.
 
-use durable_core::rehearsal::{Scenario, Vacancy};
+use durable_core::dry_run::{FreeResources, Scenario};
 use marathon_lite_core::reservations::Word;
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, KillPolicy, Now, Offer, OfferId, Rejection, RejectionKind, ReservationId,
@@ -163,16 +163,16 @@ impl Cluster {
     pub(crate) fn scenario(&self, without: &[&str]) -> Scenario {
         let without: BTreeSet<AgentId> = without.iter().map(|name| name.parse().expect("an id")).collect();
         let vacancy = |(id, agent): (&AgentId, &Agent)| {
-            (id.clone(), Vacancy { info: Arc::clone(&agent.info), free: self.free(id), unavailability: None })
+            (id.clone(), FreeResources { info: Arc::clone(&agent.info), free: self.free(id), unavailability: None })
         };
         let vacancies = self.agents.iter().filter(|(id, _)| !without.contains(*id)).map(vacancy).collect();
-        Scenario { without, vacancies, ..Scenario::default() }
+        Scenario { without, agents: vacancies, ..Scenario::default() }
     }
 
     /// What is free on the agents that take tasks.
     pub(crate) fn vacancies(&self) -> Scenario {
         let mut scenario = self.scenario(&[]);
-        scenario.vacancies.retain(|id, _| self.agents[id].reachable && self.agents[id].drain.is_none());
+        scenario.agents.retain(|id, _| self.agents[id].reachable && self.agents[id].drain.is_none());
         scenario
     }
 

@@ -1,7 +1,7 @@
 //! Dry runs say what would happen.
 
 use crate::{reservations, world::World};
-use durable_core::rehearsal::{Fate, Scenario};
+use durable_core::dry_run::{Scenario, TaskOutcome};
 use marathon_lite_core::{
     app::Timestamp,
     scheduler::{Answer, Command, Edit, Rehearsal},
@@ -23,13 +23,13 @@ fn with(mut app: Value, field: &str, value: Value) -> Value {
 /// The sorted fates of the tasks on an agent.
 pub(crate) fn drain(world: &World, agent: &str) -> Vec<String> {
     let rehearsal = Rehearsal { view: &world.view(), config: &world.config, now: Timestamp::default() };
-    let line = |(task, fate): (proto_types::TaskId, Fate)| {
+    let line = |(task, fate): (proto_types::TaskId, TaskOutcome)| {
         let app = task.as_str().split('.').next().unwrap();
         match fate {
-            Fate::Moves(agent, resources) => format!("{app} -> {agent} with {}", resources.quantities()),
-            Fate::Restarts(agent, _) => format!("{app} stops, then -> {agent}"),
-            Fate::Stranded(reason) => format!("{app}: {reason}"),
-            Fate::Unneeded => format!("{app} ends"),
+            TaskOutcome::Moves(agent, resources) => format!("{app} -> {agent} with {}", resources.quantities()),
+            TaskOutcome::Restarts(agent, _) => format!("{app} stops, then -> {agent}"),
+            TaskOutcome::Unplaceable(reason) => format!("{app}: {reason}"),
+            TaskOutcome::Unneeded => format!("{app} ends"),
         }
     };
     let mut lines: Vec<String> = rehearsal.drain(world.cluster.scenario(&[agent])).into_iter().map(line).collect();

@@ -190,15 +190,15 @@ impl World {
     }
 
     fn act(&mut self, effect: Effect<Body>) {
-        let deed = match effect {
+        let action = match effect {
             Effect::Commit(number, writes) => return self.commit(number, writes),
-            Effect::Do { after, deed } => {
-                assert!(after.is_none_or(|after| after.0 <= self.committed), "{deed:?} comes before its commit");
-                deed
+            Effect::Do { after, action } => {
+                assert!(after.is_none_or(|after| after.0 <= self.committed), "{action:?} comes before its commit");
+                action
             }
         };
         let (wall, monotonic) = (self.now.wall, self.now.monotonic);
-        match deed {
+        match action {
             Body::Accept(acceptance) => {
                 let tasks = acceptance.launches.iter().flat_map(|launch| &launch.tasks);
                 for task in tasks {

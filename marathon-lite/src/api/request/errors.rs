@@ -4,7 +4,7 @@ use axum::{
     http::{HeaderName, HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use framework_durable::proxy::Unanswered;
+use framework_durable::proxy::RequestError;
 use marathon_lite_core::{
     app::PathId,
     deployment::DeploymentId,
@@ -27,8 +27,8 @@ pub(crate) struct Failure {
     headers: Vec<(HeaderName, String)>,
 }
 
-impl From<Unanswered> for Failure {
-    fn from(unanswered: Unanswered) -> Self {
+impl From<RequestError> for Failure {
+    fn from(unanswered: RequestError) -> Self {
         let headers = unanswered.is_unsent.then(|| (header::RETRY_AFTER, "1".to_owned())).into_iter().collect();
         Self { headers, ..Self::new(unanswered.status, unanswered.message) }
     }

@@ -17,7 +17,7 @@ pub(crate) fn metrics(api: &Api, lines: &str) -> Value {
     let mut gauges: Map<String, Value> = lines.filter_map(own).map(|(name, value)| (name, gauge(value))).collect();
     let mut put = |name: &str, value: f64| gauges.insert(format!("marathon.{name}"), gauge(value));
     put("uptime.gauge.seconds", api.counts.started.elapsed().as_secs_f64());
-    if let Some(term) = api.seat.term() {
+    if let Some(term) = api.leadership.term() {
         put("leadership.duration.gauge.seconds", term.begun().elapsed().as_secs_f64());
         for (name, count) in counts(&term.view()) {
             put(name, count as f64);

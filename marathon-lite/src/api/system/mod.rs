@@ -39,12 +39,12 @@ pub(crate) fn info(api: &Api, term: &Term, call: &Call) -> Answered {
     out.insert("buildref".into(), concat!("proffer-", env!("CARGO_PKG_VERSION")).into());
     // Whoever answers leads: standbys pass requests on.
     out.insert("elected".into(), true.into());
-    out.insert("leader".into(), api.seat.address().into());
+    out.insert("leader".into(), api.leadership.address().into());
     if let Some(framework) = &term.view().framework {
         out.insert("frameworkId".into(), framework.as_str().into());
     }
     let mut config = shown.marathon_config.clone();
-    config["webui_url"] = format!("{}://{}", scheme(&call.caller), api.seat.address()).into();
+    config["webui_url"] = format!("{}://{}", scheme(&call.caller), api.leadership.address()).into();
     out.insert("marathon_config".into(), config);
     out.insert("zookeeper_config".into(), shown.zookeeper_config.clone());
     let https_port = if call.caller.has_tls() { shown.http_port } else { 0 };
@@ -55,7 +55,7 @@ pub(crate) fn info(api: &Api, term: &Term, call: &Call) -> Answered {
 /// `/v2/leader`.
 pub(crate) async fn leader(api: &Api, term: &Term, call: &Call) -> Answered {
     match call.method.as_str() {
-        "GET" => ok(&json!({"leader": api.seat.address()})),
+        "GET" => ok(&json!({"leader": api.leadership.address()})),
         "DELETE" => {
             let path = |name: &str| {
                 let address = call.query.has(name).then(|| call.query.first(name).unwrap_or_default());

@@ -63,12 +63,12 @@ async fn bodies_have_bounds() {
 #[tokio::test]
 async fn nobody_leads() {
     let mut world = World::new();
-    world.api.seat.leave().unwrap().end();
+    world.api.leadership.end().unwrap().end();
     let got = world.get("/v2/apps").await;
     let away = json!({"message": "the framework's store is unavailable; try again in a moment"});
     assert_eq!((got.status.as_u16(), got.json()), (503, away), "nobody else could");
     let (_sightings, elected) = watch::channel(LeaderState::default());
-    world.api.seat = Arc::new(Seat::new("h0:8080".into(), Some(elected)));
+    world.api.leadership = Arc::new(Leadership::new("h0:8080".into(), Some(elected)));
     let got = world.get("/v2/apps").await;
     assert_eq!((got.status.as_u16(), got.json()), (502, json!({"message": "Could not determine the current leader"})));
     assert_eq!(got.header("x-marathon-leader"), "");
@@ -117,7 +117,7 @@ async fn streams_tell_events_in_frames() {
     let expected = "id: 3-2\r\nevent: deployment_success\r\n\
                     data: {\"eventType\":\"deployment_success\"}\r\n\r\n";
     assert_eq!(events.next().await.unwrap(), expected);
-    world.api.seat.leave().unwrap().end();
+    world.api.leadership.end().unwrap().end();
     assert_eq!(events.next().await, None, "the term is over");
 }
 

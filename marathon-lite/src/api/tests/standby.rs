@@ -13,7 +13,7 @@ fn sighting(leader: &str) -> LeaderState {
 fn told(leader: &str) -> (World, watch::Sender<LeaderState>) {
     let mut world = World::new();
     let (sender, sightings) = watch::channel(sighting(leader));
-    world.api.seat = Arc::new(Seat::new("h1:8080".into(), Some(sightings)));
+    world.api.leadership = Arc::new(Leadership::new("h1:8080".into(), Some(sightings)));
     (world, sender)
 }
 

@@ -106,7 +106,7 @@ impl Checker {
         has_room: bool,
     ) {
         let killed = effects.iter().filter_map(|effect| match effect {
-            Effect::Do { deed: Body::Kill(task, _), .. } => Some(task),
+            Effect::Do { action: Body::Kill(task, _), .. } => Some(task),
             _ => None,
         });
         let killed: BTreeSet<&TaskId> = killed.collect();

@@ -132,7 +132,7 @@ impl Checker {
         }
     }
 
-    /// The batch framework carries out a deed.
+    /// The batch framework carries out an action.
     pub fn batch_does(&mut self, body: &Body) {
         match body {
             Body::Accept { acceptances, .. } => {

@@ -1,6 +1,6 @@
-//! The shell around [`Batch`]: its inputs, and what its deeds mean.
+//! The shell around [`Batch`]: its inputs, and what its actions mean.
 
-use super::term::{Core, Deed, View};
+use super::term::{Action, Core, View};
 use crate::{behaviour::Behaviour, hosts::SchedulerIndex, schedulers::Objects, world::World};
 use batch_core::{Batch, Body, Command, Config, Input, RequestId};
 use durable_core::Machine;
@@ -59,7 +59,7 @@ impl World {
         core.handle(now, input, &mut effects);
         self.tamper_batch_effects(&mut effects);
         let Some(term) = self.term_mut(index) else { return };
-        term.hold(effects, Deed::Batch);
+        term.hold(effects, Action::Batch);
     }
 
     pub(super) fn carry_out_batch(&mut self, index: SchedulerIndex, body: Body) {

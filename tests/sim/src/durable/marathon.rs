@@ -1,10 +1,10 @@
-//! The shell around [`Marathon`]: its inputs, and what its deeds mean.
+//! The shell around [`Marathon`]: its inputs, and what its actions mean.
 
-use super::term::{Core, Deed, View};
+use super::term::{Action, Core, View};
 use crate::{behaviour::Behaviour, hosts::SchedulerIndex, schedulers::Objects, world::World};
 use durable_core::{
     Machine,
-    rehearsal::{Scenario, Vacancy},
+    dry_run::{FreeResources, Scenario},
 };
 use framework_core::{Notice, UserCall};
 use marathon_lite_core::{
@@ -78,7 +78,7 @@ impl World {
         }
         self.tamper_marathon_effects(&mut effects);
         let Some(term) = self.term_mut(index) else { return };
-        term.hold(effects, Deed::Marathon);
+        term.hold(effects, Action::Marathon);
     }
 
     /// The free resources according to the leading master, if there is one.
@@ -94,10 +94,10 @@ impl World {
         let vacancy = |(id, free): (&AgentId, &Resources)| {
             let agent = &model.agents[id];
             let info = Arc::clone(&agent.info);
-            (id.clone(), Vacancy { info, free: free.clone(), unavailability: agent.unavailability })
+            (id.clone(), FreeResources { info, free: free.clone(), unavailability: agent.unavailability })
         };
         Some(Scenario {
-            vacancies: imagined.free().iter().map(vacancy).collect(),
+            agents: imagined.free().iter().map(vacancy).collect(),
             headrooms: roles.iter().map(|role| (role.clone(), imagined.headroom(role))).collect(),
             ..Scenario::default()
         })

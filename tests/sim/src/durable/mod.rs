@@ -26,7 +26,7 @@ use durable_core::{CommitNumber, ObjectWrite};
 use framework_core::{Input, Notice};
 use proto_types::drain::DrainPolicy;
 use std::time::Duration;
-use term::{Core, Deed};
+use term::{Action, Core};
 
 /// How often a core is told that time passes, as in the real driver.
 const TICK: Duration = Duration::from_millis(200);
@@ -135,7 +135,7 @@ impl World {
         self.kernel.after(delay, Event::Term(index, life, TermEvent::Stored(number)));
     }
 
-    /// Starts the next write, and carries out the deeds whose commits are stored.
+    /// Starts the next write, and carries out the actions whose commits are stored.
     pub(crate) fn settle_term(&mut self, index: SchedulerIndex) {
         if let Some((number, writes)) = self.term_mut(index).and_then(Term::next_write) {
             let delay = self.settings.disk_delay(&mut self.kernel.chances.disk, self.slow_disk);
@@ -143,11 +143,11 @@ impl World {
             self.kernel.after(delay, Event::Term(index, life, TermEvent::Write(number, writes)));
         }
         let mut has_acted = false;
-        while let Some(deed) = self.term_mut(index).and_then(Term::next_deed) {
+        while let Some(action) = self.term_mut(index).and_then(Term::next_action) {
             has_acted = true;
-            match deed {
-                Deed::Marathon(body) => self.carry_out_marathon(index, body),
-                Deed::Batch(body) => self.carry_out_batch(index, body),
+            match action {
+                Action::Marathon(body) => self.carry_out_marathon(index, body),
+                Action::Batch(body) => self.carry_out_batch(index, body),
             }
         }
         if has_acted {

@@ -83,7 +83,7 @@ impl World {
 
     pub(super) fn tamper_marathon_effects(&self, effects: &mut [Effect<marathon::Body>]) {
         if self.sabotages(Switch::AppAcknowledgedBeforePersist) {
-            hasten(effects, |deed| matches!(deed, marathon::Body::Reply(..)));
+            hasten(effects, |action| matches!(action, marathon::Body::Reply(..)));
         }
     }
 
@@ -107,21 +107,21 @@ impl World {
 
     pub(super) fn tamper_batch_effects(&self, effects: &mut [Effect<batch_core::Body>]) {
         if self.sabotages(Switch::JobAcknowledgedBeforePersist) {
-            hasten(effects, |deed| matches!(deed, batch_core::Body::Reply(..)));
+            hasten(effects, |action| matches!(action, batch_core::Body::Reply(..)));
         } else if self.sabotages(Switch::JobLaunchedBeforePersist) {
-            hasten(effects, |deed| matches!(deed, batch_core::Body::Accept { .. }));
+            hasten(effects, |action| matches!(action, batch_core::Body::Accept { .. }));
         }
     }
 }
 
-/// Lets the chosen deeds go first, without waiting for their commit.
+/// Lets the chosen actions go first, without waiting for their commit.
 fn hasten<D>(effects: &mut [Effect<D>], is_chosen: fn(&D) -> bool) {
     for effect in effects.iter_mut() {
-        if let Effect::Do { after, deed } = effect
-            && is_chosen(deed)
+        if let Effect::Do { after, action } = effect
+            && is_chosen(action)
         {
             *after = None;
         }
     }
-    effects.sort_by_key(|effect| !matches!(effect, Effect::Do { deed, .. } if is_chosen(deed)));
+    effects.sort_by_key(|effect| !matches!(effect, Effect::Do { action, .. } if is_chosen(action)));
 }

@@ -1,4 +1,4 @@
-//! A core with its pending writes. Deeds and views wait until the commits before them are stored.
+//! A core with its pending writes. Actions and views wait until the commits before them are stored.
 
 use super::probes::Probes;
 use crate::time::Time;
@@ -14,7 +14,7 @@ pub(super) enum Core {
 }
 
 #[derive(Debug)]
-pub(super) enum Deed {
+pub(super) enum Action {
     Marathon(marathon::Body),
     Batch(batch_core::Body),
 }
@@ -38,7 +38,7 @@ pub struct Term {
     /// Since when the batch framework has waited for evidence about a restore.
     pub(super) checks_since: Option<Time>,
     views: VecDeque<(CommitNumber, View)>,
-    held: VecDeque<(Option<CommitNumber>, Deed)>,
+    held: VecDeque<(Option<CommitNumber>, Action)>,
     unsent: Vec<ObjectWrite>,
     issued: CommitNumber,
     sent: CommitNumber,
@@ -71,14 +71,14 @@ impl Term {
     }
 
     /// Takes the effects of one input.
-    pub(super) fn hold<D>(&mut self, effects: Vec<Effect<D>>, wrap: fn(D) -> Deed) {
+    pub(super) fn hold<D>(&mut self, effects: Vec<Effect<D>>, wrap: fn(D) -> Action) {
         for effect in effects {
             match effect {
                 Effect::Commit(number, writes) => {
                     self.unsent.extend(writes);
                     self.issued = number;
                 }
-                Effect::Do { after, deed } => self.held.push_back((after, wrap(deed))),
+                Effect::Do { after, action } => self.held.push_back((after, wrap(action))),
             }
         }
         self.views.pop_back_if(|(number, _)| *number == self.issued);
@@ -99,9 +99,9 @@ impl Term {
         self.show();
     }
 
-    pub(super) fn next_deed(&mut self) -> Option<Deed> {
+    pub(super) fn next_action(&mut self) -> Option<Action> {
         let next = self.held.pop_front_if(|(after, _)| after.is_none_or(|number| number <= self.stored));
-        next.map(|(_, deed)| deed)
+        next.map(|(_, action)| action)
     }
 
     fn show(&mut self) {

@@ -5,7 +5,7 @@ use super::{
     placement::{Demand, Room, Shape, is_whole},
 };
 use crate::{Element, ElementId, Ending, Job, Phase, RankId, View, tasks::launch::plain};
-use durable_core::rehearsal::{Fate, Fates, Scenario};
+use durable_core::dry_run::{Scenario, TaskOutcome, TaskOutcomes};
 use framework_core::Packing;
 use proto_types::{AgentId, AgentInfo, Offer, Resources, Role, resources::Quantities, time::Wall, wording::count};
 use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
@@ -30,8 +30,8 @@ impl View {
     /// What would become of every task of the elements that have a task on the missing agents. Higher priorities choose
     /// first. Waiting jobs, which might take the room before them, are left out.
     #[must_use]
-    pub fn rehearse(&self, mut scenario: Scenario, role: &Role, now: Wall) -> Fates {
-        let Some(framework) = &self.framework else { return Fates::new() };
+    pub fn rehearse(&self, mut scenario: Scenario, role: &Role, now: Wall) -> TaskOutcomes {
+        let Some(framework) = &self.framework else { return TaskOutcomes::new() };
         let mut hit = self.elements_on(&scenario.without);
         hit.sort_by_key(|(job, ..)| Reverse(job.spec.priority));
         for (job, _, element) in hit.iter().filter(|(_, _, element)| !element.waits_on_agent()) {
@@ -41,7 +41,7 @@ impl View {
         offers.iter().for_each(|offer| maintenance.offered(offer));
         let places = offers.iter().map(Place::of).collect();
         let mut stage = Stage { places, unplaceable: BTreeSet::new(), maintenance, now_ms: now.0 };
-        let mut fates = Fates::new();
+        let mut fates = TaskOutcomes::new();
         for (job, index, element) in hit {
             let ranks = (0_u32..).take(element.ranks.len());
             let id = |rank| RankId { element: ElementId { job: job.id, index }, attempt: element.attempt, rank };
@@ -66,7 +66,7 @@ impl View {
 fn release(scenario: &mut Scenario, job: &Job, element: &Element) {
     let demand = Demand::of(&job.spec);
     for rank in &element.ranks {
-        let Some(vacancy) = scenario.vacancies.get_mut(rank.agent.as_str()) else { continue };
+        let Some(vacancy) = scenario.agents.get_mut(rank.agent.as_str()) else { continue };
         match job.spec.exclusive {
             true => vacancy.free = vacancy.info.resources.clone(),
             false => vacancy.free.add(&plain(&demand.amounts_on(&vacancy.info, job.spec.pieces_at(rank)))),
@@ -92,12 +92,12 @@ impl Place {
 
 impl<'a> Stage<'a> {
     /// The fate of each task of an element.
-    fn fates(&mut self, job: &'a Job, index: u32, element: &Element) -> Vec<Fate> {
-        let same = |fate: Fate| vec![fate; element.ranks.len()];
-        let stranded = |why: &str| same(Fate::Stranded(format!("job {} {why}", job.id)));
+    fn fates(&mut self, job: &'a Job, index: u32, element: &Element) -> Vec<TaskOutcome> {
+        let same = |fate: TaskOutcome| vec![fate; element.ranks.len()];
+        let stranded = |why: &str| same(TaskOutcome::Unplaceable(format!("job {} {why}", job.id)));
         match element.phase {
-            Phase::Active { ending: Some(Ending::Cancelled) } => return same(Fate::Unneeded),
-            _ if element.waits_on_agent() => return same(Fate::Unneeded),
+            Phase::Active { ending: Some(Ending::Cancelled) } => return same(TaskOutcome::Unneeded),
+            _ if element.waits_on_agent() => return same(TaskOutcome::Unneeded),
             Phase::Active { ending: None } if !job.spec.requeue => {
                 return stranded("may not be requeued, so it would end as NODE_FAIL");
             }
@@ -116,10 +116,10 @@ impl<'a> Stage<'a> {
         for (at, pieces) in spread {
             let place = &mut self.places[at];
             let (tasks, each) = if demand.needs_port { (1, pieces) } else { (pieces, 1) };
-            fates.extend((0..tasks).map(|_| Fate::Moves(place.agent.clone(), place.take(&demand, each))));
+            fates.extend((0..tasks).map(|_| TaskOutcome::Moves(place.agent.clone(), place.take(&demand, each))));
         }
         // One task stands for all pieces on its agent, so the element may now have fewer tasks.
-        fates.resize(element.ranks.len(), Fate::Unneeded);
+        fates.resize(element.ranks.len(), TaskOutcome::Unneeded);
         fates
     }
 

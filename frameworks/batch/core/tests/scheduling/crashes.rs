@@ -67,7 +67,7 @@ fn the_end_of_a_gangs_task_is_acknowledged_only_when_it_is_stored() {
         status.sequence = sequence;
         let mut effects = Vec::new();
         world.batch.handle(world.now, Input::Update(status), &mut effects);
-        effects.iter().filter(|effect| matches!(effect, Effect::Do { deed: Body::Acknowledge(_), .. })).count()
+        effects.iter().filter(|effect| matches!(effect, Effect::Do { action: Body::Acknowledge(_), .. })).count()
     };
     // The answer to a reconciliation overtakes the first task's update.
     assert_eq!([finish("1.1.0", 0), finish("1.1.0", 9), finish("1.1.1", 9)], [0, 0, 2]);

@@ -1,7 +1,7 @@
 //! Dry runs of taking agents away.
 
 use crate::world::World;
-use durable_core::rehearsal::{Fate, Scenario, Vacancy};
+use durable_core::dry_run::{FreeResources, Scenario, TaskOutcome};
 use proto_types::{AgentId, Role};
 use std::sync::Arc;
 
@@ -10,15 +10,15 @@ fn rehearse(world: &World, without: &str) -> Vec<String> {
     let id = |name: &str| AgentId::new(name).unwrap();
     let others = world.agents().filter(|(info, _)| info.hostname != without);
     let vacancies = others.map(|(info, free)| {
-        (id(&info.hostname), Vacancy { info: Arc::clone(info), free: free.clone(), unavailability: None })
+        (id(&info.hostname), FreeResources { info: Arc::clone(info), free: free.clone(), unavailability: None })
     });
-    let scenario = Scenario { without: [id(without)].into(), vacancies: vacancies.collect(), ..Scenario::default() };
+    let scenario = Scenario { without: [id(without)].into(), agents: vacancies.collect(), ..Scenario::default() };
     let line = |(task, fate)| match fate {
-        Fate::Moves(agent, resources) | Fate::Restarts(agent, resources) => {
+        TaskOutcome::Moves(agent, resources) | TaskOutcome::Restarts(agent, resources) => {
             format!("{task} to {agent} with {resources}")
         }
-        Fate::Stranded(reason) => format!("{task}: {reason}"),
-        Fate::Unneeded => format!("{task} ends"),
+        TaskOutcome::Unplaceable(reason) => format!("{task}: {reason}"),
+        TaskOutcome::Unneeded => format!("{task} ends"),
     };
     world.view().rehearse(scenario, &Role::any(), world.now.wall).into_iter().map(line).collect()
 }

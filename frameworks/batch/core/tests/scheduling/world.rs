@@ -170,7 +170,7 @@ impl World {
     }
 
     fn act(&mut self, effect: Effect<Body>) {
-        let deed = match effect {
+        let action = match effect {
             Effect::Commit(number, writes) => {
                 self.committed = number;
                 for ObjectWrite { key, value } in writes {
@@ -181,12 +181,12 @@ impl World {
                 }
                 return;
             }
-            Effect::Do { after, deed } => {
-                assert!(after.is_none_or(|after| after <= self.committed), "{deed:?} comes before its commit");
-                deed
+            Effect::Do { after, action } => {
+                assert!(after.is_none_or(|after| after <= self.committed), "{action:?} comes before its commit");
+                action
             }
         };
-        match deed {
+        match action {
             Body::Accept { acceptances, all_or_nothing } => self.accept(&acceptances, all_or_nothing),
             Body::Decline(offers, refuse) => {
                 for agent in self.agents.values_mut() {

@@ -7,7 +7,7 @@ use crate::{
     run_spec::RunSpec,
     scheduler::{Body, Marathon, Rehearsal},
 };
-use durable_core::rehearsal::Scenario;
+use durable_core::dry_run::Scenario;
 use proto_types::time::Monotonic;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -56,7 +56,7 @@ impl Marathon {
         let now = self.wall();
         let answered = self.question.waiting.iter().filter(|id| self.queue.awaits_answer(id, asked));
         let specs: Vec<RunSpec> = answered.filter_map(|id| Some(self.queue.items().get(id)?.spec.clone())).collect();
-        let misses_agent = self.queue.misses_agent(|agent| scenario.vacancies.contains_key(agent));
+        let misses_agent = self.queue.misses_agent(|agent| scenario.agents.contains_key(agent));
         let with_room = Rehearsal { view: &self.view, config: &self.config, now }.with_room(&specs, scenario);
         for id in specs.iter().map(RunSpec::id) {
             self.queue.note_room(id, with_room.contains(id), misses_agent, now);

@@ -77,8 +77,8 @@ impl Cluster {
         let mut effects = Vec::new();
         self.batch.handle(NOW, input, &mut effects);
         for effect in effects {
-            let Effect::Do { deed, .. } = effect else { continue };
-            match deed {
+            let Effect::Do { action, .. } = effect else { continue };
+            match action {
                 Body::Accept { acceptances, .. } => {
                     for task in acceptances.iter().flat_map(|one| &one.launches).flat_map(|launch| &launch.tasks) {
                         ensure!(self.held.subtract(&task.resources).is_ok(), "{} uses more than was offered", task.id);

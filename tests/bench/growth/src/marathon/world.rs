@@ -74,13 +74,13 @@ impl World {
                     let bytes = writes.iter().map(|write| write.key.len() + write.value.as_ref().map_or(0, Vec::len));
                     self.stored_bytes += bytes.sum::<usize>();
                 }
-                Effect::Do { deed, .. } => self.act(deed),
+                Effect::Do { action, .. } => self.act(action),
             }
         }
     }
 
-    fn act(&mut self, deed: Body) {
-        match deed {
+    fn act(&mut self, action: Body) {
+        match action {
             Body::Accept(acceptance) => {
                 let tasks = acceptance.launches.iter().flat_map(|launch| &launch.tasks);
                 self.launched.extend(tasks.map(|task| task.id.clone()));

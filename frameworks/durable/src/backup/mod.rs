@@ -1,9 +1,11 @@
 //! The routes for `proffer backup`: one reads everything that the framework has stored, and one ends a restore.
 
+pub(crate) mod restore;
+
 use crate::{
-    Defaults, Instance, Options, Seat, Term,
+    Defaults, Instance, Leadership, Options, Term,
     instance::ID_NAME,
-    proxy::{Leader, Proxy, Unanswered, who},
+    proxy::{Leader, Proxy, RequestError, find_leader},
 };
 use access::Permissions;
 use axum::{
@@ -13,7 +15,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use coordination::{Address, Node, restore};
+use coordination::{Address, Node, restore::encode};
 use proffer_proto::storage::v1::FrameworkBackup;
 use proffer_server::gate::{Caller, Need, Route};
 use prost::Message;
@@ -37,7 +39,7 @@ pub const ROUTES: [Route; 2] = [
 /// A term whose framework waits for an operator after a restore.
 pub trait Release: Send + Sync + 'static {
     /// Lets the framework go on. Returns the problem that this has ended, if there was one.
-    fn release(&self) -> impl Future<Output = Result<Option<Problem>, Unanswered>> + Send;
+    fn release(&self) -> impl Future<Output = Result<Option<Problem>, RequestError>> + Send;
 }
 
 /// The answer to a release.
@@ -49,14 +51,14 @@ pub struct Released {
 
 /// Where a framework keeps its state.
 #[derive(Debug, Clone)]
-pub enum Place {
+pub enum StoreLocation {
     /// In this directory.
     Directory(PathBuf),
     /// At this path in ZooKeeper.
     ZooKeeper(Address),
 }
 
-impl Place {
+impl StoreLocation {
     /// The bytes with which the SDK remembers the framework's id. Empty: it has not subscribed yet.
     async fn read_identity(&self) -> Result<Vec<u8>, String> {
         match self {
@@ -73,9 +75,9 @@ impl Place {
 }
 
 struct Backups<T> {
-    seat: Arc<Seat<T>>,
+    leadership: Arc<Leadership<T>>,
     proxy: Arc<Proxy>,
-    place: Place,
+    place: StoreLocation,
     role: &'static str,
     name: String,
 }
@@ -84,9 +86,12 @@ impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Release> Instance<T
     /// Serves [`ROUTES`]. A standby passes the requests on to its leader.
     pub fn backup_router<D: Defaults>(&self, options: &Options<D>) -> Router {
         let backups = Backups {
-            seat: Arc::clone(&self.seat),
+            leadership: Arc::clone(&self.leadership),
             proxy: self.proxy(),
-            place: options.zk.clone().map_or_else(|| Place::Directory(options.dir.clone()), Place::ZooKeeper),
+            place: options
+                .zk
+                .clone()
+                .map_or_else(|| StoreLocation::Directory(options.dir.clone()), StoreLocation::ZooKeeper),
             role: self.role,
             name: options.framework_name.clone(),
         };
@@ -100,11 +105,11 @@ impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Release> Instance<T
 impl<T> Backups<T> {
     /// This instance's term, or else the answer to send.
     async fn term(&self, request: Request) -> Result<Arc<T>, Response> {
-        match who(&self.seat).await.map_err(refusal)? {
+        match find_leader(&self.leadership).await.map_err(refusal)? {
             Leader::Here(term) => Ok(term),
             Leader::At(address) => {
                 let (parts, body) = request.into_parts();
-                Err(self.proxy.pass_on(&self.seat, &address, false, parts, body).await.unwrap_or_else(refusal))
+                Err(self.proxy.pass_on(&self.leadership, &address, false, parts, body).await.unwrap_or_else(refusal))
             }
         }
     }
@@ -117,13 +122,13 @@ async fn read<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Release>(
     let caller = Caller::of(request.extensions());
     // The stored apps and jobs contain everybody's variables.
     if let Err(lack) = caller.require_all(&Permissions::all()) {
-        return Err(refusal(Unanswered {
+        return Err(refusal(RequestError {
             status: StatusCode::FORBIDDEN,
             message: caller.refused(lack).0,
             is_unsent: false,
         }));
     }
-    let unavailable = |why: String| refusal(Unanswered::unavailable(why));
+    let unavailable = |why: String| refusal(RequestError::unavailable(why));
     let exporter = backups.term(request).await?.exporter();
     let ended = || unavailable("this instance stopped leading; try again".to_owned());
     let export = exporter.ok_or_else(ended)?.export().await.ok_or_else(ended)?;
@@ -136,8 +141,8 @@ async fn read<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Release>(
         objects: Vec::new(),
         version: release::VERSION.to_owned(),
     };
-    let encode = move || FrameworkBackup { objects: restore::encode(&export.objects), ..backup }.encode_to_vec();
-    tokio::task::spawn_blocking(encode).await.map_err(|error| unavailable(error.to_string()))
+    let to_bytes = move || FrameworkBackup { objects: encode(&export.objects), ..backup }.encode_to_vec();
+    tokio::task::spawn_blocking(to_bytes).await.map_err(|error| unavailable(error.to_string()))
 }
 
 async fn release<T: Release>(
@@ -148,6 +153,6 @@ async fn release<T: Release>(
     Ok(Json(Released { report: ended.map(|problem| problem.reason) }))
 }
 
-fn refusal(Unanswered { status, message, .. }: Unanswered) -> Response {
+fn refusal(RequestError { status, message, .. }: RequestError) -> Response {
     (status, Json(json!({ "message": message }))).into_response()
 }

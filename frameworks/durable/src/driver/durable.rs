@@ -1,17 +1,17 @@
-//! The core with its store: what it wants done waits until everything that it rests on is stored.
+//! Stores a core's writes, and holds back its actions and views until the writes are stored.
 
-use crate::storage::{Exporter, Storage, Ticket, Written};
+use super::storage::{Exporter, Storage, Ticket, Written};
 use coordination::{Objects, objects::CommitError};
 use durable_core::{CommitNumber, Effect, Machine};
 use proffer_framework::Handle;
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 /// A core with its store.
-pub struct Keeper<M: Machine> {
+pub struct DurableCore<M: Machine> {
     core: M,
     storage: Storage,
-    /// Deeds that wait for a commit, or stand behind one that does.
-    held: VecDeque<(Option<CommitNumber>, M::Deed)>,
+    /// Actions that wait for a commit, or stand behind one that does.
+    held: VecDeque<(Option<CommitNumber>, M::Action)>,
     /// The commits of the core that are not stored yet.
     commits: VecDeque<(Ticket, CommitNumber)>,
     /// Up to here the core's commits are stored.
@@ -20,18 +20,18 @@ pub struct Keeper<M: Machine> {
     issued: CommitNumber,
     /// What is shown once the commits before are stored.
     views: VecDeque<(CommitNumber, Arc<M::View>)>,
-    effects: Vec<Effect<M::Deed>>,
+    effects: Vec<Effect<M::Action>>,
     /// Whether something could not be stored: then nothing is done or shown any more.
     is_over: bool,
 }
 
-impl<M: Machine> Keeper<M> {
-    /// Keeps a core that was rebuilt from these. The bell is rung when something was stored.
+impl<M: Machine> DurableCore<M> {
+    /// Keeps a core that was rebuilt from these. It wakes the driver when something was stored.
     #[must_use]
-    pub fn new(core: M, objects: Objects, bell: Handle) -> Self {
+    pub fn new(core: M, objects: Objects, waker: Handle) -> Self {
         Self {
             core,
-            storage: Storage::new(objects, bell),
+            storage: Storage::new(objects, waker),
             held: VecDeque::new(),
             commits: VecDeque::new(),
             stored: CommitNumber(0),
@@ -52,7 +52,7 @@ impl<M: Machine> Keeper<M> {
                     self.commits.push_back((ticket, number));
                     self.issued = number;
                 }
-                Effect::Do { after, deed } => self.held.push_back((after, deed)),
+                Effect::Do { after, action } => self.held.push_back((after, action)),
             }
         }
         let view = Arc::new(self.core.view());
@@ -81,7 +81,7 @@ impl<M: Machine> Keeper<M> {
         }
     }
 
-    /// Goes on with storing. `stored` hears how long each batch took, and up to where everything is stored.
+    /// Goes on with storing. `stored` gets how long each batch took, and up to where everything is stored.
     ///
     /// # Errors
     /// The term is over. Said once; nothing is let out any more then.
@@ -128,13 +128,13 @@ impl<M: Machine> Keeper<M> {
     }
 
     /// What may be done next.
-    pub fn next_deed(&mut self) -> Option<M::Deed> {
+    pub fn next_action(&mut self) -> Option<M::Action> {
         if self.is_over {
             return None;
         }
         let stored = self.stored;
         let next = self.held.pop_front_if(|(after, _)| after.is_none_or(|number| number <= stored));
-        next.map(|(_, deed)| deed)
+        next.map(|(_, action)| action)
     }
 
     /// How much waits to be done.
@@ -162,7 +162,7 @@ impl<M: Machine> Keeper<M> {
 mod tests {
     use super::*;
     use coordination::{Candidate, Embedded};
-    use durable_core::{Deed, ObjectWrite};
+    use durable_core::{Action, ObjectWrite};
     use std::time::Instant;
 
     /// Writes what it is told, and then says so.
@@ -172,7 +172,7 @@ mod tests {
     #[derive(Debug, PartialEq)]
     struct Said(String);
 
-    impl Deed for Said {
+    impl Action for Said {
         fn waits(&self) -> bool {
             true
         }
@@ -180,14 +180,14 @@ mod tests {
 
     impl Machine for Echo {
         type Input = String;
-        type Deed = Said;
+        type Action = Said;
         type View = usize;
 
         fn handle(&mut self, _now: proto_types::Now, input: String, effects: &mut Vec<Effect<Said>>) {
             self.0.push(input.clone());
             let number = CommitNumber(self.0.len() as u64);
             effects.push(Effect::Commit(number, vec![ObjectWrite { key: input.clone(), value: Some(vec![1]) }]));
-            effects.push(Effect::Do { after: Some(number), deed: Said(input) });
+            effects.push(Effect::Do { after: Some(number), action: Said(input) });
         }
 
         fn view(&self) -> usize {
@@ -195,21 +195,21 @@ mod tests {
         }
     }
 
-    async fn keeper(directory: &std::path::Path) -> Keeper<Echo> {
+    async fn durable(directory: &std::path::Path) -> DurableCore<Echo> {
         let store = Embedded::objects(directory.to_owned());
         let (objects, _tenure) = Objects::begin(&store, Candidate::default()).await.unwrap();
-        let bell = proffer_framework::Framework::builder("test").build().unwrap().handle();
-        Keeper::new(Echo::default(), objects, bell)
+        let waker = proffer_framework::Framework::builder("test").build().unwrap().handle();
+        DurableCore::new(Echo::default(), objects, waker)
     }
 
     /// Goes on until something may be done; with it, what is shown by then.
-    async fn next(keeper: &mut Keeper<Echo>) -> (Said, Option<usize>) {
+    async fn next(durable: &mut DurableCore<Echo>) -> (Said, Option<usize>) {
         let (begun, mut shown) = (Instant::now(), None);
         loop {
-            keeper.settle(|_, _| {}).unwrap();
-            shown = keeper.news().map(|view| *view).or(shown);
-            if let Some(deed) = keeper.next_deed() {
-                return (deed, shown);
+            durable.settle(|_, _| {}).unwrap();
+            shown = durable.news().map(|view| *view).or(shown);
+            if let Some(action) = durable.next_action() {
+                return (action, shown);
             }
             assert!(begun.elapsed() < Duration::from_secs(60), "it is never stored");
             tokio::task::yield_now().await;
@@ -219,15 +219,15 @@ mod tests {
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn nothing_is_done_or_shown_before_it_is_stored() {
         let directory = tempfile::tempdir().unwrap();
-        let mut keeper = keeper(directory.path()).await;
-        keeper.handle("a".to_owned());
-        assert_eq!((keeper.next_deed(), keeper.news()), (None, None));
-        assert_eq!(next(&mut keeper).await, (Said("a".to_owned()), Some(1)));
-        keeper.handle("b".to_owned());
-        keeper.handle("c".to_owned());
-        assert_eq!(next(&mut keeper).await.0, Said("b".to_owned()));
-        assert_eq!(keeper.held(), 1);
-        keeper.close().await;
+        let mut durable = durable(directory.path()).await;
+        durable.handle("a".to_owned());
+        assert_eq!((durable.next_action(), durable.news()), (None, None));
+        assert_eq!(next(&mut durable).await, (Said("a".to_owned()), Some(1)));
+        durable.handle("b".to_owned());
+        durable.handle("c".to_owned());
+        assert_eq!(next(&mut durable).await.0, Said("b".to_owned()));
+        assert_eq!(durable.held(), 1);
+        durable.close().await;
         let store = Embedded::objects(directory.path().to_owned());
         let (objects, _tenure) = Objects::begin(&store, Candidate::default()).await.unwrap();
         assert_eq!(objects.list("").map(|(key, _)| key).collect::<Vec<_>>(), ["a", "b", "c"]);

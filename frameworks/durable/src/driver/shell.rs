@@ -1,6 +1,6 @@
 //! What a framework adds to the common driver.
 
-use crate::{Keeper, Term, Ticket};
+use crate::{DurableCore, Term, Ticket};
 use durable_core::Machine;
 use membership::Member;
 use proffer_framework::{
@@ -8,7 +8,7 @@ use proffer_framework::{
 };
 use std::{collections::BTreeMap, ops::Deref, time::Duration};
 
-/// A framework's own part of the driver: it turns reports and messages into inputs, and carries out deeds.
+/// A framework's own part of the driver: it turns reports and messages into inputs, and carries out actions.
 pub trait Shell: Send + 'static {
     /// Its core.
     type Core: Machine;
@@ -21,20 +21,20 @@ pub trait Shell: Send + 'static {
     fn input_for(&mut self, report: Report) -> Option<<Self::Core as Machine>::Input>;
 
     /// Hands an input to the core.
-    fn handle(&mut self, keeper: &mut Keeper<Self::Core>, input: <Self::Core as Machine>::Input) {
-        keeper.handle(input);
+    fn handle(&mut self, durable: &mut DurableCore<Self::Core>, input: <Self::Core as Machine>::Input) {
+        durable.handle(input);
     }
 
     /// Takes a message from the inbox.
-    fn on_message(&mut self, keeper: &mut Keeper<Self::Core>, message: Self::Message);
+    fn on_message(&mut self, durable: &mut DurableCore<Self::Core>, message: Self::Message);
 
-    /// Carries out a deed. Everything that it rests on is stored and shown. `member` records events for the history.
-    fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, deed: <Self::Core as Machine>::Deed);
+    /// Carries out an action. Everything that it rests on is stored and shown. `member` records events for the history.
+    fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, action: <Self::Core as Machine>::Action);
 
     /// Everything up to this ticket is stored. If that needed a write, it took this long.
     fn on_stored(&mut self, _ticket: Ticket, _took: Option<Duration>) {}
 
-    /// Everything that can be done now is done. This many deeds still wait for the store.
+    /// Everything that can be done now is done. This many actions still wait for the store.
     fn on_settled(&mut self, _held: usize) {}
 }
 

@@ -1,6 +1,6 @@
 //! Writes a framework's part of a backup into its store.
 
-use crate::{backup::Place, instance::ID_NAME};
+use crate::{backup::StoreLocation, instance::ID_NAME};
 use coordination::{
     Embedded, IdFile, Node, ObjectChange, Store, ZooKeeper,
     restore::{self, Restore},
@@ -32,7 +32,7 @@ pub enum RestoreError {
 
 /// A restore of a framework's state. No instance can lead until it is closed.
 pub struct FrameworkRestore {
-    place: Place,
+    place: StoreLocation,
     identity: Vec<u8>,
     objects: Vec<ObjectChange>,
     log: Restore<ObjectChange>,
@@ -43,18 +43,18 @@ impl FrameworkRestore {
     ///
     /// # Errors
     /// The backup cannot be restored there.
-    pub async fn begin(backup: FrameworkBackup, place: Place) -> Result<Self, RestoreError> {
+    pub async fn begin(backup: FrameworkBackup, place: StoreLocation) -> Result<Self, RestoreError> {
         let id = ClusterId::new(&backup.store_id).map_err(|error| RestoreError::Unreadable(error.to_string()))?;
         let objects = restore::decode(&backup.objects).map_err(RestoreError::Unreadable)?;
         let store: Box<dyn Store<ObjectChange>> = match &place {
-            Place::Directory(directory) => {
+            StoreLocation::Directory(directory) => {
                 let id_file = IdFile::of_framework(directory);
                 if id_file.read()?.is_some_and(|known| known != id) {
                     return Err(RestoreError::OtherFramework(directory.clone()));
                 }
                 Box::new(Embedded::objects(directory))
             }
-            Place::ZooKeeper(address) => Box::new(ZooKeeper::objects(address.clone())),
+            StoreLocation::ZooKeeper(address) => Box::new(ZooKeeper::objects(address.clone())),
         };
         let log = Restore::begin(&*store, &id, Epoch(backup.epoch)).await?;
         Ok(Self { place, identity: backup.identity, objects, log })
@@ -68,10 +68,10 @@ impl FrameworkRestore {
         let identity = std::mem::take(&mut self.identity);
         let written = match &self.place {
             _ if identity.is_empty() => Ok(()),
-            Place::Directory(directory) => {
+            StoreLocation::Directory(directory) => {
                 proffer_client::secrets::write(&directory.join(ID_NAME), &identity).map_err(|error| error.to_string())
             }
-            Place::ZooKeeper(address) => {
+            StoreLocation::ZooKeeper(address) => {
                 Node::new(address.below(ID_NAME)).write(identity).await.map_err(|error| error.to_string())
             }
         };

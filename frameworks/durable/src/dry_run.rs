@@ -3,7 +3,7 @@
 //! A client asks the frameworks one after the other, and tells each what the earlier ones have taken. The framework asks
 //! the master what is free, and its core decides.
 
-use durable_core::rehearsal::{Fate, Fates, Scenario, Vacancy};
+use durable_core::dry_run::{FreeResources, Scenario, TaskOutcome, TaskOutcomes};
 use http::StatusCode;
 use proffer_framework::operator::{Operator, OperatorError};
 use proffer_proto::{
@@ -31,32 +31,32 @@ pub const PATH: &str = "/v2/rehearsal";
 /// The largest answer of the master: moves of about 200,000 tasks.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// How long a framework waits for the master.
-const PATIENCE: Duration = Duration::from_secs(5);
+const MASTER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Two dry runs at a time. Each reads the whole cluster, and the store writes on the same threads.
-static TURNS: Semaphore = Semaphore::const_new(2);
+static PERMITS: Semaphore = Semaphore::const_new(2);
 
 /// The right to do a dry run. It belongs to the computation, which goes on when the caller hangs up.
 #[derive(Debug)]
-pub struct Turn {
+pub struct Permit {
     _permit: Option<SemaphorePermit<'static>>,
 }
 
-impl Turn {
+impl Permit {
     /// Waits until this process has room for another dry run.
-    pub async fn wait() -> Self {
-        Self { _permit: TURNS.acquire().await.ok() }
+    pub async fn acquire() -> Self {
+        Self { _permit: PERMITS.acquire().await.ok() }
     }
 
     /// Computes an answer, and then lets the next dry run begin.
-    pub fn spend<T>(self, compute: impl FnOnce() -> T) -> T {
+    pub fn run<T>(self, compute: impl FnOnce() -> T) -> T {
         compute()
     }
 }
 
 /// The body of a request.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Question {
+pub struct DryRunRequest {
     /// The ids of the agents that are taken away.
     pub without: Vec<String>,
     /// What other frameworks take, as text, by the agent's id.
@@ -69,7 +69,7 @@ pub struct Question {
 
 /// The body of an answer.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Answer {
+pub struct DryRunResponse {
     /// The affected tasks.
     pub tasks: Vec<Decision>,
 }
@@ -92,7 +92,7 @@ pub struct Decision {
 
 /// Why a framework cannot do a dry run.
 #[derive(Debug, thiserror::Error)]
-pub enum Unanswered {
+pub enum Error {
     /// The request is wrong.
     #[error("invalid request: {0}")]
     Request(String),
@@ -101,7 +101,7 @@ pub enum Unanswered {
     Master(String),
 }
 
-impl Unanswered {
+impl Error {
     /// The status of the HTTP answer.
     #[must_use]
     pub const fn status(&self) -> StatusCode {
@@ -116,12 +116,12 @@ impl Unanswered {
 ///
 /// # Errors
 /// The body is wrong, or the master does not answer.
-pub async fn scenario(operator: &mut Operator, body: &[u8]) -> Result<Scenario, Unanswered> {
-    let question: Question = serde_json::from_slice(body).map_err(wrong)?;
-    let without = question.without.iter().map(|id| id.parse().map_err(wrong)).collect::<Result<_, _>>()?;
-    let mut scenario = imagine(operator, without, &BTreeSet::new()).await?;
-    scenario.let_jobs_finish = question.let_jobs_finish;
-    for (agent, resources) in &question.taken {
+pub async fn scenario(operator: &mut Operator, body: &[u8]) -> Result<Scenario, Error> {
+    let request: DryRunRequest = serde_json::from_slice(body).map_err(wrong)?;
+    let without = request.without.iter().map(|id| id.parse().map_err(wrong)).collect::<Result<_, _>>()?;
+    let mut scenario = cluster_without(operator, without, &BTreeSet::new()).await?;
+    scenario.let_jobs_finish = request.let_jobs_finish;
+    for (agent, resources) in &request.taken {
         scenario.take(&agent.parse().map_err(wrong)?, &resources.parse().map_err(wrong)?);
     }
     Ok(scenario)
@@ -131,54 +131,55 @@ pub async fn scenario(operator: &mut Operator, body: &[u8]) -> Result<Scenario, 
 ///
 /// # Errors
 /// An agent is unknown, or the master does not answer.
-pub async fn imagine(
+pub async fn cluster_without(
     operator: &mut Operator,
     without: BTreeSet<AgentId>,
     roles: &BTreeSet<Role>,
-) -> Result<Scenario, Unanswered> {
+) -> Result<Scenario, Error> {
     let request = &v1::ListVacanciesRequest {
         without_agent_ids: without.iter().map(ToString::to_string).collect(),
         roles: roles.iter().map(ToString::to_string).collect(),
     };
-    let call = |channel| async move { client(channel).list_vacancies(request.clone()).await.map_err(explain_age) };
-    let listed = match timeout(PATIENCE, Box::pin(operator.call(call))).await {
+    let call =
+        |channel| async move { client(channel).list_vacancies(request.clone()).await.map_err(explain_old_master) };
+    let listed = match timeout(MASTER_TIMEOUT, Box::pin(operator.call(call))).await {
         Ok(Ok(listed)) => listed,
         Ok(Err(OperatorError::Refused(Refusal::NotFound(why)))) => return Err(wrong(why)),
         Ok(Err(error)) => return Err(of_master(error)),
-        Err(_) => return Err(of_master(format!("no answer within {} s", PATIENCE.as_secs()))),
+        Err(_) => return Err(of_master(format!("no answer within {} s", MASTER_TIMEOUT.as_secs()))),
     };
     let headroom = |wire: v1::Headroom| {
         Ok((Role::new(&wire.role).map_err(of_master)?, limits_from_wire(wire.most, "most").map_err(of_master)?))
     };
-    let vacancy =
-        |wire: v1::Vacancy| Ok((wire.agent_id.parse().map_err(of_master)?, vacancy(wire).map_err(of_master)?));
+    let agent =
+        |wire: v1::Vacancy| Ok((wire.agent_id.parse().map_err(of_master)?, free_resources(wire).map_err(of_master)?));
     Ok(Scenario {
         without,
-        vacancies: listed.vacancies.into_iter().map(vacancy).collect::<Result<_, Unanswered>>()?,
-        headrooms: listed.headrooms.into_iter().map(headroom).collect::<Result<_, Unanswered>>()?,
+        agents: listed.vacancies.into_iter().map(agent).collect::<Result<_, Error>>()?,
+        headrooms: listed.headrooms.into_iter().map(headroom).collect::<Result<_, Error>>()?,
         let_jobs_finish: false,
     })
 }
 
 /// The body of the answer.
 #[must_use]
-pub fn answer(fates: &Fates) -> Value {
+pub fn answer(outcomes: &TaskOutcomes) -> Value {
     // The text form cannot name a reservation with volumes, and no other framework competes for one.
     let is_pooled = |one: &&Resource| one.kind.reservation.as_ref().is_none_or(|reservation| reservation.id.is_none());
-    let decision = |(task, fate): &(_, Fate)| {
+    let decision = |(task, outcome): &(_, TaskOutcome)| {
         let mut decision = Decision { task: ToString::to_string(task), ..Decision::default() };
-        match fate {
-            Fate::Moves(agent, resources) | Fate::Restarts(agent, resources) => {
-                decision.stops_first = matches!(fate, Fate::Restarts(..));
+        match outcome {
+            TaskOutcome::Moves(agent, resources) | TaskOutcome::Restarts(agent, resources) => {
+                decision.stops_first = matches!(outcome, TaskOutcome::Restarts(..));
                 decision.agent = agent.to_string();
                 decision.resources = resources.iter().filter(is_pooled).cloned().collect::<Resources>().to_string();
             }
-            Fate::Stranded(reason) => decision.reason.clone_from(reason),
-            Fate::Unneeded => {}
+            TaskOutcome::Unplaceable(reason) => decision.reason.clone_from(reason),
+            TaskOutcome::Unneeded => {}
         }
         decision
     };
-    serde_json::json!(Answer { tasks: fates.iter().map(decision).collect() })
+    serde_json::json!(DryRunResponse { tasks: outcomes.iter().map(decision).collect() })
 }
 
 /// A client of the master's dry runs.
@@ -189,25 +190,25 @@ pub fn client(channel: Channel) -> RehearsalServiceClient<Channel> {
 
 /// Says so if a call failed because the master is of an earlier release.
 #[must_use]
-pub fn explain_age(status: Status) -> Status {
+pub fn explain_old_master(status: Status) -> Status {
     match is_unknown_call(&status) {
         true => Status::failed_precondition("the master is too old for dry runs; upgrade the master"),
         false => status,
     }
 }
 
-fn vacancy(wire: v1::Vacancy) -> Result<Vacancy, Invalid> {
-    Ok(Vacancy {
+fn free_resources(wire: v1::Vacancy) -> Result<FreeResources, Invalid> {
+    Ok(FreeResources {
         info: Arc::new(wire.agent.unwrap_or_default().try_into()?),
         free: resources_from_wire(wire.free, "free")?,
         unavailability: wire.unavailability.map(TryInto::try_into).transpose()?,
     })
 }
 
-fn wrong(why: impl Display) -> Unanswered {
-    Unanswered::Request(why.to_string())
+fn wrong(why: impl Display) -> Error {
+    Error::Request(why.to_string())
 }
 
-fn of_master(why: impl Display) -> Unanswered {
-    Unanswered::Master(why.to_string())
+fn of_master(why: impl Display) -> Error {
+    Error::Master(why.to_string())
 }

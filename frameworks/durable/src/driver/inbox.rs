@@ -1,4 +1,4 @@
-//! The way to the driver: a bounded queue, and a bell.
+//! The bounded queue of messages for the driver. A message wakes the driver.
 
 use proffer_framework::Handle;
 use tokio::sync::mpsc;
@@ -10,33 +10,33 @@ const MESSAGES_MAX: usize = 4096;
 #[derive(Debug)]
 pub struct Inbox<M> {
     messages: mpsc::Sender<M>,
-    bell: Handle,
+    waker: Handle,
 }
 
 impl<M> Clone for Inbox<M> {
     fn clone(&self) -> Self {
-        Self { messages: self.messages.clone(), bell: self.bell.clone() }
+        Self { messages: self.messages.clone(), waker: self.waker.clone() }
     }
 }
 
 impl<M> Inbox<M> {
     /// An inbox, and where the driver reads it.
     #[must_use]
-    pub fn new(bell: Handle) -> (Self, mpsc::Receiver<M>) {
+    pub fn new(waker: Handle) -> (Self, mpsc::Receiver<M>) {
         let (messages, receiver) = mpsc::channel(MESSAGES_MAX);
-        (Self { messages, bell }, receiver)
+        (Self { messages, waker }, receiver)
     }
 
     /// Puts a message in, waiting for room; whether the driver is still there.
     pub async fn put(&self, message: impl Into<M>) -> bool {
         let put = self.messages.send(message.into()).await.is_ok();
-        self.bell.wake();
+        self.waker.wake();
         put
     }
 
-    /// Rings the bell.
+    /// Wakes the driver.
     pub fn wake(&self) {
-        self.bell.wake();
+        self.waker.wake();
     }
 
     /// Messages that wait.

@@ -1,4 +1,8 @@
-//! Who leads, for everybody who answers.
+//! Tells request handlers which instance leads, and gives them the term if it is this one.
+
+pub(crate) mod factory;
+pub(crate) mod lifecycle;
+pub(crate) mod term;
 
 use arc_swap::ArcSwapOption;
 use coordination::LeaderState;
@@ -7,7 +11,7 @@ use tokio::sync::watch;
 
 /// Who leads. `T` is what those who answer have of a term.
 #[derive(Debug)]
-pub struct Seat<T> {
+pub struct Leadership<T> {
     address: String,
     /// Who leads if others may.
     elected: Option<watch::Receiver<LeaderState>>,
@@ -16,7 +20,7 @@ pub struct Seat<T> {
     pub(crate) changes: watch::Sender<u64>,
 }
 
-impl<T> Seat<T> {
+impl<T> Leadership<T> {
     /// Nobody leads yet.
     #[must_use]
     pub fn new(address: String, elected: Option<watch::Receiver<LeaderState>>) -> Self {
@@ -62,13 +66,13 @@ impl<T> Seat<T> {
     }
 
     /// This instance leads from now on.
-    pub fn take(&self, term: Arc<T>) {
+    pub fn begin(&self, term: Arc<T>) {
         self.term.store(Some(term));
         self.touch();
     }
 
     /// This instance leads no more; the term that it had.
-    pub fn leave(&self) -> Option<Arc<T>> {
+    pub fn end(&self) -> Option<Arc<T>> {
         let term = self.term.swap(None);
         self.touch();
         term

@@ -1,6 +1,6 @@
-//! A term of leadership, as those see it who answer requests.
+//! A term of leadership, as request handlers see it: the stored view, and the way to the driver.
 
-use crate::{Inbox, proxy::Unanswered, storage::Exporter};
+use crate::{Inbox, driver::storage::Exporter, proxy::RequestError};
 use proffer_framework::{FrameworkId, Handle};
 use proffer_server::shutdown::CancellationToken;
 use std::{
@@ -22,15 +22,15 @@ pub struct Term<V, M> {
     exporter: OnceLock<Exporter>,
     over: CancellationToken,
     abdicated: CancellationToken,
-    patience: Duration,
+    request_timeout: Duration,
     begun: Instant,
 }
 
 impl<V, M> Term<V, M> {
-    /// A term that begins with this view, and where its driver reads the messages. `patience` is how long an answer may
+    /// A term that begins with this view, and where its driver reads the messages. `request_timeout` is how long an answer may
     /// take, including the time to store it.
     #[must_use]
-    pub fn new(view: V, framework: Handle, patience: Duration) -> (Self, mpsc::Receiver<M>) {
+    pub fn new(view: V, framework: Handle, request_timeout: Duration) -> (Self, mpsc::Receiver<M>) {
         let (inbox, messages) = Inbox::new(framework.clone());
         let term = Self {
             view: watch::Sender::new(Arc::new(view)),
@@ -40,7 +40,7 @@ impl<V, M> Term<V, M> {
             exporter: OnceLock::new(),
             over: CancellationToken::new(),
             abdicated: CancellationToken::new(),
-            patience,
+            request_timeout,
             begun: Instant::now(),
         };
         (term, messages)
@@ -107,10 +107,10 @@ impl<V, M> Term<V, M> {
     ///
     /// # Errors
     /// The term ended or the store is too slow, so nobody knows yet whether it was done.
-    pub async fn request<A>(&self, message: impl FnOnce(oneshot::Sender<A>) -> M) -> Result<A, Unanswered> {
+    pub async fn request<A>(&self, message: impl FnOnce(oneshot::Sender<A>) -> M) -> Result<A, RequestError> {
         let (answer, answered) = oneshot::channel();
         let ended = || {
-            Unanswered::unavailable(
+            RequestError::unavailable(
                 "this instance stopped leading; ask the next leader whether the request took effect",
             )
         };
@@ -120,10 +120,10 @@ impl<V, M> Term<V, M> {
             }
             answered.await.map_err(|_| ended())
         };
-        timeout(self.patience, asked).await.unwrap_or_else(|_| {
-            let patience = humantime::format_duration(self.patience);
-            Err(Unanswered::unavailable(format!(
-                "the change was not stored within {patience}; it may still take effect"
+        timeout(self.request_timeout, asked).await.unwrap_or_else(|_| {
+            let request_timeout = humantime::format_duration(self.request_timeout);
+            Err(RequestError::unavailable(format!(
+                "the change was not stored within {request_timeout}; it may still take effect"
             )))
         })
     }

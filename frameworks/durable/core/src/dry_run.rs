@@ -8,13 +8,13 @@ use std::{
     sync::Arc,
 };
 
-/// An imagined cluster.
+/// A simulated cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Scenario {
     /// The agents that are taken away. Their tasks end as in a drain.
     pub without: BTreeSet<AgentId>,
     /// The other connected and active agents.
-    pub vacancies: BTreeMap<AgentId, Vacancy>,
+    pub agents: BTreeMap<AgentId, FreeResources>,
     /// How much more each role may get. A role without an entry is unlimited.
     pub headrooms: BTreeMap<Role, Limits>,
     /// Whether running jobs may finish on the agents that are taken away.
@@ -23,7 +23,7 @@ pub struct Scenario {
 
 /// What one agent has free.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Vacancy {
+pub struct FreeResources {
     /// The agent's description.
     pub info: Arc<AgentInfo>,
     /// What no task uses, for all roles.
@@ -34,49 +34,48 @@ pub struct Vacancy {
 
 /// What would become of a task.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Fate {
+pub enum TaskOutcome {
     /// A replacement starts on an agent, and takes these resources there.
     Moves(AgentId, Resources),
     /// The same, but the task stops first, although its framework moves tasks itself.
     Restarts(AgentId, Resources),
     /// It has no place to go. The reason is for people, with numbers.
-    Stranded(String),
+    Unplaceable(String),
     /// It needs no replacement, for example because it is being stopped anyway.
     Unneeded,
 }
 
-/// The fates of a framework's tasks.
-pub type Fates = Vec<(TaskId, Fate)>;
+pub type TaskOutcomes = Vec<(TaskId, TaskOutcome)>;
 
 impl Scenario {
-    /// Imagined offers of everything that a role may use, one per agent, in the order of the agents' ids.
+    /// Simulated offers of everything that a role may use, one per agent, in the order of the agents' ids.
     #[must_use]
     pub fn offers(&self, framework: &FrameworkId, role: &Role) -> Vec<Offer> {
-        let offer = |(agent, vacancy): (&AgentId, &Vacancy)| {
+        let offer = |(agent, available): (&AgentId, &FreeResources)| {
             Some(Offer {
                 id: OfferId::new(agent.as_str()).ok()?,
                 framework: framework.clone(),
                 role: role.clone(),
                 agent: agent.clone(),
-                agent_info: Arc::clone(&vacancy.info),
-                resources: vacancy.free.usable_by(role),
-                unavailability: vacancy.unavailability,
+                agent_info: Arc::clone(&available.info),
+                resources: available.free.usable_by(role),
+                unavailability: available.unavailability,
             })
         };
-        self.vacancies.iter().filter_map(offer).collect()
+        self.agents.iter().filter_map(offer).collect()
     }
 
     /// Counts resources of an agent as used.
     pub fn take(&mut self, agent: &AgentId, resources: &Resources) {
-        if let Some(vacancy) = self.vacancies.get_mut(agent) {
-            vacancy.free = vacancy.free.minus(resources);
+        if let Some(available) = self.agents.get_mut(agent) {
+            available.free = available.free.minus(resources);
         }
     }
 
     /// Counts resources of an agent as free.
     pub fn release(&mut self, agent: &AgentId, resources: &Resources) {
-        if let Some(vacancy) = self.vacancies.get_mut(agent) {
-            vacancy.free.add(resources);
+        if let Some(available) = self.agents.get_mut(agent) {
+            available.free.add(resources);
         }
     }
 }

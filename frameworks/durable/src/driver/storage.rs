@@ -1,4 +1,4 @@
-//! The writer of the object store: one batch in flight, everything that came meanwhile in the next.
+//! Writes to the object store, one batch at a time. Writes that arrive meanwhile form the next batch.
 
 use coordination::{
     ObjectChange, Objects,
@@ -68,12 +68,12 @@ pub(crate) struct Storage {
 }
 
 impl Storage {
-    /// Writes into these. The bell is rung when a batch is done.
-    pub(crate) fn new(objects: Objects, bell: Handle) -> Self {
+    /// Writes into these. It wakes the driver when a batch is done.
+    pub(crate) fn new(objects: Objects, waker: Handle) -> Self {
         let (batches, queue) = mpsc::channel(1);
         let (answers, results) = mpsc::channel(1);
         let (requests, exports) = mpsc::channel(1);
-        let (writer, exporter) = (tokio::spawn(write(objects, queue, exports, answers, bell)), Exporter(requests));
+        let (writer, exporter) = (tokio::spawn(write(objects, queue, exports, answers, waker)), Exporter(requests));
         Self { batches, results, pending: BTreeMap::new(), last: Ticket(0), busy: false, writer, exporter }
     }
 
@@ -130,7 +130,7 @@ async fn write(
     mut batches: mpsc::Receiver<(Vec<Operation>, Ticket)>,
     mut exports: mpsc::Receiver<oneshot::Sender<Export>>,
     answers: mpsc::Sender<Written>,
-    bell: Handle,
+    waker: Handle,
 ) {
     loop {
         let next = tokio::select! {
@@ -151,7 +151,7 @@ async fn write(
         if answers.send(answer).await.is_err() {
             break;
         }
-        bell.wake();
+        waker.wake();
     }
     objects.close().await;
 }

@@ -1,16 +1,15 @@
-//! What an instance does when it is its turn to lead.
+//! The trait with which a framework builds its leader from the store when a term begins.
 
-use crate::{Error, Instance, Keeper, Shell};
+use crate::{DurableCore, Error, Instance, Shell};
 use coordination::Objects;
 use proffer_framework::Framework;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// The term of an office's shell.
-pub type TermOf<O> = <<O as Office>::Shell as Shell>::Term;
+pub type TermOf<O> = <<O as LeaderFactory>::Shell as Shell>::Term;
 
-/// What all terms of a framework have in common.
-pub trait Office: Sync + Sized {
+/// Builds a framework's leader for each term.
+pub trait LeaderFactory: Sync + Sized {
     /// The framework's part of the driver.
     type Shell: Shell;
 
@@ -18,22 +17,22 @@ pub trait Office: Sync + Sized {
     ///
     /// # Errors
     /// What another term would not make better.
-    fn take(
+    fn begin_term(
         &self,
         instance: &Instance<TermOf<Self>>,
         objects: Objects,
-    ) -> Result<(Taken<Self::Shell>, Framework), Error>;
+    ) -> Result<(NewTerm<Self::Shell>, Framework), Error>;
 
     /// This term is over.
-    fn leave(&self, _term: &TermOf<Self>) {}
+    fn end_term(&self, _term: &TermOf<Self>) {}
 }
 
 /// What a term begins with.
-pub struct Taken<S: Shell> {
+pub struct NewTerm<S: Shell> {
     /// The framework's part of the driver.
     pub shell: S,
     /// The core with its store.
-    pub keeper: Keeper<S::Core>,
+    pub durable: DurableCore<S::Core>,
     /// The term, for those who answer requests.
     pub term: Arc<S::Term>,
     /// The other end of the term's inbox.

@@ -1,6 +1,6 @@
-//! Terms: waiting for one's turn, leading, and stepping down.
+//! Waits for the election, leads for a term, and steps down, again and again.
 
-use crate::{Error, Instance, Office, Shell, TermOf, driver::Driver, restore::restored_now};
+use crate::{Error, Instance, LeaderFactory, Shell, TermOf, backup::restore::restored_now, driver::Driver};
 use coordination::{
     Candidate, IdFile, LeaderLease, Objects, TermError,
     objects::{CommitError, Expected, Operation},
@@ -26,7 +26,7 @@ enum Ended {
     /// Another leads, or may.
     Deposed(TermError),
     /// What had to be stored was not, or nobody knows.
-    Unstored(CommitError),
+    StoreFailed(CommitError),
     /// The framework ended.
     Framework(proffer_framework::Error),
 }
@@ -43,13 +43,13 @@ enum After {
 ///
 /// # Errors
 /// What another term would not make better.
-pub(crate) async fn hold<O: Office>(
-    office: &O,
+pub(crate) async fn lead_terms<O: LeaderFactory>(
+    factory: &O,
     instance: &Instance<TermOf<O>>,
     ready: impl FnOnce(),
 ) -> Result<(), Error> {
-    let Instance { member, seat, stop, .. } = instance;
-    let (store, address) = (instance.store.as_ref(), seat.address());
+    let Instance { member, leadership, stop, .. } = instance;
+    let (store, address) = (instance.store.as_ref(), leadership.address());
     let elected = store.leader().is_some();
     let mut ready = Some(ready);
     if elected && let Some(ready) = ready.take() {
@@ -82,17 +82,17 @@ pub(crate) async fn hold<O: Office>(
         }
         is_restored = false;
         tracing::info!(epoch = objects.epoch().0, address, "leading");
-        let (taken, framework) = office.take(instance, objects)?;
-        let driver = Driver::new(taken, member.clone(), seat.changes.clone());
-        seat.take(Arc::clone(driver.term()));
+        let (new_term, framework) = factory.begin_term(instance, objects)?;
+        let driver = Driver::new(new_term, member.clone(), leadership.changes.clone());
+        leadership.begin(Arc::clone(driver.term()));
         if let Some(ready) = ready.take() {
             ready();
         }
         let handle = framework.handle();
         let (driver, ended) = lead(driver, framework, tenure, stop.clone()).await;
-        if let Some(term) = seat.leave() {
+        if let Some(term) = leadership.end() {
             term.end();
-            office.leave(&term);
+            factory.end_term(&term);
         }
         driver.close().await;
         if let (Ended::Framework(proffer_framework::Error::Superseded(_)), Some(later)) =
@@ -106,7 +106,7 @@ pub(crate) async fn hold<O: Office>(
             (candidate.above, is_restored) = (Some(Epoch(later)), true);
             continue;
         }
-        match judge(ended, elected)? {
+        match after_end(ended, elected)? {
             After::Stop => break,
             After::StandBy => {}
             After::Pause => drop(stop.run_until_cancelled(tokio::time::sleep(PAUSE)).await),
@@ -132,7 +132,7 @@ fn cannot_begin(first: bool, elected: bool, id_file: &IdFile, source: coordinati
     }
 }
 
-fn judge(ended: Ended, elected: bool) -> Result<After, Error> {
+fn after_end(ended: Ended, elected: bool) -> Result<After, Error> {
     match ended {
         Ended::Stopped => Ok(After::Stop),
         Ended::Abdicated => {
@@ -143,7 +143,7 @@ fn judge(ended: Ended, elected: bool) -> Result<After, Error> {
             tracing::warn!(why = %proffer_client::exit::chain(&fate), "the term is over; standing by");
             Ok(After::StandBy)
         }
-        Ended::Unstored(error) => {
+        Ended::StoreFailed(error) => {
             tracing::warn!(why = %proffer_client::exit::chain(&error), "the term is over; standing by");
             Ok(After::Pause)
         }
@@ -170,9 +170,9 @@ async fn lead<S: Shell>(
 ) -> (Driver<S>, Ended) {
     let leading = Box::pin(async move {
         let ended = {
-            let unstored = driver.unstored();
+            let store_failure = driver.store_failure();
             let abdicated = driver.term().abdicated();
-            work(framework.run(&mut driver), &mut tenure, unstored, &abdicated, &stop).await
+            work(framework.run(&mut driver), &mut tenure, store_failure, &abdicated, &stop).await
         };
         (driver, ended)
     });
@@ -185,11 +185,11 @@ async fn lead<S: Shell>(
 async fn work(
     running: impl Future<Output = Result<(), proffer_framework::Error>>,
     tenure: &mut LeaderLease,
-    unstored: oneshot::Receiver<CommitError>,
+    store_failure: oneshot::Receiver<CommitError>,
     abdicated: &CancellationToken,
     stop: &CancellationToken,
 ) -> Ended {
-    let (mut running, mut unstored) = (pin!(running), pin!(unstored));
+    let (mut running, mut store_failure) = (pin!(running), pin!(store_failure));
     let (mut stopped, mut abdicated) = (pin!(stop.cancelled()), pin!(abdicated.cancelled()));
     poll_fn(|context| {
         // A process that stood still may be here before it is told that its term is over, so this comes first.
@@ -211,9 +211,9 @@ async fn work(
             Poll::Ready(Err(error)) => return Poll::Ready(Ended::Framework(error)),
             Poll::Pending => {}
         }
-        match unstored.as_mut().poll(context) {
-            Poll::Ready(Ok(error)) => Poll::Ready(Ended::Unstored(error)),
-            Poll::Ready(Err(_)) => Poll::Ready(Ended::Unstored(CommitError::Ended(TermError::Ended))),
+        match store_failure.as_mut().poll(context) {
+            Poll::Ready(Ok(error)) => Poll::Ready(Ended::StoreFailed(error)),
+            Poll::Ready(Err(_)) => Poll::Ready(Ended::StoreFailed(CommitError::Ended(TermError::Ended))),
             Poll::Pending => Poll::Pending,
         }
     })
