@@ -5,7 +5,7 @@ use batch_core::{
     Answer, Batch, Body, Command, Event, Input, Refused, RequestId,
     slurm::{BRIEFING, SCRIPT_JOB},
 };
-use framework_durable::{DurableCore, Report, Requests, Shell};
+use framework_durable::{DurableCore, Requests, Shell};
 use membership::Member;
 use proffer_framework::{Acceptance, Context};
 use proffer_proto::v1;
@@ -57,20 +57,6 @@ impl Shell for BatchShell {
     type Core = Batch;
     type Message = Message;
     type Term = Term;
-
-    fn input_for(&mut self, report: Report) -> Option<Input> {
-        Some(match report {
-            Report::Subscribed { framework, resumed } => Input::Subscribed { framework, resumed },
-            Report::Disconnected => Input::Disconnected,
-            Report::Offers(offers) => Input::Offers(offers),
-            Report::Rescinded(offers) => Input::Rescinded(offers),
-            Report::Update(status) => Input::Update(status),
-            Report::Rejected { task, rejection } => Input::Rejected { task, rejection },
-            Report::AgentNotices(notices) => Input::AgentNotices(notices),
-            Report::Tick => Input::Tick,
-            Report::Message { .. } | Report::Failure { .. } => return None,
-        })
-    }
 
     fn on_message(&mut self, durable: &mut DurableCore<Batch>, message: Message) {
         durable.handle(match message {

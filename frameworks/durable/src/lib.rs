@@ -28,7 +28,7 @@ pub use backup::restore::{FrameworkRestore, RestoreError};
 pub use clock::now;
 pub use driver::durable::DurableCore;
 pub use driver::inbox::Inbox;
-pub use driver::shell::{Report, Requests, Shell};
+pub use driver::shell::{Requests, Shell};
 pub use driver::storage::Ticket;
 pub use error::Error;
 pub use instance::{Instance, Service};

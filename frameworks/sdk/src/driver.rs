@@ -7,11 +7,12 @@ use crate::{
     transport,
 };
 use framework_core::{
-    Config, Effect, Input, Moment, Notice, Outcome, Session, StreamEnd, StreamId, Ticket, Unanswered, UserCall,
+    Config, Effect, Input, Moment, Outcome, Session, StreamEnd, StreamId, Ticket, Unanswered, UserCall,
 };
 use proffer_client::discovery::{Discovery, Leader, Retry};
 use proffer_proto::v1::scheduler_service_client::SchedulerServiceClient;
 use proto_types::{
+    SchedulerEvent,
     scheduling::{Reply, Subscribe},
     time::Monotonic,
 };
@@ -288,29 +289,27 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         told(self.scheduler, &mut context);
     }
 
-    fn deliver(&mut self, notice: Notice) {
+    fn deliver(&mut self, notice: SchedulerEvent) {
         let was_subscribed = self.subscribed;
         match notice {
-            Notice::Subscribed { .. } => self.subscribed = true,
-            Notice::Disconnected { .. } => self.subscribed = false,
+            SchedulerEvent::Subscribed { .. } => self.subscribed = true,
+            SchedulerEvent::Disconnected { .. } => self.subscribed = false,
             _ => {}
         }
         let masters = if was_subscribed { String::new() } else { format!("no master at {}: ", self.masters) };
         self.tell(|scheduler, context| match notice {
-            Notice::Subscribed { framework, resumed, .. } => scheduler.subscribed(context, &framework, resumed),
-            Notice::Disconnected { message } => scheduler.disconnected(context, &format!("{masters}{message}")),
-            Notice::Offers(offers) => scheduler.offers(context, offers),
-            Notice::Rescinded(offers) => scheduler.rescinded(context, offers),
-            Notice::Updates(statuses) => {
-                for status in statuses {
-                    scheduler.update(context, status);
-                }
+            SchedulerEvent::Subscribed { framework, resumed } => scheduler.subscribed(context, &framework, resumed),
+            SchedulerEvent::Disconnected { message } => scheduler.disconnected(context, &format!("{masters}{message}")),
+            SchedulerEvent::Offers(offers) => scheduler.offers(context, offers),
+            SchedulerEvent::Rescinded(offers) => scheduler.rescinded(context, offers),
+            SchedulerEvent::Update(status) => scheduler.update(context, status),
+            SchedulerEvent::Rejected { task, rejection } => scheduler.rejected(context, task, rejection),
+            SchedulerEvent::Message { agent, executor, data } => scheduler.message(context, agent, executor, data),
+            SchedulerEvent::Failure { agent, executor, message } => {
+                scheduler.failure(context, agent, executor, &message)
             }
-            Notice::Rejected { task, rejection } => scheduler.rejected(context, task, rejection),
-            Notice::Message { agent, executor, data } => scheduler.message(context, agent, executor, data),
-            Notice::Failure { agent, executor, message } => scheduler.failure(context, agent, executor, &message),
-            Notice::AgentNotices(notices) => scheduler.agent_notices(context, notices),
-            Notice::Refused { call, refusal } => scheduler.refused(context, call, refusal),
+            SchedulerEvent::AgentNotices(notices) => scheduler.agent_notices(context, notices),
+            SchedulerEvent::Refused { call, refusal } => scheduler.refused(context, call, refusal),
         });
     }
 

@@ -10,7 +10,7 @@ use crate::{
     probes::Probes,
 };
 use access::Identity;
-use framework_durable::{DurableCore, Report, Requests, Shell, Ticket};
+use framework_durable::{DurableCore, Requests, Shell, Ticket};
 use marathon_lite_core::{
     app::{AppDefinition, PathId, Timestamp},
     events::{Event, api_post, framework_message},
@@ -19,6 +19,7 @@ use marathon_lite_core::{
 };
 use membership::Member;
 use proffer_framework::{Context, MasterAddress, TaskId};
+use proto_types::SchedulerEvent;
 use serde_json::Value;
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 use tokio::sync::oneshot;
@@ -175,25 +176,16 @@ impl Shell for MarathonShell {
     type Message = Message;
     type Term = Term;
 
-    fn input_for(&mut self, report: Report) -> Option<Input> {
-        match report {
-            Report::Subscribed { framework, resumed } => Some(Input::Subscribed { framework, resumed }),
-            Report::Disconnected => Some(Input::Disconnected),
-            Report::Offers(offers) => Some(Input::Offers(offers)),
-            Report::Rescinded(offers) => Some(Input::Rescinded(offers)),
-            Report::Update(status) => Some(Input::Update(status)),
-            Report::Rejected { task, rejection } => Some(Input::Rejected { task, rejection }),
-            Report::AgentNotices(notices) => Some(Input::AgentNotices(notices)),
-            Report::Tick => Some(Input::Tick),
-            Report::Message { agent, executor, data } => {
-                let data = String::from_utf8_lossy(&data);
-                self.term.events().publish(&framework_message(clock::timestamp(), &executor, &agent, &data));
-                None
+    fn on_event(&mut self, event: &SchedulerEvent) {
+        match event {
+            SchedulerEvent::Message { agent, executor, data } => {
+                let data = String::from_utf8_lossy(data);
+                self.term.events().publish(&framework_message(clock::timestamp(), executor, agent, &data));
             }
-            Report::Failure { agent, executor, message } => {
+            SchedulerEvent::Failure { agent, message, .. } => {
                 tracing::warn!(%agent, message, "the master reported the failure of an agent or executor");
-                executor.is_none().then_some(Input::AgentLost(agent))
             }
+            _ => {}
         }
     }
 

@@ -37,6 +37,7 @@ pub use ids::{
     Role, SchedulerId, SessionId, TaskId, VolumeId,
 };
 pub use offer::{Filters, Offer};
+pub use protocol::scheduler_event::SchedulerEvent;
 pub use resources::{Resource, ResourceName, Resources, Scalar};
 pub use status::{TaskStatus, UpdateId};
 pub use task::{TaskInfo, TaskKey, TaskState};

@@ -9,7 +9,7 @@ use crate::{
 };
 use durable_core::{Effect, Machine, Outbox};
 use imbl::{OrdMap, OrdSet};
-use proto_types::{AgentId, AgentInfo, FrameworkId, Now, Offer, time::Monotonic};
+use proto_types::{AgentId, AgentInfo, FrameworkId, Now, Offer, SchedulerEvent, time::Monotonic};
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 /// How often it is looked whether jobs can be forgotten.
@@ -153,7 +153,7 @@ impl View {
 impl Pace {
     fn is_due(&mut self, now: Monotonic, input: &Input) -> bool {
         match input {
-            Input::Offers(_) => true,
+            Input::Scheduler(event) => matches!(event, SchedulerEvent::Offers(_)),
             Input::Command { .. } => {
                 self.commands += 1;
                 self.commands <= COMMANDS_PROMPT
@@ -162,14 +162,7 @@ impl Pace {
                 *self = Self { commands: 0, ticked: now };
                 true
             }
-            Input::Tick
-            | Input::Subscribed { .. }
-            | Input::Disconnected
-            | Input::Rescinded(_)
-            | Input::AgentNotices(_)
-            | Input::RestoreCheck(_)
-            | Input::Update(_)
-            | Input::Rejected { .. } => false,
+            Input::Tick | Input::RestoreCheck(_) => false,
         }
     }
 }
@@ -179,6 +172,16 @@ impl Machine for Batch {
     type Action = Body;
     type View = View;
 
+    const TICK: Input = Input::Tick;
+
+    fn input_for(event: SchedulerEvent) -> Option<Input> {
+        let is_ignored = matches!(
+            event,
+            SchedulerEvent::Message { .. } | SchedulerEvent::Failure { .. } | SchedulerEvent::Refused { .. }
+        );
+        (!is_ignored).then_some(Input::Scheduler(event))
+    }
+
     fn handle(&mut self, now: Now, input: Input, effects: &mut Vec<Effect<Body>>) {
         self.now = now;
         let is_due = self.pace.is_due(now.monotonic, &input);
@@ -187,25 +190,7 @@ impl Machine for Batch {
                 let answer = self.command(command);
                 self.outbox.push(Body::Reply(request, answer));
             }
-            Input::Subscribed { framework, resumed } => self.on_subscribed(framework, resumed),
-            Input::Disconnected => self.view.subscribed = false,
-            Input::Offers(offers) => self.on_offers(&offers),
-            Input::Rescinded(offers) => {
-                let others = self.nodes.rescind(&offers);
-                if !others.is_empty() {
-                    self.outbox.push(Body::Decline(others, Duration::ZERO));
-                }
-            }
-            Input::Update(status) => self.on_update(status),
-            Input::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
-            Input::AgentNotices(notices) => {
-                self.note_hostnames(&notices);
-                if notices.notices.iter().any(|notice| notice.drain.is_some()) {
-                    self.holds_from = now.monotonic + HOLD_PAUSE;
-                }
-                // Refused offers may suit a waiting job now, or the reservation has to move.
-                self.has_news |= self.view.maintenance.note(notices);
-            }
+            Input::Scheduler(event) => self.on_scheduler_event(event),
             Input::RestoreCheck(check) => self.on_restore_check(check),
             Input::Tick => self.on_tick(),
         }
@@ -225,6 +210,31 @@ impl Machine for Batch {
 }
 
 impl Batch {
+    fn on_scheduler_event(&mut self, event: SchedulerEvent) {
+        match event {
+            SchedulerEvent::Subscribed { framework, resumed } => self.on_subscribed(framework, resumed),
+            SchedulerEvent::Disconnected { .. } => self.view.subscribed = false,
+            SchedulerEvent::Offers(offers) => self.on_offers(&offers),
+            SchedulerEvent::Rescinded(offers) => {
+                let others = self.nodes.rescind(&offers);
+                if !others.is_empty() {
+                    self.outbox.push(Body::Decline(others, Duration::ZERO));
+                }
+            }
+            SchedulerEvent::Update(status) => self.on_update(status),
+            SchedulerEvent::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
+            SchedulerEvent::AgentNotices(notices) => {
+                self.note_hostnames(&notices);
+                if notices.notices.iter().any(|notice| notice.drain.is_some()) {
+                    self.holds_from = self.now.monotonic + HOLD_PAUSE;
+                }
+                // Refused offers may suit a waiting job now, or the reservation has to move.
+                self.has_news |= self.view.maintenance.note(notices);
+            }
+            SchedulerEvent::Message { .. } | SchedulerEvent::Failure { .. } | SchedulerEvent::Refused { .. } => {}
+        }
+    }
+
     /// A framework that has nothing to do yet.
     #[must_use]
     pub fn new(config: Config, now: Now) -> Self {

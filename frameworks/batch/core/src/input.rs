@@ -1,7 +1,7 @@
 //! What the framework reacts to.
 
 use crate::{Caller, JobId, RestoreCheck, Spec, Update, slurm::StepReport, spec::Array};
-use proto_types::{FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus, drain::AgentNotices};
+use proto_types::SchedulerEvent;
 
 /// Names a request until it is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,30 +17,8 @@ pub enum Input {
         /// What.
         command: Command,
     },
-    /// The subscription stands.
-    Subscribed {
-        /// The framework's id.
-        framework: FrameworkId,
-        /// Whether it went on where it broke off: then offers from before stand.
-        resumed: bool,
-    },
-    /// The subscription broke.
-    Disconnected,
-    /// Offers.
-    Offers(Vec<Offer>),
-    /// Offers that are no more.
-    Rescinded(Vec<OfferId>),
-    /// A report on a task.
-    Update(TaskStatus),
-    /// A task was not launched, or nothing is left of it.
-    Rejected {
-        /// Which.
-        task: TaskId,
-        /// Why.
-        rejection: Rejection,
-    },
-    /// Drains or maintenance of agents have changed.
-    AgentNotices(AgentNotices),
+    /// An event from the master.
+    Scheduler(SchedulerEvent),
     /// A step in finding out whether the store was restored from a backup.
     RestoreCheck(RestoreCheck),
     /// Time passes; several times a second.

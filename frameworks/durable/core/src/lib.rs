@@ -5,7 +5,7 @@
 
 pub mod dry_run;
 
-use proto_types::Now;
+use proto_types::{Now, SchedulerEvent};
 use std::{collections::BTreeMap, fmt};
 
 /// A store has this key after a restore, until its framework removes it. The value is the time of the restore in
@@ -20,6 +20,12 @@ pub trait Machine: Send + 'static {
     type Action: Action + Send;
     /// What readers see.
     type View: Send + Sync;
+
+    /// The input that says that time has passed.
+    const TICK: Self::Input;
+
+    /// The input for an event of the scheduler. None: the core ignores such events.
+    fn input_for(event: SchedulerEvent) -> Option<Self::Input>;
 
     /// Something happened; what is to be done is added to `effects`. Those of one call belong together: the commit comes
     /// first, and the actions name it.

@@ -183,6 +183,12 @@ mod tests {
         type Action = Said;
         type View = usize;
 
+        const TICK: String = String::new();
+
+        fn input_for(_: proto_types::SchedulerEvent) -> Option<String> {
+            None
+        }
+
         fn handle(&mut self, _now: proto_types::Now, input: String, effects: &mut Vec<Effect<Said>>) {
             self.0.push(input.clone());
             let number = CommitNumber(self.0.len() as u64);

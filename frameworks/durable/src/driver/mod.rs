@@ -8,12 +8,14 @@ pub(crate) mod inbox;
 pub(crate) mod shell;
 pub(crate) mod storage;
 
-use crate::{DurableCore, NewTerm, Report, Shell};
+use crate::{DurableCore, NewTerm, Shell};
 use coordination::objects::CommitError;
+use durable_core::Machine;
 use membership::Member;
 use proffer_framework::{
     AgentId, AgentNotices, Context, ExecutorId, FrameworkId, Offer, OfferId, Rejection, Scheduler, TaskId, TaskStatus,
 };
+use proto_types::SchedulerEvent;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -23,7 +25,7 @@ const TICK: Duration = Duration::from_millis(200);
 /// The token of that timer.
 const TICK_TOKEN: u64 = 1;
 
-/// Messages taken in at one wakeup, before the master's reports get their turn.
+/// Messages taken in at one wakeup, before the master's events get their turn.
 const BATCH_MAX: usize = 256;
 
 /// Actions that may wait for the store. With more, commands wait too, so a slow store slows clients down and fills no
@@ -73,13 +75,12 @@ impl<S: Shell> Driver<S> {
         durable.close().await;
     }
 
-    fn deliver(&mut self, context: &mut Context<'_>, report: Report) {
-        let is_tick = matches!(report, Report::Tick);
-        let Some(input) = self.shell.input_for(report) else { return };
-        self.shell.handle(&mut self.durable, input);
-        // A tick without effects wakes no reader, so that an idle framework costs nothing.
-        let is_news = !(is_tick && self.durable.is_idle());
-        self.settle(context, is_news);
+    fn deliver(&mut self, context: &mut Context<'_>, event: SchedulerEvent) {
+        self.shell.on_event(&event);
+        if let Some(input) = <S::Core as Machine>::input_for(event) {
+            self.shell.handle(&mut self.durable, input);
+            self.settle(context, true);
+        }
     }
 
     /// Stores, shows and carries out all that may be.
@@ -108,45 +109,47 @@ impl<S: Shell> Scheduler for Driver<S> {
     fn subscribed(&mut self, context: &mut Context<'_>, framework: &FrameworkId, resumed: bool) {
         tracing::info!(%framework, resumed, "subscribed");
         self.term.subscribed(framework);
-        self.deliver(context, Report::Subscribed { framework: framework.clone(), resumed });
+        self.deliver(context, SchedulerEvent::Subscribed { framework: framework.clone(), resumed });
     }
 
     fn disconnected(&mut self, context: &mut Context<'_>, message: &str) {
         tracing::warn!(message, "not connected to a master");
-        self.deliver(context, Report::Disconnected);
+        self.deliver(context, SchedulerEvent::Disconnected { message: message.to_owned() });
     }
 
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
-        self.deliver(context, Report::Offers(offers));
+        self.deliver(context, SchedulerEvent::Offers(offers));
     }
 
     fn rescinded(&mut self, context: &mut Context<'_>, offers: Vec<OfferId>) {
-        self.deliver(context, Report::Rescinded(offers));
+        self.deliver(context, SchedulerEvent::Rescinded(offers));
     }
 
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
-        self.deliver(context, Report::Update(status));
+        self.deliver(context, SchedulerEvent::Update(status));
     }
 
     fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
-        self.deliver(context, Report::Rejected { task, rejection });
+        self.deliver(context, SchedulerEvent::Rejected { task, rejection });
     }
 
     fn message(&mut self, context: &mut Context<'_>, agent: AgentId, executor: ExecutorId, data: Vec<u8>) {
-        self.deliver(context, Report::Message { agent, executor, data });
+        self.deliver(context, SchedulerEvent::Message { agent, executor, data });
     }
 
     fn failure(&mut self, context: &mut Context<'_>, agent: AgentId, executor: Option<ExecutorId>, message: &str) {
-        self.deliver(context, Report::Failure { agent, executor, message: message.to_owned() });
+        self.deliver(context, SchedulerEvent::Failure { agent, executor, message: message.to_owned() });
     }
 
     fn agent_notices(&mut self, context: &mut Context<'_>, notices: AgentNotices) {
-        self.deliver(context, Report::AgentNotices(notices));
+        self.deliver(context, SchedulerEvent::AgentNotices(notices));
     }
 
     fn timer(&mut self, context: &mut Context<'_>, _token: u64) {
         context.after(TICK, TICK_TOKEN);
-        self.deliver(context, Report::Tick);
+        self.shell.handle(&mut self.durable, <S::Core as Machine>::TICK);
+        // A tick without effects wakes no reader, so that an idle framework costs nothing.
+        self.settle(context, !self.durable.is_idle());
     }
 
     fn woken(&mut self, context: &mut Context<'_>) {

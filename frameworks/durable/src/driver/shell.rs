@@ -3,12 +3,11 @@
 use crate::{DurableCore, Term, Ticket};
 use durable_core::Machine;
 use membership::Member;
-use proffer_framework::{
-    AgentId, AgentNotices, Context, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus,
-};
+use proffer_framework::Context;
+use proto_types::SchedulerEvent;
 use std::{collections::BTreeMap, ops::Deref, time::Duration};
 
-/// A framework's own part of the driver: it turns reports and messages into inputs, and carries out actions.
+/// A framework's own part of the driver: it turns messages into inputs, and carries out actions.
 pub trait Shell: Send + 'static {
     /// Its core.
     type Core: Machine;
@@ -17,8 +16,8 @@ pub trait Shell: Send + 'static {
     /// The common term with the framework's additions.
     type Term: Deref<Target = Term<<Self::Core as Machine>::View, Self::Message>> + Send + Sync;
 
-    /// The core's input for a report. None: the core need not know.
-    fn input_for(&mut self, report: Report) -> Option<<Self::Core as Machine>::Input>;
+    /// Sees an event before the core does.
+    fn on_event(&mut self, _event: &SchedulerEvent) {}
 
     /// Hands an input to the core.
     fn handle(&mut self, durable: &mut DurableCore<Self::Core>, input: <Self::Core as Machine>::Input) {
@@ -36,55 +35,6 @@ pub trait Shell: Send + 'static {
 
     /// Everything that can be done now is done. This many actions still wait for the store.
     fn on_settled(&mut self, _held: usize) {}
-}
-
-/// What the master or the clock reports.
-#[derive(Debug)]
-pub enum Report {
-    /// The framework has subscribed.
-    Subscribed {
-        /// Its id.
-        framework: FrameworkId,
-        /// Whether the previous session continues.
-        resumed: bool,
-    },
-    /// The connection to the master is lost.
-    Disconnected,
-    /// New offers.
-    Offers(Vec<Offer>),
-    /// These offers are void.
-    Rescinded(Vec<OfferId>),
-    /// A task's status.
-    Update(TaskStatus),
-    /// The master refused to launch a task.
-    Rejected {
-        /// The task.
-        task: TaskId,
-        /// The reason.
-        rejection: Rejection,
-    },
-    /// An executor sent a message.
-    Message {
-        /// Its agent.
-        agent: AgentId,
-        /// The executor.
-        executor: ExecutorId,
-        /// The message.
-        data: Vec<u8>,
-    },
-    /// An agent or an executor has failed.
-    Failure {
-        /// The agent.
-        agent: AgentId,
-        /// The executor. None: the agent itself.
-        executor: Option<ExecutorId>,
-        /// The reason.
-        message: String,
-    },
-    /// Drains or maintenance of agents have changed.
-    AgentNotices(AgentNotices),
-    /// Time has passed.
-    Tick,
 }
 
 /// The requests that the core has not answered yet, by number.

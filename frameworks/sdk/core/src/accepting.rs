@@ -1,8 +1,8 @@
 //! Launches and what comes of them.
 
-use crate::{Notice, Session, calls::weigh, refused::Place};
+use crate::{Session, calls::weigh, refused::Place};
 use proto_types::{
-    AgentId, Filters, Rejection, RejectionKind, TaskId,
+    AgentId, Filters, Rejection, RejectionKind, SchedulerEvent, TaskId,
     scheduling::{ACCEPT_BYTES_MAX, ACCEPT_TASKS_MAX, Accept, Acceptance, Refusal},
     task::Launch,
     verdict::TaskVerdict,
@@ -83,7 +83,7 @@ impl Session {
             refused.extend(usable.drain(..).map(|task| (task.id.clone(), first.clone())));
         }
         for (task, rejection) in refused {
-            self.deliver(Notice::Rejected { task, rejection });
+            self.deliver(SchedulerEvent::Rejected { task, rejection });
         }
         launch.tasks = usable;
         (!launch.tasks.is_empty()).then_some(launch)
@@ -112,7 +112,7 @@ impl Session {
     /// Refuses all tasks, and gives those of the offers back that still stand: the scheduler takes them for used.
     fn reject_all(&mut self, acceptances: &[Acceptance], rejection: &Rejection) {
         for task in task_ids(acceptances) {
-            self.deliver(Notice::Rejected { task: task.clone(), rejection: rejection.clone() });
+            self.deliver(SchedulerEvent::Rejected { task: task.clone(), rejection: rejection.clone() });
         }
         self.refusals = self.refusals.saturating_add(1);
         let offers = acceptances.iter().flat_map(|acceptance| &acceptance.offers);
@@ -210,7 +210,7 @@ impl Session {
 
     fn on_rejected(&mut self, task: &TaskId, rejection: Rejection) {
         if self.tasks.forget_unreported(task) {
-            self.deliver(Notice::Rejected { task: task.clone(), rejection });
+            self.deliver(SchedulerEvent::Rejected { task: task.clone(), rejection });
         }
     }
 

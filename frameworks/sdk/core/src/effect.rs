@@ -2,8 +2,7 @@
 
 use crate::input::{CallId, StreamId, Ticket};
 use proto_types::{
-    AgentId, ClusterId, ExecutorId, FrameworkId, Offer, OfferId, Rejection, SessionId, TaskId, TaskStatus,
-    drain::AgentNotices,
+    ClusterId, FrameworkId, SchedulerEvent, SessionId,
     scheduling::{Call, Refusal, Reply, Subscribe},
 };
 
@@ -31,7 +30,7 @@ pub enum Effect {
         body: Call,
     },
     /// Tell the scheduler.
-    Deliver(Notice),
+    Deliver(SchedulerEvent),
     /// Answer a question of the scheduler.
     Answer {
         /// The question's ticket.
@@ -50,67 +49,6 @@ pub enum Effect {
     Forget,
     /// The session has ended. No effects follow.
     Stop(Outcome),
-}
-
-/// A notification for the scheduler.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Notice {
-    /// The scheduler is subscribed.
-    Subscribed {
-        /// The framework's id.
-        framework: FrameworkId,
-        /// The cluster.
-        cluster: ClusterId,
-        /// The master's version.
-        version: String,
-        /// Whether this continues an earlier subscription. If not, all earlier offers were rescinded.
-        resumed: bool,
-    },
-    /// The subscription broke, or no master answers. This comes at once, and repeats until the scheduler is subscribed.
-    Disconnected {
-        /// Why.
-        message: String,
-    },
-    /// New offers.
-    Offers(Vec<Offer>),
-    /// Offers that are no longer valid.
-    Rescinded(Vec<OfferId>),
-    /// Status updates. The updates of each task are in order.
-    Updates(Vec<TaskStatus>),
-    /// A task was not launched, or the cluster has no record of its launch.
-    Rejected {
-        /// The task.
-        task: TaskId,
-        /// Why.
-        rejection: Rejection,
-    },
-    /// Bytes from an executor.
-    Message {
-        /// The executor's agent.
-        agent: AgentId,
-        /// The executor.
-        executor: ExecutorId,
-        /// The message.
-        data: Vec<u8>,
-    },
-    /// An agent or one of its executors is lost. This is only informational.
-    Failure {
-        /// The agent.
-        agent: AgentId,
-        /// The executor, or none if the whole agent is lost.
-        executor: Option<ExecutorId>,
-        /// Why.
-        message: String,
-    },
-    /// Drains or maintenance of agents have changed.
-    AgentNotices(AgentNotices),
-    /// A call was refused as a whole.
-    Refused {
-        /// Its name.
-        call: &'static str,
-        /// Why.
-        refusal: Refusal,
-    },
 }
 
 /// How a session ended.

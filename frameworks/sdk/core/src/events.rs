@@ -1,8 +1,8 @@
 //! What the master says.
 
-use crate::{Effect, Notice, Outcome, Session, Standing, StreamId};
+use crate::{Effect, Outcome, Session, Standing, StreamId};
 use proto_types::{
-    ClusterId, FrameworkId, Offer, OfferId, SessionId,
+    ClusterId, FrameworkId, Offer, OfferId, SchedulerEvent, SessionId,
     scheduling::{CloseReason, Event, NumberedEvent},
 };
 
@@ -19,11 +19,11 @@ impl Session {
         self.link.hear(self.now);
         let NumberedEvent { number, epoch, event } = event;
         match event {
-            Event::Subscribed { framework, session, cluster, heartbeat_interval, resumed, version } => {
+            Event::Subscribed { framework, session, cluster, heartbeat_interval, resumed, .. } => {
                 self.epoch = epoch;
                 self.link.open(stream, heartbeat_interval, self.now);
                 self.keep(&framework, &cluster);
-                self.deliver(Notice::Subscribed { framework, cluster, version, resumed });
+                self.deliver(SchedulerEvent::Subscribed { framework, resumed });
                 self.on_subscribed(session, number, resumed);
             }
             Event::Closed { reason, message } => self.on_closed(reason, message),
@@ -88,7 +88,7 @@ impl Session {
     fn begin_session(&mut self, first: bool) {
         let offers: Vec<OfferId> = std::mem::take(&mut self.offers).into_keys().collect();
         if !offers.is_empty() {
-            self.deliver(Notice::Rescinded(offers));
+            self.deliver(SchedulerEvent::Rescinded(offers));
         }
         self.strand_accepts();
         self.calls.release();
@@ -122,13 +122,15 @@ impl Session {
                 // Those used or refused meanwhile are no news.
                 let gone: Vec<OfferId> = ids.into_iter().filter(|id| self.offers.remove(id).is_some()).collect();
                 if !gone.is_empty() {
-                    self.deliver(Notice::Rescinded(gone));
+                    self.deliver(SchedulerEvent::Rescinded(gone));
                 }
             }
             Event::Updates(statuses) => self.on_updates(statuses),
-            Event::Message { agent, executor, data } => self.deliver(Notice::Message { agent, executor, data }),
-            Event::Failure { agent, executor, message } => self.deliver(Notice::Failure { agent, executor, message }),
-            Event::AgentNotices(notices) => self.deliver(Notice::AgentNotices(notices)),
+            Event::Message { agent, executor, data } => self.deliver(SchedulerEvent::Message { agent, executor, data }),
+            Event::Failure { agent, executor, message } => {
+                self.deliver(SchedulerEvent::Failure { agent, executor, message })
+            }
+            Event::AgentNotices(notices) => self.deliver(SchedulerEvent::AgentNotices(notices)),
             Event::Subscribed { .. } | Event::Heartbeat | Event::Closed { .. } => {}
         }
     }
@@ -137,6 +139,6 @@ impl Session {
         for offer in &offers {
             self.offers.insert(offer.id.clone(), offer.agent.clone());
         }
-        self.deliver(Notice::Offers(offers));
+        self.deliver(SchedulerEvent::Offers(offers));
     }
 }

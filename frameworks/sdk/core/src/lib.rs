@@ -28,13 +28,13 @@ mod updates;
 mod user;
 
 pub use config::{Check, Config, TASKS_MAX};
-pub use effect::{Effect, Notice, Outcome, Unanswered};
+pub use effect::{Effect, Outcome, Unanswered};
 pub use input::{CallEnd, CallId, Input, Moment, Question, StreamEnd, StreamId, Ticket, UserCall};
 pub use packing::{Packing, usable};
 
 use calls::Calls;
 use link::Link;
-use proto_types::{AgentId, Epoch, OfferId, SessionId, time::Monotonic};
+use proto_types::{AgentId, Epoch, OfferId, SchedulerEvent, SessionId, time::Monotonic};
 use reconcile::Inquiries;
 use std::{collections::BTreeMap, time::Duration};
 use tasks::Tasks;
@@ -177,7 +177,7 @@ impl Session {
         self.standing.is_none().then(|| started + patience)
     }
 
-    fn deliver(&mut self, notice: Notice) {
+    fn deliver(&mut self, notice: SchedulerEvent) {
         self.out.push(Effect::Deliver(notice));
     }
 

@@ -1,8 +1,8 @@
 //! The event stream: opened, watched, and opened again, here or at another master.
 
-use crate::{Effect, Notice, Outcome, Session, StreamEnd, StreamId};
+use crate::{Effect, Outcome, Session, StreamEnd, StreamId};
 use proto_types::{
-    SchedulerId,
+    SchedulerEvent, SchedulerId,
     scheduling::{Refusal, Resume, Subscribe, superseded},
     time::Monotonic,
 };
@@ -285,7 +285,7 @@ impl Session {
         if let State::Opening { notice, .. } = &mut self.link.state {
             *notice = next;
         }
-        self.deliver(Notice::Disconnected { message: message.to_owned() });
+        self.deliver(SchedulerEvent::Disconnected { message: message.to_owned() });
     }
 
     fn wait(&mut self, message: &str) {

@@ -1,11 +1,11 @@
 //! Asking what became of tasks, until there is an answer.
 
 use crate::{
-    Notice, Session,
+    Session,
     tasks::{Standing, Tasks},
 };
 use proto_types::{
-    AgentId, Rejection, RejectionKind, TaskId, TaskState, TaskStatus,
+    AgentId, Rejection, RejectionKind, SchedulerEvent, TaskId, TaskState, TaskStatus,
     reconcile::{Answer, Query},
     scheduling::Call,
     time::Monotonic,
@@ -243,7 +243,7 @@ impl Session {
         if self.tasks.forget_unreported(&status.task) {
             let message = "the master changed during the launch, and the new master does not know the task".to_owned();
             let rejection = Rejection { kind: RejectionKind::OfferGone, field: String::new(), message, free: None };
-            self.deliver(Notice::Rejected { task: status.task.clone(), rejection });
+            self.deliver(SchedulerEvent::Rejected { task: status.task.clone(), rejection });
         }
     }
 }

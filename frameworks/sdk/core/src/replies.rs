@@ -1,11 +1,11 @@
 //! How calls end.
 
 use crate::{
-    CallEnd, CallId, Effect, Notice, Outcome, Session, Unanswered,
+    CallEnd, CallId, Effect, Outcome, Session, Unanswered,
     calls::{InFlight, Outgoing},
 };
 use proto_types::{
-    TaskId,
+    SchedulerEvent, TaskId,
     reconcile::Answer,
     scheduling::{Refusal, Reply},
 };
@@ -110,7 +110,7 @@ impl Session {
             Outgoing::Ask { ticket, .. } => {
                 self.out.push(Effect::Answer { ticket, result: Err(Unanswered::Refused(refusal)) });
             }
-            _ => self.deliver(Notice::Refused { call: name, refusal }),
+            _ => self.deliver(SchedulerEvent::Refused { call: name, refusal }),
         }
     }
 }

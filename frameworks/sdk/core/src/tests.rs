@@ -1,9 +1,9 @@
 //! Sessions in a small world: a master that says what a test has it say.
 
-use crate::{CallEnd, CallId, Config, Effect, Input, Moment, Notice, Outcome, Session, StreamEnd, StreamId, UserCall};
+use crate::{CallEnd, CallId, Config, Effect, Input, Moment, Outcome, Session, StreamEnd, StreamId, UserCall};
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, Filters, FrameworkId, FrameworkInfo, KillPolicy, Labels, Offer, OfferId,
-    Rejection, RejectionKind, Resources, Role, SessionId, TaskId, TaskInfo, TaskState, TaskStatus,
+    Rejection, RejectionKind, Resources, Role, SchedulerEvent, SessionId, TaskId, TaskInfo, TaskState, TaskStatus,
     reconcile::{Answer, Query},
     scheduling::{Acceptance, Call, CloseReason, Event, NumberedEvent, Refusal, Reply, Subscribe, Wants},
     status::Source,
@@ -30,7 +30,7 @@ struct World {
     epoch: u64,
     sessions: u64,
     calls: VecDeque<(CallId, SessionId, Call)>,
-    told: VecDeque<Notice>,
+    told: VecDeque<SchedulerEvent>,
     kept: Option<FrameworkId>,
     forgotten: bool,
     end: Option<Outcome>,
@@ -196,7 +196,7 @@ impl World {
     fn offer(&mut self, id: &str) {
         self.event(Event::Offers(vec![offer(id)]));
         self.handle(Input::Handled);
-        assert!(matches!(self.told.pop_front(), Some(Notice::Offers(_))));
+        assert!(matches!(self.told.pop_front(), Some(SchedulerEvent::Offers(_))));
     }
 
     /// Asks for a launch on a fresh offer, and answers with the call.
@@ -222,8 +222,8 @@ impl World {
     fn states(&mut self) -> Vec<(String, TaskState)> {
         self.told
             .drain(..)
-            .flat_map(|notice| match notice {
-                Notice::Updates(statuses) => statuses,
+            .map(|notice| match notice {
+                SchedulerEvent::Update(status) => status,
                 other => panic!("{other:?}"),
             })
             .map(|status| (status.task.to_string(), status.state))

@@ -1,7 +1,7 @@
 //! Reports on tasks, each delivered once, and their acknowledgements.
 
-use crate::{Notice, Session, tasks::Admission};
-use proto_types::{TaskId, TaskStatus, status::MASTER_SEQUENCES};
+use crate::{Session, tasks::Admission};
+use proto_types::{SchedulerEvent, TaskId, TaskStatus, status::MASTER_SEQUENCES};
 use std::collections::BTreeMap;
 
 /// Acknowledgements, for each task and range of numbers up to a number.
@@ -64,15 +64,12 @@ impl Session {
     }
 
     pub(crate) fn deliver_updates(&mut self, news: Vec<TaskStatus>) {
-        if news.is_empty() {
-            return;
-        }
-        if !self.config.explicit_acknowledgements {
-            for status in news.iter().filter(|status| status.sequence > 0) {
+        for status in news {
+            if !self.config.explicit_acknowledgements && status.sequence > 0 {
                 self.acknowledgements.delivered.push((status.task.clone(), status.sequence));
             }
+            self.deliver(SchedulerEvent::Update(status));
         }
-        self.deliver(Notice::Updates(news));
     }
 
     /// Everything delivered was handled by the scheduler.

@@ -1,9 +1,7 @@
 //! What the scheduler asks for.
 
-use crate::{
-    Effect, Notice, STOP_PATIENCE, Session, Stopping, TEARDOWN_PATIENCE, Unanswered, UserCall, calls::Outgoing,
-};
-use proto_types::{Filters, KillPolicy, OfferId, Role, TaskId, reconcile::Query, scheduling::Refusal};
+use crate::{Effect, STOP_PATIENCE, Session, Stopping, TEARDOWN_PATIENCE, Unanswered, UserCall, calls::Outgoing};
+use proto_types::{Filters, KillPolicy, OfferId, Role, SchedulerEvent, TaskId, reconcile::Query, scheduling::Refusal};
 use std::{collections::BTreeSet, time::Duration};
 
 /// Calls that may wait for a connection. Launches, refusals, kills and acknowledgements are merged and count little.
@@ -50,7 +48,7 @@ impl Session {
             Some(ticket) => self.out.push(Effect::Answer { ticket, result: Err(Unanswered::Lost(message)) }),
             None => {
                 let refusal = Refusal::Invalid { field: "call".to_owned(), message };
-                self.deliver(Notice::Refused { call: call.name(), refusal });
+                self.deliver(SchedulerEvent::Refused { call: call.name(), refusal });
             }
         }
     }

@@ -8,9 +8,7 @@ use crate::{
 };
 use access::Identity;
 use durable_core::dry_run::Scenario;
-use proto_types::{
-    AgentId, FrameworkId, Offer, OfferId, Rejection, ReservationId, TaskId, TaskStatus, drain::AgentNotices,
-};
+use proto_types::{AgentId, ReservationId, SchedulerEvent, TaskId};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -37,34 +35,10 @@ pub enum Input {
         /// What.
         command: Command,
     },
-    /// The subscription stands. All offers from before are gone.
-    Subscribed {
-        /// The framework's id; stored before anything is launched.
-        framework: FrameworkId,
-        /// Whether it went on where it broke off: then offers from before stand.
-        resumed: bool,
-    },
-    /// The subscription broke.
-    Disconnected,
-    /// Offers.
-    Offers(Vec<Offer>),
-    /// Offers that are no more.
-    Rescinded(Vec<OfferId>),
-    /// A report on a task.
-    Update(TaskStatus),
-    /// A task was not launched, or nothing is left of it.
-    Rejected {
-        /// Which.
-        task: TaskId,
-        /// Why.
-        rejection: Rejection,
-    },
+    /// An event from the master.
+    Scheduler(SchedulerEvent),
     /// An operator has seen the report about a restore.
     ConfirmRestore,
-    /// An agent is lost; its tasks get updates of their own.
-    AgentLost(AgentId),
-    /// Drains of agents have started, changed or ended.
-    AgentNotices(AgentNotices),
     /// The master answered about the home of instances with data.
     Home {
         /// On which agent.

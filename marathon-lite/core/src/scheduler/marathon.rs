@@ -19,7 +19,7 @@ use crate::{
     reservations::Homes,
 };
 use durable_core::{Effect, Machine, Outbox};
-use proto_types::{Now, time::Monotonic};
+use proto_types::{Now, SchedulerEvent, time::Monotonic};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// Apps with more instances than this are looked at when time passes, not at every report: a report on one of ten
@@ -72,22 +72,26 @@ impl Machine for Marathon {
     type Action = Body;
     type View = View;
 
+    const TICK: Input = Input::Tick;
+
+    fn input_for(event: SchedulerEvent) -> Option<Input> {
+        let is_ignored = matches!(
+            event,
+            SchedulerEvent::Message { .. }
+                | SchedulerEvent::Failure { executor: Some(_), .. }
+                | SchedulerEvent::Refused { .. }
+        );
+        (!is_ignored).then_some(Input::Scheduler(event))
+    }
+
     fn handle(&mut self, now: Now, input: Input, effects: &mut Vec<Effect<Body>>) {
         self.now = now;
         let is_tick = matches!(input, Input::Tick);
         match input {
             Input::Command { request, command } => self.command(None, request, command),
             Input::CommandOf { caller, request, command } => self.command(Some(&caller), request, command),
-            Input::Subscribed { framework, resumed } => self.on_subscribed(framework, resumed),
-            Input::Disconnected => self.on_disconnected(),
-            Input::Offers(offers) => self.on_offers(offers),
-            // Offers are used or refused at once, so none is held; one that is gone is refused by the master.
-            Input::Rescinded(_) => {}
-            Input::Update(status) => self.on_update(status),
-            Input::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
+            Input::Scheduler(event) => self.on_scheduler_event(event),
             Input::ConfirmRestore => self.confirm_restore(),
-            Input::AgentLost(agent) => self.on_agent_lost(&agent),
-            Input::AgentNotices(notices) => self.on_agent_notices(notices),
             Input::Home { agent, home, word } => self.on_home(agent, home, word),
             Input::Health { instance, check, result } => self.on_health(&instance, check, &result),
             Input::Readiness { instance, response } => self.on_readiness(&instance, response),
@@ -110,6 +114,21 @@ impl Machine for Marathon {
 }
 
 impl Marathon {
+    fn on_scheduler_event(&mut self, event: SchedulerEvent) {
+        match event {
+            SchedulerEvent::Subscribed { framework, resumed } => self.on_subscribed(framework, resumed),
+            SchedulerEvent::Disconnected { .. } => self.on_disconnected(),
+            SchedulerEvent::Offers(offers) => self.on_offers(offers),
+            // Offers are used or refused at once, so none is held; one that is gone is refused by the master.
+            SchedulerEvent::Rescinded(_) => {}
+            SchedulerEvent::Update(status) => self.on_update(status),
+            SchedulerEvent::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
+            SchedulerEvent::Failure { agent, executor: None, .. } => self.on_agent_lost(&agent),
+            SchedulerEvent::AgentNotices(notices) => self.on_agent_notices(notices),
+            SchedulerEvent::Message { .. } | SchedulerEvent::Failure { .. } | SchedulerEvent::Refused { .. } => {}
+        }
+    }
+
     pub(super) fn new(
         config: Config,
         view: View,

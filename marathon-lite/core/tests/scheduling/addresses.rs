@@ -4,7 +4,7 @@ use crate::world::World;
 use durable_core::{Effect, Machine};
 use marathon_lite_core::scheduler::{Body, Edit, Input};
 use proto_types::{
-    AgentInfo,
+    AgentInfo, SchedulerEvent,
     drain::{AgentNotice, AgentNotices},
     resources::parse_attributes,
 };
@@ -21,10 +21,10 @@ fn described(hostname: &str, attributes: &str) -> Input {
         attributes: parse_attributes(attributes).unwrap(),
         ..AgentInfo::default()
     };
-    Input::AgentNotices(AgentNotices::new(
+    Input::Scheduler(SchedulerEvent::AgentNotices(AgentNotices::new(
         vec![AgentNotice::new("a1".parse().unwrap(), Arc::new(info), None, None)],
         false,
-    ))
+    )))
 }
 
 #[test]

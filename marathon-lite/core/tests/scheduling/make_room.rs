@@ -5,7 +5,7 @@ use marathon_lite_core::{
     health::ProbeResult,
     scheduler::{Command, Edit, Input},
 };
-use proto_types::{FrameworkId, TaskState};
+use proto_types::{FrameworkId, SchedulerEvent, TaskState};
 use serde_json::{Value, json};
 
 const AGENTS: [(&str, &str); 3] = [
@@ -177,11 +177,11 @@ fn without_a_master_no_room_is_made() {
     world.create(app(1, json!({})));
     world.pass(20);
     world.cluster.takes_what_is_free = true;
-    world.input(Input::Disconnected);
+    world.input(Input::Scheduler(SchedulerEvent::Disconnected { message: String::new() }));
     world.update("/web", json!({"cmd": "two"}));
     world.pass(30);
     let framework = FrameworkId::new("f1").expect("an id");
-    world.input(Input::Subscribed { framework, resumed: false });
+    world.input(Input::Scheduler(SchedulerEvent::Subscribed { framework, resumed: false }));
     // Agents come back to a new master one after the other.
     world.pass(5);
     assert!(world.instances().iter().all(|one| !one.goal_stopped), "{:?}", world.instances());

@@ -12,7 +12,7 @@ use marathon_lite_core::{
     scheduler::{Answer, Body, Command, Config, Edit, Input, Marathon, Refused, RequestId, View},
 };
 use proto_types::{
-    FrameworkId, Now, TaskId, TaskState,
+    FrameworkId, Now, SchedulerEvent, TaskId, TaskState,
     time::{Monotonic, Wall},
 };
 use serde_json::Value;
@@ -104,7 +104,10 @@ impl World {
     fn subscribe(&mut self) {
         self.cluster.subscribe();
         self.cluster.roles = self.marathon.roles();
-        self.input(Input::Subscribed { framework: FrameworkId::new("f1").expect("an id"), resumed: false });
+        self.input(Input::Scheduler(SchedulerEvent::Subscribed {
+            framework: FrameworkId::new("f1").expect("an id"),
+            resumed: false,
+        }));
     }
 
     /// The leader dies with everything that it had not done yet; another one begins with what is stored.
@@ -156,10 +159,10 @@ impl World {
             }
             for one in told {
                 self.input(match one {
-                    Told::Offers(offers) => Input::Offers(offers),
-                    Told::Update(status) => Input::Update(status),
-                    Told::Notices(notices) => Input::AgentNotices(notices),
-                    Told::Rejected(task, rejection) => Input::Rejected { task, rejection },
+                    Told::Offers(offers) => Input::Scheduler(SchedulerEvent::Offers(offers)),
+                    Told::Update(status) => Input::Scheduler(SchedulerEvent::Update(status)),
+                    Told::Notices(notices) => Input::Scheduler(SchedulerEvent::AgentNotices(notices)),
+                    Told::Rejected(task, rejection) => Input::Scheduler(SchedulerEvent::Rejected { task, rejection }),
                     Told::Home(agent, home, word) => Input::Home { agent, home, word },
                 });
             }

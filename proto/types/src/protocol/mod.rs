@@ -4,5 +4,6 @@ pub mod executor_messages;
 pub mod files;
 pub mod link;
 pub mod reconcile;
+pub(crate) mod scheduler_event;
 pub mod scheduling;
 pub mod weight;

@@ -5,7 +5,7 @@ use crate::{executors::PLAN_VARIABLE, violation::Invariant, world::World};
 use batch_core::{
     Answer, Body, Command, ElementId, Input, JobId, Outcome, RankId, RequestId, RestoreCheck, Spec, View,
 };
-use proto_types::{TaskId, TaskState, status::Reason};
+use proto_types::{SchedulerEvent, TaskId, TaskState, status::Reason};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What users asked of the batch framework, and what became of each attempt.
@@ -111,8 +111,10 @@ impl Checker {
     /// The session reports something to the batch framework. Other invariants check that these reports are true.
     pub fn batch_hears(&mut self, input: &Input) {
         match input {
-            Input::Update(status) => self.note_report(&status.task, status.state, status.reason),
-            Input::Rejected { task, .. } => self.note_report(task, TaskState::Dropped, None),
+            Input::Scheduler(SchedulerEvent::Update(status)) => {
+                self.note_report(&status.task, status.state, status.reason)
+            }
+            Input::Scheduler(SchedulerEvent::Rejected { task, .. }) => self.note_report(task, TaskState::Dropped, None),
             Input::RestoreCheck(RestoreCheck::Evidence(evidence)) => {
                 for status in evidence.tasks.iter().map(|task| &task.status) {
                     self.note_report(&status.task, status.state, status.reason);

@@ -4,8 +4,8 @@ use super::term::{Action, Core, View};
 use crate::{behaviour::Behaviour, hosts::SchedulerIndex, schedulers::Objects, world::World};
 use batch_core::{Batch, Body, Command, Config, Input, RequestId};
 use durable_core::Machine;
-use framework_core::{Notice, UserCall};
-use proto_types::Filters;
+use framework_core::UserCall;
+use proto_types::{Filters, SchedulerEvent};
 use std::time::Duration;
 
 /// Shorter than the longest cuts, so that some tasks are given up and come back.
@@ -27,18 +27,8 @@ impl World {
         Ok(Core::Batch(Box::new(core)))
     }
 
-    pub(super) fn tell_batch(&mut self, index: SchedulerIndex, notice: Notice) {
-        let inputs = match notice {
-            Notice::Subscribed { framework, resumed, .. } => vec![Input::Subscribed { framework, resumed }],
-            Notice::Disconnected { .. } => vec![Input::Disconnected],
-            Notice::Offers(offers) => vec![Input::Offers(offers)],
-            Notice::Rescinded(offers) => vec![Input::Rescinded(offers)],
-            Notice::Updates(updates) => updates.into_iter().map(Input::Update).collect(),
-            Notice::AgentNotices(notices) => vec![Input::AgentNotices(notices)],
-            Notice::Rejected { task, rejection } => vec![Input::Rejected { task, rejection }],
-            Notice::Failure { .. } | Notice::Message { .. } | Notice::Refused { .. } => Vec::new(),
-        };
-        for input in inputs {
+    pub(super) fn tell_batch(&mut self, index: SchedulerIndex, notice: SchedulerEvent) {
+        if let Some(input) = Batch::input_for(notice) {
             self.checker.batch_hears(&input);
             self.give_batch(index, input);
         }

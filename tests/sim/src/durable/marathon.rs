@@ -6,14 +6,14 @@ use durable_core::{
     Machine,
     dry_run::{FreeResources, Scenario},
 };
-use framework_core::{Notice, UserCall};
+use framework_core::UserCall;
 use marathon_lite_core::{
     capabilities::Support,
     launch,
     scheduler::{self, Body, Command, Config, Input, Marathon, RequestId},
 };
 use master_core::dry_run::{Cluster, SimulatedCluster};
-use proto_types::{AgentId, Filters, Resources, Role};
+use proto_types::{AgentId, Filters, Resources, Role, SchedulerEvent};
 use std::{collections::BTreeSet, sync::Arc};
 
 impl World {
@@ -39,19 +39,8 @@ impl World {
         Ok(Core::Marathon(Box::new(core)))
     }
 
-    pub(super) fn tell_marathon(&mut self, index: SchedulerIndex, notice: Notice) {
-        let inputs = match notice {
-            Notice::Subscribed { framework, resumed, .. } => vec![Input::Subscribed { framework, resumed }],
-            Notice::Disconnected { .. } => vec![Input::Disconnected],
-            Notice::Offers(offers) => vec![Input::Offers(offers)],
-            Notice::Rescinded(offers) => vec![Input::Rescinded(offers)],
-            Notice::Updates(updates) => updates.into_iter().map(Input::Update).collect(),
-            Notice::AgentNotices(notices) => vec![Input::AgentNotices(notices)],
-            Notice::Rejected { task, rejection } => vec![Input::Rejected { task, rejection }],
-            Notice::Failure { agent, executor: None, .. } => vec![Input::AgentLost(agent)],
-            Notice::Failure { .. } | Notice::Message { .. } | Notice::Refused { .. } => Vec::new(),
-        };
-        for input in inputs {
+    pub(super) fn tell_marathon(&mut self, index: SchedulerIndex, notice: SchedulerEvent) {
+        if let Some(input) = Marathon::input_for(notice) {
             self.give_marathon(index, input);
         }
     }

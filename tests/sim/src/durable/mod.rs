@@ -23,8 +23,8 @@ use crate::{
     world::World,
 };
 use durable_core::{CommitNumber, ObjectWrite};
-use framework_core::{Input, Notice};
-use proto_types::drain::DrainPolicy;
+use framework_core::Input;
+use proto_types::{SchedulerEvent, drain::DrainPolicy};
 use std::time::Duration;
 use term::{Action, Core};
 
@@ -86,7 +86,7 @@ impl World {
     }
 
     /// Hands a notice of the session to the scheduler's core, if it has one.
-    pub(crate) fn tell_term(&mut self, index: SchedulerIndex, notice: &Notice) {
+    pub(crate) fn tell_term(&mut self, index: SchedulerIndex, notice: &SchedulerEvent) {
         match self.scheduler(index).term.as_ref().map(|term| &term.core) {
             Some(Core::Marathon(_)) => self.tell_marathon(index, notice.clone()),
             Some(Core::Batch(_)) => self.tell_batch(index, notice.clone()),

@@ -6,7 +6,7 @@ use crate::{
 use batch_core::RestoreCheck;
 use durable_core::{Effect, RESTORED_KEY};
 use marathon_lite_core::scheduler::{self as marathon, Command, Edit};
-use proto_types::{TaskState, time::Wall};
+use proto_types::{SchedulerEvent, TaskState, time::Wall};
 use std::time::Duration;
 
 impl Switch {
@@ -66,14 +66,16 @@ impl World {
             ) => {
                 body["upgradeStrategy"]["minimumHealthCapacity"] = 0.into();
             }
-            (Some(Switch::InstanceEndIgnored), marathon::Input::Update(status)) if status.state.is_terminal() => {
+            (Some(Switch::InstanceEndIgnored), marathon::Input::Scheduler(SchedulerEvent::Update(status)))
+                if status.state.is_terminal() =>
+            {
                 status.state = TaskState::Killing;
             }
-            (Some(Switch::DrainHurried), marathon::Input::AgentNotices(all)) => {
+            (Some(Switch::DrainHurried), marathon::Input::Scheduler(SchedulerEvent::AgentNotices(all))) => {
                 let drains = all.notices.iter_mut().filter_map(|notice| notice.drain.as_mut());
                 drains.for_each(|drain| drain.deadline = Some(Wall(0)));
             }
-            (Some(Switch::NewAddressIgnored), marathon::Input::AgentNotices(all)) => {
+            (Some(Switch::NewAddressIgnored), marathon::Input::Scheduler(SchedulerEvent::AgentNotices(all))) => {
                 all.notices.retain(|notice| notice.drain.is_some());
             }
             _ => {}
@@ -93,7 +95,7 @@ impl World {
         {
             evidence.tasks.clear();
         }
-        if let batch_core::Input::Update(status) = &mut input
+        if let batch_core::Input::Scheduler(SchedulerEvent::Update(status)) = &mut input
             && status.state == TaskState::Finished
         {
             if self.sabotages(Switch::JobEndIgnored) {

@@ -6,8 +6,8 @@ use crate::{
     network::{NetId, Packet, Side},
     world::World,
 };
-use framework_core::{Effect, Input, Notice, StreamEnd, StreamId};
-use proto_types::{TaskStatus, scheduling::NumberedEvent};
+use framework_core::{Effect, Input, StreamEnd, StreamId};
+use proto_types::{SchedulerEvent, TaskStatus, scheduling::NumberedEvent};
 
 impl World {
     pub(super) fn carry_out_scheduler(&mut self, index: SchedulerIndex, effect: Effect) {
@@ -96,36 +96,32 @@ impl World {
         self.give_scheduler(index, Input::StreamEnded { stream, end });
     }
 
-    pub(super) fn tell_scheduler(&mut self, index: SchedulerIndex, notice: Notice) {
+    pub(super) fn tell_scheduler(&mut self, index: SchedulerIndex, notice: SchedulerEvent) {
         self.tell_term(index, &notice);
         let now = self.kernel.now;
         let owner = self.scheduler(index).framework;
         let host = &mut self.schedulers[index.0 as usize];
         match notice {
-            Notice::Subscribed { resumed, .. } => {
+            SchedulerEvent::Subscribed { resumed, .. } => {
                 host.subscribed = true;
                 if !resumed {
                     host.offers.clear();
                 }
             }
-            Notice::Disconnected { message } => {
+            SchedulerEvent::Disconnected { message } => {
                 host.subscribed = false;
                 self.kernel.note(format_args!("{index} is disconnected: {message}"));
             }
-            Notice::Offers(offers) => {
+            SchedulerEvent::Offers(offers) => {
                 host.offers.extend(offers.into_iter().map(|offer| (offer.id.clone(), (offer, now))))
             }
-            Notice::Rescinded(offers) => {
+            SchedulerEvent::Rescinded(offers) => {
                 for offer in offers {
                     host.offers.remove(&offer);
                 }
             }
-            Notice::Updates(updates) => {
-                for update in &updates {
-                    self.see_update(index, owner, update);
-                }
-            }
-            Notice::Rejected { task, rejection } => {
+            SchedulerEvent::Update(update) => self.see_update(index, owner, &update),
+            SchedulerEvent::Rejected { task, rejection } => {
                 self.kernel
                     .note(format_args!("{index} task {task} rejected: {:?} {}", rejection.kind, rejection.message));
                 if let Some(id) = self.framework(owner).id.clone() {
@@ -134,8 +130,10 @@ impl World {
                 self.framework_mut(owner).refused(&task);
                 self.rejections.insert(task, rejection);
             }
-            Notice::Message { .. } | Notice::Failure { .. } | Notice::AgentNotices(_) => {}
-            Notice::Refused { call, refusal } => self.kernel.note(format_args!("{index} {call} refused: {refusal}")),
+            SchedulerEvent::Message { .. } | SchedulerEvent::Failure { .. } | SchedulerEvent::AgentNotices(_) => {}
+            SchedulerEvent::Refused { call, refusal } => {
+                self.kernel.note(format_args!("{index} {call} refused: {refusal}"))
+            }
         }
     }
 

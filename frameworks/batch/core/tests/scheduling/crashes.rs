@@ -3,7 +3,7 @@
 use crate::world::World;
 use batch_core::{Body, Command, Input};
 use durable_core::{Effect, Machine};
-use proto_types::{TaskId, TaskState, TaskStatus, status::Source};
+use proto_types::{SchedulerEvent, TaskId, TaskState, TaskStatus, status::Source};
 use std::collections::BTreeMap;
 
 /// Arrays, a gang, dependencies, a failure and a cancellation; the leader dies after so many effects. Whether it did.
@@ -66,7 +66,7 @@ fn the_end_of_a_gangs_task_is_acknowledged_only_when_it_is_stored() {
             TaskStatus::new(TaskId::new(task).unwrap(), TaskState::Finished, Source::Executor, world.now.wall);
         status.sequence = sequence;
         let mut effects = Vec::new();
-        world.batch.handle(world.now, Input::Update(status), &mut effects);
+        world.batch.handle(world.now, Input::Scheduler(SchedulerEvent::Update(status)), &mut effects);
         effects.iter().filter(|effect| matches!(effect, Effect::Do { action: Body::Acknowledge(_), .. })).count()
     };
     // The answer to a reconciliation overtakes the first task's update.

@@ -3,7 +3,7 @@
 use crate::world::World;
 use batch_core::Input;
 use proto_types::{
-    AgentInfo,
+    AgentInfo, SchedulerEvent,
     drain::{AgentNotice, AgentNotices},
 };
 use std::sync::Arc;
@@ -15,7 +15,7 @@ fn a_running_job_gets_the_new_hostname_and_keeps_its_output_file() {
     for hostname in ["b", "c"] {
         let info = Arc::new(AgentInfo { hostname: hostname.to_owned(), ..AgentInfo::default() });
         let notice = AgentNotice::new("a".parse().unwrap(), info, None, None);
-        world.input(Input::AgentNotices(AgentNotices::new(vec![notice], false)));
+        world.input(Input::Scheduler(SchedulerEvent::AgentNotices(AgentNotices::new(vec![notice], false))));
         world.pass(1);
     }
     world.crash();

@@ -3,8 +3,8 @@
 use batch_core::{Answer, Batch, Body, Command, Config, Event, Input, Job, JobId, Refused, RequestId, Spec, View};
 use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
 use proto_types::{
-    AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Rejection, RejectionKind, Resources, Role, TaskId, TaskInfo,
-    TaskState, TaskStatus,
+    AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Rejection, RejectionKind, Resources, Role, SchedulerEvent,
+    TaskId, TaskInfo, TaskState, TaskStatus,
     agent::{Drain, Unavailability},
     drain::{AgentNotice, AgentNotices},
     scheduling::Acceptance,
@@ -130,9 +130,12 @@ impl World {
             agent.free.add(&offered);
             agent.refused = None;
         }
-        self.input(Input::Subscribed { framework: FrameworkId::new("f").unwrap(), resumed: false });
+        self.input(Input::Scheduler(SchedulerEvent::Subscribed {
+            framework: FrameworkId::new("f").unwrap(),
+            resumed: false,
+        }));
         // What was not acknowledged comes again.
-        self.told.extend(self.updates.values().cloned().map(Input::Update));
+        self.told.extend(self.updates.values().cloned().map(SchedulerEvent::Update).map(Input::Scheduler));
     }
 
     /// The leader dies with everything that it had not done yet; another one begins with what is stored.
@@ -219,7 +222,7 @@ impl World {
                     if !self.updates.get(&id).is_some_and(|update| update.state.is_terminal()) {
                         let mut status = status(&id, state.unwrap_or(TaskState::Unknown), 0, self.now);
                         status.reason = Some(Reason::Reconciliation);
-                        self.told.push_back(Input::Update(status));
+                        self.told.push_back(Input::Scheduler(SchedulerEvent::Update(status)));
                     }
                 }
             }
@@ -243,7 +246,7 @@ impl World {
             let kind = if aborted { RejectionKind::GangAborted } else { RejectionKind::OfferGone };
             for task in tasks {
                 let rejection = Rejection { kind, field: String::new(), message: "gone".to_owned(), free: None };
-                self.told.push_back(Input::Rejected { task: task.id.clone(), rejection });
+                self.told.push_back(Input::Scheduler(SchedulerEvent::Rejected { task: task.id.clone(), rejection }));
             }
         }
     }
@@ -270,7 +273,7 @@ impl World {
         if !self.has_successors {
             let rejection =
                 Rejection { kind: RejectionKind::Conflict, field: String::new(), message: String::new(), free: None };
-            return self.told.push_back(Input::Rejected { task: id, rejection });
+            return self.told.push_back(Input::Scheduler(SchedulerEvent::Rejected { task: id, rejection }));
         }
         assert_eq!(info.resources, first.info.resources);
         self.lines.entry(first.info.id.clone()).or_default().push_back(id.clone());
@@ -300,7 +303,7 @@ impl World {
         let agent = self.agents.get_mut(name).unwrap();
         (agent.maintenance, agent.drain) = (maintenance, drain);
         let notice = AgentNotice::new(AgentId::new(name).unwrap(), Arc::clone(&agent.info), drain, maintenance);
-        self.told.push_back(Input::AgentNotices(AgentNotices::new(vec![notice], false)));
+        self.told.push_back(Input::Scheduler(SchedulerEvent::AgentNotices(AgentNotices::new(vec![notice], false))));
         self.settle();
     }
 
@@ -351,7 +354,7 @@ impl World {
         status.exit_code = (state == TaskState::Failed).then_some(3);
         self.tasks.get_mut(id).unwrap().state = state;
         self.updates.insert(id.clone(), status.clone());
-        self.told.push_back(Input::Update(status));
+        self.told.push_back(Input::Scheduler(SchedulerEvent::Update(status)));
     }
 
     /// Offers what is free; false: nothing is to be offered.
@@ -380,7 +383,7 @@ impl World {
         }
         let any = !offers.is_empty();
         if any {
-            self.told.push_back(Input::Offers(offers));
+            self.told.push_back(Input::Scheduler(SchedulerEvent::Offers(offers)));
         }
         any
     }

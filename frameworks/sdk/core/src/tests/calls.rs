@@ -7,7 +7,7 @@ fn rejected(world: &mut World) -> Vec<(String, RejectionKind)> {
         .told
         .drain(..)
         .map(|notice| match notice {
-            Notice::Rejected { task, rejection } => (task.to_string(), rejection.kind),
+            SchedulerEvent::Rejected { task, rejection } => (task.to_string(), rejection.kind),
             other => panic!("{other:?}"),
         })
         .collect()
@@ -94,8 +94,8 @@ fn after_an_epoch_the_master_is_asked_before_anything_is_told() {
     assert!(world.told.is_empty());
     world.reply(call, answers(&[("launched", TaskState::Starting), ("lost", TaskState::Unknown)]));
     let told: Vec<_> = world.told.drain(..).collect();
-    assert!(matches!(&told[0], Notice::Updates(statuses) if statuses[0].state == TaskState::Starting));
-    assert!(matches!(&told[1], Notice::Rejected { task, .. } if task.as_str() == "lost"));
+    assert!(matches!(&told[0], SchedulerEvent::Update(status) if status.state == TaskState::Starting));
+    assert!(matches!(&told[1], SchedulerEvent::Rejected { task, .. } if task.as_str() == "lost"));
 }
 
 #[test]

@@ -9,7 +9,7 @@ fn the_first_subscription_is_kept() {
     assert_eq!(world.subscribe.as_ref().unwrap().incarnation, 7);
     world.accept_subscription();
     assert_eq!(world.kept.as_ref().unwrap().as_str(), "F");
-    assert!(matches!(world.told.pop_front(), Some(Notice::Subscribed { resumed: false, .. })));
+    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Subscribed { resumed: false, .. })));
     world.no_call();
 }
 
@@ -70,12 +70,12 @@ fn a_broken_stream_resumes_after_the_last_event() {
     let mut world = World::subscribed();
     world.offer("o1");
     world.break_stream();
-    assert!(matches!(world.told.pop_front(), Some(Notice::Disconnected { .. })));
+    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
     world.reconnect();
     let resume = world.subscribe.as_ref().unwrap().resume.clone().unwrap();
     assert_eq!((resume.session.as_str(), resume.after_event), ("S1", 2));
     world.subscribed_as(1, true);
-    assert!(matches!(world.told.pop_front(), Some(Notice::Subscribed { resumed: true, .. })));
+    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Subscribed { resumed: true, .. })));
     assert!(world.told.is_empty(), "the offer still stands");
     world.no_call();
     world.user(accept("o1", &["t"]));
@@ -89,7 +89,7 @@ fn events_seen_before_are_dropped_and_a_gap_breaks_the_stream() {
     world.raw_event(2, Event::Offers(vec![offer("o1")]));
     assert!(world.told.is_empty());
     world.raw_event(4, Event::Offers(vec![offer("o3")]));
-    assert!(matches!(world.told.pop_front(), Some(Notice::Disconnected { .. })));
+    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
     world.reconnect();
     assert_eq!(world.subscribe.as_ref().unwrap().resume.as_ref().unwrap().after_event, 2);
 }
@@ -100,7 +100,7 @@ fn a_heartbeat_that_is_ahead_shows_a_gap() {
     world.raw_event(1, Event::Heartbeat);
     assert!(world.told.is_empty());
     world.raw_event(2, Event::Heartbeat);
-    assert!(matches!(world.told.pop_front(), Some(Notice::Disconnected { .. })));
+    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn five_missing_heartbeats_are_the_end_of_a_stream() {
     assert!(world.stream.is_some());
     world.pass(HEARTBEAT);
     assert!(world.stream.is_none());
-    assert!(matches!(world.told.pop_front(), Some(Notice::Disconnected { .. })));
+    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
 }
 
 #[test]
@@ -143,8 +143,8 @@ fn a_new_session_takes_offers_away_and_asks_about_tasks() {
     world.reconnect();
     world.told.clear();
     world.accept_subscription();
-    assert!(matches!(world.told.pop_front(), Some(Notice::Subscribed { resumed: false, .. })));
-    assert_eq!(world.told.pop_front(), Some(Notice::Rescinded(vec![OfferId::new("left").unwrap()])));
+    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Subscribed { resumed: false, .. })));
+    assert_eq!(world.told.pop_front(), Some(SchedulerEvent::Rescinded(vec![OfferId::new("left").unwrap()])));
     let (call, asked) = world.call();
     assert_eq!(queried(&asked), ["a"], "b is over");
     world.reply(call, answers(&[("a", TaskState::Running)]));
@@ -264,8 +264,10 @@ fn a_teardown_need_not_be_waited_for() {
 /// The reasons that the scheduler was given for having no subscription.
 fn troubles(world: &mut World) -> Vec<String> {
     let told = world.told.drain(..);
-    told.map(|notice| if let Notice::Disconnected { message } = notice { message } else { panic!("{notice:?}") })
-        .collect()
+    told.map(
+        |notice| if let SchedulerEvent::Disconnected { message } = notice { message } else { panic!("{notice:?}") },
+    )
+    .collect()
 }
 
 #[test]
@@ -282,7 +284,7 @@ fn a_scheduler_hears_at_once_and_at_intervals_that_no_master_answers() {
     assert_eq!(troubles(&mut world), ["broken"], "once in fifteen seconds");
     world.reconnect();
     world.accept_subscription();
-    assert!(matches!(world.told.pop_front(), Some(Notice::Subscribed { .. })));
+    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Subscribed { .. })));
     world.break_stream();
     assert_eq!(troubles(&mut world), ["broken"], "at once again");
 }

@@ -4,7 +4,8 @@ use anyhow::{Context, Result, ensure};
 use batch_core::{Batch, Body, Command, Config, Input, RequestId, Spec};
 use durable_core::{Effect, Machine};
 use proto_types::{
-    AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Resources, Role, TaskId, TaskState, TaskStatus,
+    AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Resources, Role, SchedulerEvent, TaskId, TaskState,
+    TaskStatus,
     status::Source,
     time::{Monotonic, Wall},
 };
@@ -41,7 +42,7 @@ impl Cluster {
         let (batch, held) = (Batch::new(Config::default(), NOW), Resources::default());
         let mut cluster =
             Self { batch, offer, held, is_suppressed: false, is_refused: false, running: VecDeque::new() };
-        cluster.input(Input::Subscribed { framework, resumed: false })?;
+        cluster.input(Input::Scheduler(SchedulerEvent::Subscribed { framework, resumed: false }))?;
         Ok(cluster)
     }
 
@@ -59,7 +60,12 @@ impl Cluster {
             let (task, resources) = self.running.pop_front().context("no task runs")?;
             self.offer.resources.add(&resources);
             self.is_refused = false;
-            self.input(Input::Update(TaskStatus::new(task, TaskState::Finished, Source::Executor, NOW.wall)))
+            self.input(Input::Scheduler(SchedulerEvent::Update(TaskStatus::new(
+                task,
+                TaskState::Finished,
+                Source::Executor,
+                NOW.wall,
+            ))))
         })
     }
 
@@ -68,7 +74,7 @@ impl Cluster {
         while !self.is_suppressed && !self.is_refused && !self.offer.resources.is_empty() {
             let offer = self.offer.clone();
             self.held.add(&std::mem::take(&mut self.offer.resources));
-            self.handle(Input::Offers(vec![offer]))?;
+            self.handle(Input::Scheduler(SchedulerEvent::Offers(vec![offer])))?;
         }
         Ok(())
     }

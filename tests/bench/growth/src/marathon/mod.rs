@@ -5,7 +5,7 @@ mod world;
 use crate::{Cost, Operation};
 use anyhow::{Result, ensure};
 use marathon_lite_core::scheduler::Input;
-use proto_types::TaskState;
+use proto_types::{SchedulerEvent, TaskState};
 use serde_json::{Value, json};
 use world::{World, app, offers, request};
 
@@ -37,7 +37,7 @@ fn chain(apps: usize) -> Result<(Cost, Cost)> {
         world.handle(request);
         waiting = world.view().queue.len();
         for offer in offers {
-            world.handle(Input::Offers(vec![offer]));
+            world.handle(Input::Scheduler(SchedulerEvent::Offers(vec![offer])));
             world.report(TaskState::Running);
         }
     });
@@ -50,7 +50,7 @@ fn chain(apps: usize) -> Result<(Cost, Cost)> {
 /// Launches all instances of waiting apps on as many offers, which arrive together.
 fn launch(apps: impl IntoIterator<Item = Value>, instances: usize) -> Result<Cost> {
     let (mut world, offers) = (World::with(apps)?, offers(instances)?);
-    let cost = Cost::time(|| world.handle(Input::Offers(offers)));
+    let cost = Cost::time(|| world.handle(Input::Scheduler(SchedulerEvent::Offers(offers))));
     ensure!(world.launched.len() == instances, "only {} instances were launched", world.launched.len());
     Ok(cost)
 }
@@ -74,7 +74,7 @@ fn decline(size: usize) -> Result<Cost> {
         _ => with(app(number), "constraints", json!([["hostname", "IS", format!("other{number}")]])),
     };
     let (mut world, offers) = (World::with((0..size).map(unfit))?, offers(size)?);
-    let cost = Cost::time(|| world.handle(Input::Offers(offers)));
+    let cost = Cost::time(|| world.handle(Input::Scheduler(SchedulerEvent::Offers(offers))));
     let unused: u64 = world.view().queue.values().map(|item| item.unused).sum();
     ensure!(unused == (size * size) as u64, "not every app counted every offer");
     Ok(cost)
@@ -83,7 +83,7 @@ fn decline(size: usize) -> Result<Cost> {
 /// All bytes that are stored while the tasks of a run-once app start and finish one by one.
 fn run_once(tasks: usize) -> Result<Cost> {
     let mut world = World::with([with(with(app(0), "runOnce", json!(true)), "instances", json!(tasks))])?;
-    offers(tasks)?.into_iter().for_each(|offer| world.handle(Input::Offers(vec![offer])));
+    offers(tasks)?.into_iter().for_each(|offer| world.handle(Input::Scheduler(SchedulerEvent::Offers(vec![offer]))));
     world.report(TaskState::Finished);
     ensure!(world.view().runs.values().any(|runs| runs.succeeded as usize == tasks), "not all runs succeeded");
     Ok(Cost::Bytes(world.stored_bytes as f64))
@@ -95,11 +95,11 @@ fn check_homes(instances: usize) -> Result<Cost> {
         json!({"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 10}}]});
     let mut world = World::with([with(with(app(0), "container", container), "instances", json!(instances))])?;
     let mut offers = offers(instances)?;
-    world.handle(Input::Offers(offers.clone()));
+    world.handle(Input::Scheduler(SchedulerEvent::Offers(offers.clone())));
     for offer in &mut offers {
         offer.resources = world.reserved.remove(&offer.agent).unwrap_or_default();
     }
-    world.handle(Input::Offers(offers.split_off(1)));
+    world.handle(Input::Scheduler(SchedulerEvent::Offers(offers.split_off(1))));
     ensure!(world.launched.len() == instances - 1, "only {} instances were launched", world.launched.len());
     world.report(TaskState::Running);
     let cost = Cost::time(|| world.pass_a_minute());

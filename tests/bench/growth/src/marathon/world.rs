@@ -9,7 +9,8 @@ use marathon_lite_core::{
     scheduler::{Body, Command, Config, Edit, Input, Marathon, RequestId, View},
 };
 use proto_types::{
-    AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Resources, Role, TaskId, TaskState, TaskStatus,
+    AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Resources, Role, SchedulerEvent, TaskId, TaskState,
+    TaskStatus,
     resources::parse_attributes,
     status::Source,
     time::{Monotonic, Wall},
@@ -47,7 +48,10 @@ impl World {
             stored_bytes: 0,
             event_bytes: 0,
         };
-        world.handle(Input::Subscribed { framework: FrameworkId::new("marathon")?, resumed: false });
+        world.handle(Input::Scheduler(SchedulerEvent::Subscribed {
+            framework: FrameworkId::new("marathon")?,
+            resumed: false,
+        }));
         Ok(world)
     }
 
@@ -99,7 +103,7 @@ impl World {
     pub(super) fn report(&mut self, state: TaskState) {
         for task in std::mem::take(&mut self.launched) {
             let status = TaskStatus::new(task, state, Source::Executor, self.now.wall);
-            self.handle(Input::Update(TaskStatus { sequence: 1, ..status }));
+            self.handle(Input::Scheduler(SchedulerEvent::Update(TaskStatus { sequence: 1, ..status })));
         }
     }
 

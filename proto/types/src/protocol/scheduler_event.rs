@@ -1,0 +1,64 @@
+//! The events that a scheduler handles. The SDK's session makes them from the master's stream and from the answers to
+//! calls, without duplicates. The cores of frameworks take them as input.
+
+use crate::{
+    AgentId, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus, drain::AgentNotices,
+    scheduling::Refusal,
+};
+
+/// An event that a scheduler handles.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SchedulerEvent {
+    /// The scheduler is subscribed.
+    Subscribed {
+        /// The framework's id.
+        framework: FrameworkId,
+        /// Whether this continues an earlier subscription. If not, all earlier offers were rescinded.
+        resumed: bool,
+    },
+    /// The subscription broke, or no master answers. This comes at once, and repeats until the scheduler is subscribed.
+    Disconnected {
+        /// The reason.
+        message: String,
+    },
+    /// New offers.
+    Offers(Vec<Offer>),
+    /// Offers that are no longer valid.
+    Rescinded(Vec<OfferId>),
+    /// A status update. The updates of each task arrive in order.
+    Update(TaskStatus),
+    /// A task was not launched, or the cluster has no record of its launch.
+    Rejected {
+        /// The task.
+        task: TaskId,
+        /// The reason.
+        rejection: Rejection,
+    },
+    /// Bytes from an executor.
+    Message {
+        /// The executor's agent.
+        agent: AgentId,
+        /// The executor.
+        executor: ExecutorId,
+        /// The message.
+        data: Vec<u8>,
+    },
+    /// An agent or one of its executors is lost. This is only informational.
+    Failure {
+        /// The agent.
+        agent: AgentId,
+        /// The executor, or none if the whole agent is lost.
+        executor: Option<ExecutorId>,
+        /// The reason.
+        message: String,
+    },
+    /// Drains or maintenance of agents have changed.
+    AgentNotices(AgentNotices),
+    /// A call was refused as a whole.
+    Refused {
+        /// Its name.
+        call: &'static str,
+        /// The reason.
+        refusal: Refusal,
+    },
+}
