@@ -1,9 +1,9 @@
-//! Traffic to what runs: the shell around `haproxy_gen_core`.
+//! haproxy-gen routes traffic to running apps through HAProxy. This is the shell around `haproxy_gen_core`.
 //!
 //! ```text
 //!   source  -- snapshots -->  driver (one task owns HAProxy)  -- status -->  web, metrics
 //!                              |  ^
-//!                   compose <--'  '--  apply: its files, its sockets, its process
+//!                    config <--'  '--  haproxy: its files, its sockets, its process
 //! ```
 //!
 //! **Architecture invariant:** what HAProxy is to do follows from what HAProxy says of itself, never from what was once sent
@@ -13,37 +13,35 @@
 //! what is served already.
 
 pub mod announcer;
-mod apply;
-mod compose;
+mod config;
 pub mod console;
 mod driver;
+mod haproxy;
 pub mod hosts;
-pub mod joining;
-mod memory;
+pub mod join;
 mod metrics;
-mod notices;
 mod once;
 mod options;
-mod redaction;
+mod saved_state;
 pub mod source;
 mod status;
 mod web;
 
 pub use haproxy_gen_core::labels::LIST as LABELS;
-pub use joining::JoinError;
+pub use join::JoinError;
 pub use options::{Options, PROGRAM};
 pub use web::routes;
 
 use announcer::Announcer;
-use apply::{files::Files, haproxy::Haproxy, program::Program};
-use compose::Composer;
+use config::Composer;
 use console::Console;
 use driver::{Driver, Parts};
+use haproxy::{control::Haproxy, files::Files, program::Program};
 use membership::Member;
-use memory::Memory;
 use metrics::Metrics;
 use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
+use saved_state::Memory;
 use source::SourceMetrics;
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
 use web::Asked;
@@ -193,7 +191,7 @@ async fn serve(
     let ends_serving = serving.clone().drop_guard();
     let guard = OriginCheck::new(&options.guard).with_gate(member.gate(routes(), format!("haproxy-gen {own}")));
     let cluster = (member.has_joined() || options.master.is_some()).then(|| Cluster::new(member.clone()));
-    let pages = console::balancer::router(Console { role: ROLE, cluster, stop: serving.clone() }, Arc::clone(&board));
+    let pages = web::pages::router(Console { role: ROLE, cluster, stop: serving.clone() }, Arc::clone(&board));
     let router = web::router(asked, Arc::new(registry)).merge(pages);
     let guard = guard.with_error_pages(web_console::error_pages);
     let server = tokio::spawn(proffer_server::serve::serve(listener, guard, router, serving));

@@ -1,4 +1,4 @@
-//! What is measured: values handed in, no globals.
+//! haproxy-gen's metrics.
 
 use crate::status::Status;
 use prometheus_client::{

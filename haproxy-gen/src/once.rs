@@ -1,11 +1,11 @@
-//! One look at the source, without a HAProxy that runs: the files are written, or what would change in them is told.
+//! `--once` and `--dry-run`: writes the files, or prints what would change in them, without a running HAProxy.
 
 use crate::{
     Error, JoinError, Options,
-    apply::{files::Files, program::Program},
-    compose::{Composed, Composer, Copies},
+    config::{Composed, Composer, Copies},
     driver::settle,
-    memory::Memory,
+    haproxy::{files::Files, program::Program},
+    saved_state::Memory,
     source::{self, SourceMetrics},
     status::Status,
 };

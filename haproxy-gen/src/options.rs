@@ -1,7 +1,7 @@
-//! What an operator may set.
+//! The flags of `proffer haproxy-gen`.
 
 use crate::{
-    joining::Applicant,
+    join::Applicant,
     source::{SourceOptions, Speaker},
 };
 use clap::Args;

@@ -1,4 +1,4 @@
-//! What haproxy-gen says of itself.
+//! The status that `/status`, the pages and the metrics show.
 
 use crate::source::Snapshot;
 use haproxy_gen_core::{

@@ -1,10 +1,10 @@
 //! Golden configurations: each app list of `tests/apps` with what becomes of it, which HAProxy itself must accept.
 
-mod support;
+mod harness;
 
 use haproxy_gen_core::render::Map;
+use harness::{complaint, of_answer};
 use std::{fmt::Write as _, path::Path};
-use support::{complaint, of_answer};
 
 fn golden(name: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/apps/{name}.json"));

@@ -1,18 +1,18 @@
 //! Plans carried out by a real HAProxy: it does what is planned, and what it says afterwards is what was wanted.
 
-mod support;
+mod harness;
 
 use haproxy_gen_core::{
     apply::Plan,
     model::{Built, Options, build},
     render::Map,
 };
-use serde_json::{Value, json};
-use std::path::Path;
-use support::{
+use harness::{
     haproxies,
     haproxy::{Haproxy, free_port},
 };
+use serde_json::{Value, json};
+use std::path::Path;
 
 /// Three services with these tasks: (number, state).
 fn apps(ports: [u16; 3], tasks: &[(u16, &str)], vhost: &str) -> Built {
@@ -33,7 +33,7 @@ fn apps(ports: [u16; 3], tasks: &[(u16, &str)], vhost: &str) -> Built {
             "HAPROXY_0_BIND_ADDR": "127.0.0.1", "HAPROXY_0_BALANCE": "leastconn"})),
         app("/hashed", ports[2], json!({"HAPROXY_0_BIND_ADDR": "127.0.0.1", "HAPROXY_0_BALANCE": "source"})),
     ]});
-    let known = support::known(list.to_string().as_bytes());
+    let known = harness::known(list.to_string().as_bytes());
     build(known.apps(), &Options::default())
 }
 

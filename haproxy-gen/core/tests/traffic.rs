@@ -2,9 +2,14 @@
 //! servers come and go.
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "it is a client and a server of its own")]
 
-mod support;
+mod harness;
 
 use haproxy_gen_core::model::{Built, Options, build};
+use harness::{
+    haproxies,
+    haproxy::{Haproxy, free_port},
+    wait::{PATIENCE, until},
+};
 use serde_json::{Value, json};
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -17,11 +22,6 @@ use std::{
     },
     thread,
     time::Duration,
-};
-use support::{
-    haproxies,
-    haproxy::{Haproxy, free_port},
-    wait::{PATIENCE, until},
 };
 
 /// A server that answers with its name, the path and the host it was asked for.
@@ -97,7 +97,7 @@ fn app(id: &str, port: u16, servers: &[u16], labels: &Value) -> Value {
 }
 
 fn built(apps: &[Value]) -> Built {
-    let known = support::known(json!({"apps": apps}).to_string().as_bytes());
+    let known = harness::known(json!({"apps": apps}).to_string().as_bytes());
     let built = build(known.apps(), &Options::default());
     assert_eq!(built.reports, []);
     built

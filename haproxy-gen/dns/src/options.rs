@@ -2,7 +2,7 @@
 
 use super::Forward;
 use clap::Args;
-use haproxy_gen::{joining::Applicant, source::SourceOptions};
+use haproxy_gen::{join::Applicant, source::SourceOptions};
 use haproxy_gen_dns_core::DnsOptions;
 use proffer_server::origin_check::HostOptions;
 use serde_json::{Value, json};

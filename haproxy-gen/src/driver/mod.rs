@@ -1,25 +1,25 @@
 //! The one task that owns HAProxy: compares what is wanted with what HAProxy says of itself, again and again, and does what
 //! leads from the one to the other.
 
-mod load;
+mod error;
 mod old_workers;
 mod probes;
-mod settle;
-mod trouble;
+mod reload;
+mod validate;
 
-pub(crate) use settle::settle;
-pub(crate) use trouble::Trouble;
+pub(crate) use error::Trouble;
+pub(crate) use validate::settle;
 
-use load::Rejected;
 use old_workers::OldWorkers;
 use probes::Probes;
+use reload::Rejected;
 
 use crate::{
     announcer::Announcer,
-    apply::{files::Files, haproxy::Haproxy, master, program::Program, socket},
-    compose::{Apps, Composed, Composer},
-    memory::Memory,
+    config::{Apps, Composed, Composer},
+    haproxy::{control::Haproxy, files::Files, master, program::Program, socket},
     metrics::Metrics,
+    saved_state::Memory,
     source::{Releases, Snapshot},
     status::{Board, Status},
 };

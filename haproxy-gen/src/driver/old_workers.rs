@@ -1,6 +1,6 @@
 //! Keeps track of HAProxy's old workers, and sends their last requests to current servers.
 
-use crate::apply::master::{Error, Master};
+use crate::haproxy::master::{Error, Master};
 use haproxy_gen_core::{
     apply::{OldWorker, Process, Running},
     model::Model,

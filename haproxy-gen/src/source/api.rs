@@ -1,6 +1,6 @@
 //! Questions to Marathon's API.
 
-use super::{Source, releases::Speaker};
+use super::{Source, drained::Speaker};
 use access::token::Token;
 use bytes::Bytes;
 use haproxy_gen_core::source::{AppId, EVENT_TYPES, Garbage, Reading, TaskId, read_app, read_apps};

@@ -3,8 +3,8 @@
 use super::{
     Snapshot, SourceMetrics,
     api::{Api, Error, Listing},
-    listen::Heard,
-    questions::{Question, Questions},
+    events::Heard,
+    requests::{Question, Questions},
 };
 use futures::future::BoxFuture;
 use haproxy_gen_core::source::{AppId, Event, Known, Merge, Next, Reading, Refused, TaskId};

@@ -2,28 +2,28 @@
 //! not say.
 //!
 //! ```text
-//!   listen  -- events -->  follow (one task owns what is known)  -- snapshots -->  whoever watches
+//!   events  -- events -->  follow (one task owns what is known)  -- snapshots -->  whoever watches
 //!                            |  ^
 //!                            v  |
-//!                           questions, one at a time
+//!                           requests, one at a time
 //! ```
 //!
 //! **Architecture invariant:** what is known never shrinks because the source is away, answers garbage or stops in the
 //! middle of a word. It then stays as it is, and the snapshot says so.
 
 mod api;
+mod backoff;
+mod drained;
+mod events;
 mod follow;
-mod frames;
-mod listen;
 mod metrics;
-mod pause;
-mod questions;
-mod releases;
+mod requests;
+mod sse;
 
 pub(crate) use api::no_credential;
+pub use backoff::BACKOFF;
+pub use drained::{Releases, Speaker, release};
 pub use metrics::SourceMetrics;
-pub use pause::BACKOFF;
-pub use releases::{Releases, Speaker, release};
 
 use api::Api;
 use clap::Args;
@@ -142,7 +142,7 @@ pub fn follow(
     tokio::spawn(async move {
         tokio::select! {
             () = stop.cancelled() => {}
-            () = listen::listen(api, tell) => {}
+            () = events::listen(api, tell) => {}
             () = follower.run() => {}
         }
     });

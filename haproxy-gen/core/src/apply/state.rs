@@ -2,7 +2,7 @@
 
 use super::{
     ServerKey,
-    answer::{divide, marked},
+    response::{divide, marked},
 };
 use crate::{model::ServerState, render::Map};
 use std::{

@@ -1,0 +1,30 @@
+//! From the state in which HAProxy is to the one in which it is wanted: by commands of its Runtime API where that can
+//! be, else by a reload, with the reason.
+
+mod batch;
+mod change;
+mod command;
+mod drain;
+mod maps;
+mod old_workers;
+mod plan;
+mod processes;
+mod response;
+mod servers;
+mod state;
+mod stopping_tasks;
+
+pub use batch::{Exchange, LONGEST as EXCHANGE_LONGEST};
+pub use command::{Command, ServerKey};
+pub use drain::Drains;
+pub use old_workers::{OldWorker, PILED_UP, Redirect, reload_pause};
+pub use plan::{Applied, Plan, Reason, plan};
+pub use processes::{Process, Processes, parse_processes};
+pub use response::{Failed, answers};
+pub use state::{
+    Responses, Running, RunningServer, Stats, Unreadable, parse_map_dump, parse_servers, parse_stats, state_question,
+};
+pub use stopping_tasks::{Departures, busy_servers};
+
+#[cfg(test)]
+mod tests;

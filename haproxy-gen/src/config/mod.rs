@@ -1,0 +1,226 @@
+//! Generates HAProxy's configuration from the apps and from this machine's state: addresses of agents, certificates,
+//! ports of other programs, templates, and services that HAProxy rejected.
+
+mod certificates;
+mod templates;
+
+pub(crate) use certificates::Copies;
+pub(crate) use templates::{Error, Texts};
+
+use crate::{
+    Options,
+    driver::Binds,
+    haproxy::{control::RUNTIME_SOCKET, files::Files, program::Program},
+    hosts::Hosts,
+    saved_state::Memory,
+};
+use certificates::Certificates;
+use haproxy_gen_core::{
+    availability::Unreachable,
+    certificates::Certificate,
+    labels::{BindAddress, FileKind},
+    model::{self, Built, Model, Service, build, certificates_named, hosts_named},
+    render::{Params, Rendered},
+    source::{App, AppId, Digest},
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+};
+use templates::Templates;
+
+pub(crate) use haproxy_gen_core::source::Apps;
+
+/// A configuration, and the model that it says.
+#[derive(Debug, Clone)]
+pub(crate) struct Composed {
+    /// The model, and what was left out of it.
+    pub(crate) built: Built,
+    /// Its text.
+    pub(crate) rendered: Rendered,
+}
+
+/// What HAProxy did not take.
+#[derive(Debug)]
+struct Refusal {
+    complaint: String,
+    app: AppId,
+    /// What the app was like: it is tried again when that changes.
+    likeness: Digest,
+}
+
+/// Makes configurations.
+#[derive(Debug)]
+pub(crate) struct Composer {
+    options: model::Options,
+    params: Params,
+    templates: Templates,
+    hosts: Hosts,
+    certificates: Certificates,
+    refusals: BTreeMap<String, Refusal>,
+    /// Digests of the services' apps at the time when HAProxy last accepted them.
+    accepted: BTreeMap<String, Digest>,
+}
+
+impl Composer {
+    /// As the operator wants it, for HAProxy's files in this place. `own` is where haproxy-gen listens; what is remembered are
+    /// ports that were given to services, and addresses that agents had.
+    pub(crate) fn of(options: &Options, own: SocketAddr, files: &Files, program: &Program, memory: &Memory) -> Self {
+        Self {
+            options: model::Options { assigned: memory.ports(), owners: memory.owners(), ..options.model(own) },
+            params: options.params(own, &files.directory().display().to_string(), RUNTIME_SOCKET),
+            templates: Templates::new(options.templates(), files.clone(), program.clone(), memory.templates.clone()),
+            hosts: Hosts::new(memory.hosts.clone()),
+            certificates: Certificates::new(files.clone(), program.clone(), memory.certificates.clone()),
+            refusals: BTreeMap::new(),
+            accepted: BTreeMap::new(),
+        }
+    }
+
+    /// The configuration for these apps.
+    ///
+    /// # Errors
+    /// If the templates are of no use and never were.
+    pub(crate) async fn compose(&mut self, apps: &Apps) -> Result<Composed, Error> {
+        let mut named = certificates_named(apps, &self.options);
+        named.extend(self.params.certificates.iter().map(|name| (name.clone(), FileKind::Certificate)));
+        self.certificates.update(&named, &mut self.options).await;
+        // What is refused for a certificate is tried again when that is another.
+        let files = self.files();
+        let is_as_before =
+            |refusal: &Refusal| apps.get(&refusal.app).is_some_and(|app| likeness(app, files) == refusal.likeness);
+        self.refusals.retain(|_, refusal| is_as_before(refusal));
+        let refused = |(name, refusal): (&String, &Refusal)| (name.clone(), refusal.complaint.clone());
+        self.options.refused = self.refusals.iter().map(refused).collect();
+        self.options.taken_ports.retain(|(port, address)| is_taken(*address, *port));
+        self.options.hosts = self.hosts.addresses(&hosts_named(apps)).await;
+        let built = build(apps, &self.options);
+        self.options.assigned.clone_from(&built.model.assigned);
+        self.options.owners.clone_from(&built.model.owners);
+        let rendered = self.templates.render(&built.model, &self.params_with_copies()).await?;
+        Ok(Composed { built, rendered })
+    }
+
+    /// A `--certificate` that never worked has no copy. HAProxy then gets the original, and keeps its previous
+    /// configuration if it rejects that.
+    fn params_with_copies(&self) -> Params {
+        let copy = |name| self.options.certificate_copies.get(name).unwrap_or(name).clone();
+        Params { certificates: self.params.certificates.iter().map(copy).collect(), ..self.params.clone() }
+    }
+
+    /// Changes whenever HAProxy gets another version of a file.
+    fn files(&self) -> Digest {
+        Digest::of(&self.options.certificate_copies)
+    }
+
+    /// What is wrong with the templates, while former ones are used.
+    pub(crate) fn fault(&self) -> Option<&Error> {
+        self.templates.fault()
+    }
+
+    /// Leaves out services that HAProxy complains about, until their apps change.
+    pub(crate) fn refuse(&mut self, blamed: BTreeMap<String, String>, model: &Model, apps: &Apps) {
+        self.templates.retry();
+        let files = self.files();
+        for (name, complaint) in blamed {
+            if let Some(app) = model.services.get(&name).and_then(|service| apps.get(&service.app)) {
+                let refusal = Refusal { complaint, app: app.id.clone(), likeness: likeness(app, files) };
+                self.refusals.insert(name, refusal);
+            }
+        }
+    }
+
+    /// Notes that HAProxy takes all services of this model.
+    pub(crate) fn accept(&mut self, model: &Model, apps: &Apps) {
+        self.templates.accept();
+        let files = self.files();
+        let likeness =
+            |(name, service): (&String, &Service)| Some((name.clone(), likeness(apps.get(&service.app)?, files)));
+        self.accepted = model.services.iter().filter_map(likeness).collect();
+    }
+
+    /// Of the services that HAProxy complains about, those that it has not taken before as they are. The others were spoilt by
+    /// a template.
+    pub(crate) fn suspects(
+        &self,
+        mut blamed: BTreeMap<String, String>,
+        model: &Model,
+        apps: &Apps,
+    ) -> BTreeMap<String, String> {
+        let files = self.files();
+        blamed.retain(|name, _| {
+            let app = model.services.get(name).and_then(|service| apps.get(&service.app));
+            app.is_some_and(|app| self.accepted.get(name) != Some(&likeness(app, files)))
+        });
+        blamed
+    }
+
+    /// Serves these services again: it was not their fault.
+    pub(crate) fn pardon<'a>(&mut self, names: impl IntoIterator<Item = &'a String>) {
+        for name in names {
+            self.refusals.remove(name);
+        }
+    }
+
+    /// Leaves out services whose ports others hold, until these are free. With one of them HAProxy would not start, and
+    /// while it tries to, nothing would be served at all. True if there are any that were not known.
+    pub(crate) fn avoid_taken_ports(&mut self, model: &Model, held: &Binds) -> bool {
+        let is_held = |service: &&Service| {
+            let addresses =
+                held.range((service.port, BindAddress::Any)..).take_while(|(port, _)| *port == service.port);
+            addresses.into_iter().any(|(_, address)| address.meets(service.address))
+        };
+        let services = model.services.values().filter(|service| service.listens && !is_held(service));
+        let taken = services
+            .filter(|service| is_taken(service.address, service.port))
+            .map(|service| (service.port, service.address));
+        let taken: BTreeSet<(u16, BindAddress)> = taken.collect();
+        self.options.taken_ports.extend(&taken);
+        !taken.is_empty()
+    }
+
+    /// What the files without a copy are now: if that changes, HAProxy has to read them anew.
+    pub(crate) fn stamps(&self) -> Digest {
+        let originals =
+            self.params.certificates.iter().filter(|name| !self.options.certificate_copies.contains_key(*name));
+        self.certificates.stamps(&originals.cloned().collect::<Vec<_>>())
+    }
+
+    /// The states of the certificate files.
+    pub(crate) fn certificates(&self) -> &[Certificate] {
+        self.certificates.states()
+    }
+
+    /// Removes the copies of certificates that are not needed once this configuration is on disk.
+    pub(crate) fn prune(&self, written: &Rendered) {
+        self.certificates.prune(written);
+    }
+
+    /// Looks up the names of unreachable agents sooner, because their addresses may have changed.
+    pub(crate) fn doubt_addresses(&mut self, unreachable: &Unreachable) {
+        self.hosts.doubt(&unreachable.keys().map(SocketAddr::ip).collect());
+    }
+
+    /// Notes what the next run needs to serve the same.
+    pub(crate) fn remember(&self, memory: &mut Memory) {
+        let assigned = self.options.assigned.iter();
+        memory.assigned = assigned.map(|((app, index), port)| (app.to_string(), *index, *port)).collect();
+        memory.hosts.clone_from(&self.options.hosts);
+        memory.owners = Some(self.options.owners.clone());
+        memory.certificates.clone_from(self.certificates.served());
+        memory.templates = self.templates.good().cloned();
+    }
+}
+
+/// What HAProxy's complaints may follow from.
+fn likeness(app: &App, files: Digest) -> Digest {
+    Digest::of(&(&app.labels, &app.ports, &app.checks, files))
+}
+
+fn is_taken(address: BindAddress, port: u16) -> bool {
+    let is_taken = |address| proffer_server::listen::is_taken(SocketAddr::new(address, port));
+    match address {
+        BindAddress::Any => is_taken(Ipv4Addr::UNSPECIFIED.into()) || is_taken(Ipv6Addr::UNSPECIFIED.into()),
+        BindAddress::One(address) => is_taken(address),
+    }
+}

@@ -1,0 +1,40 @@
+//! The errors that prevent an update of HAProxy.
+
+use crate::{
+    config,
+    haproxy::{alerts, control, files, program},
+};
+
+/// What keeps HAProxy from being as it is wanted. It goes on with what it has.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Trouble {
+    /// There is no configuration.
+    #[error(transparent)]
+    Compose(#[from] config::Error),
+    /// It cannot be written.
+    #[error("cannot write HAProxy's files")]
+    Files(#[from] files::Error),
+    /// It cannot be checked.
+    #[error(transparent)]
+    Program(#[from] program::Error),
+    /// HAProxy does not run or does not answer.
+    #[error(transparent)]
+    Haproxy(#[from] control::Error),
+    /// HAProxy does not take it.
+    #[error("HAProxy rejects the configuration, and no app is the cause: {}", alerts(.0))]
+    Refused(String),
+    /// It did not take it before, and nothing has changed.
+    #[error("{0}")]
+    Rejected(String),
+}
+
+impl Trouble {
+    /// What HAProxy said about a configuration that it did not take.
+    pub(crate) fn complaints(&self) -> Option<&str> {
+        match self {
+            Self::Refused(complaints) => Some(complaints),
+            Self::Haproxy(error) => error.complaints(),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Joins haproxy-gen and the DNS server to a secured cluster.
+
+use access::Kind;
+use coordination::{InvalidMasters, Masters};
+use membership::{Member, Setup};
+use proffer_server::{origin_check::HostOptions, shutdown::CancellationToken};
+use std::{net::SocketAddr, path::Path};
+
+/// Stands in for a directory that cannot be entered: nothing is found below it, and nothing can be written.
+const NOWHERE: &str = "/dev/null";
+
+/// The master of a secured cluster, unless the operator names another one.
+const LOCAL_MASTER: &str = "127.0.0.1:5050";
+
+/// Why a role cannot join.
+#[derive(Debug, thiserror::Error)]
+pub enum JoinError {
+    /// There can be no such master.
+    #[error("--master")]
+    Master(#[source] InvalidMasters),
+    /// The cluster refuses, or a file cannot be used.
+    #[error(transparent)]
+    Membership(#[from] membership::Error),
+}
+
+/// The flags of a role that matter for joining.
+pub struct Applicant<'a> {
+    pub options: &'a membership::Options,
+    pub directory: &'a Path,
+    /// None: the operator has named none.
+    pub master: Option<&'a str>,
+    pub listen: SocketAddr,
+    pub guard: &'a HostOptions,
+    pub is_insecure: bool,
+}
+
+impl Applicant<'_> {
+    /// Joins if the flags say so. None: it was stopped while it waited for a master.
+    pub async fn join(self, stop: &CancellationToken) -> Result<Option<Member>, JoinError> {
+        let has_credentials = self.directory.join(membership::DIRECTORY).try_exists();
+        let is_asked = self.options.join.is_some() || self.options.ca.is_some();
+        let masters = match is_asked || matches!(has_credentials, Ok(true)) {
+            true => Some(self.master.unwrap_or(LOCAL_MASTER).parse::<Masters>().map_err(JoinError::Master)?),
+            // Users of a real Marathon need no master, so a wrong PROFFER_MASTER does not stop them.
+            false => self.master.and_then(|master| master.parse().ok()),
+        };
+        // A role that keeps nothing may be started in a directory of another user.
+        let is_homeless = !is_asked && self.directory.try_exists().is_err();
+        let setup = Setup {
+            kind: Kind::Service,
+            options: self.options,
+            directory: if is_homeless { Path::new(NOWHERE) } else { self.directory },
+            masters,
+            listen: self.listen,
+            advertise: None,
+            framework: None,
+            host_options: self.guard,
+            is_insecure: self.is_insecure,
+        };
+        Ok(stop.run_until_cancelled(Box::pin(Member::start(setup, stop))).await.transpose()?)
+    }
+}

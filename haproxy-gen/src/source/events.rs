@@ -1,0 +1,102 @@
+//! Reads Marathon's event stream, and reconnects when it ends.
+
+use super::{
+    api::Api,
+    backoff::{BACKOFF, PAUSE_MAX},
+    sse::{Frame, Frames},
+};
+use haproxy_gen_core::source::{Event, read_event};
+use reqwest::Response;
+use std::time::Duration;
+use tokio::{
+    sync::mpsc,
+    time::{Instant, timeout},
+};
+
+/// How long a source may take to open a stream, before another one is asked.
+const OPENING_MAX: Duration = Duration::from_secs(15);
+
+/// How long a stream may be silent: a sign of life comes every ten seconds.
+const SILENCE_MAX: Duration = Duration::from_secs(25);
+
+/// What is heard.
+#[derive(Debug)]
+pub(super) enum Heard {
+    /// A stream is open. What happened before it is told only if it goes on where the last one ended.
+    Open {
+        /// Whether the source was asked to go on there; if it cannot, it says so.
+        resumed: bool,
+    },
+    /// Something happened.
+    Event {
+        /// Whether the source numbers its events: then they come in order and none is missing.
+        numbered: bool,
+        /// What.
+        event: Event,
+    },
+    /// No stream is open.
+    Closed {
+        /// Why.
+        why: String,
+    },
+}
+
+/// Listens until nobody wants to hear it any more.
+pub(super) async fn listen(mut api: Api, heard: mpsc::Sender<Heard>) {
+    let mut last = None;
+    let mut backoff = BACKOFF;
+    while !heard.is_closed() {
+        let begun = Instant::now();
+        let why = match timeout(OPENING_MAX, api.events(last.as_deref())).await {
+            Err(_) => "no answer in time".to_owned(),
+            Ok(Ok(stream)) => {
+                let open = Heard::Open { resumed: last.is_some() };
+                if heard.send(open).await.is_err() {
+                    return;
+                }
+                hear(&api, stream, &mut last, &heard).await
+            }
+            Ok(Err(error)) => proffer_client::exit::chain(&error),
+        };
+        tracing::debug!(why, "no event stream is open");
+        if heard.send(Heard::Closed { why }).await.is_err() {
+            return;
+        }
+        api.turn();
+        if begun.elapsed() > PAUSE_MAX {
+            backoff.reset();
+        }
+        tokio::time::sleep(backoff.next_pause()).await;
+    }
+}
+
+/// Passes on what a stream tells; why it ended.
+async fn hear(api: &Api, mut stream: Response, last: &mut Option<String>, heard: &mpsc::Sender<Heard>) -> String {
+    let mut frames = Frames::default();
+    loop {
+        let piece = match timeout(SILENCE_MAX, api.piece(&mut stream)).await {
+            Err(_) => return format!("the event stream was silent for {} s", SILENCE_MAX.as_secs()),
+            Ok(Err(error)) => return proffer_client::exit::chain(&error),
+            Ok(Ok(None)) => return "the event stream ended".to_owned(),
+            Ok(Ok(Some(piece))) => piece,
+        };
+        let ended = match frames.push(&piece) {
+            Ok(ended) => ended,
+            Err(error) => return error.to_string(),
+        };
+        for Frame { id, data } in ended {
+            let event = read_event(&data).unwrap_or_else(|garbage| {
+                tracing::warn!(%garbage, "cannot parse an event; fetching all apps instead");
+                Event::Changed
+            });
+            let numbered = id.is_some();
+            // What is known to be lost has no number, and changes nothing about what was seen.
+            if numbered {
+                *last = id;
+            }
+            if heard.send(Heard::Event { numbered, event }).await.is_err() {
+                return "the event reader has stopped".to_owned();
+            }
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Queues and paces the requests to Marathon.
+
+use super::backoff::{BACKOFF, PAUSE_MAX};
+use haproxy_gen_core::source::AppId;
+use proto_types::retry::Backoff;
+use std::collections::BTreeSet;
+use tokio::time::{Duration, Instant};
+
+/// With more apps than this, one question for all is cheaper.
+const APPS_MAX: usize = 16;
+
+/// A question.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Question {
+    /// Which apps are there?
+    All,
+    /// How is this one?
+    App(AppId),
+}
+
+/// What is to be asked. However often something is wanted, it is asked once.
+#[derive(Debug)]
+pub(super) struct Questions {
+    all: bool,
+    apps: BTreeSet<AppId>,
+    due: Instant,
+    backoff: Backoff,
+}
+
+impl Questions {
+    /// Nothing is to be asked yet.
+    pub(super) fn new(now: Instant) -> Self {
+        Self { all: false, apps: BTreeSet::new(), due: now, backoff: BACKOFF }
+    }
+
+    /// Which apps there are is to be asked.
+    pub(super) fn want_all(&mut self) {
+        self.all = true;
+    }
+
+    /// How these apps are is to be asked.
+    pub(super) fn want(&mut self, apps: impl IntoIterator<Item = AppId>) {
+        self.apps.extend(apps);
+        self.all |= self.apps.len() > APPS_MAX;
+    }
+
+    /// When the next question may be asked; none if there is none.
+    pub(super) fn due(&self) -> Option<Instant> {
+        (self.all || !self.apps.is_empty()).then_some(self.due)
+    }
+
+    /// The next question, if it is due.
+    pub(super) fn next(&mut self, now: Instant) -> Option<Question> {
+        if self.due().is_none_or(|due| due > now) {
+            return None;
+        }
+        if std::mem::take(&mut self.all) {
+            self.apps.clear();
+            return Some(Question::All);
+        }
+        self.apps.pop_first().map(Question::App)
+    }
+
+    /// The source came back: it need not be waited for.
+    pub(super) fn hasten(&mut self, now: Instant) {
+        self.due = now;
+    }
+
+    /// A question was answered. The source has as much time for others as it took.
+    pub(super) fn answered(&mut self, now: Instant, took: Duration) {
+        self.backoff.reset();
+        self.due = now + took.min(PAUSE_MAX);
+    }
+
+    /// A question was not answered. It is asked again after a while.
+    pub(super) fn failed(&mut self, now: Instant, question: Question) {
+        match question {
+            Question::All => self.want_all(),
+            Question::App(app) => self.want([app]),
+        }
+        self.due = now + self.backoff.next_pause();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn app(name: &str) -> AppId {
+        AppId::new(name).unwrap()
+    }
+
+    #[test]
+    fn each_is_asked_once_and_many_together() {
+        let now = Instant::now();
+        let mut questions = Questions::new(now);
+        assert_eq!((questions.next(now), questions.due()), (None, None));
+        questions.want([app("/a")]);
+        questions.want_all();
+        assert_eq!(questions.next(now), Some(Question::All), "that includes the app");
+        assert_eq!((questions.next(now), questions.due()), (None, None));
+        questions.want([app("/b"), app("/a"), app("/b")]);
+        assert_eq!(questions.next(now), Some(Question::App(app("/a"))));
+        assert_eq!(questions.next(now), Some(Question::App(app("/b"))));
+        questions.want((0..=APPS_MAX).map(|number| app(&format!("/{number}"))));
+        assert_eq!((questions.next(now), questions.next(now)), (Some(Question::All), None));
+    }
+
+    #[test]
+    fn a_source_that_is_slow_or_away_is_given_time() {
+        let now = Instant::now();
+        let mut questions = Questions::new(now);
+        questions.want_all();
+        let question = questions.next(now).unwrap();
+        questions.failed(now, question.clone());
+        let first = questions.due().unwrap();
+        assert!(first > now && questions.next(now).is_none());
+        questions.failed(now, question);
+        assert!(questions.due().unwrap() > first);
+        questions.hasten(now);
+        assert_eq!(questions.next(now), Some(Question::All));
+        questions.answered(now, Duration::from_secs(1));
+        questions.want([app("/a")]);
+        assert_eq!(questions.due(), Some(now + Duration::from_secs(1)));
+    }
+}
