@@ -75,7 +75,7 @@ pub struct Options {
     pub membership: membership::Options,
     /// The host names that browsers may use.
     #[command(flatten)]
-    pub guard: HostOptions,
+    pub host_options: HostOptions,
     /// Host name to report. Default: this machine's host name.
     #[arg(long, value_name = "NAME", env = "PROFFER_AGENT_HOSTNAME")]
     pub hostname: Option<String>,

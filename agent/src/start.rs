@@ -74,7 +74,12 @@ pub enum AgentError {
     /// The resources do not read.
     #[error("--resources")]
     Resources(#[source] InvalidText),
-    /// The attributes do not read.
+    #[error("--resources")]
+    GpuCount(#[source] gpus::GpuListError),
+    #[error("--gpu-devices")]
+    GpuDevices(#[source] gpus::GpuListError),
+    #[error("--cores")]
+    Cores(#[source] cores::CoreListError),
     #[error("--attributes")]
     Attributes(#[source] InvalidText),
     /// What is to isolate tasks cannot.
@@ -251,14 +256,19 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let connector =
         Connector::new(options.masters, member.clone(), options.join_anew, events.clone(), files, completed_tasks);
     tokio::spawn(link(joining, connector, stop.clone(), gone.clone()));
-    let guard = OriginCheck::new(&options.guard);
-    tokio::spawn(proffer_server::serve::serve(executors, guard.clone(), server::router(events.clone()), stop.clone()));
-    let guard = guard.with_gate(member.gate(http::routes(), format!("agent {address}")));
+    let origin_check = OriginCheck::new(&options.host_options);
+    tokio::spawn(proffer_server::serve::serve(
+        executors,
+        origin_check.clone(),
+        server::router(events.clone()),
+        stop.clone(),
+    ));
+    let origin_check = origin_check.with_gate(member.gate(http::routes(), format!("agent {address}")));
     let router =
         http::router(model.clone(), usages.clone()).merge(console::router(model.clone(), usages, member.clone()));
     tokio::spawn(proffer_server::serve::serve(
         listener,
-        guard.with_error_pages(web_console::error_pages),
+        origin_check.with_error_pages(web_console::error_pages),
         router,
         stop.clone(),
     ));
@@ -353,7 +363,7 @@ fn check(options: &Options) -> Result<(), AgentError> {
 /// Chooses one core for each whole cpu that the agent offers.
 fn claim_cores(options: &Options, agent: &AgentInfo) -> Result<Claim, AgentError> {
     let candidates = options.cores.as_deref().map_or_else(|| Ok(cores::detected()), cores::named);
-    let candidates = candidates.map_err(|problem| AgentError::Option { option: "--cores", problem })?;
+    let candidates = candidates.map_err(AgentError::Cores)?;
     let cpus = agent.resources.scalar(&ResourceName::Cpus).milli() / 1000;
     let claim = Claim::take(candidates, usize::try_from(cpus).unwrap_or(usize::MAX));
     info!(cores = ?claim.cores, "cores that tasks may be pinned to");
@@ -376,8 +386,7 @@ fn config(
             warn!("--resources: {name} is a custom resource, not {usual}; write {usual} if you mean the standard one");
         }
     }
-    let gpus = gpus::of_agent(&resources, named, &detected)
-        .map_err(|problem| AgentError::Option { option: "--resources", problem })?;
+    let gpus = gpus::of_agent(&resources, named, &detected).map_err(AgentError::GpuCount)?;
     if let Some(gpus) = gpus.as_ref().filter(|gpus| !gpus.is_empty()) {
         info!(?gpus, "GPUs that tasks may use");
     }

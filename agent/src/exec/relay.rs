@@ -3,6 +3,7 @@
 //! The stream is always read, also while the process takes no input, because its end must be noticed at once. So callers
 //! may only send a limited amount ahead, and are told how much was taken.
 
+use super::SessionError;
 use agent_executor::exec::{CHUNK_BYTES, ExecSession, INPUT_BYTES_AHEAD, Outputs, Window};
 use futures::StreamExt;
 use proffer_proto::v1::{AgentData, ExecOutput, MasterData, agent_data::Data, exec_input::Input, exec_output::Output};
@@ -21,7 +22,7 @@ pub(super) async fn relay(
     session: ExecSession,
     from: &mut Streaming<MasterData>,
     to: &mpsc::Sender<AgentData>,
-) -> Result<(), String> {
+) -> Result<(), SessionError> {
     let ExecSession { input, outputs, window } = session;
     let (queue, queued) = tokio::io::duplex(INPUT_BYTES_AHEAD);
     let room = Semaphore::new(INPUT_BYTES_AHEAD);
@@ -41,13 +42,13 @@ async fn listen(
     mut queue: DuplexStream,
     room: &Semaphore,
     window: Option<&Window>,
-) -> Result<(), String> {
+) -> Result<(), SessionError> {
     while let Ok(Some(message)) = from.message().await {
         match (message.input.and_then(|input| input.input), window) {
             (Some(Input::Data(bytes)), _) => {
                 let taken = u32::try_from(bytes.len()).ok().and_then(|count| room.try_acquire_many(count).ok());
-                taken.ok_or("data: more than 1 MiB was sent ahead of input_taken")?.forget();
-                queue.write_all(&bytes).await.map_err(|_| "data: must not follow end_of_input")?;
+                taken.ok_or(SessionError::TooMuchInput)?.forget();
+                queue.write_all(&bytes).await.map_err(|_| SessionError::InputAfterEnd)?;
             }
             (Some(Input::EndOfInput(_)), _) => drop(queue.shutdown().await),
             (Some(Input::Resize(size)), Some(window)) => window.resize(size).await,
@@ -76,9 +77,9 @@ async fn feed(
     let _ = if is_terminal { input.write_all(&[END_OF_INPUT]).await } else { input.shutdown().await };
 }
 
-async fn forward(mut outputs: Outputs, to: &mpsc::Sender<AgentData>) -> Result<(), String> {
+async fn forward(mut outputs: Outputs, to: &mpsc::Sender<AgentData>) -> Result<(), SessionError> {
     while let Some(output) = outputs.next().await {
-        send(to, output.map_err(|error| error.to_string())?).await;
+        send(to, output?).await;
     }
     Ok(())
 }

@@ -9,6 +9,14 @@ const SESSIONS_MAX: usize = 64;
 /// Sessions in one task, so that one task's owner cannot keep everybody else out.
 const SESSIONS_PER_TASK_MAX: usize = 16;
 
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SessionLimitError {
+    #[error("the task is at its limit of {SESSIONS_PER_TASK_MAX} open exec and cp sessions; close one")]
+    Task,
+    #[error("the task's agent is at its limit of {SESSIONS_MAX} open exec and cp sessions; close one")]
+    Agent,
+}
+
 /// The task of each open session.
 #[derive(Debug, Clone, Default)]
 pub(super) struct SessionLimits(Arc<Mutex<Vec<TaskKey>>>);
@@ -21,16 +29,13 @@ pub(super) struct SessionSlot<'a> {
 }
 
 impl SessionLimits {
-    /// # Errors
-    /// The limit that is reached.
-    pub(super) fn take<'a>(&'a self, key: &'a TaskKey) -> Result<SessionSlot<'a>, String> {
+    pub(super) fn take<'a>(&'a self, key: &'a TaskKey) -> Result<SessionSlot<'a>, SessionLimitError> {
         let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let full = |what, limit| Err(format!("{what} is at its limit of {limit} open exec and cp sessions; close one"));
         if taken.iter().filter(|other| *other == key).count() >= SESSIONS_PER_TASK_MAX {
-            return full("the task", SESSIONS_PER_TASK_MAX);
+            return Err(SessionLimitError::Task);
         }
         if taken.len() >= SESSIONS_MAX {
-            return full("the task's agent", SESSIONS_MAX);
+            return Err(SessionLimitError::Agent);
         }
         taken.push(key.clone());
         Ok(SessionSlot { limits: self, key })
@@ -56,9 +61,9 @@ mod tests {
         let (limits, busy, other) = (SessionLimits::default(), ["a", "b", "c", "d"].map(key), key("e"));
         let mut taken: Vec<SessionSlot<'_>> = busy.iter().cycle().map_while(|key| limits.take(key).ok()).collect();
         assert_eq!(taken.len(), SESSIONS_MAX);
-        assert!(limits.take(&other).unwrap_err().contains("agent is at its limit of 64"));
+        assert!(limits.take(&other).unwrap_err().to_string().contains("agent is at its limit of 64"));
         taken.pop();
-        assert!(limits.take(&busy[0]).unwrap_err().contains("task is at its limit of 16"));
+        assert!(limits.take(&busy[0]).unwrap_err().to_string().contains("task is at its limit of 16"));
         assert!(limits.take(&other).is_ok());
     }
 }

@@ -61,9 +61,11 @@ async fn listen(
 ) {
     loop {
         let call = match calls.message().await {
-            Ok(Some(call)) => FromExecutor::try_from(call).map_err(|invalid| invalid.to_string()),
+            Ok(Some(call)) => {
+                FromExecutor::try_from(call).map_err(|invalid| Status::invalid_argument(invalid.to_string()))
+            }
             Err(status) if status.code() == Code::OutOfRange => {
-                Err(format!("{}; send fewer updates per call", status.message()))
+                Err(Status::invalid_argument(format!("{}; send fewer updates per call", status.message())))
             }
             Ok(None) => break,
             Err(status) => {
@@ -78,9 +80,8 @@ async fn listen(
                     return;
                 }
             }
-            Err(invalid) => {
+            Err(status) => {
                 // It may hold good updates, too, which must not be lost: the executor must be notified.
-                let status = Status::invalid_argument(invalid);
                 let _ = events.send(Event::ExecutorProtocolError(connection, status)).await;
                 return;
             }
@@ -90,10 +91,10 @@ async fn listen(
 }
 
 /// Built-in executors run as the agent's user. Those that an earlier version started have tokens that others can read.
-fn check_user(message: FromExecutor, is_other_user: bool) -> Result<FromExecutor, String> {
+fn check_user(message: FromExecutor, is_other_user: bool) -> Result<FromExecutor, Status> {
     match &message {
         FromExecutor::Subscribe(subscription) if is_other_user && subscription.executor.is_built_in() => {
-            Err("only the agent's own user may connect as a built-in executor".to_owned())
+            Err(Status::invalid_argument("only the agent's own user may connect as a built-in executor"))
         }
         _ => Ok(message),
     }

@@ -232,10 +232,10 @@ async fn kill_leftovers(process: Option<Process>, executor: &ExecutorId, token: 
     let _ = ended.await;
 }
 
-type Fault = Box<dyn std::error::Error + Send + Sync>;
+type StartError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Fetches what an executor needs, and starts it unless it is told to stop before.
-async fn spawn(launcher: &Launcher, start: ExecutorStart, stop: &CancellationToken) -> Result<Child, Fault> {
+async fn spawn(launcher: &Launcher, start: ExecutorStart, stop: &CancellationToken) -> Result<Child, StartError> {
     const STOPPED: &str = "it was stopped before it started";
     let start = Arc::new(start);
     let place = {

@@ -25,6 +25,16 @@ const STREAMS_MAX: usize = 256;
 /// Chunks that wait for a slow reader: the file is read no faster than that.
 const CHUNKS_MAX: usize = 4;
 
+#[derive(Debug, thiserror::Error)]
+enum StreamError {
+    #[error(transparent)]
+    Connect(#[from] proffer_client::channel::Error),
+    #[error("the stream is closed")]
+    Closed,
+    #[error(transparent)]
+    Call(#[from] Status),
+}
+
 /// What a stream is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
@@ -69,25 +79,24 @@ impl DataStreams {
         let (this, address) = (self.clone(), address.to_owned());
         tokio::spawn(async move {
             if let Err(why) = Box::pin(this.serve(&address, open, purpose)).await {
-                debug!(%address, "a file transfer failed: {why}");
+                debug!(%address, "a file transfer failed: {}", proffer_client::exit::chain(&why));
             }
             drop(permit);
         });
     }
 
-    async fn serve(&self, address: &str, open: OpenData, purpose: Purpose) -> Result<(), String> {
-        let channel = proffer_client::channel::to_master(address, &self.credential).await;
-        let channel = channel.map_err(|error| proffer_client::exit::chain(&error))?;
+    async fn serve(&self, address: &str, open: OpenData, purpose: Purpose) -> Result<(), StreamError> {
+        let channel = proffer_client::channel::to_master(address, &self.credential).await?;
         let (sender, receiver) = mpsc::channel(CHUNKS_MAX);
         let header = Data::Header(DataHeader { token: open.token, session: purpose == Purpose::Session });
-        sender.send(AgentData { data: Some(header) }).await.map_err(|_| "the stream is closed")?;
+        sender.send(AgentData { data: Some(header) }).await.map_err(|_| StreamError::Closed)?;
         let mut client = AgentServiceClient::new(channel);
         let opening = async { Ok(client.data(ReceiverStream::new(receiver)).await?.into_inner()) };
         let served = match purpose {
             Purpose::Files => self.send_files(&open.request, opening, sender).await,
             Purpose::Session => self.hold_session(&open.request, opening, sender).await,
         };
-        served.map_err(|status| status.to_string())
+        Ok(served?)
     }
 
     async fn send_files(
@@ -119,7 +128,8 @@ impl DataStreams {
         sender: mpsc::Sender<AgentData>,
     ) -> Result<(), Status> {
         let mut incoming = opening.await?;
-        if let Err(message) = self.sessions.serve(&request.key, &mut incoming, &sender).await {
+        if let Err(error) = self.sessions.serve(&request.key, &mut incoming, &sender).await {
+            let message = error.to_string();
             let _ = sender.send(AgentData { data: Some(Data::Error(FileError { not_found: false, message })) }).await;
         }
         drop(sender);

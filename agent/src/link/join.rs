@@ -35,7 +35,7 @@ impl Joining {
             listen: options.listen,
             advertise: options.hostname.as_deref(),
             framework: None,
-            host_options: &options.guard,
+            host_options: &options.host_options,
             is_insecure: options.insecure,
         })?;
         let applicant = member.clone();

@@ -12,6 +12,14 @@ use std::{collections::BTreeSet, fs, path::Path};
 
 const TOPOLOGY: &str = "/sys/devices/system/cpu";
 
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CoreListError {
+    #[error("{0:?} is not a list of cores; write for example 0-3,8 or none")]
+    Syntax(String),
+    #[error("this machine has no core {core}; choose from {online}")]
+    Offline { core: u32, online: String },
+}
+
 /// The cores that this process may use. Cores of one NUMA node, and hyperthreads of one physical core, are adjacent.
 #[must_use]
 pub fn detected() -> Vec<u32> {
@@ -21,19 +29,18 @@ pub fn detected() -> Vec<u32> {
 }
 
 /// The cores that `--cores` names, ordered like detected ones. Fails if the list is invalid or a core is not online.
-pub(crate) fn named(list: &str) -> Result<Vec<u32>, String> {
+pub(crate) fn named(list: &str) -> Result<Vec<u32>, CoreListError> {
     named_in(list, Path::new(TOPOLOGY))
 }
 
-fn named_in(list: &str, topology: &Path) -> Result<Vec<u32>, String> {
+fn named_in(list: &str, topology: &Path) -> Result<Vec<u32>, CoreListError> {
     if list == "none" {
         return Ok(Vec::new());
     }
-    let cores =
-        parse(list).ok_or_else(|| format!("{list:?} is not a list of cores; write for example 0-3,8 or none"))?;
+    let cores = parse(list).ok_or_else(|| CoreListError::Syntax(list.to_owned()))?;
     let online = fs::read_to_string(topology.join("online")).unwrap_or_default();
-    if let Some(missing) = parse(&online).and_then(|online| cores.difference(&online).next().copied()) {
-        return Err(format!("this machine has no core {missing}; choose from {}", online.trim()));
+    if let Some(core) = parse(&online).and_then(|online| cores.difference(&online).next().copied()) {
+        return Err(CoreListError::Offline { core, online: online.trim().to_owned() });
     }
     Ok(ordered(cores, topology))
 }
@@ -83,9 +90,9 @@ mod tests {
         let named = |list: &str| named_in(list, topology.path());
         assert_eq!(named("7,0-6,3"), Ok(vec![0, 4, 2, 6, 1, 5, 3, 7]));
         assert_eq!(named("none"), Ok(Vec::new()));
-        assert_eq!(named("6-9").unwrap_err(), "this machine has no core 8; choose from 0-7");
+        assert_eq!(named("6-9").unwrap_err().to_string(), "this machine has no core 8; choose from 0-7");
         for wrong in ["", "a", "3-1", "1,", "0-4000000000"] {
-            assert!(named(wrong).unwrap_err().contains("not a list"), "{wrong}");
+            assert!(named(wrong).unwrap_err().to_string().contains("not a list"), "{wrong}");
         }
     }
 }

@@ -69,7 +69,7 @@ fn devices(root: &Path) -> Vec<Device> {
 }
 
 /// JSON is YAML too.
-fn read(path: &Path) -> Result<File, String> {
-    let text = fs::read_to_string(path).map_err(|error| error.to_string())?;
-    serde_saphyr::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| error.to_string())
+fn read(path: &Path) -> Result<File, Box<dyn std::error::Error>> {
+    let text = fs::read_to_string(path)?;
+    Ok(serde_saphyr::from_str(text.trim_start_matches('\u{feff}'))?)
 }

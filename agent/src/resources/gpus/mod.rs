@@ -8,12 +8,26 @@ mod scan;
 use crate::{options::Options, start::AgentError};
 use agent_executor::{isolation::Isolation, layout::Layout};
 use proffer_proto::v1::AgentProblem;
-use proto_types::{GpuDevice, Resources};
+use proto_types::{GpuDevice, InvalidGpuDevice, Resources, Scalar};
 use scan::DetectedGpus;
 use std::path::Path;
 
 /// More GPUs than a machine has.
 const RANGE_MAX: usize = 1024;
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum GpuListError {
+    #[error("{0:?} is not a range of indexes such as 0-3")]
+    Range(String),
+    #[error(transparent)]
+    Device(#[from] InvalidGpuDevice),
+    #[error("GPU {0} is named twice")]
+    Duplicate(GpuDevice),
+    #[error("gpus must be a whole number, not {0}")]
+    Fraction(Scalar),
+    #[error("--resources says gpus:{offered}, but --gpu-devices lists only {listed}")]
+    TooFew { offered: usize, listed: usize },
+}
 
 /// The GPUs of this machine that have their device files, in the order of `nvidia-smi`: by UUID, or by index if the driver
 /// doesn't tell the UUID.
@@ -33,8 +47,7 @@ pub(crate) struct Gpus {
 impl Gpus {
     /// Finds the GPUs, and tells the executors.
     pub(crate) fn find(options: &Options, isolation: &Isolation, layout: &Layout) -> Result<Self, AgentError> {
-        let named = options.gpu_devices.as_deref().map(named).transpose();
-        let named = named.map_err(|problem| AgentError::Option { option: "--gpu-devices", problem })?;
+        let named = options.gpu_devices.as_deref().map(named).transpose().map_err(AgentError::GpuDevices)?;
         let detected = DetectedGpus::scan(&std::path::absolute(&options.gpu_root).unwrap_or_default());
         let may_restrict = isolation.hierarchy().is_some() && nix::unistd::geteuid().is_root();
         let inventory = detected.inventory(options.unrestricted_gpus || !may_restrict);
@@ -68,7 +81,7 @@ impl Gpus {
 ///
 /// # Errors
 /// What is wrong with the text.
-pub(crate) fn named(text: &str) -> Result<Vec<GpuDevice>, String> {
+pub(crate) fn named(text: &str) -> Result<Vec<GpuDevice>, GpuListError> {
     let mut gpus: Vec<GpuDevice> = Vec::new();
     let words = text.split(|character: char| character == ',' || character.is_whitespace());
     for word in words.filter(|word| !word.is_empty() && !word.eq_ignore_ascii_case("none")) {
@@ -76,12 +89,12 @@ pub(crate) fn named(text: &str) -> Result<Vec<GpuDevice>, String> {
             Some((first, last)) if first <= last && last < RANGE_MAX => {
                 (first..=last).map(GpuDevice::from_index).collect()
             }
-            Some(_) => return Err(format!("{word:?} is not a range of indexes such as 0-3")),
-            None => vec![GpuDevice::new(word).map_err(|error| error.to_string())?],
+            Some(_) => return Err(GpuListError::Range(word.to_owned())),
+            None => vec![GpuDevice::new(word)?],
         };
         for gpu in more {
             if gpus.contains(&gpu) {
-                return Err(format!("GPU {gpu} is named twice"));
+                return Err(GpuListError::Duplicate(gpu));
             }
             gpus.push(gpu);
         }
@@ -102,15 +115,14 @@ pub(crate) fn of_agent(
     resources: &Resources,
     named: Option<&[GpuDevice]>,
     detected: &[GpuDevice],
-) -> Result<Option<Vec<GpuDevice>>, String> {
-    let whole = resources.gpus();
-    let count = whole.map_err(|amount| format!("gpus must be a whole number, not {amount}"))?;
+) -> Result<Option<Vec<GpuDevice>>, GpuListError> {
+    let count = resources.gpus().map_err(GpuListError::Fraction)?;
     let mut gpus = named.unwrap_or(detected).to_vec();
     if gpus.is_empty() && count == 0 && detected.is_empty() {
         return Ok(None);
     }
     if named.is_some() && gpus.len() < count {
-        return Err(format!("--resources says gpus:{count}, but --gpu-devices lists only {}", gpus.len()));
+        return Err(GpuListError::TooFew { offered: count, listed: gpus.len() });
     }
     if !gpus.is_empty() && gpus.len() < count {
         tracing::warn!(
@@ -137,7 +149,7 @@ mod tests {
         assert_eq!(texts(&named("0, 2-3\tGPU-a,,\n").unwrap()), ["0", "2", "3", "GPU-a"]);
         assert_eq!(named(" none ").unwrap(), []);
         for (wrong, why) in [("1,0-1", "GPU 1 is named twice"), ("3-1", "not a range"), ("0;1", "is not a valid GPU")] {
-            assert!(named(wrong).unwrap_err().contains(why), "{wrong}");
+            assert!(named(wrong).unwrap_err().to_string().contains(why), "{wrong}");
         }
     }
 
@@ -156,7 +168,7 @@ mod tests {
         assert_eq!(of("gpus:0", None, &["GPU-a"]), list(&[]), "tasks must not see it");
         assert_eq!(of("gpus:2", None, &["GPU-a"]), list(&["GPU-a", "1"]));
         assert_eq!(of("gpus:1", Some("1"), &["GPU-a", "GPU-b"]), list(&["1"]));
-        assert!(of("gpus:2", Some("1"), &["GPU-a", "GPU-b"]).unwrap_err().contains("lists only 1"));
-        assert!(of("gpus:0.5", None, &[]).unwrap_err().contains("whole number"));
+        assert!(of("gpus:2", Some("1"), &["GPU-a", "GPU-b"]).unwrap_err().to_string().contains("lists only 1"));
+        assert!(of("gpus:0.5", None, &[]).unwrap_err().to_string().contains("whole number"));
     }
 }
