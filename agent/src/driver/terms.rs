@@ -11,6 +11,7 @@ use crate::{
 };
 use agent_core::{Agent, Config, Durability, Effect, Input, Recovered};
 use agent_executor::layout::Layout;
+use proto_types::retry::Backoff;
 use std::{
     collections::{BTreeMap, VecDeque},
     time::Duration,
@@ -18,8 +19,8 @@ use std::{
 use tokio::{sync::mpsc, time::Instant};
 use tracing::{error, info, warn};
 
-/// The first and the longest wait before the journal is tried again.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
+/// The pauses before the journal is tried again.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(10));
 
 /// What outlives a term.
 pub(crate) struct Terms {
@@ -108,10 +109,10 @@ impl Terms {
     /// Tries to begin until it succeeds. What comes meanwhile is let go of: links and executors come again, and the end
     /// of a process is found at the beginning. Only the request to end everything is kept.
     async fn begin_again(&self, events: &mut mpsc::Receiver<Event>) -> Option<(Driver, Vec<Effect>)> {
-        let mut wait = BACKOFF.0;
+        let mut backoff = BACKOFF;
         let mut ending = Vec::new();
         loop {
-            let due = Instant::now() + wait;
+            let due = Instant::now() + backoff.next_pause();
             while let Ok(event) = tokio::time::timeout_at(due, events.recv()).await {
                 match event {
                     None => return None,
@@ -133,7 +134,6 @@ impl Terms {
                 }
                 Err(error) => warn!("{}", proffer_client::exit::chain(&error)),
             }
-            wait = (wait * 2).min(BACKOFF.1);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The delay before the agent reconnects to a master: short, but spread so that agents don't all come at once.
 
+use proto_types::retry::Backoff;
 use std::time::Duration;
 
 /// The longest wait after a first failure.
@@ -48,7 +49,7 @@ impl ReconnectDelay {
 
     /// How long to wait before the next try. `chance` is from 0 to 1.
     pub(super) fn wait(&self, chance: f64) -> Duration {
-        let most = FIRST.saturating_mul(1 << self.failures.saturating_sub(1).min(10)).max(self.within);
+        let most = Backoff::new(FIRST, LONGEST.1).pause_after(self.failures.saturating_sub(1)).max(self.within);
         most.min(self.longest()).mul_f64(chance)
     }
 

@@ -6,6 +6,7 @@ mod lifecycle;
 use crate::{ConnectionId, effect::ExecutorView, journal::fact::ExecutorStart, timers::TimerKey};
 use proto_types::{
     ExecutorId, GpuDevice, Role, TaskId,
+    retry::Backoff,
     status::Reason,
     task::{Command, ExecutorInfo},
     time::Monotonic,
@@ -107,7 +108,7 @@ impl Executor {
     pub(crate) fn restart_delay(&self, backoff: Duration) -> Duration {
         match self.restarts {
             0 | 1 => Duration::ZERO,
-            more => backoff.saturating_mul(1 << (more - 2).min(7)),
+            more => Backoff::new(backoff, backoff.saturating_mul(128)).pause_after(more - 2),
         }
     }
 }

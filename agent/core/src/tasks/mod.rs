@@ -9,7 +9,7 @@ mod updates;
 
 use crate::{LogIndex, TaskView, timers::TimerKey};
 use proto_types::{ExecutorId, GpuDevice, KillPolicy, Role, TaskInfo, TaskState, TaskStatus};
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 use unacknowledged::UpdateQueue;
 
 /// Tasks of one launch that live and die together.
@@ -55,7 +55,8 @@ pub(crate) struct Task {
     /// By when a custom executor must have ended it; stays when that has come.
     pub(crate) kill_limit: Option<TimerKey>,
     pub(crate) retry: Option<TimerKey>,
-    pub(crate) retry_after: Duration,
+    /// How often the unacknowledged updates were sent again.
+    pub(crate) retries: u32,
 }
 
 impl Task {
@@ -77,7 +78,7 @@ impl Task {
             kill: None,
             kill_limit: None,
             retry: None,
-            retry_after: Duration::ZERO,
+            retries: 0,
         }
     }
 

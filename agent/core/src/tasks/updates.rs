@@ -13,6 +13,7 @@ use proto_types::{
     ExecutorId, FrameworkId, Role, TaskId, TaskKey, TaskState, TaskStatus,
     executor_messages::{NumberedStatus, ToExecutor},
     link::{FromAgent, PastTask},
+    retry::Backoff,
     status::{MASTER_SEQUENCES, Reason, Source},
     time::Wall,
     weight::{BATCH_MAX, batches_by},
@@ -222,7 +223,7 @@ impl Agent {
             return;
         }
         let old = task.retry.take();
-        task.retry_after = first;
+        task.retries = 0;
         task.retry = Some(self.timers.set(now + first, Timer::Retry(key.clone())));
         self.timers.cancel(old);
     }
@@ -231,10 +232,10 @@ impl Agent {
         if self.breaks(Switch::NeverRetry) {
             return;
         }
-        let (longest, now) = (self.config.retry_max, self.now.monotonic);
+        let (backoff, now) = (Backoff::new(self.config.retry_min, self.config.retry_max), self.now.monotonic);
         let Some(task) = self.frameworks.change_task(key) else { return };
-        task.retry_after = (task.retry_after * 2).min(longest);
-        task.retry = Some(self.timers.set(now + task.retry_after, Timer::Retry(key.clone())));
+        task.retries = task.retries.saturating_add(1);
+        task.retry = Some(self.timers.set(now + backoff.pause_after(task.retries), Timer::Retry(key.clone())));
         if self.link.is_some() {
             self.resend_updates(key);
         }
