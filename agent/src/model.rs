@@ -11,13 +11,10 @@ use tokio::sync::watch;
 /// The agent's state as the core last published it.
 #[derive(Debug, Default)]
 pub struct ModelData {
-    /// The agent itself.
     pub agent: Option<AgentView>,
     /// The address of the master that admitted it last. Empty: none has yet.
     pub master: String,
-    /// Its tasks.
     pub tasks: BTreeMap<TaskKey, Box<TaskView>>,
-    /// Its executors.
     pub executors: BTreeMap<(FrameworkId, ExecutorId), ExecutorView>,
     /// Tasks launched since the start of this process.
     pub launched: u64,

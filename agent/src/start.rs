@@ -68,10 +68,8 @@ const USAGE_INTERVALS: RangeInclusive<Duration> = Duration::from_secs(1)..=Durat
 /// Why an agent cannot start, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
-    /// The work directory cannot be used.
     #[error(transparent)]
     WorkDirectory(#[from] WorkDirectoryError),
-    /// The resources do not read.
     #[error("--resources")]
     Resources(#[source] InvalidText),
     #[error("--resources")]
@@ -82,40 +80,23 @@ pub enum AgentError {
     Cores(#[source] cores::CoreListError),
     #[error("--attributes")]
     Attributes(#[source] InvalidText),
-    /// What is to isolate tasks cannot.
     #[error("--isolation")]
     Isolation(#[source] isolation::Error),
-    /// An option has no meaning.
     #[error("{option}: {problem}")]
-    Option {
-        /// Which.
-        option: &'static str,
-        /// Why.
-        problem: String,
-    },
-    /// The journal cannot be used.
+    Option { option: &'static str, problem: String },
     #[error("the journal cannot be used")]
     Journal(#[from] JournalError),
-    /// There is no place for the socket for executors.
     #[error("cannot open the socket for executors")]
     Socket(#[source] io::Error),
-    /// It cannot join the cluster.
     #[error(transparent)]
     Membership(#[from] membership::Error),
-    /// An address or a socket cannot be used.
     #[error(transparent)]
     Listen(#[from] proffer_server::listen::Error),
-    /// An operator has given the agent up; nothing of it runs any more.
     #[error(
         "{why}; its tasks have ended, and it does not join the cluster again. To run a new agent on this machine, \
          remove the work directory {}, or start the agent with --join-anew", .directory.display()
     )]
-    Gone {
-        /// How it was said.
-        why: String,
-        /// Its work directory.
-        directory: PathBuf,
-    },
+    Gone { why: String, directory: PathBuf },
 }
 
 impl AgentError {
@@ -132,11 +113,9 @@ impl AgentError {
     }
 }
 
-/// A running agent.
 pub struct Running {
     /// Where its HTTP listens.
     pub address: SocketAddr,
-    /// What it shows.
     pub model: Model,
     events: mpsc::Sender<Event>,
     driver: JoinHandle<()>,
@@ -154,9 +133,6 @@ pub struct Running {
 }
 
 /// Runs an agent until `shutdown`.
-///
-/// # Errors
-/// It cannot start, or an operator has given it up.
 pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), AgentError> {
     agent_executor::host::umask::set_usual();
     proffer_os::rlimits::raise_open_files_to(OPEN_FILES);
@@ -171,10 +147,6 @@ pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), Ag
     ended
 }
 
-/// Starts an agent.
-///
-/// # Errors
-/// It cannot start.
 pub async fn start(options: Options) -> Result<Running, AgentError> {
     let (directory, joining) = prepare(&options).await?;
     begin(options, directory, joining).await

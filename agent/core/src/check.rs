@@ -12,14 +12,12 @@ use std::collections::BTreeSet;
 /// A rule that does not hold, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// The rule.
     pub rule: &'static str,
     /// Where and how.
     pub detail: String,
 }
 
 impl Agent {
-    /// Looks at everything.
     #[must_use]
     pub fn check(&self) -> Vec<Violation> {
         let mut violations = Vec::new();

@@ -22,31 +22,24 @@ pub struct Effect {
     /// It may leave only once this record is in the journal, and for a master only once it is as safe as
     /// [`Durability`](crate::Durability) says; none: at once.
     pub after: Option<LogIndex>,
-    /// What.
     pub body: Body,
 }
 
 /// Whom an effect is for. Order matters among effects to one recipient only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Recipient {
-    /// The journal.
     Journal,
-    /// A master.
     Master(LinkId),
-    /// An executor.
     Executor(ConnectionId),
     /// The machine: processes and directories.
     Machine,
-    /// The read model.
     ReadModel,
 }
 
-/// What is done.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
     /// Write this; indices count up without gaps.
     Append(LogIndex, Fact),
-    /// Send this to a master.
     ToMaster(LinkId, FromAgent),
     /// End a link to a master and look for the leader anew.
     CloseLink(LinkId, Closed),
@@ -54,22 +47,17 @@ pub enum Body {
     ToExecutor(ConnectionId, ToExecutor),
     /// End an executor's connection, after what was sent before.
     CloseExecutor(ConnectionId, ExecutorCloseReason),
-    /// Start an executor.
     StartExecutor(Box<ExecutorStart>),
     /// An executor of an earlier run of the agent may live: say when it does not.
     WatchExecutor {
-        /// Whose.
         framework: FrameworkId,
-        /// Which.
         executor: ExecutorId,
         /// Which start of it.
         token: String,
     },
     /// Kill the process of an executor, and say when it is dead. Of a custom one all that it started dies too.
     KillExecutor {
-        /// Whose.
         framework: FrameworkId,
-        /// Which.
         executor: ExecutorId,
         /// Which start of it.
         token: String,
@@ -92,18 +80,14 @@ pub enum Closed {
     Replaced,
     /// The master is not the newest that was seen.
     Deposed {
-        /// Its epoch.
         epoch: Epoch,
         /// The highest seen.
         seen: Epoch,
     },
     /// It was silent for too long.
     Silent,
-    /// The master refused the agent.
     Refused {
-        /// Why.
         reason: RefusedReason,
-        /// For people.
         message: String,
     },
 }
@@ -124,7 +108,6 @@ pub enum ExecutorCloseReason {
 /// A change of the state, for whoever shows it: the whole new record of what changed, or that it is no more.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// The agent itself.
     Agent(Box<AgentView>),
     /// A task is new or changed.
     Task(TaskKey, Box<TaskView>),
@@ -139,13 +122,9 @@ pub enum Change {
 /// The agent as shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentView {
-    /// Its id.
     pub id: Option<AgentId>,
-    /// Its cluster.
     pub cluster: Option<ClusterId>,
-    /// The highest epoch seen.
     pub epoch: Epoch,
-    /// Its description.
     pub info: Arc<AgentInfo>,
     /// Used by tasks and custom executors.
     pub used: Resources,
@@ -160,9 +139,7 @@ pub struct AgentView {
 pub struct TaskView {
     /// Its description; none once it is over.
     pub info: Option<Arc<TaskInfo>>,
-    /// By which executor.
     pub executor: ExecutorId,
-    /// For which role.
     pub role: Role,
     /// Its newest report.
     pub latest: TaskStatus,
@@ -175,7 +152,6 @@ pub struct TaskView {
 pub struct ExecutorView {
     /// What it uses besides its tasks.
     pub resources: Resources,
-    /// Whether it is connected.
     pub connected: bool,
     /// Its process id; 0: not known yet.
     pub pid: u32,
@@ -186,7 +162,6 @@ pub struct ExecutorView {
 }
 
 impl Effect {
-    /// Whom it is for.
     #[must_use]
     pub fn recipient(&self) -> Recipient {
         match &self.body {

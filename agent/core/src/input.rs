@@ -16,41 +16,18 @@ pub enum Input {
     /// Time has passed. Comes at least every [`crate::config::TICK`].
     Tick,
     /// A link to a master is open; the agent registers on it.
-    LinkOpened {
-        /// Which.
-        link: LinkId,
-    },
+    LinkOpened { link: LinkId },
     /// A link is gone.
-    LinkClosed {
-        /// Which.
-        link: LinkId,
-    },
+    LinkClosed { link: LinkId },
     /// A master said something.
-    FromMaster {
-        /// On which link.
-        link: LinkId,
-        /// In which epoch.
-        epoch: Epoch,
-        /// What.
-        message: ToAgent,
-    },
+    FromMaster { link: LinkId, epoch: Epoch, message: ToAgent },
     /// An executor said something. Its first message is its subscription.
-    FromExecutor {
-        /// On which connection.
-        connection: ConnectionId,
-        /// What.
-        message: FromExecutor,
-    },
+    FromExecutor { connection: ConnectionId, message: FromExecutor },
     /// An executor's connection is gone.
-    ExecutorClosed {
-        /// Which.
-        connection: ConnectionId,
-    },
+    ExecutorClosed { connection: ConnectionId },
     /// The process of an executor ended, could not be started, or is nowhere to be found.
     ExecutorExited {
-        /// Whose.
         framework: FrameworkId,
-        /// Which.
         executor: ExecutorId,
         /// Which start of it.
         token: String,
@@ -59,9 +36,7 @@ pub enum Input {
     },
     /// An executor cannot be started, because the disk is full.
     ExecutorLacksSpace {
-        /// Whose.
         framework: FrameworkId,
-        /// Which.
         executor: ExecutorId,
         /// Which start of it.
         token: String,
@@ -70,9 +45,7 @@ pub enum Input {
     },
     /// A custom executor has ended after the kernel killed some of its processes for lack of memory. Its exit follows.
     ExecutorOomKilled {
-        /// Whose.
         framework: FrameworkId,
-        /// Which.
         executor: ExecutorId,
         /// Which start of it.
         token: String,
@@ -81,25 +54,15 @@ pub enum Input {
     },
     /// An earlier run of the agent noted that it starts an executor, and ended before it did.
     ExecutorNeverRan {
-        /// Whose.
         framework: FrameworkId,
-        /// Which.
         executor: ExecutorId,
         /// Which start of it.
         token: String,
     },
     /// The data of a volume is removed, or cannot be.
-    VolumeWiped {
-        /// Which.
-        volume: VolumeId,
-        /// Whether it is gone.
-        gone: bool,
-    },
+    VolumeWiped { volume: VolumeId, gone: bool },
     /// Somebody looked at the disk with the work directory.
-    Disk {
-        /// Whether it is full.
-        full: bool,
-    },
+    Disk { full: bool },
     /// End all tasks and executors, and take no more.
     EndAll,
 }

@@ -142,7 +142,6 @@ impl Agent {
         self.id.is_none() && self.cluster.is_some()
     }
 
-    /// The highest epoch seen.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.epoch

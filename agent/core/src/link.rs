@@ -25,7 +25,6 @@ pub(crate) enum RegistrationState {
     Accepted,
 }
 
-/// The link to a master.
 #[derive(Debug)]
 pub(crate) struct Link {
     pub(crate) id: LinkId,

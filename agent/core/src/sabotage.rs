@@ -29,7 +29,6 @@ pub enum Switch {
 }
 
 impl Switch {
-    /// Every switch.
     pub const ALL: [Self; 11] = [
         Self::AcceptLowerEpoch,
         Self::SendBeforeJournal,

@@ -56,7 +56,6 @@ pub(crate) enum Event {
     Stop(oneshot::Sender<()>),
 }
 
-/// The parts of the driver.
 pub(crate) struct Driver {
     pub(crate) agent: Agent,
     pub(crate) journal: Journal,

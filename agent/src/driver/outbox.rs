@@ -15,7 +15,6 @@ use std::collections::BTreeMap;
 /// Acknowledgements in one merged message at most, so that it stays well below the size that gRPC allows.
 const ITEMS_MAX: usize = 500;
 
-/// Messages on their way out.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     pub(crate) master: Vec<FromAgent>,

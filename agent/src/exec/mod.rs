@@ -47,9 +47,6 @@ impl Sessions {
     }
 
     /// Serves one session until its command or the master's stream ends. Nothing of it is left afterwards.
-    ///
-    /// # Errors
-    /// Why it cannot begin or go on, for the caller.
     pub(crate) async fn serve(
         &self,
         key: &TaskKey,

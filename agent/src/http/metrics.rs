@@ -18,7 +18,6 @@ use std::sync::atomic::{AtomicU32, AtomicU64};
 
 type Labels = Vec<(String, String)>;
 
-/// All figures.
 pub(crate) fn registry(model: &Model, current: &Current) -> Registry {
     let mut registry = Registry::with_prefix("proffer_agent");
     register(&mut registry, model);

@@ -70,7 +70,6 @@ pub fn routes() -> Table {
     )
 }
 
-/// What answers.
 pub(crate) fn router(model: Model, usages: Usages) -> Router {
     Router::new()
         .route("/health", get(health))

@@ -12,21 +12,12 @@ use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 /// Why a record cannot be understood.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
-    /// It says nothing that this version knows.
     #[error("this version does not know the type of the record")]
     Unknown,
-    /// A header stands where only facts may.
     #[error("there is a header between records")]
     Header,
-    /// A name in it is none.
     #[error("{field}: {problem}")]
-    Name {
-        /// Which.
-        field: &'static str,
-        /// Why.
-        problem: String,
-    },
-    /// A value in it is wrong.
+    Name { field: &'static str, problem: String },
     #[error("the record contains an invalid value")]
     Value(#[from] Invalid),
 }

@@ -30,13 +30,11 @@ pub struct Downgrade {
 /// Why a journal was not rewritten.
 #[derive(Debug, thiserror::Error)]
 pub enum DowngradeError {
-    /// The directory is not the work directory of an agent.
     #[error("{} has no journal. Name an agent's work directory with --dir", .0.display())]
     NoJournal(PathBuf),
     /// The agent could not read files that this user creates.
     #[error("the journal belongs to the user with id {0}. Run this command as that user")]
     Owner(u32),
-    /// The agent has not been stopped.
     #[error("an agent is running in {}. Stop it first, without --stop-tasks", .0.display())]
     Running(PathBuf),
     /// Version 0.1 would lose a running task.
@@ -45,15 +43,12 @@ pub enum DowngradeError {
          the task or drain the agent first"
     )]
     Task {
-        /// The task's id.
         task: String,
         /// What version 0.1 does not know.
         feature: String,
     },
-    /// The work directory cannot be used.
     #[error(transparent)]
     WorkDirectory(WorkDirectoryError),
-    /// The journal cannot be read or written.
     #[error(transparent)]
     Journal(#[from] JournalError),
 }
@@ -61,9 +56,6 @@ pub enum DowngradeError {
 impl Downgrade {
     /// Replaces the journal with one of the previous format that has only the present state. Returns a report for the
     /// operator. This version encrypts the journal again when it opens it.
-    ///
-    /// # Errors
-    /// The agent runs, has a task that version 0.1 cannot read, or its journal cannot be used.
     pub fn run(&self) -> Result<String, DowngradeError> {
         let work = self.take()?;
         let directory = work.layout().journal();

@@ -30,7 +30,6 @@ pub(crate) fn write(buffer: &mut Vec<u8>, record: &impl prost::Message) -> Resul
 pub(crate) enum Frame<'a> {
     /// A whole record, and how many bytes it takes with its head.
     Whole(&'a [u8], usize),
-    /// Nothing.
     End,
     /// The beginning of a record that was not written to its end.
     Torn,

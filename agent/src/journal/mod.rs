@@ -52,34 +52,22 @@ const BUFFER_BYTES: usize = 4 << 20;
 /// Why a journal cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
-    /// The directory cannot be made or read.
     #[error("cannot use the journal's directory {}", .0.display())]
     Directory(PathBuf, #[source] io::Error),
-    /// A file cannot be read.
     #[error("cannot read {}", .0.display())]
     Read(PathBuf, #[source] io::Error),
-    /// A file cannot be written.
     #[error("cannot write {}", .0.display())]
     Write(PathBuf, #[source] io::Error),
-    /// A fact is too large for a record.
     #[error("a record of {0} bytes is too large for the journal")]
     TooLarge(usize),
-    /// The key of the journal is missing or another.
     #[error(
         "{} is not the key with which the agent's journal was written; put the right file back there, or use another work \
          directory to start a new agent",
         .0.display()
     )]
     Key(PathBuf),
-    /// A file of a later version of Proffer.
     #[error("{} was written by a later version of Proffer (format {format}, this version reads up to {FORMAT}); start that version, or use another work directory", .path.display())]
-    TooNew {
-        /// Which.
-        path: PathBuf,
-        /// Its format.
-        format: u32,
-    },
-    /// A newer release wrote a file that this version cannot read.
+    TooNew { path: PathBuf, format: u32 },
     #[error("cannot use {}", .0.display())]
     Newer(PathBuf, #[source] Newer),
 }
@@ -103,7 +91,6 @@ pub struct Opened {
     decrypted: bool,
 }
 
-/// The open journal.
 #[derive(Debug)]
 pub struct Journal {
     directory: PathBuf,
@@ -243,9 +230,6 @@ impl Journal {
     }
 
     /// Adds a fact to what [`Self::flush`] writes.
-    ///
-    /// # Errors
-    /// The fact is too large.
     pub fn add(&mut self, fact: &Fact) -> Result<(), JournalError> {
         frame::write(&mut self.buffer, &self.cipher.encrypt(&convert::to_stored(fact))).map_err(JournalError::TooLarge)
     }
@@ -312,9 +296,6 @@ impl Journal {
     }
 
     /// Replaces the file by one that begins with `snapshot`.
-    ///
-    /// # Errors
-    /// The new file cannot be written.
     pub fn rotate(&mut self, snapshot: &[Fact]) -> Result<(), JournalError> {
         let cipher = Arc::clone(&self.cipher);
         let next = self.next(snapshot, &cipher);

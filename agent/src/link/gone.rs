@@ -41,7 +41,6 @@ impl Gone {
         self.reason.borrow().is_some()
     }
 
-    /// Waits for it.
     pub(crate) async fn wait(&self) -> String {
         let mut reason = self.reason.subscribe();
         let message = reason.wait_for(Option::is_some).await.ok().and_then(|reason| reason.clone());

@@ -22,9 +22,6 @@ const MEM_LEFT_MIB: u64 = 1024;
 const PORTS: (u64, u64) = (31000, 32000);
 
 /// All resources of this machine, those that `named` names as it says.
-///
-/// # Errors
-/// `named` is no resources.
 pub fn resources(named: Option<&str>, directory: &Path) -> Result<Resources, InvalidText> {
     resources_with(named, directory, gpus::detected().len())
 }

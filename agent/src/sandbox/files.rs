@@ -26,24 +26,15 @@ pub(crate) const FOLLOW_INTERVAL: Duration = Duration::from_millis(200);
 /// Why a file cannot be given.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReadError {
-    /// There is no such sandbox.
     #[error("the agent has no sandbox of this task; it was removed, or the task never ran here")]
     NoSandbox,
-    /// There is no such file.
     #[error("there is no {0:?} in the sandbox")]
     NotFound(String),
-    /// The path leads out of the sandbox.
     #[error("{0:?} leads out of the sandbox")]
     Outside(String),
     /// It is neither a file nor a directory, or not the one that was asked for.
     #[error("{path:?} is {what}")]
-    Kind {
-        /// Which.
-        path: String,
-        /// What it is.
-        what: &'static str,
-    },
-    /// It cannot be read.
+    Kind { path: String, what: &'static str },
     #[error("cannot read {0:?}: {1}")]
     Read(String, #[source] io::Error),
     /// Nobody reads any more.
@@ -60,9 +51,6 @@ impl ReadError {
 }
 
 /// Sends what is asked for.
-///
-/// # Errors
-/// It cannot be given.
 pub(crate) async fn send(
     root: &Path,
     request: &FileRequest,

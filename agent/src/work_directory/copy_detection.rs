@@ -71,9 +71,6 @@ impl DirectoryIdentity {
 }
 
 /// Of which directory this one is a copy, by the note in `file` in it; none: of none. The note is made if it is not there.
-///
-/// # Errors
-/// It cannot be read or made.
 pub(crate) fn copied_from(directory: &Path, file: &Path) -> io::Result<Option<String>> {
     let machine = fs::read_to_string(MACHINE_ID).ok();
     copied_to(machine.as_deref().and_then(machine_id), directory, file)

@@ -14,28 +14,22 @@ use std::{
 /// Why a work directory cannot be used. All are the operator's to solve.
 #[derive(Debug, thiserror::Error)]
 pub enum WorkDirectoryError {
-    /// It cannot be made.
     #[error("cannot create the work directory {}; name another with --dir", .0.display())]
     Make(PathBuf, #[source] io::Error),
-    /// It cannot be written.
     #[error("cannot write in the work directory {}; name another with --dir", .0.display())]
     Write(PathBuf, #[source] io::Error),
-    /// Another agent has it.
     #[error("another agent runs in the work directory {}{}; name another with --dir", .path.display(), .holder)]
     Locked {
-        /// The directory.
         path: PathBuf,
         /// Who, if known.
         holder: String,
     },
-    /// It was copied.
     #[error(
         "the work directory {} is a copy of {original}; two agents must not share a journal. Remove the copy to start a \
          new agent. If the original will never be used again, keep the copy and remove {}",
         .path.display(), .note.display()
     )]
     Copied {
-        /// The directory.
         path: PathBuf,
         /// Where it was copied from.
         original: String,
@@ -56,9 +50,6 @@ pub struct WorkDirectory {
 
 impl WorkDirectory {
     /// Takes the directory, making it if need be.
-    ///
-    /// # Errors
-    /// It cannot be made or written, or another agent has it.
     pub fn take(path: &Path) -> Result<Self, WorkDirectoryError> {
         // Tasks of other users must get through the directories above it.
         let make = |path: &Path, mode| fs::DirBuilder::new().recursive(true).mode(mode).create(path);

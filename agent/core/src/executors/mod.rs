@@ -18,7 +18,6 @@ use std::{collections::BTreeSet, time::Duration};
 pub(crate) enum Phase {
     /// Started, not yet subscribed.
     Starting,
-    /// Subscribed.
     Connected(ConnectionId),
     /// It lives, or may live, and should connect again.
     Disconnected,
@@ -30,7 +29,6 @@ pub(crate) enum Phase {
     Killing,
 }
 
-/// An executor.
 #[derive(Debug)]
 pub(crate) struct Executor {
     pub(crate) info: ExecutorInfo,

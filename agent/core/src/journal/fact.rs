@@ -6,16 +6,10 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, sync::Arc};
 
-/// A fact.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fact {
     /// The agent got its id and cluster.
-    Identified {
-        /// Its id.
-        agent: AgentId,
-        /// Its cluster.
-        cluster: ClusterId,
-    },
+    Identified { agent: AgentId, cluster: ClusterId },
     /// An operator said that the agent is gone: its id is dead, and nobody waits for what it holds.
     Abandoned,
     /// The agent saw a higher epoch; from here on it refuses lower ones.
@@ -23,29 +17,18 @@ pub enum Fact {
     /// An executor is about to be started.
     ExecutorStarting(Box<ExecutorStart>),
     /// An executor ended.
-    ExecutorEnded {
-        /// Whose.
-        framework: FrameworkId,
-        /// Which.
-        executor: ExecutorId,
-    },
+    ExecutorEnded { framework: FrameworkId, executor: ExecutorId },
     /// Tasks are about to be handed to their executor.
     TaskLaunched(Box<LaunchRecord>),
     /// An update was made.
     UpdateMade(Box<UpdateRecord>),
     /// Updates up to a number were acknowledged, or are not kept until they are. After its terminal one a task is
     /// forgotten.
-    UpdateAcknowledged {
-        /// Of which task.
-        key: TaskKey,
-        /// Up to which.
-        sequence: u64,
-    },
+    UpdateAcknowledged { key: TaskKey, sequence: u64 },
     /// A framework is gone.
     FrameworkShutDown(FrameworkId),
     /// Ids of tasks that are over and forgotten, and must not start again.
     TasksForgotten {
-        /// Whose.
         framework: FrameworkId,
         /// Which, the oldest first.
         tasks: Vec<TaskId>,
@@ -55,7 +38,6 @@ pub enum Fact {
 /// One start of an executor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecutorStart {
-    /// Whose.
     pub framework: FrameworkId,
     /// The executor; the built-in one has the id `built-in`.
     pub info: ExecutorInfo,
@@ -69,14 +51,10 @@ pub struct ExecutorStart {
     pub gpus: Vec<GpuDevice>,
 }
 
-/// A launch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LaunchRecord {
-    /// Whose.
     pub framework: FrameworkId,
-    /// By which executor.
     pub executor: ExecutorId,
-    /// The tasks.
     pub tasks: Vec<Arc<TaskInfo>>,
     /// Whether they live and die together.
     pub group: bool,
@@ -88,10 +66,8 @@ pub struct LaunchRecord {
     pub gpus: BTreeMap<TaskId, Vec<GpuDevice>>,
 }
 
-/// An update.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UpdateRecord {
-    /// Whose task.
     pub framework: FrameworkId,
     /// The report, with its sequence.
     pub status: TaskStatus,

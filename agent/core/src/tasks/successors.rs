@@ -16,7 +16,6 @@ use std::{
     sync::Arc,
 };
 
-/// The chains of successors.
 #[derive(Debug, Default)]
 pub(crate) struct Chains {
     /// By their first tasks.

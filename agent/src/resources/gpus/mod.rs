@@ -78,9 +78,6 @@ impl Gpus {
 
 /// The GPUs that `--gpu-devices` names: indexes, ranges of them, and UUIDs, with commas or spaces between them. `none` stands for
 /// none.
-///
-/// # Errors
-/// What is wrong with the text.
 pub(crate) fn named(text: &str) -> Result<Vec<GpuDevice>, GpuListError> {
     let mut gpus: Vec<GpuDevice> = Vec::new();
     let words = text.split(|character: char| character == ',' || character.is_whitespace());
@@ -108,9 +105,6 @@ fn range(word: &str) -> Option<(usize, usize)> {
 }
 
 /// The GPUs of an agent with these resources: the first of those that were named or detected. None if the machine has none.
-///
-/// # Errors
-/// The resources have parts of GPUs, or more than were named.
 pub(crate) fn of_agent(
     resources: &Resources,
     named: Option<&[GpuDevice]>,
