@@ -48,7 +48,7 @@ pub(crate) struct ExecutorLimits {
     executors: Arc<Mutex<BTreeMap<Key, Executor>>>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct Executor {
     /// Empty until its start is known.
     token: String,
@@ -61,6 +61,8 @@ struct Executor {
     oom_kills: u64,
     /// Whether it or one of its tasks has had a GPU.
     has_gpus: bool,
+    /// Orders the writes to its cgroup, so that old, lower limits never replace new ones. Taken before the table's lock.
+    write_lock: Arc<Mutex<()>>,
 }
 
 impl ExecutorLimits {
@@ -76,7 +78,7 @@ impl ExecutorLimits {
             changed.extend(self.note_one(&effect.body));
         }
         for key in changed {
-            if let Some(executor) = self.executors().get_mut(&key) {
+            self.write_cgroup(&key, |executor| {
                 if executor.has_gpus && !self.gpus.is_empty() {
                     // Before its start it has no cgroup, and then gets one without the restriction.
                     let _ = hierarchy.allow_devices(&cgroup(&executor.token));
@@ -88,8 +90,21 @@ impl ExecutorLimits {
                 let has_no_limit = wanted.memory_bytes == 0 && !executor.tasks.is_empty();
                 let memory_bytes = if has_no_limit { 0 } else { wanted.memory_bytes.max(kept) };
                 executor.set(hierarchy, Limits { memory_bytes, ..wanted });
-            }
+            });
         }
+    }
+
+    /// Runs `write` on a copy of an executor, and keeps the limits that it sets. The kernel can block a write for long, so
+    /// only this executor is locked meanwhile: the driver needs the table for every launch.
+    fn write_cgroup<T>(&self, key: &Key, write: impl FnOnce(&mut Executor) -> T) -> Option<T> {
+        let lock = Arc::clone(&self.executors().get(key)?.write_lock);
+        let _writing = lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut copy = self.executors().get(key).filter(|executor| Arc::ptr_eq(&executor.write_lock, &lock))?.clone();
+        let result = write(&mut copy);
+        if let Some(executor) = self.executors().get_mut(key).filter(|executor| executor.token == copy.token) {
+            executor.limits = copy.limits;
+        }
+        Some(result)
     }
 
     /// Returns the executor whose limits may have changed.
@@ -142,7 +157,7 @@ impl ExecutorLimits {
         let Some(hierarchy) = self.hierarchy.as_ref().filter(|_| !id.is_built_in()) else { return Ok(Vec::new()) };
         let mut directories = self.directories(token);
         directories.iter().try_for_each(fs::create_dir_all)?;
-        if let Some(executor) = self.executors().get_mut(&(framework.clone(), id.clone())) {
+        let limited = self.write_cgroup(&(framework.clone(), id.clone()), |executor| -> io::Result<()> {
             let wanted = executor.wanted(self.pids_max);
             hierarchy.set_limits(&cgroup(token), wanted)?;
             executor.limits = Some(wanted);
@@ -150,7 +165,9 @@ impl ExecutorLimits {
                 let denied = hierarchy.deny_devices(&cgroup(token), &self.gpus);
                 directories.extend(denied.inspect_err(|error| warn!(%error, "an executor can open all GPUs")));
             }
-        }
+            Ok(())
+        });
+        limited.transpose()?;
         directories.iter().map(|directory| open_procs(directory)).collect()
     }
 
@@ -192,22 +209,33 @@ impl ExecutorLimits {
 
     fn lower(&self) {
         let Some(hierarchy) = &self.hierarchy else { return };
-        for executor in self.executors().values_mut() {
-            let wanted = executor.wanted(self.pids_max);
-            let Some(old) = executor.limits.filter(|old| *old != wanted) else { continue };
-            // 0 would lift the limit of an idle executor that has no memory of its own.
-            let fits = wanted.memory_bytes > 0 && executor.memory_if_above(hierarchy, wanted) == 0;
-            executor.set(hierarchy, if fits { wanted } else { Limits { memory_bytes: old.memory_bytes, ..wanted } });
+        let keys: Vec<Key> = self.executors().keys().cloned().collect();
+        for key in keys {
+            self.write_cgroup(&key, |executor| {
+                let wanted = executor.wanted(self.pids_max);
+                let Some(old) = executor.limits.filter(|old| *old != wanted) else { return };
+                // 0 would lift the limit of an idle executor that has no memory of its own.
+                let fits = wanted.memory_bytes > 0 && executor.memory_if_above(hierarchy, wanted) == 0;
+                let memory_bytes = if fits { wanted.memory_bytes } else { old.memory_bytes };
+                executor.set(hierarchy, Limits { memory_bytes, ..wanted });
+            });
         }
     }
 
     /// Only the executor knows whose process it was, so the kill is noted in its output instead of a task's status.
     fn report_oom_kills(&self, layout: &Layout) {
         let Some(hierarchy) = &self.hierarchy else { return };
-        for ((framework, id), executor) in self.executors().iter_mut() {
-            let Some(limits) = executor.limits else { continue };
-            let kills = hierarchy.oom_kills(&cgroup(&executor.token));
-            if kills.count > std::mem::replace(&mut executor.oom_kills, kills.count) {
+        let limited =
+            |(key, executor): (&Key, &Executor)| Some((key.clone(), executor.token.clone(), executor.limits?));
+        let limited: Vec<_> = self.executors().iter().filter_map(limited).collect();
+        for (key, token, limits) in limited {
+            let ((framework, id), kills) = (&key, hierarchy.oom_kills(&cgroup(&token)));
+            let reported = self
+                .executors()
+                .get_mut(&key)
+                .filter(|known| known.token == token)
+                .map(|known| std::mem::replace(&mut known.oom_kills, kills.count));
+            if reported.is_some_and(|reported| kills.count > reported) {
                 let why = oom_cause(limits.memory_bytes >> 20, kills.is_machine_full());
                 warn!(%framework, executor = %id, "the kernel killed a process of an executor, because {why}");
                 let line = format!("proffer: oom-kill: the kernel killed a process of this executor, because {why}\n");
@@ -264,4 +292,45 @@ fn cgroup(token: &str) -> PathBuf {
 fn amounts(resources: &Resources) -> (u64, u64) {
     let [cpus, memory] = [ResourceName::Cpus, ResourceName::Mem].map(|name| resources.scalar(&name).milli());
     (cpus, memory.saturating_mul(1 << 20) / 1000)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::{sync::mpsc, thread};
+
+    #[test]
+    fn a_blocked_write_to_one_cgroup_does_not_delay_other_executors() {
+        let root = tempfile::tempdir().unwrap();
+        let directory = root.path().join(cgroup("slow"));
+        fs::create_dir(&directory).unwrap();
+        // A write to one of these blocks until the test reads it.
+        let [first, second] = ["cpu.weight", "pids.max"].map(|name| directory.join(name));
+        for file in [&first, &second] {
+            nix::unistd::mkfifo(file, nix::sys::stat::Mode::S_IRWXU).unwrap();
+        }
+        let hierarchy = Hierarchy::V2 { root: root.path().into(), controllers: vec!["cpu", "pids"] };
+        let limits = ExecutorLimits::new(Some(hierarchy), 10, Vec::new());
+        let framework = FrameworkId::new("f").unwrap();
+        let key = (framework.clone(), ExecutorId::new("slow").unwrap());
+        let high = Some(Limits { cpus_milli: 2000, memory_bytes: 0, pids_max: 20 });
+        limits
+            .executors()
+            .insert(key.clone(), Executor { token: "slow".to_owned(), limits: high, ..Executor::default() });
+        let body =
+            Body::WatchExecutor { framework, executor: ExecutorId::new("other").unwrap(), token: "t".to_owned() };
+        let (done, noted) = mpsc::channel();
+        thread::scope(|scope| {
+            scope.spawn(|| limits.lower());
+            fs::read(first).unwrap();
+            scope.spawn(|| {
+                limits.note(&[Effect { after: None, body }]);
+                done.send(()).unwrap();
+            });
+            let noted = noted.recv_timeout(Duration::from_secs(30));
+            assert_eq!(fs::read_to_string(second).unwrap(), "10");
+            noted.expect("the driver must not wait for the write");
+        });
+        assert_eq!(limits.executors()[&key].limits.map(|limits| limits.pids_max), Some(10));
+    }
 }
