@@ -30,8 +30,8 @@ const KEEP: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
     /// The backup's registry cannot be read.
-    #[error("the registry in the backup cannot be read: {0}")]
-    Unreadable(String),
+    #[error("the registry in the backup cannot be read")]
+    Unreadable(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The directory belongs to another cluster.
     #[error("{} belongs to another cluster than the backup; name an empty directory, or move this one away", .0.display())]
     OtherCluster(PathBuf),
@@ -70,8 +70,8 @@ impl MasterRestore {
         directory: &Path,
         zk: Option<Address>,
     ) -> Result<Self, RestoreError> {
-        let id = ClusterId::new(&cluster.cluster_id).map_err(|error| RestoreError::Unreadable(error.to_string()))?;
-        let registry = restore::decode(registry).map_err(RestoreError::Unreadable)?;
+        let id = ClusterId::new(&cluster.cluster_id).map_err(|error| RestoreError::Unreadable(error.into()))?;
+        let registry = restore::decode(registry).map_err(|error| RestoreError::Unreadable(error.into()))?;
         let (registry, deactivated) = without_deadlines(registry, Wall(proffer_client::datetime::now()));
         let (member, id_file) = (open(directory)?, IdFile::of_master(directory));
         // A damaged key is one of the reasons for a restore.

@@ -34,6 +34,23 @@ pub(super) struct AppsAndJobs {
     pub(super) gaps: Vec<String>,
 }
 
+/// Why a framework was not searched.
+#[derive(Debug, thiserror::Error)]
+enum SearchError {
+    #[error("it is down")]
+    Down,
+    #[error("it only listens on {0}")]
+    OnlyLocal(String),
+    #[error("that needs a token")]
+    NeedsToken,
+    #[error(transparent)]
+    Request(Box<dyn std::error::Error + Send + Sync>),
+    #[error(transparent)]
+    Http(reqwest::Error),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+}
+
 #[derive(Deserialize)]
 struct Apps {
     apps: Vec<App>,
@@ -61,7 +78,8 @@ pub(super) async fn read(context: &PageContext) -> AppsAndJobs {
     for (said, answer) in join_all(answers.collect::<Vec<_>>()).await {
         match answer {
             Ok(objects) => listed.objects.extend(objects),
-            Err(why) => {
+            Err(error) => {
+                let why = proffer_client::exit::chain(&error);
                 listed.gaps.push(format!("The {} server at {} was not searched: {why}", said.role, said.address))
             }
         }
@@ -73,12 +91,12 @@ async fn objects(
     context: &PageContext,
     server: &v1::ServerRecord,
     said: &v1::Announcement,
-) -> Result<Vec<(Subject, String)>, String> {
+) -> Result<Vec<(Subject, String)>, SearchError> {
     if !server.down.is_empty() {
-        return Err("it is down".to_owned());
+        return Err(SearchError::Down);
     }
     if is_loopback(&said.address) && !is_loopback(&server.machine) {
-        return Err(format!("it only listens on {}", server.machine));
+        return Err(SearchError::OnlyLocal(server.machine.clone()));
     }
     let subject =
         |kind: SubjectKind, id: String| Subject { framework: said.framework_id.parse().ok(), ..Subject::new(kind, id) };
@@ -104,18 +122,20 @@ async fn objects(
 }
 
 /// Asks with the viewer's token, so that the framework decides what they see.
-async fn get<T: DeserializeOwned>(context: &PageContext, address: &str, path: &str) -> Result<T, String> {
+async fn get<T: DeserializeOwned>(context: &PageContext, address: &str, path: &str) -> Result<T, SearchError> {
     let mut headers = HeaderMap::new();
     let has_credential = context.request.caller.pass_on(&mut headers);
     // The framework would take the request for this master's own.
     if has_credential && !headers.contains_key(header::AUTHORIZATION) {
-        return Err("that needs a token".to_owned());
+        return Err(SearchError::NeedsToken);
     }
     let credential = has_credential.then(|| context.shared.security.member.credential());
-    let url = reqwest::Url::parse(&format!("http://{address}{path}")).map_err(|error| error.to_string())?;
-    let request = SENDER.request(credential.as_ref(), &Method::GET, &url).map_err(|error| error.to_string())?;
-    let failed = |error: reqwest::Error| proffer_client::exit::chain(&error.without_url());
+    let url =
+        reqwest::Url::parse(&format!("http://{address}{path}")).map_err(|error| SearchError::Request(error.into()))?;
+    let request =
+        SENDER.request(credential.as_ref(), &Method::GET, &url).map_err(|error| SearchError::Request(error.into()))?;
+    let failed = |error: reqwest::Error| SearchError::Http(error.without_url());
     let response = request.headers(headers).send().await.map_err(failed)?;
     let body = response.error_for_status().map_err(failed)?.bytes().await.map_err(failed)?;
-    serde_json::from_slice(&body).map_err(|error| error.to_string())
+    Ok(serde_json::from_slice(&body)?)
 }

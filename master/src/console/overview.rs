@@ -74,7 +74,8 @@ fn list<'a>(counts: impl IntoIterator<Item = (u64, &'a str)>) -> Option<String> 
 async fn recent(context: &PageContext) -> Section {
     let without_kinds = [super::history::TASK_ENDED, "job_submitted", "job_started"].map(str::to_owned).into();
     let events = context.events(v1::ListEventsRequest { without_kinds, limit: ROWS_MAX, ..Default::default() }).await;
-    let body = events.map_or_else(Body::down, |events| Body::timeline(&events, &context.places));
+    let body =
+        events.map_or_else(|status| Body::down(status.message()), |events| Body::timeline(&events, &context.places));
     Section::new("What happened", body).more("All events", Some("/ui/history".to_owned()))
 }
 

@@ -3,6 +3,7 @@
 use super::context::PageContext;
 use proffer_proto::v1::{self, explain_subject_request::Subject as Question, operator_service_server::OperatorService};
 use proto_types::{ResourceName, Scalar, resources::Quantities, subject::Subject, wording};
+use tonic::Status;
 use web_console::{Body, Cell, Figure, Section};
 
 /// The processors and the memory of a request, each with what is used of it.
@@ -58,14 +59,13 @@ impl PageContext {
     }
 
     /// Events that the viewer may see.
-    pub(super) async fn events(&self, request: v1::ListEventsRequest) -> Result<Vec<v1::HistoryEvent>, String> {
-        let listed = self.shared.events.list(&self.request.caller, request).await;
-        listed.map(|page| page.events).map_err(|status| status.message().to_owned())
+    pub(super) async fn events(&self, request: v1::ListEventsRequest) -> Result<Vec<v1::HistoryEvent>, Status> {
+        Ok(self.shared.events.list(&self.request.caller, request).await?.events)
     }
 
     pub(super) async fn timeline(&self, subject: &Subject) -> Section {
         let events = self.events(Section::timeline_request(subject)).await;
-        Section::timeline(subject, events.as_deref().map_err(String::as_str), &self.places)
+        Section::timeline(subject, events.as_deref().map_err(Status::message), &self.places)
     }
 
     /// The usage of an object, or of the cluster, over the last hour.

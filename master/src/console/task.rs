@@ -42,7 +42,7 @@ pub(super) async fn page(
         .section(context.last_hour(Some(&subject)))
         .pair(
             Section::new("Details", details),
-            Section::timeline(&subject, shown.as_deref().map_err(String::as_str), &context.places),
+            Section::timeline(&subject, shown.as_deref().map_err(Status::message), &context.places),
         );
     Ok(context.render(&page, Area::Tasks))
 }

@@ -140,7 +140,7 @@ fn move_to_wire(snapshot: &Snapshot, one: Move) -> Option<v1::Move> {
         task: Some(Subject::task(&one.task).named(name).into()),
         from: Some(agent(&task.agent)),
         to: one.to.as_ref().ok().map(agent),
-        reason: one.to.err().unwrap_or_default(),
+        reason: one.to.err().map(|why| why.to_string()).unwrap_or_default(),
         estimated: one.is_estimate,
     })
 }

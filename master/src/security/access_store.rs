@@ -70,6 +70,16 @@ pub(super) struct State {
     pub(super) records: Records,
 }
 
+/// An agent registers under the id of another.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "agent {id} belongs to the certificate of {owner}; if that certificate was lost, run `proffer token withdraw {owner}`"
+)]
+pub(crate) struct ForeignAgentId {
+    id: AgentId,
+    owner: Principal,
+}
+
 /// The right to change the directory.
 pub(super) type WriteLock = OwnedMutexGuard<()>;
 
@@ -306,7 +316,7 @@ impl AccessStore {
     }
 
     /// Checks that an agent does not register under the id of another, whose tasks and secrets it would get.
-    pub(crate) fn check_claim(&self, principal: &Principal, id: Option<&AgentId>) -> Result<(), String> {
+    pub(crate) fn check_claim(&self, principal: &Principal, id: Option<&AgentId>) -> Result<(), ForeignAgentId> {
         let snapshot = self.model.snapshot();
         let Some((id, owner)) = id.and_then(|id| Some((id, &snapshot.agents.get(id)?.principal))) else {
             return Ok(());
@@ -315,10 +325,7 @@ impl AccessStore {
         {
             return Ok(());
         }
-        Err(format!(
-            "agent {id} belongs to the certificate of {owner}; if that certificate was lost, run `proffer token \
-             withdraw {owner}`"
-        ))
+        Err(ForeignAgentId { id: id.clone(), owner: owner.clone() })
     }
 
     /// Gives each task of a launch its credential. It is added on the way to the agent, so that no list shows it.

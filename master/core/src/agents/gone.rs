@@ -8,6 +8,7 @@ use proto_types::{
     registry::Fact,
     status::{Reason, Source},
     time::Wall,
+    wording::span,
 };
 use std::time::Duration;
 
@@ -36,8 +37,8 @@ impl Master {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Unreachable) else {
             return;
         };
-        let away = Duration::from_secs(self.now.wall.0.saturating_sub(agent.since.0) / 1000);
-        let message = format!("agent {id} ({}) has not answered for {} s", agent.info.hostname, away.as_secs());
+        let away = Duration::from_millis(self.now.wall.0.saturating_sub(agent.since.0));
+        let message = format!("agent {id} ({}) has not answered for {}", agent.info.hostname, span(away));
         let wall = self.now.wall;
         let lost = |task| {
             TaskStatus::new(task, TaskState::Gone, Source::Master, wall).because(Reason::AgentRemoved, message.clone())

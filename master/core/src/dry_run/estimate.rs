@@ -3,7 +3,7 @@
 //! Tasks of one shape share a search, which drops every agent that is too full. So the cost grows with the number of
 //! tasks, and only a shape that fits nowhere looks at all agents.
 
-use super::{Move, SimulatedCluster};
+use super::{Move, NoRoom, SimulatedCluster};
 use crate::effect::TaskView;
 use proto_types::{
     AgentId, Resource, ResourceName, Resources, Role, Scalar, TaskKey,
@@ -49,10 +49,10 @@ pub(super) fn place(simulated: &mut SimulatedCluster, tasks: BTreeMap<&TaskKey, 
 
 impl<'a> Shape<'a> {
     /// The shape of a task, or the reason why it cannot move at all.
-    fn of(task: &'a TaskView) -> Result<Self, String> {
-        let info = task.info.as_ref().ok_or("the master does not know which resources it needs")?;
+    fn of(task: &'a TaskView) -> Result<Self, NoRoom> {
+        let info = task.info.as_ref().ok_or(NoRoom::UnknownResources)?;
         if let Some(volume) = info.own_volumes().chain(info.borrowed_volumes()).next() {
-            return Err(format!("its persistent volume {volume} is on {}", task.hostname));
+            return Err(NoRoom::Volume { volume: volume.clone(), hostname: task.hostname.clone() });
         }
         Ok(Self { needs: sizes(info.resources.iter()).iter().cloned().collect(), role: &task.role })
     }
@@ -88,7 +88,7 @@ impl<'a> Shape<'a> {
 
 impl Search<'_> {
     /// One result for each of the tasks, which all have this shape.
-    fn place(&mut self, shape: &Shape<'_>, tasks: &[&TaskKey]) -> Vec<Result<AgentId, String>> {
+    fn place(&mut self, shape: &Shape<'_>, tasks: &[&TaskKey]) -> Vec<Result<AgentId, NoRoom>> {
         let is_hopeless = self.most.get(shape.role).is_some_and(|most| shape.lacking(most).is_some());
         let mut untried = if is_hopeless { 0 } else { self.agents.len() };
         let (mut places, mut roomy) = (Vec::new(), VecDeque::new());
@@ -131,18 +131,13 @@ impl Search<'_> {
         self.most.insert(role.clone(), most);
     }
 
-    fn shortage(&self, shape: &Shape<'_>) -> String {
+    fn shortage(&self, shape: &Shape<'_>) -> NoRoom {
         let Some(most) = self.most.get(shape.role).filter(|_| !self.agents.is_empty()) else {
-            return "no other agent is active".to_owned();
+            return NoRoom::NoAgent;
         };
         match shape.lacking(most) {
-            Some((name, needed)) => {
-                format!("needs {name}:{needed}, but no other agent has more than {name}:{} free", most.get(name))
-            }
-            None => {
-                let needs: Quantities = shape.needs.iter().cloned().collect();
-                format!("needs {needs}, but no other agent has all of that free")
-            }
+            Some((name, needed)) => NoRoom::Resource { name: name.clone(), needed: *needed, most: most.get(name) },
+            None => NoRoom::Combination(Box::new(shape.needs.iter().cloned().collect())),
         }
     }
 }

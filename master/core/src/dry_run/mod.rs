@@ -12,7 +12,10 @@ pub use simulation::SimulatedCluster;
 
 use crate::effect::{AgentView, RoleView, TaskView};
 use imbl::OrdMap;
-use proto_types::{AgentId, Resources, Role, TaskKey, TaskState};
+use proto_types::{
+    AgentId, ResourceName, Resources, Role, Scalar, TaskKey, TaskState, VolumeId,
+    resources::{Limits, Quantities},
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -46,9 +49,31 @@ pub struct Move {
     /// The task.
     pub task: TaskKey,
     /// An agent with room for it, or the reason why there is none.
-    pub to: Result<AgentId, String>,
+    pub to: Result<AgentId, NoRoom>,
     /// Whether this follows from resources alone, without the framework's constraints.
     pub is_estimate: bool,
+}
+
+/// Why a task could not move to another agent.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NoRoom {
+    /// The reason that its framework gave.
+    #[error("{0}")]
+    Proposed(String),
+    #[error("the master does not know which resources it needs")]
+    UnknownResources,
+    #[error("its persistent volume {volume} is on {hostname}")]
+    Volume { volume: VolumeId, hostname: String },
+    #[error("needs {needed}, but limits and guarantees leave role {role} only {headroom}")]
+    Quota { needed: Box<Quantities>, role: Role, headroom: Box<Limits> },
+    #[error("agent {0} is not active any more")]
+    InactiveAgent(AgentId),
+    #[error("no other agent is active")]
+    NoAgent,
+    #[error("needs {name}:{needed}, but no other agent has more than {name}:{most} free")]
+    Resource { name: ResourceName, needed: Scalar, most: Scalar },
+    #[error("needs {0}, but no other agent has all of that free")]
+    Combination(Box<Quantities>),
 }
 
 /// What would become of the tasks of some agents. Tasks without a place come first.
@@ -77,7 +102,7 @@ pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<
             Proposal::Replace(agent, resources) => {
                 simulated.launch(key, &task.role, &agent, &resources).map(|()| agent)
             }
-            Proposal::Unplaceable(reason) => Err(reason),
+            Proposal::Unplaceable(reason) => Err(NoRoom::Proposed(reason)),
             Proposal::Unneeded => continue,
         };
         moves.push(Move { task: key.clone(), to, is_estimate: false });

@@ -1,6 +1,6 @@
 //! Simulates the cluster without some agents, on a copy of its free resources and roles.
 
-use super::{Cluster, holds_room};
+use super::{Cluster, NoRoom, holds_room};
 use crate::{
     agents::{is_plain_disk, unused},
     effect::{AgentState, AgentView, TaskView},
@@ -65,12 +65,12 @@ impl SimulatedCluster {
         role: &Role,
         agent: &AgentId,
         resources: &Resources,
-    ) -> Result<(), String> {
+    ) -> Result<(), NoRoom> {
         let (headroom, needed) = (self.headroom(role), resources.unreserved().quantities());
         if !headroom.admit(&needed) {
-            return Err(format!("needs {needed}, but limits and guarantees leave role {role} only {headroom}"));
+            return Err(NoRoom::Quota { needed: Box::new(needed), role: role.clone(), headroom: Box::new(headroom) });
         }
-        let free = self.free.get_mut(agent).ok_or_else(|| format!("agent {agent} is not active any more"))?;
+        let free = self.free.get_mut(agent).ok_or_else(|| NoRoom::InactiveAgent(agent.clone()))?;
         *free = free.minus(resources);
         self.unreserved.subtract_unreserved(resources);
         if let Some(roles) = &mut self.roles {

@@ -1,11 +1,12 @@
 //! Where an agent stands, and who has its resources.
 
-use super::{count_of_tasks, explanation, line, seconds};
+use super::{explanation, line};
 use crate::{Master, agents::Agent, effect::AgentState};
 use proto_types::{
     AgentId, FrameworkId, Resources,
     agent::AdminState,
     scheduling::{Explanation, ReasonLine, Refusal},
+    wording::{count, span},
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -23,8 +24,7 @@ impl Master {
         let since = Duration::from_millis(self.now.wall.0.saturating_sub(agent.since.0));
         let name = &agent.info.hostname;
         let state = agent.state.name();
-        let mut reasons =
-            vec![line("state", format!("agent {id} ({name}) has been {state} for {} s", seconds(since)), 1)];
+        let mut reasons = vec![line("state", format!("agent {id} ({name}) has been {state} for {}", span(since)), 1)];
         match agent.duty {
             AdminState::Active => {}
             AdminState::Deactivated => reasons.push(line(
@@ -45,7 +45,7 @@ impl Master {
             let message = if begins.is_zero() {
                 "it is in maintenance".to_owned()
             } else {
-                format!("its maintenance begins in {} s", seconds(begins))
+                format!("its maintenance begins in {}", span(begins))
             };
             reasons.push(line("maintenance", message, 1));
         }
@@ -75,7 +75,7 @@ impl Master {
             let name = self.frameworks.get(id).map_or("", |framework| &framework.info.name);
             let mut parts = Vec::new();
             if share.tasks > 0 {
-                parts.push(format!("uses {} there for {}", share.used, count_of_tasks(share.tasks)));
+                parts.push(format!("uses {} there for {}", share.used, count(share.tasks.into(), "task")));
             }
             if !share.offered.is_empty() {
                 parts.push(format!("is offered {}", share.offered));

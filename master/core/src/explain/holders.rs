@@ -1,8 +1,8 @@
 //! Names the holders of resources that others wait for.
 
-use super::{line, seconds};
+use super::line;
 use crate::{Master, frameworks::Framework};
-use proto_types::{FrameworkId, ResourceName, Scalar, scheduling::ReasonLine};
+use proto_types::{FrameworkId, ResourceName, Scalar, scheduling::ReasonLine, wording::span};
 use std::{cmp::Reverse, time::Duration};
 
 /// How many of them are named.
@@ -30,8 +30,8 @@ impl Master {
             parts.push(format!("uses {}", framework.used));
         }
         if !framework.offered.is_empty() {
-            let timeout = seconds(self.config.offer_timeout);
-            parts.push(format!("holds {} in unanswered offers, which expire within {timeout} s", framework.offered));
+            let timeout = span(self.config.offer_timeout);
+            parts.push(format!("holds {} in unanswered offers, which expire within {timeout}", framework.offered));
         }
         format!("framework {} ({id}) {}", framework.info.name, parts.join(" and "))
     }
@@ -46,8 +46,8 @@ impl Master {
         let times = if unanswered == 1 { "once".to_owned() } else { format!("{unanswered} times in a row") };
         let message = format!(
             "its scheduler let offers expire {times} without an answer, so it gets one offer at a time until it \
-             accepts or declines one; the next offer comes in {} s",
-            seconds(left)
+             accepts or declines one; the next offer comes in {}",
+            span(left)
         );
         Some(line("unanswered", message, 0))
     }

@@ -10,13 +10,14 @@ use crate::{
     allocator::{WhyNot, offerable},
     effect::AgentState,
     frameworks::Framework,
+    problems::names,
 };
 use proto_types::{
     FrameworkId, ResourceName, Role, Scalar, TaskKey,
     resources::Quantities,
     scheduling::{Explanation, ReasonLine, Refusal, Subject},
     time::Monotonic,
-    wording,
+    wording::{self, span},
 };
 use std::time::Duration;
 
@@ -57,7 +58,7 @@ impl Master {
             reasons.push(line("removed", "the framework was removed; its tasks are being stopped".to_owned(), 0));
         } else if let Some(away) = &framework.away {
             let left = away.deadline.since(self.now.monotonic);
-            let message = format!("its scheduler is not connected; the framework is removed in {} s", seconds(left));
+            let message = format!("its scheduler is not connected; the framework is removed in {}", span(left));
             reasons.push(line("disconnected", message, 0));
         }
         reasons.extend(self.explain_expiry(framework));
@@ -103,16 +104,16 @@ impl Master {
         push(counts.withdrawn, "withdrawn", withdrawn);
         let until = counts.filtered_until.map_or(Duration::ZERO, |until| until.since(self.now.monotonic));
         let filtered = format!(
-            "the framework declined the offers of {}; new offers follow after {} s",
+            "the framework declined the offers of {}; new offers follow after {}",
             count_of(counts.filtered),
-            seconds(until)
+            span(until)
         );
         push(counts.filtered, "filtered", filtered);
         let until = counts.ignored_until.map_or(Duration::ZERO, |until| until.since(self.now.monotonic));
         let ignored = format!(
-            "{} withheld because the scheduler let their offers expire; the first is offered again in {} s",
+            "{} withheld because the scheduler let their offers expire; the first is offered again in {}",
             count_of(counts.ignored),
-            seconds(until)
+            span(until)
         );
         push(counts.ignored, "ignored", ignored);
         push(counts.busy, "busy", format!("{} without free resources", count_of(counts.busy)));
@@ -129,7 +130,7 @@ impl Master {
         let full = format!(
             "{} with no disk space to offer because the disk is full: {}",
             count_of(count(counts.full.iter())),
-            names(&counts.full)
+            names(counts.full.iter().map(String::as_str))
         );
         push(count(counts.full.iter()), "disk_full", full);
         push(
@@ -263,23 +264,7 @@ fn count<T>(items: impl Iterator<Item = T>) -> u32 {
 }
 
 fn count_of(agents: u32) -> String {
-    if agents == 1 { "1 agent".to_owned() } else { format!("{agents} agents") }
-}
-
-/// The first few of them.
-fn names(all: &[String]) -> String {
-    const MOST: usize = 5;
-    let first = all.iter().take(MOST).map(String::as_str).collect::<Vec<_>>().join(", ");
-    if all.len() > MOST { format!("{first} and {} more", all.len() - MOST) } else { first }
-}
-
-fn count_of_tasks(tasks: u32) -> String {
-    if tasks == 1 { "1 task".to_owned() } else { format!("{tasks} tasks") }
-}
-
-/// Seconds with one decimal.
-fn seconds(duration: Duration) -> Scalar {
-    Scalar::from_milli(u64::try_from(duration.as_millis() / 100 * 100).unwrap_or(u64::MAX))
+    wording::count(agents.into(), "agent")
 }
 
 /// The amounts of all that is asked for, zeroes too.

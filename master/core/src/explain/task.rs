@@ -1,6 +1,6 @@
 //! Where a task stands.
 
-use super::{explanation, line, seconds};
+use super::{explanation, line};
 use crate::{
     Master,
     effect::{AgentState, TaskView},
@@ -9,7 +9,7 @@ use proto_types::{
     TaskKey, TaskState,
     agent::AdminState,
     scheduling::{Explanation, Refusal},
-    wording::count,
+    wording::{count, span},
 };
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ impl Master {
         let since = self.now.wall.0.saturating_sub(task.latest.timestamp.0);
         let agent = self.agents.get(&task.agent);
         let place = agent.map_or_else(|| task.agent.to_string(), |a| format!("{} ({})", task.agent, a.info.hostname));
-        let mut message = format!("{state} for {} s on agent {place}", seconds(Duration::from_millis(since)));
+        let mut message = format!("{state} for {} on agent {place}", span(Duration::from_millis(since)));
         if !task.latest.message.is_empty() {
             message.push_str(": ");
             message.push_str(&task.latest.message);
@@ -66,6 +66,6 @@ impl Master {
         let ago = Duration::from_millis(self.now.wall.0.saturating_sub(latest.timestamp.0));
         let place = if hostname.is_empty() { agent.to_string() } else { format!("{agent} ({hostname})") };
         let how = if latest.message.is_empty() { String::new() } else { format!(": {}", latest.message) };
-        format!("{} {} s ago on agent {place}{how}", latest.state, seconds(ago))
+        format!("{} {} ago on agent {place}{how}", latest.state, span(ago))
     }
 }

@@ -241,10 +241,7 @@ impl Master {
         let own = |resource: &&Resource| resource.kind.reservation.as_ref().is_some_and(|of| of.role == step.role);
         let beyond = need.minus(&step.left);
         let beyond = beyond.iter().filter(|resource| !own(resource)).cloned().collect::<Resources>().quantities();
-        if let Err(message) = self.admit_beyond(plan, &step.role, &beyond) {
-            let free = Some(step.left.clone());
-            return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free });
-        }
+        self.check_beyond_offer(plan, at, step, &beyond)?;
         if let Some(message) = over_limit(step, &need) {
             let free = Some(step.left.clone());
             return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free });
@@ -275,13 +272,20 @@ impl Master {
     }
 
     /// Checks what a role would get beyond what it was offered, out of what is free for everybody.
-    fn admit_beyond(&self, plan: &Plan, role: &Role, beyond: &Quantities) -> Result<(), String> {
+    fn check_beyond_offer(&self, plan: &Plan, at: &str, step: &Step, beyond: &Quantities) -> Result<(), Rejection> {
         if beyond.is_empty() {
             return Ok(());
         }
+        let role = &step.role;
+        let conflict = |message| {
+            let (field, free) = (format!("{at}.resources"), Some(step.left.clone()));
+            Err(Rejection { kind: RejectionKind::Conflict, field, message, free })
+        };
         let headroom = self.roles.headroom_beside(role, &plan.beyond);
         if !headroom.admit(beyond) {
-            return Err(format!("needs {beyond} more than was offered, but role {role} may get only {headroom} more"));
+            return conflict(format!(
+                "needs {beyond} more than was offered, but role {role} may get only {headroom} more"
+            ));
         }
         let mut taken = plan.taken.clone();
         taken.join(beyond);
@@ -289,7 +293,7 @@ impl Master {
             return Ok(());
         }
         let withheld = self.roles.withheld_from(role);
-        Err(format!(
+        conflict(format!(
             "needs {beyond} more than was offered, but {withheld} are kept free for the guarantees of other roles"
         ))
     }

@@ -2,7 +2,7 @@
 //! until they answer.
 
 use crate::{Master, state::timers::Timer};
-use proto_types::{AgentId, Filters, FrameworkId, Offer, Role, offer::REFUSE_DEFAULT, time::Monotonic};
+use proto_types::{AgentId, Filters, FrameworkId, Offer, Role, offer::REFUSE_DEFAULT, retry::Backoff, time::Monotonic};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -64,7 +64,7 @@ impl ExpiryBackoff {
 
 /// Doubles with each time after the first.
 fn pause(times: u32) -> Duration {
-    REFUSE_DEFAULT.saturating_mul(1 << times.saturating_sub(1).min(16)).min(PAUSE_MAX)
+    Backoff::new(REFUSE_DEFAULT, PAUSE_MAX).pause_after(times.saturating_sub(1))
 }
 
 impl Master {

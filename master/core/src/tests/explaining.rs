@@ -41,7 +41,7 @@ fn filters_limits_and_minimums_are_named_with_numbers() {
     let answer = world.explain(&scheduler, Subject::Framework);
     assert_eq!(
         answer,
-        "filtered: role a: the framework declined the offers of 1 agent; new offers follow after 4.2 s\n\
+        "filtered: role a: the framework declined the offers of 1 agent; new offers follow after 4 s\n\
          insufficient: role b: it wants at least cpus:16 on one agent, but the largest has cpus:12 free\n\
          suppressed: it suppressed offers for role c, and gets none until it revives them\n"
     );
