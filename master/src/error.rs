@@ -5,7 +5,6 @@ use crate::security::Error as SecurityError;
 /// Why a master cannot run.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It cannot listen.
     #[error(transparent)]
     Listen(#[from] proffer_server::listen::Error),
     /// Others could not reach it.
@@ -19,7 +18,6 @@ pub enum Error {
     Registry {
         /// What says where it is.
         option: &'static str,
-        /// Why.
         #[source]
         source: coordination::Error,
     },

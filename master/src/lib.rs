@@ -49,9 +49,6 @@ use std::{net::SocketAddr, sync::Arc};
 
 /// Runs a master until it is asked to stop: on the registry in its directory, or, if a ZooKeeper is named, in turn with
 /// others on the registry there. `ready` hears the address once it serves.
-///
-/// # Errors
-/// If it cannot listen or its log cannot be used.
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
     let id_file = IdFile::of_master(&options.dir);
     match options.zk.clone() {
@@ -64,9 +61,6 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
 }
 
 /// Runs a master on any registry. `ready` hears the address once it leads, or at once where others may.
-///
-/// # Errors
-/// As for [`run`].
 pub async fn run_on(
     store: &dyn Store,
     options: Options,

@@ -44,7 +44,6 @@ fn narrow(count: u64) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }
 
-/// A page of agents.
 pub(crate) fn agents(
     model: &ReadModel,
     visibility: &Visibility,
@@ -55,7 +54,6 @@ pub(crate) fn agents(
     Ok(v1::ListAgentsResponse { agents: page.items, next_page_token: page.next })
 }
 
-/// A page of frameworks.
 pub(crate) fn frameworks(
     model: &ReadModel,
     visibility: &Visibility,
@@ -72,7 +70,6 @@ pub(crate) fn frameworks(
     Ok(v1::ListFrameworksResponse { frameworks: page.items, next_page_token: page.next })
 }
 
-/// A page of offers.
 pub(crate) fn offers(
     model: &ReadModel,
     visibility: &Visibility,
@@ -89,7 +86,6 @@ pub(crate) fn offers(
     Ok(v1::ListOffersResponse { offers: page.items, next_page_token: page.next })
 }
 
-/// A page of roles.
 pub(crate) fn roles(
     model: &ReadModel,
     visibility: &Visibility,

@@ -1,4 +1,4 @@
-//! What an operator may set.
+//! The master's flags.
 
 use clap::Args;
 use coordination::Address;

@@ -29,22 +29,17 @@ const KEEP: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 /// Why the master's part of a backup cannot be restored.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// The backup's registry cannot be read.
     #[error("the registry in the backup cannot be read")]
     Unreadable(#[source] Box<dyn std::error::Error + Send + Sync>),
-    /// The directory belongs to another cluster.
     #[error("{} belongs to another cluster than the backup; name an empty directory, or move this one away", .0.display())]
     OtherCluster(PathBuf),
-    /// The registry cannot be opened.
     #[error("it cannot be opened")]
     Store(#[from] coordination::Error),
-    /// The registry cannot be written.
     #[error(transparent)]
     Write(#[from] coordination::TermError),
     /// The key cannot be read or written.
     #[error(transparent)]
     Key(#[from] membership::Error),
-    /// The history cannot be written.
     #[error(transparent)]
     History(#[from] history::Error),
 }
@@ -61,9 +56,6 @@ pub struct MasterRestore {
 
 impl MasterRestore {
     /// Checks the backup and the directory, and waits until no master leads. The registry is in ZooKeeper if `zk` is given.
-    ///
-    /// # Errors
-    /// The backup cannot be restored there.
     pub async fn begin(
         cluster: BackupCluster,
         registry: &[u8],
@@ -108,9 +100,6 @@ impl MasterRestore {
     }
 
     /// Adds a chunk's audit entries and events to those in the directory. Known ones are skipped.
-    ///
-    /// # Errors
-    /// A database cannot be written.
     pub async fn add_history(&self, chunk: BackupChunk) -> Result<(), RestoreError> {
         self.member.audit_log().receive(SOURCE, chunk.audit.into_iter().map(wire::read_entry).collect()).await?;
         self.member.events().receive(SOURCE, chunk.events.into_iter().map(wire::read_event).collect()).await?;

@@ -30,55 +30,26 @@ pub enum Input {
     /// Allocate to whom it may concern, if anything changed. The shell paces this.
     Allocate,
     /// An agent said something.
-    Agent {
-        /// On which link.
-        link: LinkId,
-        /// Who.
-        principal: Principal,
-        /// What.
-        message: FromAgent,
-    },
+    Agent { link: LinkId, principal: Principal, message: FromAgent },
     /// An agent's link is gone.
-    AgentLinkClosed {
-        /// Which.
-        link: LinkId,
-    },
+    AgentLinkClosed { link: LinkId },
     /// A scheduler opened its event stream.
     Subscribe {
-        /// The stream.
         connection: ConnectionId,
-        /// Who.
         principal: Principal,
         /// What it is and wants.
         request: Box<Subscribe>,
     },
     /// A scheduler's event stream is gone.
     SchedulerClosed {
-        /// Which.
         connection: ConnectionId,
         /// Whether the shell cut it off because the scheduler read too slowly.
         too_slow: bool,
     },
     /// A scheduler called.
-    Call {
-        /// Where the reply goes.
-        call: CallId,
-        /// Who.
-        principal: Principal,
-        /// In which session.
-        session: SessionId,
-        /// What.
-        body: Call,
-    },
+    Call { call: CallId, principal: Principal, session: SessionId, body: Call },
     /// An operator called.
-    Operate {
-        /// Where the reply goes.
-        call: CallId,
-        /// Who.
-        principal: Principal,
-        /// What.
-        body: OperatorCall,
-    },
+    Operate { call: CallId, principal: Principal, body: OperatorCall },
 }
 
 /// What operators ask for.
@@ -90,7 +61,6 @@ pub enum OperatorCall {
     ExplainTask {
         /// Whose; none: of the only framework that has it.
         framework: Option<FrameworkId>,
-        /// Which.
         task: TaskId,
     },
     /// What is the matter with this role?
@@ -98,31 +68,18 @@ pub enum OperatorCall {
     /// Where does this agent stand, and who has its resources?
     ExplainAgent(AgentId),
     /// Sets a role's weight, limit and guarantee.
-    UpdateRole {
-        /// Which.
-        role: Role,
-        /// What.
-        change: Box<RoleChange>,
-    },
+    UpdateRole { role: Role, change: Box<RoleChange> },
     /// Sets resources of an agent aside for a role.
     Reserve {
-        /// Of which agent.
         agent: AgentId,
         /// What; one of the same id is changed.
         reservation: Box<ReservationInfo>,
     },
     /// Gives them back. Data on their volumes is removed.
-    Unreserve {
-        /// Of which agent.
-        agent: AgentId,
-        /// Which.
-        reservation: ReservationId,
-    },
-    /// Kills a task.
+    Unreserve { agent: AgentId, reservation: ReservationId },
     KillTask {
         /// Whose; none: of the only framework that has it.
         framework: Option<FrameworkId>,
-        /// Which.
         task: TaskId,
         /// How long it gets.
         policy: KillPolicy,
@@ -133,7 +90,6 @@ pub enum OperatorCall {
     DeactivateAgent(AgentId),
     /// Has no more offers made of an agent, and ends its tasks.
     DrainAgent {
-        /// Which.
         agent: AgentId,
         /// The longest that a task gets to be drained and to end; none: what each task says.
         max_grace: Option<Duration>,
@@ -150,7 +106,6 @@ pub enum OperatorCall {
     MarkAgentGone(AgentId),
     /// Plans the maintenance of agents.
     ScheduleMaintenance {
-        /// Which.
         agents: Vec<AgentId>,
         /// When they will not be there.
         unavailability: Unavailability,
@@ -165,7 +120,6 @@ pub enum OperatorCall {
     LocateTask {
         /// Whose; none: of the only framework that has it.
         framework: Option<FrameworkId>,
-        /// Which.
         task: TaskId,
         /// Where it ran, as the caller believes; with the framework it will do if the task is not known any more.
         agent: Option<AgentId>,
@@ -188,21 +142,17 @@ pub struct RoleChange {
 /// What came of an operator's call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OperatorReply {
-    /// Of the explanations.
     Explanation(proto_types::scheduling::Explanation),
     /// Of `KillTask`: whose task it is.
     Killed(FrameworkId),
     /// Of `LocateTask`.
     Located {
-        /// Whose.
         framework: FrameworkId,
-        /// On which agent.
         agent: AgentId,
         /// On which link; none: the agent is not connected.
         link: Option<LinkId>,
     },
     /// Of `KillTask` and `LocateTask`: the task is not known, but an agent that is yet to return may have it.
     Recovering,
-    /// Of the rest.
     Done,
 }

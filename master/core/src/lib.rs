@@ -127,7 +127,6 @@ impl Master {
         self.last_round
     }
 
-    /// The epoch of the term.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.epoch

@@ -85,7 +85,6 @@ impl Handle {
         self.led.subscribe()
     }
 
-    /// Whether this master leads.
     pub(crate) fn leads(&self) -> bool {
         self.term.load().is_some()
     }

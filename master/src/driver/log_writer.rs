@@ -20,7 +20,6 @@ pub(crate) enum WriteResult {
     Stored {
         /// The last that is.
         index: LogIndex,
-        /// How long it took.
         took: Duration,
         /// Whether a snapshot would be worth its cost.
         wants_compaction: bool,

@@ -68,7 +68,6 @@ pub(crate) struct Reader<T> {
     dropped: CancellationToken,
 }
 
-/// A queue.
 pub(crate) fn queue<T>() -> (Writer<T>, Reader<T>) {
     let state = State { waiting: VecDeque::new(), bytes: 0, ended: false, reason: None, reader: None, gone: false };
     let shared = Arc::new(Mutex::new(state));

@@ -45,9 +45,6 @@ impl Events {
     }
 
     /// One page of the events that the caller may see, the newest first.
-    ///
-    /// # Errors
-    /// The request is invalid, this master does not lead, or the database cannot be read.
     pub(crate) async fn list(
         &self,
         caller: &Caller,
@@ -129,9 +126,6 @@ impl Events {
     }
 
     /// The next events for a standby.
-    ///
-    /// # Errors
-    /// This master does not lead, or cannot read.
     pub(crate) async fn read(
         &self,
         request: v1::ReplicateEventsRequest,

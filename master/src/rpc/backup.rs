@@ -22,7 +22,6 @@ const READER: &str = "backup";
 
 type Chunks = mpsc::Sender<Result<BackupChunk, Status>>;
 
-/// Adds the service.
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
     routes.add_service(BackupServiceServer::new(BackupHandler(shared.clone())))
 }

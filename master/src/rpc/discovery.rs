@@ -21,7 +21,6 @@ const HEARTBEAT_MS: (u32, u32) = (2000, 10_000);
 /// After so many messages, the client has to ask again, so that a withdrawn credential stops working.
 const MESSAGES_MAX: usize = 30;
 
-/// Adds the service.
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
     routes.add_service(DiscoveryServiceServer::new(DiscoveryHandler(shared.clone())))
 }

@@ -32,9 +32,6 @@ pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
 }
 
 /// Estimates from resources alone where the tasks of some agents would find room. Only for callers with `view`.
-///
-/// # Errors
-/// An agent is unknown.
 pub(crate) fn without(snapshot: &Snapshot, agents: &[AgentId]) -> Result<v1::Rehearsal, Status> {
     simulate(snapshot, agents, Vec::new())
 }

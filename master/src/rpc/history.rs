@@ -11,7 +11,6 @@ use tonic::{Request, Response, Status, service::Routes};
 
 type Answer<T> = Result<Response<T>, Status>;
 
-/// Adds the service.
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
     routes.add_service(HistoryServiceServer::new(HistoryHandler { events: Arc::clone(&shared.events) }))
 }

@@ -9,7 +9,6 @@ use proffer_server::gate::Caller;
 use std::sync::Arc;
 use tonic::{Request, Response, Status, service::Routes};
 
-/// Adds the service.
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
     let service = StatusServiceServer::new(StatusHandler(shared.clone()));
     routes.add_service(service.max_decoding_message_size(proffer_server::serve::MESSAGE_BYTES_MAX))

@@ -23,7 +23,6 @@ pub(crate) enum Action<'a> {
     Describe(&'a FrameworkInfo),
     /// Remove a framework.
     Teardown(&'a FrameworkId),
-    /// Kill a task.
     Kill(&'a TaskKey),
     /// Read the files of a task.
     Read(&'a TaskKey),
@@ -48,9 +47,6 @@ pub(crate) fn caller<T>(request: &Request<T>) -> Result<(Caller, Principal), Sta
 }
 
 /// Whether the caller may do this.
-///
-/// # Errors
-/// The permission that is missing.
 pub(crate) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>) -> Result<(), Status> {
     let visibility = Visibility::of(caller.identity());
     let is_own = match action {

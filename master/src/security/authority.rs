@@ -62,7 +62,6 @@ pub(super) fn sign(
     Ok(settings.authorities.iter().rev().fold(own, |chain, authority| chain + &authority.link))
 }
 
-/// A duration in milliseconds.
 pub(super) fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

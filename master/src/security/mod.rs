@@ -52,7 +52,6 @@ pub enum Error {
     /// Its files cannot be used.
     #[error(transparent)]
     Member(#[from] membership::Error),
-    /// The certificate authority cannot be created.
     #[error("cannot create the cluster's certificate authority: {0}")]
     Bootstrap(String),
 }

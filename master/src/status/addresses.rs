@@ -19,9 +19,6 @@ const SILENCE_MAX_MS: u64 = 10 * 60 * 1000;
 
 impl StatusMonitor {
     /// The current addresses, and every change.
-    ///
-    /// # Errors
-    /// This master does not lead.
     pub(crate) fn addresses(&self) -> Result<watch::Receiver<Arc<v1::ClusterAddresses>>, Status> {
         // The first status of a term sets them.
         self.status()?;

@@ -27,9 +27,6 @@ pub(super) struct Checked {
 }
 
 /// Checks an announcement of this caller.
-///
-/// # Errors
-/// The caller may not say this, or a field is invalid.
 pub(super) fn check(caller: &Caller, mut announcement: v1::Announcement) -> Result<Checked, Status> {
     authorise(caller, &announcement)?;
     let v1::Announcement { role, address, url, framework_id, server_id, .. } = &announcement;

@@ -85,9 +85,6 @@ impl StatusMonitor {
     }
 
     /// The latest status. It is only for callers with the permission `view`.
-    ///
-    /// # Errors
-    /// This master does not lead.
     pub(crate) fn status(&self) -> Result<Arc<v1::ClusterStatus>, Status> {
         let model = self.handle.model()?;
         let is_of_term = |status: &Arc<v1::ClusterStatus>| epoch_of(status) == Some(model.epoch);
@@ -105,9 +102,6 @@ impl StatusMonitor {
     }
 
     /// Notes what a server says about itself.
-    ///
-    /// # Errors
-    /// This master does not lead, the caller may not say this, or it is invalid.
     pub(crate) fn receive_announcement(&self, caller: &Caller, announcement: v1::Announcement) -> Result<(), Status> {
         let (checked, model) = (announcement::check(caller, announcement)?, self.handle.model()?);
         // This master sent it while it stood by.

@@ -14,9 +14,6 @@ const STORE_INTERVAL: Duration = Duration::from_secs(1);
 
 impl StatusMonitor {
     /// Removes servers from the list, and returns them once that is stored.
-    ///
-    /// # Errors
-    /// This master does not lead, or lists no such server.
     pub(crate) async fn remove_servers(
         &self,
         by: Principal,

@@ -30,7 +30,6 @@ pub struct RoundReport {
     pub agents: usize,
     /// Frameworks that wanted offers anew.
     pub frameworks: usize,
-    /// Offers made.
     pub offers: usize,
 }
 

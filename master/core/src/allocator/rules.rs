@@ -23,7 +23,6 @@ pub(crate) enum WhyNot {
     Guaranteed,
     /// The framework refused as much or more of the agent.
     Filtered {
-        /// Until when.
         until: Monotonic,
         /// Its scheduler did not refuse it: it let the offer expire.
         ignored: bool,

@@ -24,11 +24,9 @@ use std::{
 /// The cluster as it is shown.
 #[derive(Debug, Clone, Copy)]
 pub struct Cluster<'a> {
-    /// Its agents.
     pub agents: &'a OrdMap<AgentId, Arc<AgentView>>,
     /// Its tasks, also ended ones.
     pub tasks: &'a OrdMap<TaskKey, Arc<TaskView>>,
-    /// Its roles.
     pub roles: &'a OrdMap<Role, Arc<RoleView>>,
 }
 
@@ -46,7 +44,6 @@ pub enum Proposal {
 /// What would become of one task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Move {
-    /// The task.
     pub task: TaskKey,
     /// An agent with room for it, or the reason why there is none.
     pub to: Result<AgentId, NoRoom>,

@@ -26,28 +26,20 @@ pub struct LogIndex(pub u64);
 pub struct Effect {
     /// It may leave only once this change of the registry is stored; none: at once.
     pub after: Option<LogIndex>,
-    /// What.
     pub body: Body,
 }
 
 /// Whom an effect is for. Order matters among effects to one recipient only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Recipient {
-    /// The registry's log.
     Log,
-    /// The shell itself.
     Shell,
-    /// An agent.
     Agent(LinkId),
-    /// A scheduler.
     Scheduler(ConnectionId),
-    /// A caller.
     Caller(CallId),
-    /// The read model.
     ReadModel,
 }
 
-/// What is done.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
     /// Store this; indices count up without gaps.
@@ -73,7 +65,6 @@ pub enum Body {
 }
 
 impl Effect {
-    /// Whom it is for.
     #[must_use]
     pub fn recipient(&self) -> Recipient {
         match &self.body {
@@ -98,15 +89,12 @@ pub enum Change {
     Framework(FrameworkId, Arc<FrameworkView>),
     /// A task is new or changed. Tasks that are over and acknowledged stay for a while.
     Task(TaskKey, Arc<TaskView>),
-    /// An offer is new.
     Offer(OfferId, Arc<Offer>),
     /// A role is new or changed.
     Role(Role, Arc<RoleView>),
     /// An agent that was gone is forgotten.
     AgentRemoved(AgentId),
-    /// A framework is forgotten.
     FrameworkForgotten(FrameworkId),
-    /// A task is forgotten.
     TaskForgotten(TaskKey),
     /// An offer is no more.
     OfferRemoved(OfferId),
@@ -114,7 +102,7 @@ pub enum Change {
     RoleRemoved(Role),
 }
 
-/// Where an agent stands.
+/// Whether the master can reach an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AgentState {
     /// It has a link.
@@ -130,7 +118,6 @@ pub enum AgentState {
 }
 
 impl AgentState {
-    /// Every one.
     pub const ALL: [Self; 5] = [Self::Connected, Self::Disconnected, Self::Unreachable, Self::Recovered, Self::Gone];
 
     /// Its name, for lists and metrics.
@@ -149,9 +136,7 @@ impl AgentState {
 /// An agent as shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentView {
-    /// Its description.
     pub info: Arc<AgentInfo>,
-    /// Where it stands.
     pub state: AgentState,
     /// Since when.
     pub since: Wall,
@@ -159,7 +144,6 @@ pub struct AgentView {
     pub reservations: Vec<Arc<ReservationInfo>>,
     /// What operators want of it.
     pub duty: AdminState,
-    /// Whether its disk is full.
     pub disk_full: bool,
     /// Since when it is known not to answer a ping, although it is connected.
     pub silent_since: Option<Wall>,
@@ -167,7 +151,6 @@ pub struct AgentView {
     pub unavailability: Option<Unavailability>,
     /// Used by tasks and executors.
     pub used: Resources,
-    /// Offered.
     pub offered: Resources,
     /// Tasks that are not over.
     pub tasks: u32,
@@ -194,7 +177,6 @@ impl AgentView {
 pub struct FrameworkView {
     /// Its description, with its id.
     pub info: Arc<FrameworkInfo>,
-    /// Whether its scheduler is connected.
     pub connected: bool,
     /// Which scheduler.
     pub incarnation: u64,
@@ -206,7 +188,6 @@ pub struct FrameworkView {
     pub suppressed: OrdSet<Role>,
     /// Used by its tasks and executors.
     pub used: Quantities,
-    /// Offered to it.
     pub offered: Quantities,
     /// Tasks that are not over.
     pub tasks: u32,
@@ -214,9 +195,7 @@ pub struct FrameworkView {
     pub ignored_offers: u32,
     /// Who registered it.
     pub principal: Principal,
-    /// When.
     pub registered: Wall,
-    /// Whether it is removed.
     pub removed: bool,
 }
 
@@ -225,11 +204,8 @@ pub struct FrameworkView {
 pub struct TaskView {
     /// Its description; none where only its updates are known.
     pub info: Option<Arc<TaskInfo>>,
-    /// Where.
     pub agent: AgentId,
-    /// The agent's hostname.
     pub hostname: String,
-    /// By which executor.
     pub executor: ExecutorId,
     /// Its newest report.
     pub latest: TaskStatus,
@@ -239,7 +215,6 @@ pub struct TaskView {
     pub is_waiting: bool,
     /// The policy with which this leader has asked for its kill. None: it has not.
     pub kill: Option<KillPolicy>,
-    /// For which role.
     pub role: Role,
     /// Who launched it.
     pub principal: Principal,

@@ -1,4 +1,4 @@
-//! Where an agent stands, and who has its resources.
+//! Explains an agent's state, and which frameworks have its resources.
 
 use super::{explanation, line};
 use crate::{Master, agents::Agent, effect::AgentState};

@@ -1,4 +1,4 @@
-//! Why not, with numbers.
+//! Answers `proffer why`: explains with numbers why a framework or role gets no offers.
 
 mod agent;
 mod holders;

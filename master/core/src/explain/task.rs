@@ -1,4 +1,4 @@
-//! Where a task stands.
+//! Explains a task's state.
 
 use super::{explanation, line};
 use crate::{

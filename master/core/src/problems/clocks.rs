@@ -14,7 +14,6 @@ use std::time::Duration;
 pub struct Clock {
     /// The agent or server, with its name.
     pub subject: Subject,
-    /// Its machine.
     pub host: String,
     /// How far it is ahead, in milliseconds. Negative: it is behind.
     pub ahead_ms: i64,

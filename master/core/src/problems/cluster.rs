@@ -19,11 +19,8 @@ const CHANGES_MAX: usize = 2;
 /// A master began to lead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Election {
-    /// When.
     pub time: Wall,
-    /// The epoch of its term.
     pub epoch: Epoch,
-    /// Its address.
     pub leader: String,
 }
 

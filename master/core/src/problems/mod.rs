@@ -101,9 +101,6 @@ impl ProblemDetector {
     }
 
     /// Notes that a server has announced itself.
-    ///
-    /// # Errors
-    /// The server is new, and the list is full.
     pub fn note_server(&mut self, key: ServerKey, report: ServerReport, now: Now) -> Result<(), TooManyServers> {
         self.servers.note(key, report, now)
     }

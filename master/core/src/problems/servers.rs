@@ -35,9 +35,7 @@ pub type StoredServers = BTreeMap<ServerKey, ServerState>;
 /// What a server says about itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServerReport {
-    /// Its present state.
     pub state: ServerState,
-    /// Its clock.
     pub clock: Wall,
     /// When its process started, by that clock. None: it does not say.
     pub started: Option<Wall>,

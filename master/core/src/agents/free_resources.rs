@@ -1,0 +1,34 @@
+//! Computes which resources of an agent are free.
+
+use proto_types::{Resource, ResourceName, Resources, resources::Value};
+
+/// Whether this is disk to be filled. A persistent volume is not: it has its data, and its task has to get at them.
+pub(crate) fn is_plain_disk(resource: &Resource) -> bool {
+    resource.kind.name == ResourceName::Disk && resource.kind.volume.is_none()
+}
+
+/// What is left of `total`. More may be used of a kind than there is: the agent has shrunk since, or nobody remembers the
+/// reservation, because the registry was lost. It is taken from what is for everybody, and then from what is idle.
+pub(crate) fn unused(total: &Resources, used: &Resources) -> Resources {
+    let left = total.minus(used);
+    if total.contains(used) {
+        return left;
+    }
+    let excess = used.minus(total).as_registered();
+    let mut missing = excess.minus(&left).quantities();
+    let left = left.minus(&excess);
+    if missing.is_empty() {
+        return left;
+    }
+    let mut rest = Resources::default();
+    for resource in left.iter() {
+        let mut resource = resource.clone();
+        if let Value::Scalar(amount) = &mut resource.value {
+            let taken = missing.get(&resource.kind.name).min(*amount);
+            missing.set(&resource.kind.name, missing.get(&resource.kind.name).saturating_sub(taken));
+            *amount = amount.saturating_sub(taken);
+        }
+        rest.add_resource(resource);
+    }
+    rest
+}
